@@ -566,14 +566,14 @@ static void advance(void *ctx, size_t n)
     self->ring_shown = 0;
 }
 
-static void promise_release(void *ctx)
+static void source_release(void *ctx)
 {
     struct answer *self = ctx;
     mvcc_pin_drop(self->request->front->config.pins, &self->pin);
-    request_kept_promise(self->request);
+    request_source_released(self->request);
 }
 
-static const struct rpc_promise_ops promise_ops = {produce, advance, promise_release};
+static const struct rpc_data_source_ops source_ops = {produce, advance, source_release};
 
 static err gather_item(struct answer *self, const struct answer_walk *walk,
                        const struct mvcc_view *view, const struct answer_item *item,
@@ -687,8 +687,8 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
     }
     answer_pin(self);
     self->taken = self->shown = (struct answer_place){.part = self->parts};
-    struct rpc_promise promise = {.len = self->len, .ops = &promise_ops, .ctx = self};
-    request_answer_promise(request, &promise);
+    struct rpc_data_source source = {.len = self->len, .ops = &source_ops, .ctx = self};
+    request_answer_source(request, &source);
     return false;
 }
 

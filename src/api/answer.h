@@ -3,7 +3,7 @@
  * An answer is literal bytes and walks. A walk is a range of keys at a seq whose framed length is
  * summed first, in slices; since the length of a message goes first, nothing can fail after that
  * but a broken pin. Then the answer is composed: literals around walks. A small one is gathered and
- * sent; a large one becomes a promise whose cursor reads the values when the socket takes them.
+ * sent; a large one becomes a data source whose cursor reads the values when the socket takes them.
  *
  *     answer_new ─> answer_walk… ─> answer_start ──measure──> compose() ─> answer_literal,
  *                                                             answer_splice… ──> sent

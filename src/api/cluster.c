@@ -1,157 +1,245 @@
+/* Who is in the cluster, and who leads it: lists and changes.
+ *
+ *     add ─ URLs parse, id ─┐
+ *     remove, update ───────┼─> core: may it? ─> entry ─> applied here ─> the list as it is then
+ *     promote ──────────────┘   (the leader judges; ours waits until the change is seen here)
+ *
+ * Source: etcd's interface, limits "Check order per request". */
 #include "api/cluster.h"
 
-#include "api/kv.h"
+#include "base/clock.h"
+#include "base/url.h"
 #include "etcdserverpb.pb-c.h"
-#include "health.pb-c.h"
-#include "wire/encode.h"
+#include "state/ids.h"
 
-#include <stdio.h>
+#include <stdlib.h>
 
-enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
+/* Of all URLs of a request; far more than any member has. */
+#define URLS_BYTES_MAX ((size_t)64 << 10)
 
-void cluster_set_header(struct request *request, Etcdserverpb__ResponseHeader *header,
-                        int64_t revision)
+/* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
+
+static char **copy_texts(struct arena *arena, struct text_list list)
 {
-    struct wire_header values = request_header(request, front_view(request->front), revision);
-    etcdserverpb__response_header__init(header);
-    header->cluster_id = values.cluster_id;
-    header->member_id = values.member_id;
-    header->revision = values.revision;
-    header->raft_term = values.raft_term;
+    char **copy = ARENA_ARRAY(arena, char *, list.count);
+    for (size_t i = 0; i < list.count; i++)
+        copy[i] = wire_string_of(arena, bytes_str(list.items[i]));
+    return copy;
 }
 
-/* ── Status ─────────────────────────────────────────────────────────────────────────────────── */
-
-const char *alarm_text(enum alarm_type type, char out[ALARM_TEXT_BYTES])
+static Etcdserverpb__Member *copy_member(struct arena *arena, const struct member *from)
 {
-    static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
-    if ((unsigned)type < sizeof(names) / sizeof(names[0]))
-        return names[type];
-    (void)snprintf(out, ALARM_TEXT_BYTES, "%d", (int)type);
-    return out;
+    Etcdserverpb__Member *to = ARENA_NEW(arena, Etcdserverpb__Member);
+    etcdserverpb__member__init(to);
+    to->id = from->id;
+    to->name = wire_string_of(arena, bytes_str(from->name));
+    to->n_peerurls = from->peer_urls.count;
+    to->peerurls = copy_texts(arena, from->peer_urls);
+    to->n_clienturls = from->client_urls.count;
+    to->clienturls = copy_texts(arena, from->client_urls);
+    to->islearner = from->learner;
+    return to;
 }
 
-void maintenance_status(struct request *request, const ProtobufCMessage *message)
+/* What the answer says beside the members as they are. */
+struct changed {
+    const struct member *added;
+    uint64_t removed_id; /* of us, perhaps, who will not see it applied */
+};
+
+static void note_change(struct request *request, struct changed changed)
+{
+    struct changed *kept = ARENA_NEW(&request->arena, struct changed);
+    *kept = changed;
+    request->data = kept;
+}
+
+/* All these responses are alike: header 1, members 2; but for MemberAddResponse: members 3, and
+ * the new one 2. */
+static void answer_members(struct request *request)
 {
     struct arena *arena = &request->arena;
-    const struct replica_view *view = front_view(request->front);
-    struct cluster_version target = view->members->downgrade_to;
-    char storage[CLUSTER_VERSION_TEXT_MAX], target_text[CLUSTER_VERSION_TEXT_MAX];
-    char name[ALARM_TEXT_BYTES];
-    Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
-    Etcdserverpb__DowngradeInfo downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
-    Etcdserverpb__ResponseHeader header;
-    cluster_set_header(request, &header, view->mvcc->revision);
-    response.header = &header;
-    response.version = ETCD_VERSION;
-    response.dbsize = view->size_bytes;
-    response.dbsizeinuse = view->size_in_use_bytes;
-    response.dbsizequota = request->front->config.quota_bytes;
-    response.leader = view->leader_id;
-    response.raftindex = view->commit_index;
-    response.raftappliedindex = view->applied_index;
-    response.raftterm = view->term;
-    response.islearner = view->is_learner;
-    if (view->storage_version.major)
-        response.storageversion = (char *)cluster_version_text(view->storage_version, storage);
-    response.downgradeinfo = &downgrade;
-    downgrade.enabled = target.major != 0;
-    if (downgrade.enabled)
-        downgrade.targetversion = (char *)cluster_version_text(target, target_text);
-    response.errors = ARENA_ARRAY(arena, char *, 1 + view->alarms->count);
-    if (view->leader_id == 0)
-        response.errors[response.n_errors++] = (char *)err_text(ERR_NO_LEADER);
-    for (size_t i = 0; i < view->alarms->count; i++)
-        response.errors[response.n_errors++] = arena_printf(
-            arena, "memberID:%llu alarm:%s ", (unsigned long long)view->alarms->items[i].member_id,
-            alarm_text(view->alarms->items[i].type, name));
-    request_answer_message(request, &response.base);
-}
-
-/* ── Alarms ─────────────────────────────────────────────────────────────────────────────────── */
-
-static void answer_alarms(struct request *request, int64_t revision, const struct alarm *alarms,
-                          size_t count)
-{
-    struct arena *arena = &request->arena;
-    Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header;
-    cluster_set_header(request, &header, revision);
-    response.header = &header;
-    response.alarms = ARENA_ARRAY(arena, Etcdserverpb__AlarmMember *, count);
-    for (size_t i = 0; i < count; i++) {
-        Etcdserverpb__AlarmMember *to = ARENA_NEW(arena, Etcdserverpb__AlarmMember);
-        etcdserverpb__alarm_member__init(to);
-        to->memberid = alarms[i].member_id;
-        to->alarm = (Etcdserverpb__AlarmType)alarms[i].type;
-        response.alarms[response.n_alarms++] = to;
-    }
-    request_answer_message(request, &response.base);
-}
-
-static void alarm_changed(struct request *request, const struct replica_reply *reply)
-{
-    const struct state_result *result = &reply->result;
-    if (result->error.code)
-        request_fail(request, result->error);
-    else
-        answer_alarms(request, result->revision, result->alarms, result->alarm_count);
-}
-
-/* Those of the type asked for (NONE: of any), whosever they are. */
-static void alarms_after_barrier(struct request *request, const struct replica_reply *reply)
-{
-    const Etcdserverpb__AlarmRequest *asked = (const void *)request->message;
-    const struct replica_view *view = front_view(request->front);
-    if (reply->result.error.code) {
-        request_fail(request, reply->result.error);
-        return;
-    }
-    struct alarm *found = ARENA_ARRAY(&request->arena, struct alarm, view->alarms->count);
+    const struct membership *members = front_view(request->front)->members;
+    const struct changed *changed = request->data;
+    const struct member *added = changed ? changed->added : NULL;
+    uint64_t gone = changed ? changed->removed_id : 0;
     size_t count = 0;
-    for (size_t i = 0; i < view->alarms->count; i++) {
-        if ((int)asked->alarm == ALARM_NONE ||
-            (int)asked->alarm == (int)view->alarms->items[i].type)
-            found[count++] = view->alarms->items[i];
-    }
-    answer_alarms(request, view->mvcc->revision, found, count);
+    Etcdserverpb__MemberAddResponse with_added = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
+    Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+    cluster_set_header(request, &header, 0);
+    Etcdserverpb__Member **list = ARENA_ARRAY(arena, Etcdserverpb__Member *, members->count);
+    for (size_t i = 0; i < members->count; i++)
+        if (members->members[i].id != gone)
+            list[count++] = copy_member(arena, &members->members[i]);
+    with_added.header = response.header = &header;
+    with_added.n_members = response.n_members = count;
+    with_added.members = response.members = list;
+    if (added)
+        with_added.member = copy_member(arena, added);
+    request_answer_message(request, added ? &with_added.base : &response.base);
 }
 
-/* A read never becomes an entry. */
-void maintenance_alarm(struct request *request, const ProtobufCMessage *message)
+static void answer_after(struct request *request, const struct replica_reply *reply)
 {
-    const Etcdserverpb__AlarmRequest *alarm = (const void *)message;
-    if (alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
-        front_read_barrier(request->front, request, alarms_after_barrier);
+    if (reply->result.error.code)
+        request_fail(request, reply->result.error);
     else
-        kv_propose(request, FIELD_ALARM, alarm_changed);
+        answer_members(request);
 }
 
-/* ── grpc.health.v1 ─────────────────────────────────────────────────────────────────────────── */
-
-void health_check(struct request *request, const ProtobufCMessage *message)
+void cluster_member_list(struct request *request, const ProtobufCMessage *message)
 {
-    const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;
-    if (check->service[0]) {
-        request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("unknown service"));
+    const Etcdserverpb__MemberListRequest *list = (const void *)message;
+    if (list->linearizable)
+        front_read_barrier(request->front, request, answer_after);
+    else
+        answer_members(request);
+}
+
+/* ── Changes ────────────────────────────────────────────────────────────────────────────────── */
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* As a URL must look that a member is added with: parsed, sorted. */
+static err read_urls(struct arena *arena, char *const *texts, size_t count,
+                     struct text_list *ret_urls)
+{
+    const char **urls = ARENA_ARRAY(arena, const char *, count);
+    size_t bytes = 0;
+    if (count == 0 || count > MEMBER_URLS_MAX)
+        return ERR_MEMBER_BAD_URLS;
+    for (size_t i = 0; i < count; i++) {
+        struct url url;
+        const char *reason;
+        if (!err_ok(url_parse(arena, bytes_str(texts[i]), &url, &reason)))
+            return ERR_MEMBER_BAD_URLS;
+        urls[i] = url.text;
+        bytes += strlen(url.text);
+    }
+    if (bytes > URLS_BYTES_MAX)
+        return ERR_MEMBER_BAD_URLS;
+    qsort(urls, count, sizeof(*urls), compare_texts);
+    *ret_urls = (struct text_list){urls, count};
+    return OK;
+}
+
+static uint64_t new_member_id(struct arena *arena, struct text_list urls)
+{
+    struct bytes *texts = ARENA_ARRAY(arena, struct bytes, urls.count);
+    for (size_t i = 0; i < urls.count; i++)
+        texts[i] = bytes_str(urls.items[i]);
+    return member_id_added(texts, urls.count, clock_wall_ns() / 1000000000);
+}
+
+err cluster_new_member(struct arena *arena, char *const *urls, size_t count, bool learner,
+                       struct member **ret_member)
+{
+    struct member *member = ARENA_NEW(arena, struct member);
+    *member = (struct member){.name = "", .learner = learner};
+    TRY(read_urls(arena, urls, count, &member->peer_urls));
+    member->id = new_member_id(arena, member->peer_urls);
+    *ret_member = member;
+    return OK;
+}
+
+void cluster_member_change(struct request *request, enum member_change_kind kind,
+                           const struct member *member,
+                           void (*on_reply)(struct request *, const struct replica_reply *))
+{
+    const struct front_member_request what = {.change = {kind, *member}};
+    front_member_request(request->front, request, &what, on_reply);
+}
+
+void cluster_member_add(struct request *request, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__MemberAddRequest *add = (const void *)message;
+    struct member *member = NULL;
+    err e = cluster_new_member(&request->arena, add->peerurls, add->n_peerurls, add->islearner,
+                               &member);
+    if (e.code) {
+        request_fail(request, e);
         return;
     }
-    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    response.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
-    request_answer_message(request, &response.base);
+    note_change(request, (struct changed){.added = member});
+    cluster_member_change(request, MEMBER_ADD, member, answer_after);
 }
 
-void health_list(struct request *request, const ProtobufCMessage *message)
+void cluster_member_remove(struct request *request, const ProtobufCMessage *message)
 {
-    Grpc__Health__V1__HealthCheckResponse status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    status.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
-    Grpc__Health__V1__HealthListResponse__StatusesEntry entry =
-        GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__STATUSES_ENTRY__INIT;
-    entry.key = "";
-    entry.value = &status;
-    Grpc__Health__V1__HealthListResponse__StatusesEntry *entries[] = {&entry};
-    Grpc__Health__V1__HealthListResponse response = GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__INIT;
-    response.n_statuses = 1;
-    response.statuses = entries;
-    request_answer_message(request, &response.base);
+    const Etcdserverpb__MemberRemoveRequest *remove = (const void *)message;
+    note_change(request, (struct changed){.removed_id = remove->id});
+    cluster_member_change(request, MEMBER_REMOVE, &(struct member){.id = remove->id, .name = ""},
+                          answer_after);
+}
+
+/* etcd looks at nothing here; what no member could read in the log is refused all the same. */
+static bool update_is_sound(char *const *texts, size_t count)
+{
+    size_t bytes = 0;
+    if (count > MEMBER_URLS_MAX)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        bytes += strlen(texts[i]);
+        if (strstr(texts[i], "\xC0\x80")) /* a NUL, as strings have it here */
+            return false;
+    }
+    return bytes <= URLS_BYTES_MAX;
+}
+
+void cluster_member_update(struct request *request, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__MemberUpdateRequest *update = (const void *)message;
+    if (!update_is_sound(update->peerurls, update->n_peerurls)) {
+        request_fail(request, ERR_MEMBER_BAD_URLS);
+        return;
+    }
+    const struct text_list urls = {(const char *const *)update->peerurls, update->n_peerurls};
+    cluster_member_change(request, MEMBER_UPDATE,
+                          &(struct member){update->id, .name = "", .peer_urls = urls},
+                          answer_after);
+}
+
+static void answer_whatever(struct request *request, const struct replica_reply *reply)
+{
+    (void)reply;
+    answer_members(request);
+}
+
+/* Where another member leads it knows of the change before we do. */
+static void promoted(struct request *request, const struct replica_reply *reply)
+{
+    if (reply->result.error.code)
+        request_fail(request, reply->result.error);
+    else
+        front_read_barrier(request->front, request, answer_whatever);
+}
+
+void cluster_member_promote(struct request *request, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__MemberPromoteRequest *promote = (const void *)message;
+    cluster_member_change(request, MEMBER_PROMOTE, &(struct member){.id = promote->id, .name = ""},
+                          promoted);
+}
+
+/* ── Who leads ──────────────────────────────────────────────────────────────────────────────── */
+
+static void moved(struct request *request, const struct replica_reply *reply)
+{
+    const Etcdserverpb__MoveLeaderResponse response = ETCDSERVERPB__MOVE_LEADER_RESPONSE__INIT;
+    if (reply->result.error.code)
+        request_fail(request, reply->result.error);
+    else
+        request_answer_message(request, &response.base); /* without a header, as etcd's */
+}
+
+void maintenance_move_leader(struct request *request, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__MoveLeaderRequest *move = (const void *)message;
+    const struct front_member_request what = {.is_transfer = true,
+                                              .change.member.id = move->targetid};
+    front_member_request(request->front, request, &what, moved);
 }

@@ -5,9 +5,6 @@
 #include "api/front_internal.h"
 #include "etcdserverpb.pb-c.h"
 
-/* The version of etcd whose interface this is. */
-#define ETCD_VERSION "3.7.1"
-
 /* A type's name, or its number: clients may raise alarms of types that nobody knows. */
 #define ALARM_TEXT_BYTES 16
 const char *alarm_text(enum alarm_type type, char out[ALARM_TEXT_BYTES]);

@@ -1,8 +1,8 @@
 #include "api/election.h"
 
-#include "api/contend.h"
 #include "api/kv.h"
-#include "api/watch_tell.h"
+#include "api/lock_queue.h"
+#include "api/watch_local.h"
 #include "base/check.h"
 #include "v3electionpb.pb-c.h"
 #include "wire/encode.h"
@@ -44,7 +44,7 @@ static void elected(struct request *request)
     at = wire_put_varint_field(at, 3, (uint64_t)self->create);
     at = wire_put_varint_field(at, 4, (uint64_t)self->lease);
     struct bytes part = bytes_of(bytes, (size_t)(at - bytes));
-    contend_keep_key(request);
+    lock_queue_keep_key(request);
     request_answer(request, &part, 1);
 }
 
@@ -52,10 +52,10 @@ static void proclaimed_anew(struct request *request)
 {
     struct contender *self = request->data;
     if (self->changed) {
-        contend_wait(request, elected);
+        lock_queue_wait(request, elected);
         return;
     }
-    contend_keep_key(request); /* it is another's, or gone */
+    lock_queue_keep_key(request); /* it is another's, or gone */
     fail_text(request, NOT_LEADER);
 }
 
@@ -74,23 +74,23 @@ static void candidate_made(struct request *request)
     struct contender *self = request->data;
     const V3electionpb__CampaignRequest *campaign = (const void *)request->message;
     if (self->was_there && !has_value(request, bytes_pb(campaign->value)))
-        contend_change(request, self->key, self->create, contend_value(campaign->value),
-                       proclaimed_anew);
+        lock_queue_change(request, self->key, self->create, lock_queue_value(campaign->value),
+                          proclaimed_anew);
     else
-        contend_wait(request, elected);
+        lock_queue_wait(request, elected);
 }
 
 static void candidate_has_lease(struct request *request)
 {
     const V3electionpb__CampaignRequest *campaign = (const void *)request->message;
-    contend_make_key(request, bytes_pb(campaign->value), candidate_made);
+    lock_queue_make_key(request, bytes_pb(campaign->value), candidate_made);
 }
 
 void election_campaign(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__CampaignRequest *campaign = (const void *)message;
-    contend_new(request, bytes_pb(campaign->name), campaign->lease)->only_own_create = true;
-    contend_make_lease(request, candidate_has_lease);
+    lock_queue_new(request, bytes_pb(campaign->name), campaign->lease)->only_own_create = true;
+    lock_queue_make_lease(request, candidate_has_lease);
 }
 
 /* ── Proclaim, resign ───────────────────────────────────────────────────────────────────────── */
@@ -107,8 +107,8 @@ static void proclaimed(struct request *request)
 static void leader_has_lease(struct request *request)
 {
     const V3electionpb__ProclaimRequest *proclaim = (const void *)request->message;
-    contend_change(request, bytes_pb(proclaim->leader->key), proclaim->leader->rev,
-                   contend_value(proclaim->value), proclaimed);
+    lock_queue_change(request, bytes_pb(proclaim->leader->key), proclaim->leader->rev,
+                      lock_queue_value(proclaim->value), proclaimed);
 }
 
 void election_proclaim(struct request *request, const ProtobufCMessage *message)
@@ -118,8 +118,8 @@ void election_proclaim(struct request *request, const ProtobufCMessage *message)
         fail_text(request, MISSING_LEADER);
         return;
     }
-    contend_new(request, bytes_pb(proclaim->leader->name), proclaim->leader->lease);
-    contend_make_lease(request, leader_has_lease);
+    lock_queue_new(request, bytes_pb(proclaim->leader->name), proclaim->leader->lease);
+    lock_queue_make_lease(request, leader_has_lease);
 }
 
 static void resigned(struct request *request)
@@ -135,9 +135,9 @@ void election_resign(struct request *request, const ProtobufCMessage *message)
         fail_text(request, MISSING_LEADER);
         return;
     }
-    contend_new(request, bytes_pb(resign->leader->name), resign->leader->lease);
-    contend_change(request, bytes_pb(resign->leader->key), resign->leader->rev, BYTES_NONE,
-                   resigned);
+    lock_queue_new(request, bytes_pb(resign->leader->name), resign->leader->lease);
+    lock_queue_change(request, bytes_pb(resign->leader->key), resign->leader->rev, BYTES_NONE,
+                      resigned);
 }
 
 /* ── Leader ─────────────────────────────────────────────────────────────────────────────────── */
@@ -177,13 +177,13 @@ static void leader_after_barrier(struct request *request, const struct replica_r
     if (reply->result.error.code)
         request_fail(request, reply->result.error);
     else
-        contend_find_first(request, leader_found);
+        lock_queue_find_first(request, leader_found);
 }
 
 void election_leader(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__LeaderRequest *leader = (const void *)message;
-    contend_new(request, bytes_pb(leader->name), 0);
+    lock_queue_new(request, bytes_pb(leader->name), 0);
     front_read_barrier(request->front, request, leader_after_barrier);
 }
 
@@ -237,38 +237,38 @@ static bool observe_told(struct request *request, const struct watch_event *even
     struct observer *self = request->data;
     if (!event) {
         if (err_is(why, ERR_COMPACTED))
-            contend_later(request, observe_look);
+            lock_queue_later(request, observe_look);
         else
             request_fail(request, why);
         return false;
     }
     if (event->is_delete) {
-        contend_later(request, observe_look);
+        lock_queue_later(request, observe_look);
         return false;
     }
     bool same = self->key.len != 0;
     if (!observe_leader(request, event->revision, event->kv))
         return false;
     if (!request_writable(request)) {
-        contend_later(request, observe_look);
+        lock_queue_later(request, observe_look);
         list_remove(&request->node); /* until it is writable again */
         return false;
     }
     if (!same)
-        contend_later(request, observe_watch);
+        lock_queue_later(request, observe_watch);
     return same;
 }
 
 static void observe_watch(struct request *request)
 {
     struct observer *self = request->data;
-    struct watch_tale_spec spec = {.key = buf_bytes(&self->key), .revision = self->next};
+    struct watch_local_spec spec = {.key = buf_bytes(&self->key), .revision = self->next};
     if (self->key.len == 0) {
         spec.key = self->contender.prefix;
         spec.range_end = self->contender.end;
         spec.flags = WATCH_NO_DELETE;
     }
-    err e = watch_tell(request, &spec, observe_told);
+    err e = watch_local_start(request, &spec, observe_told);
     if (e.code)
         request_fail(request, e);
 }
@@ -297,7 +297,7 @@ static void observe_after_barrier(struct request *request, const struct replica_
     if (reply->result.error.code)
         request_fail(request, reply->result.error);
     else
-        contend_find_first(request, observe_found);
+        lock_queue_find_first(request, observe_found);
 }
 
 static void observe_look(struct request *request)
@@ -309,14 +309,14 @@ static void observe_release(struct request *request)
 {
     struct observer *self = request->data;
     buf_done(&self->key);
-    contend_release(request);
+    lock_queue_release(request);
 }
 
 void election_observe(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__LeaderRequest *leader = (const void *)message;
     struct observer *self = ARENA_NEW(&request->arena, struct observer);
-    contend_init(&self->contender, request, bytes_pb(leader->name), 0);
+    lock_queue_init(&self->contender, request, bytes_pb(leader->name), 0);
     buf_init(&self->key, 0);
     request->release = observe_release;
     err e = request_rest(request);

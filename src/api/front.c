@@ -2,10 +2,10 @@
 #include "api/election.h"
 #include "api/front_internal.h"
 #include "api/heap.h"
+#include "api/large_messages.h"
 #include "api/lease.h"
 #include "api/lock.h"
-#include "api/room.h"
-#include "api/unsent.h"
+#include "api/slow_clients.h"
 #include "api/v2_upkeep.h"
 #include "api/watch.h"
 
@@ -53,7 +53,7 @@ bool front_is_late(struct front *self)
 
 static void blob_release(struct raft_blob *blob)
 {
-    struct link_blob *self = LIST_ENTRY(blob, struct link_blob, blob);
+    struct front_blob *self = LIST_ENTRY(blob, struct front_blob, blob);
     mailbox_post(&self->home->blobs, &self->node);
 }
 
@@ -62,7 +62,7 @@ static void batch_close_blob(struct front *self, struct front_batch *batch)
 {
     if (batch->proposal_count == 0)
         return;
-    struct link_blob *blob = malloc(sizeof(*blob) + self->entries.len);
+    struct front_blob *blob = malloc(sizeof(*blob) + self->entries.len);
     CHECK(blob);
     blob->blob = (struct raft_blob){.refs = 1, .release = blob_release};
     blob->home = &self->inbox;
@@ -91,10 +91,10 @@ static void batch_post(struct front *self)
 static struct front_batch *batch_get(struct front *self)
 {
     struct front_batch *batch = self->batch;
-    if (batch && batch->proposal_count < LINK_BATCH_MAX && batch->read_count < LINK_BATCH_MAX &&
-        batch->member_count < LINK_BATCH_MEMBERS_MAX &&
-        batch->lease_count < LINK_BATCH_LEASES_MAX &&
-        batch->defragment_count < LINK_BATCH_TASKS_MAX && self->entries.len < LINK_BATCH_BYTES)
+    if (batch && batch->proposal_count < FRONT_BATCH_MAX && batch->read_count < FRONT_BATCH_MAX &&
+        batch->member_count < FRONT_BATCH_MEMBERS_MAX &&
+        batch->lease_count < FRONT_BATCH_LEASES_MAX &&
+        batch->defragment_count < FRONT_BATCH_TASKS_MAX && self->entries.len < FRONT_BATCH_BYTES)
         return batch;
     batch_post(self);
     batch = self->spare_batches;
@@ -171,11 +171,11 @@ void front_read_barrier(struct front *self, struct request *request,
 }
 
 void front_member_request(struct front *self, struct request *request,
-                          const struct link_member_request *what,
+                          const struct front_member_request *what,
                           void (*on_reply)(struct request *, const struct replica_reply *))
 {
     struct front_batch *batch = batch_get(self);
-    struct link_member_request *item = &batch->members[batch->member_count++];
+    struct front_member_request *item = &batch->members[batch->member_count++];
     *item = *what;
     item->token = request_token(request);
     wait_for_core(request, on_reply);
@@ -270,7 +270,7 @@ static bool run_replies(void *ctx)
     }
     for (struct mailbox_node *node = mailbox_take(&self->inbox.blobs); node; node = next) {
         next = node->next;
-        struct link_blob *blob = LIST_ENTRY(node, struct link_blob, node);
+        struct front_blob *blob = LIST_ENTRY(node, struct front_blob, node);
         free(blob);
     }
     bool quiet = mailbox_sleep(&self->inbox.replies);
@@ -389,7 +389,7 @@ static bool run_output(void *ctx)
             continue;
         }
         conn_update_want(conn);
-        unsent_note(conn);
+        slow_clients_note(conn);
     }
     front_guard_leave(self);
     while (!list_empty(&busy))
@@ -608,7 +608,7 @@ static void serve_message(struct request *request, struct bytes raw)
 static void wait_for_credit(struct request *request)
 {
     request->kept = rpc_call_take_message(request->call, &request->raw);
-    room_release(request);
+    large_messages_release(request);
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
     list_push(&request->front->waiting, &request->node);
@@ -632,13 +632,13 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
 static bool reserve(void *ctx, struct rpc_call *call, size_t len)
 {
     struct request *request = rpc_call_data(call);
-    return !request || room_reserve(request, len);
+    return !request || large_messages_reserve(request, len);
 }
 
 static void unreserve(void *ctx, struct rpc_call *call, size_t len)
 {
     if (rpc_call_data(call))
-        room_release(rpc_call_data(call));
+        large_messages_release(rpc_call_data(call));
 }
 
 static void call_half_closed(void *ctx, struct rpc_call *call)
@@ -794,8 +794,8 @@ err front_new(const struct front_config *config, struct front **ret_front)
     list_init(&self->output);
     list_init(&self->sockets_ready);
     list_init(&self->waiting);
-    room_init(self);
-    unsent_init(self);
+    large_messages_init(self);
+    slow_clients_init(self);
     heap_init(self);
     list_init(&self->jobs);
     list_init(&self->snapshots);
@@ -825,8 +825,8 @@ void front_close(struct front *self)
         conn_free(LIST_ENTRY(node, struct client_conn, node));
     }
     requests_done(self);
-    room_done(self);
-    unsent_done(self);
+    large_messages_done(self);
+    slow_clients_done(self);
     v2_upkeep_free(self->v2);
     heap_done(self);
     watch_front_free(self->watch);

@@ -14,7 +14,7 @@
  * Thread: the loop's, but for what the inbox receives. Owns: connections, requests. */
 #pragma once
 
-#include "api/link.h"
+#include "api/core_queue.h"
 #include "io/address.h"
 #include "io/worker.h"
 #include "mvcc/revlog.h"

@@ -40,7 +40,7 @@
 #define FRONT_SLICE_NS 1000000
 /* Requests kept for reuse, with their first arena block. */
 #define REQUEST_SPARES_MAX 2048
-/* An answer up to this size is built in one piece; a longer one is a promise. */
+/* An answer up to this size is built in one piece; a longer one is a data source. */
 #define ANSWER_SMALL_BYTES ((size_t)32 << 10)
 /* The v2 API turns whole messages into JSON. */
 #define GATEWAY_ANSWER_BYTES_MAX ((size_t)64 << 20)
@@ -56,15 +56,15 @@ struct client_conn {
     bool read_ended; /* the client sends no more */
     bool closing;
     struct list requests;                /* by conn_node */
-    struct list room_node, room_waiting; /* room.h: front.room.waiting; requests */
+    struct list room_node, room_waiting; /* large_messages.h: front.room.waiting; requests */
     const struct method *last_method;
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;
     size_t unread_bytes;
-    size_t room_bytes;       /* granted to its messages (room.h) */
+    size_t room_bytes;       /* granted to its messages (large_messages.h) */
     uint64_t read_bytes;     /* all that came */
     size_t list_bytes;       /* kept for sorted and filtered lists until they are sent */
-    uint64_t large_since_ms; /* unsent.h; 0: what waits to be sent is little */
+    uint64_t large_since_ms; /* slow_clients.h; 0: what waits to be sent is little */
 };
 
 struct request;
@@ -109,7 +109,7 @@ enum request_credit {
 struct request {
     struct list node; /* front.waiting, front.jobs, or none */
     struct list conn_node;
-    struct list room_node; /* room.h: conn.room_waiting, or front.room.granted */
+    struct list room_node; /* large_messages.h: conn.room_waiting, or front.room.granted */
     size_t room_bytes;     /* asked for; 0: none */
     uint64_t room_since_ms;
     uint64_t room_read_bytes; /* conn.read_bytes then */
@@ -121,15 +121,15 @@ struct request {
     uint32_t slot, generation;
     enum request_state state;
     enum request_credit credit;
-    bool has_room;     /* for a large message, of room_bytes */
-    bool promised;     /* a promise of its answer is with rpc, which may outlive the call */
-    bool wants_leader; /* a stream that ends where there is none for long */
-    bool streaming;    /* an exchange whose response has begun */
-    bool until_swept;  /* a physical compaction: answered when it has finished */
-    bool hides_codes;  /* errors of the table go out as Unknown, with their texts */
-    bool asked;        /* the core, at least once */
-    bool only_reads;   /* a transaction that writes nothing */
-    bool canonical;    /* the message's bytes are as we would encode them */
+    bool has_room;       /* for a large message, of room_bytes */
+    bool source_pending; /* a data source of its answer is with rpc, which may outlive the call */
+    bool wants_leader;   /* a stream that ends where there is none for long */
+    bool streaming;      /* an exchange whose response has begun */
+    bool until_swept;    /* a physical compaction: answered when it has finished */
+    bool hides_codes;    /* errors of the table go out as Unknown, with their texts */
+    bool asked;          /* the core, at least once */
+    bool only_reads;     /* a transaction that writes nothing */
+    bool canonical;      /* the message's bytes are as we would encode them */
     uint64_t begin_ns;
     uint64_t range_ns; /* when a range began to read; 0: it has not, or is none */
     size_t bytes;      /* that are counted: of the arena, and of what was kept */
@@ -150,13 +150,13 @@ struct request {
     void (*fail)(struct request *request, err e);
     /* A stream that could not be written to can be again; NULL: of no interest. */
     void (*on_writable)(struct request *request);
-    struct watch_tale *tale; /* watch_tell.h; NULL: none */
+    struct watch_local *local_watch; /* watch_local.h; NULL: none */
     /* Whatever the handler holds outside of the arena. */
     void (*release)(struct request *request);
     void *data;
 };
 
-/* Room for large messages: room.h. */
+/* Room for large messages: large_messages.h. */
 struct room {
     struct list waiting; /* connections, by room_node, in turn */
     struct list granted; /* requests, oldest first */
@@ -235,7 +235,7 @@ uint8_t *front_propose_unasked(struct front *self, uint64_t request_id, size_t l
 void front_read_barrier(struct front *self, struct request *request,
                         void (*on_reply)(struct request *, const struct replica_reply *));
 void front_member_request(struct front *self, struct request *request,
-                          const struct link_member_request *what,
+                          const struct front_member_request *what,
                           void (*on_reply)(struct request *, const struct replica_reply *));
 void front_ask_lease(struct front *self, struct request *request, enum replica_lease_kind kind,
                      int64_t lease_id,
@@ -259,8 +259,8 @@ struct request *request_new(struct front *front, struct client_conn *conn);
 void request_free(struct request *self);
 /* The call or exchange is gone; frees as soon as the core owes nothing. */
 void request_lost(struct request *self);
-/* The promise that request_answer_promise handed over is released. */
-void request_kept_promise(struct request *self);
+/* The data source that request_answer_source handed over is released. */
+void request_source_released(struct request *self);
 uint64_t request_token(const struct request *self);
 struct request *request_of_token(struct front *front, uint64_t token);
 /* Ends it with an error of the table, or with another text. */
@@ -268,8 +268,8 @@ void request_fail(struct request *self, err e);
 void request_fail_text(struct request *self, enum grpc_status status, struct bytes text);
 /* Ends it with one message out of parts. For exchanges the message is written as JSON. */
 void request_answer(struct request *self, const struct bytes *parts, unsigned part_count);
-/* The same for a promise. Calls only. */
-void request_answer_promise(struct request *self, const struct rpc_promise *promise);
+/* The same for a data source. Calls only. */
+void request_answer_source(struct request *self, const struct rpc_data_source *source);
 void request_answer_message(struct request *self, const ProtobufCMessage *message);
 /* A stream's message has been dealt with: gives back what it took, the arena with it. */
 void request_forget_message(struct request *self);

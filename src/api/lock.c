@@ -1,7 +1,7 @@
 #include "api/lock.h"
 
-#include "api/contend.h"
 #include "api/kv.h"
+#include "api/lock_queue.h"
 #include "v3lockpb.pb-c.h"
 #include "wire/encode.h"
 
@@ -16,7 +16,7 @@ static void answer_locked(struct request *request, int64_t revision)
     uint8_t *at = wire_put_header_field(bytes, &header);
     at = wire_put_bytes_field(at, 2, self->key);
     struct bytes part = bytes_of(bytes, (size_t)(at - bytes));
-    contend_keep_key(request);
+    lock_queue_keep_key(request);
     request_answer(request, &part, 1);
 }
 
@@ -25,8 +25,8 @@ static void looked_once_more(struct request *request, const struct replica_reply
 {
     struct mvcc_state own;
     if (reply->result.error.code)
-        contend_fail(request, reply->result.error);
-    else if (contend_has_key(request, &own))
+        lock_queue_fail(request, reply->result.error);
+    else if (lock_queue_has_key(request, &own))
         answer_locked(request, front_view(request->front)->mvcc->revision);
 }
 
@@ -41,19 +41,19 @@ static void waited(struct request *request)
 
 static void key_made(struct request *request)
 {
-    contend_wait(request, waited);
+    lock_queue_wait(request, waited);
 }
 
 static void lease_made(struct request *request)
 {
-    contend_make_key(request, BYTES_LIT(""), key_made);
+    lock_queue_make_key(request, BYTES_LIT(""), key_made);
 }
 
 void lock_lock(struct request *request, const ProtobufCMessage *message)
 {
     const V3lockpb__LockRequest *lock = (const void *)message;
-    contend_new(request, bytes_pb(lock->name), lock->lease);
-    contend_make_lease(request, lease_made);
+    lock_queue_new(request, bytes_pb(lock->name), lock->lease);
+    lock_queue_make_lease(request, lease_made);
 }
 
 static void unlocked(struct request *request, const struct replica_reply *reply)

@@ -1,11 +1,10 @@
 api_inc = declare_dependency(compile_args: '-I' + inc_root / 'api')
-api_deps = [rpc_dep, io_dep, replica_dep, stage_dep]
+api_deps = [rpc_dep, io_dep, replica_dep, storage_dep]
 api_src = files(
   'answer.c',
   'answer_json.c',
   'call_metrics.c',
   'cluster.c',
-  'contend.c',
   'downgrade.c',
   'election.c',
   'front.c',
@@ -16,19 +15,20 @@ api_src = files(
   'kv_check.c',
   'kv_stream.c',
   'kv_txn.c',
+  'large_messages.c',
   'lease.c',
   'lock.c',
+  'lock_queue.c',
+  'maintenance.c',
   'maintenance_defragment.c',
   'maintenance_hash.c',
   'maintenance_snapshot.c',
-  'members.c',
   'page_counts.c',
   'pages.c',
   'quota.c',
   'request.c',
-  'room.c',
   'service.c',
-  'unsent.c',
+  'slow_clients.c',
   'v2.c',
   'v2_json.c',
   'v2_members.c',
@@ -43,9 +43,9 @@ api_src = files(
   'v2_write.c',
   'watch.c',
   'watch_front.c',
+  'watch_large.c',
+  'watch_local.c',
   'watch_metrics.c',
-  'watch_promise.c',
-  'watch_tell.c',
 )
 api_lib = static_library('api', api_src, dependencies: api_deps + [api_inc])
 api_dep = declare_dependency(link_with: api_lib, dependencies: api_deps + [api_inc])

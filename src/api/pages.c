@@ -6,6 +6,7 @@
 #include "api/gateway.h"
 #include "api/v2.h"
 #include "base/check.h"
+#include "base/etcd_version.h"
 #include "base/metrics.h"
 
 #include <strings.h>

@@ -8,8 +8,8 @@
  * nothing that waits for its client: neither by a call whose message has not come, nor by a stream
  * that rests, nor by an answer that nobody takes. So what has credit gives it back by itself, and
  * who waits for it gets it. */
-#include "api/room.h"
-#include "api/watch_tell.h"
+#include "api/large_messages.h"
+#include "api/watch_local.h"
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -148,7 +148,7 @@ void request_free(struct request *self)
 {
     struct front *front = self->front;
     CHECK(self->state != REQUEST_FREE);
-    watch_tell_stop(self);
+    watch_local_stop(self);
     front->leader_wishes -= self->wants_leader;
     if (self->release)
         self->release(self);
@@ -177,18 +177,18 @@ void request_free(struct request *self)
 
 void request_lost(struct request *self)
 {
-    room_release(self);
+    large_messages_release(self);
     self->call = NULL;
     self->exchange = NULL;
     self->job = NULL;
     list_remove(&self->node);
-    if (self->state != REQUEST_AT_CORE && !self->promised)
-        request_free(self); /* else with the reply, or with the promise */
+    if (self->state != REQUEST_AT_CORE && !self->source_pending)
+        request_free(self); /* else with the reply, or with the data source */
 }
 
-void request_kept_promise(struct request *self)
+void request_source_released(struct request *self)
 {
-    self->promised = false;
+    self->source_pending = false;
     if (!self->call)
         request_free(self);
 }
@@ -368,16 +368,16 @@ void request_answer(struct request *self, const struct bytes *parts, unsigned pa
     }
 }
 
-void request_answer_promise(struct request *self, const struct rpc_promise *promise)
+void request_answer_source(struct request *self, const struct rpc_data_source *source)
 {
     count_end(self, GRPC_OK);
-    self->promised = true;
+    self->source_pending = true;
     if (!self->call) {
-        promise->ops->release(promise->ctx);
+        source->ops->release(source->ctx);
         return;
     }
     call_metrics_message(self->method, true);
-    rpc_call_answer_promise(self->call, promise);
+    rpc_call_answer_source(self->call, source);
 }
 
 void request_answer_message(struct request *self, const ProtobufCMessage *message)

@@ -3,7 +3,7 @@
  * deletes nodes without a change of the API is the end of a lease. */
 #include "api/v2_internal.h"
 
-#include "api/watch_tell.h"
+#include "api/watch_local.h"
 #include "base/check.h"
 #include "base/clock.h"
 
@@ -142,11 +142,11 @@ void v2_watch(struct request *request, const struct v2_params *params)
     request->data = self;
     request->release = wait_release;
     struct bytes log = v2_key(&request->arena, BYTES_LIT("/"));
-    const struct watch_tale_spec spec = {.key = log,
-                                         .range_end = v2_key_end(&request->arena, log),
-                                         .revision = from,
-                                         .flags = WATCH_PREV_KV};
-    e = watch_tell(request, &spec, told);
+    const struct watch_local_spec spec = {.key = log,
+                                          .range_end = v2_key_end(&request->arena, log),
+                                          .revision = from,
+                                          .flags = WATCH_PREV_KV};
+    e = watch_local_start(request, &spec, told);
     if (e.code) {
         v2_fail(request, e);
         return;

@@ -2,8 +2,8 @@
  *
  *     watch_front.c    the hub of a front: when it runs, leader loss, faults, metrics
  *     watch.c          streams of clients
- *     watch_promise.c  responses too large to be made in one piece
- *     watch_tell.c     requests of the front that wait for something to happen */
+ *     watch_large.c  responses too large to be made in one piece
+ *     watch_local.c     requests of the front that wait for something to happen */
 #pragma once
 
 #include "api/watch.h"

@@ -1,5 +1,6 @@
 /* One call: from the request's bytes to the answer, over as many attempts as are harmless. */
 #include "base/check.h"
+#include "base/etcd_version.h"
 #include "client/client_internal.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
@@ -13,7 +14,7 @@
 
 #define PIECE_BLOCK_BYTES 4096
 
-static const char api_version[] = "3.7";
+static const char api_version[] = ETCD_API_VERSION;
 
 static void move_to(struct client_call *self, struct list *to)
 {
@@ -117,7 +118,7 @@ static const struct rpc_client_call_handler handler = {.message = on_message, .c
 
 /* ---- serving ---------------------------------------------------------------------------- */
 
-static bool attempt(struct client_call *self, struct link *link, uint64_t now_ms)
+static bool attempt(struct client_call *self, struct endpoint_conn *conn, uint64_t now_ms)
 {
     const struct http_header metadata[] = {
         {BYTES_LIT("client-api-version"), bytes_str(api_version)},
@@ -129,10 +130,10 @@ static bool attempt(struct client_call *self, struct link *link, uint64_t now_ms
         .metadata_count = self->request.has_leader ? 2 : 1,
         .timeout_ms = self->deadline_ms == UINT64_MAX ? UINT64_MAX : self->deadline_ms - now_ms,
     };
-    if (!err_ok(rpc_client_call_start(link->rpc, &start, &handler, self, &self->rpc)))
+    if (!err_ok(rpc_client_call_start(conn->rpc, &start, &handler, self, &self->rpc)))
         return false;
     struct bytes message = buf_bytes(&self->message);
-    self->endpoint = (unsigned)(link - self->client->links);
+    self->endpoint = (unsigned)(conn - self->client->conns);
     self->attempts++;
     move_to(self, &self->client->sent);
     if (self->request.opened)
@@ -158,8 +159,8 @@ bool call_serve(struct client_call *self, uint64_t now_ms)
         hub_wake_at(hub, self->not_before_ms);
         return true;
     }
-    struct link *link = client_pick(self->client, self->request.endpoint);
-    return link && attempt(self, link, now_ms);
+    struct endpoint_conn *conn = client_pick(self->client, self->request.endpoint);
+    return conn && attempt(self, conn, now_ms);
 }
 
 /* ---- the holder's side ------------------------------------------------------------------ */
@@ -169,7 +170,7 @@ struct client_call *client_call_start(struct client *self, const struct client_r
     struct client_call *call = calloc(1, sizeof(*call));
     CHECK(call && !self->closing);
     CHECK(request->endpoint == CLIENT_ANY_ENDPOINT ||
-          (request->endpoint >= 0 && (unsigned)request->endpoint < self->link_count));
+          (request->endpoint >= 0 && (unsigned)request->endpoint < self->conn_count));
     CHECK(request->opened ? !request->message && request->piece : request->message != NULL);
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     call->client = self;

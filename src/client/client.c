@@ -23,16 +23,16 @@
 
 /* ---- which endpoint --------------------------------------------------------------------- */
 
-struct link *client_pick(struct client *self, int endpoint)
+struct endpoint_conn *client_pick(struct client *self, int endpoint)
 {
     if (endpoint != CLIENT_ANY_ENDPOINT)
-        return link_usable(&self->links[endpoint]) ? &self->links[endpoint] : NULL;
-    for (unsigned i = 0; i < self->link_count; i++) {
-        struct link *link = &self->links[(self->next + i) % self->link_count];
-        if (!link_usable(link))
+        return endpoint_conn_usable(&self->conns[endpoint]) ? &self->conns[endpoint] : NULL;
+    for (unsigned i = 0; i < self->conn_count; i++) {
+        struct endpoint_conn *conn = &self->conns[(self->next + i) % self->conn_count];
+        if (!endpoint_conn_usable(conn))
             continue;
-        self->next = (unsigned)(link - self->links + 1) % self->link_count;
-        return link;
+        self->next = (unsigned)(conn - self->conns + 1) % self->conn_count;
+        return conn;
     }
     return NULL;
 }
@@ -40,23 +40,23 @@ struct link *client_pick(struct client *self, int endpoint)
 const char *client_failure(const struct client *self, int endpoint)
 {
     if (endpoint != CLIENT_ANY_ENDPOINT)
-        return self->links[endpoint].failure;
-    for (unsigned i = 0; i < self->link_count; i++)
-        if (self->links[i].failure[0] && !self->links[i].bad)
-            return self->links[i].failure;
-    return self->links[0].failure;
+        return self->conns[endpoint].failure;
+    for (unsigned i = 0; i < self->conn_count; i++)
+        if (self->conns[i].failure[0] && !self->conns[i].bad)
+            return self->conns[i].failure;
+    return self->conns[0].failure;
 }
 
 /* Connects an idle endpoint that need not be left alone. False: it is not one. */
-static bool dial(struct client *self, struct link *link, uint64_t now_ms)
+static bool dial(struct client *self, struct endpoint_conn *conn, uint64_t now_ms)
 {
-    if (link->state != LINK_IDLE || link->bad)
+    if (conn->state != ENDPOINT_CONN_IDLE || conn->bad)
         return false;
-    if (now_ms < link->not_before_ms) {
-        hub_wake_at(&self->hub, link->not_before_ms);
+    if (now_ms < conn->not_before_ms) {
+        hub_wake_at(&self->hub, conn->not_before_ms);
         return false;
     }
-    link_connect(link);
+    endpoint_conn_connect(conn);
     return true;
 }
 
@@ -65,17 +65,17 @@ static bool dial(struct client *self, struct link *link, uint64_t now_ms)
 static void dial_any(struct client *self, uint64_t now_ms)
 {
     unsigned dialing = 0;
-    for (unsigned i = 0; i < self->link_count; i++)
-        dialing += link_dialing(&self->links[i]);
+    for (unsigned i = 0; i < self->conn_count; i++)
+        dialing += endpoint_conn_dialing(&self->conns[i]);
     if (dialing > 0 && now_ms < self->last_dial_ms + DIAL_STAGGER_MS) {
         hub_wake_at(&self->hub, self->last_dial_ms + DIAL_STAGGER_MS);
         return;
     }
-    for (unsigned i = 0; i < self->link_count; i++) {
-        unsigned at = (self->next_dial + i) % self->link_count;
-        if (!dial(self, &self->links[at], now_ms))
+    for (unsigned i = 0; i < self->conn_count; i++) {
+        unsigned at = (self->next_dial + i) % self->conn_count;
+        if (!dial(self, &self->conns[at], now_ms))
             continue;
-        self->next_dial = (at + 1) % self->link_count;
+        self->next_dial = (at + 1) % self->conn_count;
         self->last_dial_ms = now_ms;
         hub_wake_at(&self->hub, now_ms + DIAL_STAGGER_MS);
         return;
@@ -94,14 +94,14 @@ static void service(void *ctx)
         if (call->request.endpoint == CLIENT_ANY_ENDPOINT)
             any = true;
         else
-            (void)dial(self, &self->links[call->request.endpoint], now_ms);
+            (void)dial(self, &self->conns[call->request.endpoint], now_ms);
     }
     if (any)
         dial_any(self, now_ms);
-    for (unsigned i = 0; i < self->link_count; i++) {
+    for (unsigned i = 0; i < self->conn_count; i++) {
         if (self->eager)
-            (void)dial(self, &self->links[i], now_ms);
-        link_check_deadline(&self->links[i], now_ms);
+            (void)dial(self, &self->conns[i], now_ms);
+        endpoint_conn_check_deadline(&self->conns[i], now_ms);
     }
     for (struct list *node; (node = list_pop(&self->ended));)
         call_done(LIST_ENTRY(node, struct client_call, node));
@@ -120,8 +120,8 @@ static struct rpc_limits limits_of(const struct client_config *config)
 
 static void links_init(struct client *self, struct endpoint *endpoints, const bool *bad)
 {
-    for (unsigned i = 0; i < self->link_count; i++)
-        link_init(&self->links[i], &self->hub, &self->link_config, &endpoints[i], bad[i]);
+    for (unsigned i = 0; i < self->conn_count; i++)
+        endpoint_conn_init(&self->conns[i], &self->hub, &self->conn_config, &endpoints[i], bad[i]);
 }
 
 static err endpoints_parse(const struct client_config *config, struct endpoint *endpoints,
@@ -147,11 +147,11 @@ static void client_begin(struct client *self, struct io_loop *loop,
     list_init(&self->sent);
     list_init(&self->ended);
     prng_init(&self->prng, seed_new());
-    self->next_dial = (unsigned)prng_below(&self->prng, self->link_count);
+    self->next_dial = (unsigned)prng_below(&self->prng, self->conn_count);
     self->send_bytes_max = limits.send_bytes_max;
     self->eager = config->eager;
     self->user_agent = config->user_agent ? strdup(config->user_agent) : NULL;
-    self->link_config = (struct link_config){
+    self->conn_config = (struct endpoint_conn_config){
         .protocol = RPC_CLIENT_HTTP2,
         .user_agent = self->user_agent ? bytes_str(self->user_agent) : BYTES_NONE,
         .dial_timeout_ms = config->dial_timeout_ms ? config->dial_timeout_ms : DIAL_TIMEOUT_MS,
@@ -175,9 +175,9 @@ err client_new(struct io_loop *loop, const struct client_config *config, struct 
     CHECK(endpoints && bad && self);
     err e = endpoints_parse(config, endpoints, bad);
     if (err_ok(e)) {
-        self->links = calloc(count, sizeof(*self->links));
-        CHECK(self->links);
-        self->link_count = count;
+        self->conns = calloc(count, sizeof(*self->conns));
+        CHECK(self->conns);
+        self->conn_count = count;
         client_begin(self, loop, config);
         links_init(self, endpoints, bad);
         hub_touch(&self->hub);
@@ -201,13 +201,13 @@ void client_free(struct client *self)
         call_end(LIST_ENTRY(node, struct client_call, node), GRPC_CANCELLED, true,
                  BYTES_LIT("context canceled"));
     }
-    for (unsigned i = 0; i < self->link_count; i++)
-        link_done(&self->links[i]);
+    for (unsigned i = 0; i < self->conn_count; i++)
+        endpoint_conn_done(&self->conns[i]);
     CHECK(list_empty(&self->sent));
     for (struct list *node; (node = list_pop(&self->ended));)
         call_done(LIST_ENTRY(node, struct client_call, node));
     hub_done(&self->hub);
-    free(self->links);
+    free(self->conns);
     free(self->user_agent);
     free(self);
 }
@@ -219,17 +219,17 @@ bool client_looking_up(const struct client *self)
 
 unsigned client_endpoint_count(const struct client *self)
 {
-    return self->link_count;
+    return self->conn_count;
 }
 
 const char *client_endpoint(const struct client *self, unsigned index)
 {
-    CHECK(index < self->link_count);
-    return self->links[index].endpoint.text;
+    CHECK(index < self->conn_count);
+    return self->conns[index].endpoint.text;
 }
 
 const char *client_endpoint_failure(const struct client *self, unsigned index)
 {
-    CHECK(index < self->link_count);
-    return self->links[index].failure;
+    CHECK(index < self->conn_count);
+    return self->conns[index].failure;
 }

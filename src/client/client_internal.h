@@ -10,13 +10,13 @@
 #include "base/buf.h"
 #include "base/prng.h"
 #include "client/client.h"
-#include "client/link.h"
+#include "client/endpoint_conn.h"
 
 struct client {
     struct hub hub;
-    struct link_config link_config;
-    struct link *links;
-    unsigned link_count;
+    struct endpoint_conn_config conn_config;
+    struct endpoint_conn *conns;
+    unsigned conn_count;
     unsigned next;         /* whose turn it is among the connected */
     unsigned next_dial;    /* and among those to be connected */
     uint64_t last_dial_ms; /* when an attempt for any call began; 0: never */
@@ -53,6 +53,6 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
 void call_done(struct client_call *self);
 
 /* The connected endpoint whose turn it is, or the named one; NULL. */
-struct link *client_pick(struct client *self, int endpoint);
+struct endpoint_conn *client_pick(struct client *self, int endpoint);
 /* Why nothing is connected; "" where nothing is known. */
 const char *client_failure(const struct client *self, int endpoint);

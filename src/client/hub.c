@@ -1,6 +1,6 @@
 #include "client/hub.h"
 
-#include "client/link.h"
+#include "client/endpoint_conn.h"
 
 #define SERVICE_ROUNDS_MAX 8
 
@@ -16,7 +16,7 @@ static void sockets_run(struct hub *self)
     list_init(&again);
     while ((socket = io_socket_take_ready(&self->ready)))
         /* One that was reset with bytes still to be read has put itself back already. */
-        if (link_ready(socket->owner) && list_empty(&socket->ready_node))
+        if (endpoint_conn_ready(socket->owner) && list_empty(&socket->ready_node))
             list_push(&again, &socket->ready_node);
     for (struct list *node; (node = list_pop(&again));)
         list_push(&self->ready, node);
@@ -24,8 +24,8 @@ static void sockets_run(struct hub *self)
 
 static void output_run(struct hub *self)
 {
-    LIST_FOREACH (node, &self->links)
-        link_flush(LIST_ENTRY(node, struct link, hub_node));
+    LIST_FOREACH (node, &self->conns)
+        endpoint_conn_flush(LIST_ENTRY(node, struct endpoint_conn, hub_node));
 }
 
 static bool run(void *ctx)
@@ -64,7 +64,7 @@ void hub_init(struct hub *self, struct io_loop *loop, const struct rpc_limits *l
                          .ctx = ctx,
                          .stage = {.run = run, .ctx = self}};
     list_init(&self->ready);
-    list_init(&self->links);
+    list_init(&self->conns);
     list_init(&self->lookups);
     list_init(&self->stage.node);
     io_timer_init(&self->timer, on_timer, self);

@@ -19,7 +19,7 @@ struct hub {
     struct rpc_pool *pool;
     struct io_workers *workers; /* made when a name is looked up */
     struct list ready;          /* sockets */
-    struct list links;
+    struct list conns;
     struct list lookups; /* under way; each outlives what asked for it */
     struct io_stage stage;
     struct io_timer timer;
@@ -31,7 +31,7 @@ struct hub {
 
 void hub_init(struct hub *self, struct io_loop *loop, const struct rpc_limits *limits,
               void (*service)(void *ctx), void *ctx);
-/* Every link is done before. */
+/* Every connection is done before. */
 void hub_done(struct hub *self);
 /* The service runs in this pass or the next. */
 void hub_touch(struct hub *self);

@@ -1,12 +1,12 @@
 #include "client/page.h"
 
-#include "client/link.h"
+#include "client/endpoint_conn.h"
 
 #include <string.h>
 
 struct get {
     struct hub hub;
-    struct link link;
+    struct endpoint_conn conn;
     struct arena *arena;
     const struct client_page_request *request;
     uint64_t deadline_ms;
@@ -80,7 +80,7 @@ static void start(struct get *self, uint64_t now_ms)
     };
     struct http_fetch *started;
     self->started = true;
-    err e = http_fetch_start(self->link.rpc, &fetch, &handler, self, &started);
+    err e = http_fetch_start(self->conn.rpc, &fetch, &handler, self, &started);
     if (!err_ok(e))
         get_end(self, e, "EOF");
 }
@@ -91,13 +91,13 @@ static void service(void *ctx)
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     if (self->over)
         return;
-    link_check_deadline(&self->link, now_ms);
+    endpoint_conn_check_deadline(&self->conn, now_ms);
     if (self->started && !self->headed && now_ms >= self->deadline_ms)
         get_end(self, ERR_TIMED_OUT, fetch_failure(ERR_TIMED_OUT));
-    else if (link_usable(&self->link) && !self->started)
+    else if (endpoint_conn_usable(&self->conn) && !self->started)
         start(self, now_ms);
-    else if (self->link.state == LINK_IDLE && self->link.failure[0])
-        get_end(self, self->link.failed, self->link.failure);
+    else if (self->conn.state == ENDPOINT_CONN_IDLE && self->conn.failure[0])
+        get_end(self, self->conn.failed, self->conn.failure);
     if (!self->headed)
         hub_wake_at(&self->hub, self->deadline_ms);
 }
@@ -106,19 +106,19 @@ static err get_run(struct io_loop *loop, struct endpoint *endpoint, struct get *
 {
     const struct rpc_limits limits = rpc_limits_default();
     const char *user_agent = self->request->user_agent;
-    const struct link_config config = {
+    const struct endpoint_conn_config config = {
         .protocol = RPC_CLIENT_HTTP1,
         .user_agent = user_agent ? bytes_str(user_agent) : BYTES_NONE,
         .dial_timeout_ms = self->request->timeout_ms,
     };
     self->deadline_ms = io_loop_now_ms(loop) + self->request->timeout_ms;
     hub_init(&self->hub, loop, &limits, service, self);
-    link_init(&self->link, &self->hub, &config, endpoint, false);
-    link_connect(&self->link);
+    endpoint_conn_init(&self->conn, &self->hub, &config, endpoint, false);
+    endpoint_conn_connect(&self->conn);
     hub_touch(&self->hub);
     while (!self->over)
         io_loop_run(loop);
-    link_done(&self->link);
+    endpoint_conn_done(&self->conn);
     hub_done(&self->hub);
     return self->result;
 }

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/pause.h"
-#include "mvcc/store_state.h"
+#include "mvcc/store_internal.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 #include "mvcc/store_checkpoint.h"
 
 #include "base/check.h"
-#include "mvcc/store_state.h"
+#include "mvcc/store_internal.h"
 
 enum source_kind { SOURCE_HEADS, SOURCE_ENTRIES, SOURCE_ENDED };
 

@@ -9,7 +9,7 @@
  * the store outlives it.
  * Thread: init and done, any one; the source's functions, the store thread. */
 struct mvcc_checkpoint_source {
-    struct checkpoint_source source; /* for stage_store_set_source */
+    struct checkpoint_source source; /* for storage_store_set_source */
     const struct mvcc_store *store;
     struct epoch *epoch;
     int kind;       /* of the items that come next */

@@ -1,4 +1,4 @@
-/* Compaction: from the request to dead bits. The phases are drawn in store_state.h.
+/* Compaction: from the request to dead bits. The phases are drawn in store_internal.h.
  *
  * 1. Nothing that a view, a guard's or a pin's holder may still read is marked: the floor is
  *    computed only after the guards of views older than the compaction are gone, since such a
@@ -19,7 +19,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/store.h"
-#include "mvcc/store_state.h"
+#include "mvcc/store_internal.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 #include "mvcc/store_import.h"
 
 #include "base/check.h"
-#include "mvcc/store_state.h"
+#include "mvcc/store_internal.h"
 
 static void import_append(struct mvcc_store *self, struct mvcc_record *record)
 {

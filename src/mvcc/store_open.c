@@ -2,7 +2,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/store.h"
-#include "mvcc/store_state.h"
+#include "mvcc/store_internal.h"
 
 void mvcc_store_load_head(struct mvcc_store *self, struct bytes key, const struct mvcc_head *head)
 {

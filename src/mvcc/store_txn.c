@@ -1,7 +1,7 @@
 /* Transactions: each change becomes a record in the tail, then a head in the index. */
 #include "base/check.h"
 #include "mvcc/store.h"
-#include "mvcc/store_state.h"
+#include "mvcc/store_internal.h"
 
 void mvcc_txn_begin(struct mvcc_store *self)
 {

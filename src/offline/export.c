@@ -58,9 +58,9 @@ static err settings(struct exporting *self)
 static err is_member(struct exporting *self)
 {
     uint64_t index;
-    err e = stage_store_find(offline_fs(),
-                             arena_printf(self->arena, "%s/member/store", self->options->data_dir),
-                             UINT64_MAX, &index);
+    err e = storage_store_find(
+        offline_fs(), arena_printf(self->arena, "%s/member/store", self->options->data_dir),
+        UINT64_MAX, &index);
     if (err_ok(e))
         return OK;
     *self->ret_reason =
@@ -97,10 +97,10 @@ static void close_member(struct exporting *self)
     io_workers_free(self->workers);
     if (!self->booted)
         return;
-    struct stage_store *stage = self->boot.store.stage;
+    struct storage_store *storage = self->boot.store.storage;
     boot_done(&self->boot);
     epoch_done(&self->epoch);
-    stage_store_free(stage);
+    storage_store_free(storage);
 }
 
 /* ── snap/db ────────────────────────────────────────────────────────────────────────────────── */
@@ -197,7 +197,7 @@ static err write_record(struct exporting *self)
     if (self->boot.log_recovery.snapshot.index == start->applied_index)
         return OK;
     TRY(raft_codec_conf_state_encode(&start->conf, &conf));
-    struct stage_log_batch *batch = stage_log_batch_new(0);
+    struct storage_log_batch *batch = storage_log_batch_new(0);
     batch->id = 1;
     batch->term = start->hard_state.term;
     batch->must_sync = batch->has_state = batch->has_snapshot = true;
@@ -206,7 +206,7 @@ static err write_record(struct exporting *self)
         batch->state.commit = start->applied_index;
     batch->snapshot = (struct wal_snapshot){
         .index = start->applied_index, .term = start->applied_term, .conf_state = buf_bytes(&conf)};
-    stage_log_write_now(self->boot.log, batch, &self->log_completions);
+    storage_log_write_now(self->boot.log, batch, &self->log_completions);
     return OK;
 }
 

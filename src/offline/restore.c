@@ -6,10 +6,10 @@
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
 #include "server/founding.h"
-#include "stage/log.h"
-#include "stage/store_build.h"
 #include "state/auth.h"
 #include "state/ids.h"
+#include "storage/log.h"
+#include "storage/store_build.h"
 #include "wal/raft_codec.h"
 
 #include <limits.h>
@@ -223,10 +223,10 @@ static err bump_revision(struct restoring *self, struct mvcc_store *store)
                                     bytes_of(revision, sizeof(revision)));
 }
 
-static err fill_store(struct restoring *self, struct stage_build *build)
+static err fill_store(struct restoring *self, struct storage_build *build)
 {
     struct bolt_fault fault = {0};
-    err e = stage_build_load(build, &self->file.bolt, true, &fault);
+    err e = storage_build_load(build, &self->file.bolt, true, &fault);
     if (err_is(e, ERR_DISK_FULL) || err_is(e, ERR_IO))
         return refuse(self, e, arena_printf(self->arena, "cannot write %s", self->unfinished));
     if (e.code) {
@@ -236,30 +236,30 @@ static err fill_store(struct restoring *self, struct stage_build *build)
                                          fault.what ? fault.what : err_text(e));
         return e;
     }
-    struct mvcc_store *store = stage_build_store(build);
+    struct mvcc_store *store = storage_build_store(build);
     e = put_members(self, store);
     if (err_ok(e) && self->options->bump_revision)
         e = bump_revision(self, store);
     if (err_ok(e))
-        e = stage_build_end(build, TERM, buf_bytes(&self->conf_state));
+        e = storage_build_end(build, TERM, buf_bytes(&self->conf_state));
     return e.code && !*self->ret_reason ? refuse(self, e, "cannot write the store") : e;
 }
 
 static err make_store(struct restoring *self)
 {
-    struct stage_build *build;
-    const struct stage_build_config config = {
+    struct storage_build *build;
+    const struct storage_build_config config = {
         .fs = offline_fs(),
         .parent = arena_printf(self->arena, "%s/store", self->unfinished),
         .index = self->founding.members->count,
         .owner = {.cluster_id = self->founding.cluster_id, .member_id = self->founding.member_id},
         .seed = seed_new(),
         .fatal = offline_disk_failed};
-    err e = stage_build_begin(&config, &build);
+    err e = storage_build_begin(&config, &build);
     if (e.code)
         return refuse(self, e, "cannot write the store");
     e = fill_store(self, build);
-    stage_build_free(build);
+    storage_build_free(build);
     return e;
 }
 
@@ -282,13 +282,13 @@ static err make_log(struct restoring *self)
     size_t count = founding->members->count;
     const struct wal_snapshot snapshot = {
         .index = count, .term = TERM, .conf_state = buf_bytes(&self->conf_state)};
-    const struct stage_log_bootstrap bootstrap = {
+    const struct storage_log_bootstrap bootstrap = {
         .metadata = founding_metadata(founding->member_id, founding->cluster_id, self->arena),
         .state = {.term = TERM, .vote = founding->members->members[0].id, .commit = count},
         .snapshot = &snapshot};
-    const struct stage_log_config config = {
+    const struct storage_log_config config = {
         .fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
-    err e = stage_log_create(&config, &bootstrap);
+    err e = storage_log_create(&config, &bootstrap);
     return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", self->wal)) : OK;
 }
 

@@ -4,7 +4,7 @@
 #include "bolt/writer.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
-#include "stage/store.h"
+#include "storage/store.h"
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -30,8 +30,8 @@ err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind 
                   const char **ret_reason)
 {
     uint64_t index;
-    if (err_ok(stage_store_find(&io_fs_real, arena_printf(arena, "%s/member/store", data_dir),
-                                UINT64_MAX, &index))) {
+    if (err_ok(storage_store_find(&io_fs_real, arena_printf(arena, "%s/member/store", data_dir),
+                                  UINT64_MAX, &index))) {
         *ret_kind = DATA_DIR_OURS;
         return OK;
     }

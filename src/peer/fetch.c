@@ -10,12 +10,12 @@
 
 struct peer_fetch {
     struct peer_fetch_config config;
-    struct link_net net;
+    struct peer_conn_net net;
     struct io_stage input_stage, output_stage;
     struct io_timer timer; /* of the URL that is being asked */
     char **urls;
     size_t url_count, url_at;
-    struct peer_link *link;
+    struct peer_conn *conn;
     struct buf answer;
     struct arena arena;
     err error; /* of the last that answered wrongly; else ERR_UNREACHABLE */
@@ -28,8 +28,8 @@ static void peer_fetch_free(struct peer_fetch *self)
     io_loop_timer_stop(self->config.loop, &self->timer);
     io_loop_stage_remove(self->config.loop, &self->input_stage);
     io_loop_stage_remove(self->config.loop, &self->output_stage);
-    peer_link_close(TAKE(self->link));
-    peer_link_net_done(&self->net);
+    peer_conn_close(TAKE(self->conn));
+    peer_conn_net_done(&self->net);
     for (size_t i = 0; i < self->url_count; i++)
         free(self->urls[i]);
     free(self->urls);
@@ -44,29 +44,29 @@ static void url_failed(struct peer_fetch *self, err why)
 {
     if (!err_is(why, ERR_UNREACHABLE))
         self->error = why;
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     self->url_at++;
     ask_next(self);
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct peer_fetch *self = ctx;
     static const char *const paths[] = {[PEER_FETCH_MEMBERS] = "/members",
                                         [PEER_FETCH_VERSION] = "/version",
                                         [PEER_FETCH_DOWNGRADE] = "/downgrade/enabled"};
     buf_clear(&self->answer);
-    err e = peer_link_fetch(
-        link, &(struct http_fetch_start){.method = BYTES_LIT("GET"),
+    err e = peer_conn_fetch(
+        conn, &(struct http_fetch_start){.method = BYTES_LIT("GET"),
                                          .target = bytes_str(paths[self->config.what]),
                                          .timeout_ms = self->config.timeout_ms});
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct peer_fetch *self = ctx;
-    if (self->link == link && !err_ok(buf_append(&self->answer, piece)))
+    if (self->conn == conn && !err_ok(buf_append(&self->answer, piece)))
         url_failed(self, ERR_SYNTAX);
 }
 
@@ -82,9 +82,9 @@ static uint64_t index_parse(struct bytes text)
     return index;
 }
 
-static err parse(struct peer_fetch *self, struct peer_link *link, struct peer_fetch_result *result)
+static err parse(struct peer_fetch *self, struct peer_conn *conn, struct peer_fetch_result *result)
 {
-    if (peer_link_status(link) != 200)
+    if (peer_conn_status(conn) != 200)
         return ERR_MISMATCH;
     if (self->config.what == PEER_FETCH_VERSION)
         return peer_version_parse(buf_bytes(&self->answer), result);
@@ -94,38 +94,38 @@ static err parse(struct peer_fetch *self, struct peer_link *link, struct peer_fe
                    ? OK
                    : ERR_SYNTAX;
     }
-    TRY(id_parse(peer_link_header(link, "X-Etcd-Cluster-ID"), &result->cluster_id));
-    result->applied_index = index_parse(peer_link_header(link, "X-Raft-Index"));
+    TRY(id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &result->cluster_id));
+    result->applied_index = index_parse(peer_conn_header(conn, "X-Raft-Index"));
     return peer_members_parse(buf_bytes(&self->answer), &self->arena, &result->members,
                               &result->member_count);
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct peer_fetch *self = ctx;
-    if (self->link != link || !err_ok(result))
+    if (self->conn != conn || !err_ok(result))
         return; /* closed comes next */
     struct peer_fetch_result found = {.url = self->urls[self->url_at]};
-    err e = parse(self, link, &found);
+    err e = parse(self, conn, &found);
     if (!err_ok(e)) {
         url_failed(self, e);
         return;
     }
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     self->over = true;
     self->config.done(self->config.ctx, OK, &found);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct peer_fetch *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    self->link = NULL;
+    self->conn = NULL;
     url_failed(self, ERR_UNREACHABLE);
 }
 
-static const struct peer_link_owner owner = {
+static const struct peer_conn_owner owner = {
     .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 static void ask_next(struct peer_fetch *self)
@@ -137,7 +137,7 @@ static void ask_next(struct peer_fetch *self)
             self->error = e;
             continue;
         }
-        self->link = peer_link_dial(&self->net, &(struct peer_link_dial){
+        self->conn = peer_conn_dial(&self->net, &(struct peer_conn_dial){
                                                     .url = &url,
                                                     .dial_timeout_ms = self->config.timeout_ms,
                                                     .read_timeout_ms = self->config.timeout_ms,
@@ -166,14 +166,14 @@ static void fire(void *ctx)
 static bool run_input(void *ctx)
 {
     struct peer_fetch *self = ctx;
-    return peer_link_net_input(&self->net);
+    return peer_conn_net_input(&self->net);
 }
 
 /* The last of a pass: here it may end its own life. */
 static bool run_output(void *ctx)
 {
     struct peer_fetch *self = ctx;
-    bool more = peer_link_net_output(&self->net);
+    bool more = peer_conn_net_output(&self->net);
     if (!self->over)
         return more;
     peer_fetch_free(self);
@@ -205,7 +205,7 @@ err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch *
     buf_init(&self->answer, ANSWER_BYTES_MAX);
     arena_init(&self->arena, ARENA_BLOCK_BYTES);
     struct rpc_limits limits = rpc_limits_default();
-    peer_link_net_init(&self->net, config->loop, config->workers, &limits);
+    peer_conn_net_init(&self->net, config->loop, config->workers, &limits);
     self->net.write_timeout_ms = config->timeout_ms;
     self->input_stage =
         (struct io_stage){.order = PEERS_STAGE_INPUT, .run = run_input, .ctx = self};

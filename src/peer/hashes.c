@@ -27,7 +27,7 @@ struct hash_question {
     int64_t revision;
     char **urls;
     size_t url_count, url_at;
-    struct peer_link *link;
+    struct peer_conn *conn;
     struct buf answer;
 };
 
@@ -44,7 +44,7 @@ static void question_free(struct hash_question *self)
 {
     self->hashes->asked_count--;
     list_remove(&self->node);
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     for (size_t i = 0; i < self->url_count; i++)
         free(self->urls[i]);
     free(self->urls);
@@ -60,7 +60,7 @@ static void question_end(struct hash_question *self, err error, const struct pee
     peers->handler.hash_answered(peers->ctx, number, error, hash);
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct hash_question *self = ctx;
     struct peers *peers = self->hashes->peers;
@@ -68,7 +68,7 @@ static void on_opened(void *ctx, struct peer_link *link)
     char body[48];
     int n = snprintf(body, sizeof(body), "{\"revision\":%" PRId64 "}", self->revision);
     buf_clear(&self->answer);
-    err e = peer_link_fetch(link, &(struct http_fetch_start){.method = BYTES_LIT("GET"),
+    err e = peer_conn_fetch(conn, &(struct http_fetch_start){.method = BYTES_LIT("GET"),
                                                              .target = BYTES_LIT(PATH),
                                                              .headers = headers,
                                                              .header_count = peer_request_headers(
@@ -78,10 +78,10 @@ static void on_opened(void *ctx, struct peer_link *link)
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct hash_question *self = ctx;
-    if (self->link == link && !err_ok(buf_append(&self->answer, piece)))
+    if (self->conn == conn && !err_ok(buf_append(&self->answer, piece)))
         buf_clear(&self->answer); /* too long for an answer: what is left of it does not parse */
 }
 
@@ -105,28 +105,28 @@ static err read_answer(const struct hash_question *self, unsigned status,
 
 static void ask_next(struct hash_question *self);
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct hash_question *self = ctx;
     struct peer_hash hash = {0};
-    if (self->link != link || !err_ok(result))
+    if (self->conn != conn || !err_ok(result))
         return; /* closed comes next */
-    err e = read_answer(self, peer_link_status(link), &hash);
+    err e = read_answer(self, peer_conn_status(conn), &hash);
     question_end(self, e, &hash);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct hash_question *self = ctx;
     (void)why;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    self->link = NULL;
+    self->conn = NULL;
     self->url_at++;
     ask_next(self);
 }
 
-static const struct peer_link_owner owner = {
+static const struct peer_conn_owner owner = {
     .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 /* May end the question. */
@@ -137,8 +137,8 @@ static void ask_next(struct hash_question *self)
         struct peer_url url;
         if (!err_ok(peer_url_init(&url, self->urls[self->url_at])))
             continue;
-        self->link = peer_link_dial(
-            &peers->net, &(struct peer_link_dial){.url = &url,
+        self->conn = peer_conn_dial(
+            &peers->net, &(struct peer_conn_dial){.url = &url,
                                                   .dial_timeout_ms = peers->dial_timeout_ms,
                                                   .read_timeout_ms = peers->read_timeout_ms,
                                                   .owner = &owner,

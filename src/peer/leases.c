@@ -43,8 +43,8 @@ struct question {
 
 struct line {
     struct peer_leases *leases;
-    uint64_t peer_id; /* of the link */
-    struct peer_link *link;
+    uint64_t peer_id; /* of the connection */
+    struct peer_conn *conn;
     size_t url_at;
     struct question *question;
     struct buf answer;
@@ -113,15 +113,15 @@ static void send_question(struct line *self)
     if (!alive) /* LeaseInternalRequest around LeaseTimeToLiveRequest */
         body = bytes_of(wrapped, (size_t)(wire_put_message_field(wrapped, 1, body) - wrapped));
     buf_clear(&self->answer);
-    err e = peer_link_fetch(
-        self->link, &(struct http_fetch_start){
+    err e = peer_conn_fetch(
+        self->conn, &(struct http_fetch_start){
                         .method = BYTES_LIT("POST"),
                         .target = alive ? BYTES_LIT("/leases") : BYTES_LIT("/leases/internal"),
                         .headers = headers,
                         .header_count = peer_request_headers(peers, NULL, PROTOBUF, headers),
                         .body = body,
                         .timeout_ms = peers->read_timeout_ms});
-    CHECK(err_ok(e)); /* only a usable link comes here */
+    CHECK(err_ok(e)); /* only a usable connection comes here */
 }
 
 static err read_alive(struct bytes body, struct arena *arena, struct replica_lease_answer *answer)
@@ -163,42 +163,42 @@ static err read_answer(struct question *question, unsigned status, struct bytes 
     return e;
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
-    (void)link;
+    (void)conn;
     line_run(ctx);
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct line *self = ctx;
-    if (self->link != link || err_ok(buf_append(&self->answer, piece)))
+    if (self->conn != conn || err_ok(buf_append(&self->answer, piece)))
         return;
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     if (self->question)
         line_end(self, ERR_LIMIT);
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct line *self = ctx;
-    if (self->link != link || !self->question)
+    if (self->conn != conn || !self->question)
         return;
-    line_end(self, err_ok(result) ? read_answer(self->question, peer_link_status(link),
+    line_end(self, err_ok(result) ? read_answer(self->question, peer_conn_status(conn),
                                                 buf_bytes(&self->answer))
                                   : result);
-    if (!err_ok(result) || !peer_link_usable(link))
-        peer_link_close(TAKE(self->link));
+    if (!err_ok(result) || !peer_conn_usable(conn))
+        peer_conn_close(TAKE(self->conn));
     line_run(self);
     widen(self->leases);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct line *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    self->link = NULL;
+    self->conn = NULL;
     if (self->question) {
         struct peer *peer = peers_find(self->leases->peers, self->peer_id);
         if (peer)
@@ -208,14 +208,14 @@ static void on_closed(void *ctx, struct peer_link *link, err why)
     line_run(self);
 }
 
-static const struct peer_link_owner owner = {
+static const struct peer_conn_owner owner = {
     .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 static void line_dial(struct line *self)
 {
     struct peer *peer = peers_find(self->leases->peers, self->question->what.leader_id);
     self->peer_id = self->question->what.leader_id;
-    self->link = peer ? peer_dial(peer, &self->url_at, &owner, self) : NULL;
+    self->conn = peer ? peer_dial(peer, &self->url_at, &owner, self) : NULL;
 }
 
 static void line_run(struct line *self)
@@ -229,12 +229,12 @@ static void line_run(struct line *self)
             leases->queued--;
             self->question = LIST_ENTRY(node, struct question, node);
         }
-        if (self->link && self->peer_id != self->question->what.leader_id)
-            peer_link_close(TAKE(self->link));
-        if (!self->link)
+        if (self->conn && self->peer_id != self->question->what.leader_id)
+            peer_conn_close(TAKE(self->conn));
+        if (!self->conn)
             line_dial(self);
-        if (self->link) {
-            if (peer_link_usable(self->link))
+        if (self->conn) {
+            if (peer_conn_usable(self->conn))
                 send_question(self);
             return;
         }
@@ -257,7 +257,7 @@ static void give_up_others(struct peer_leases *self, uint64_t leader_id)
         struct line *line = &self->lines[i];
         if (!line->question || line->question->what.leader_id == leader_id)
             continue;
-        peer_link_close(TAKE(line->link));
+        peer_conn_close(TAKE(line->conn));
         line_end(line, ERR_UNREACHABLE);
     }
 }
@@ -282,7 +282,7 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
     /* Those that have a connection, and the first few. */
     for (unsigned i = 0; i < LINES_MAX && leases->queued; i++) {
         struct line *line = &leases->lines[i];
-        if (!line->question && (i < LINES || line->link))
+        if (!line->question && (i < LINES || line->conn))
             line_run(line);
     }
 }
@@ -303,8 +303,8 @@ void peer_leases_sweep(struct peer_leases *self)
     uint64_t now_ms = io_loop_now_ms(self->peers->loop);
     for (unsigned i = 0; i < LINES_MAX; i++) {
         struct line *line = &self->lines[i];
-        if (line->link && !line->question && now_ms - line->idle_since_ms > LINE_IDLE_MS)
-            peer_link_close(TAKE(line->link));
+        if (line->conn && !line->question && now_ms - line->idle_since_ms > LINE_IDLE_MS)
+            peer_conn_close(TAKE(line->conn));
     }
 }
 
@@ -478,7 +478,7 @@ static void questions_free(struct list *list)
 void peer_leases_free(struct peer_leases *self)
 {
     for (unsigned i = 0; i < LINES_MAX; i++) {
-        peer_link_close(TAKE(self->lines[i].link));
+        peer_conn_close(TAKE(self->lines[i].conn));
         free(self->lines[i].question);
         buf_done(&self->lines[i].answer);
     }

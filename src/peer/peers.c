@@ -238,29 +238,29 @@ void peers_set_members(struct peers *self, const struct membership *members)
             set_member(self, &members->members[i]);
 }
 
-static struct peer_link *dial(struct peer *self, uint64_t read_timeout_ms, size_t *ret_url_at,
-                              const struct peer_link_owner *owner, void *ctx)
+static struct peer_conn *dial(struct peer *self, uint64_t read_timeout_ms, size_t *ret_url_at,
+                              const struct peer_conn_owner *owner, void *ctx)
 {
     struct peers *peers = self->peers;
     if (self->url_count == 0)
         return NULL;
     *ret_url_at = self->url_at;
-    return peer_link_dial(&peers->net,
-                          &(struct peer_link_dial){.url = &self->urls[self->url_at],
+    return peer_conn_dial(&peers->net,
+                          &(struct peer_conn_dial){.url = &self->urls[self->url_at],
                                                    .dial_timeout_ms = peers->dial_timeout_ms,
                                                    .read_timeout_ms = read_timeout_ms,
                                                    .owner = owner,
                                                    .ctx = ctx});
 }
 
-struct peer_link *peer_dial(struct peer *self, size_t *ret_url_at,
-                            const struct peer_link_owner *owner, void *ctx)
+struct peer_conn *peer_dial(struct peer *self, size_t *ret_url_at,
+                            const struct peer_conn_owner *owner, void *ctx)
 {
     return dial(self, self->peers->read_timeout_ms, ret_url_at, owner, ctx);
 }
 
-struct peer_link *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
-                                     const struct peer_link_owner *owner, void *ctx)
+struct peer_conn *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
+                                     const struct peer_conn_owner *owner, void *ctx)
 {
     return dial(self, 0, ret_url_at, owner, ctx);
 }
@@ -467,7 +467,7 @@ void peers_send(struct peers *self, const struct raft_message *messages, size_t 
         for (unsigned i = 0; i < PEER_WAYS; i++)
             stream_out_flush(&peer->out[i]);
     }
-    (void)peer_link_net_output(&self->net); /* what is left goes in the output stage */
+    (void)peer_conn_net_output(&self->net); /* what is left goes in the output stage */
 }
 
 /* ---- Passes ----------------------------------------------------------------------------- */
@@ -478,7 +478,7 @@ static bool run_input(void *ctx)
     deliver_reports(self);
     peer_leases_deliver(self->leases);
     peer_questions_deliver(self->questions);
-    bool more = peer_link_net_input(&self->net);
+    bool more = peer_conn_net_input(&self->net);
     deliver_reports(self);
     peer_leases_deliver(self->leases);
     peer_questions_deliver(self->questions);
@@ -488,7 +488,7 @@ static bool run_input(void *ctx)
 static bool run_output(void *ctx)
 {
     struct peers *self = ctx;
-    bool more = peer_link_net_output(&self->net);
+    bool more = peer_conn_net_output(&self->net);
     return more || self->reports_due;
 }
 
@@ -517,7 +517,7 @@ static void swept(void *ctx)
 
 void peers_accept(struct peers *self, int fd)
 {
-    (void)peer_link_accept(&self->net, fd);
+    (void)peer_conn_accept(&self->net, fd);
 }
 
 /* ---- Life ------------------------------------------------------------------------------- */
@@ -580,7 +580,7 @@ err peers_new(const struct peers_config *config, const struct peers_handler *han
     self->handler = *handler;
     self->ctx = ctx;
     struct rpc_limits limits = peer_limits();
-    peer_link_net_init(&self->net, self->loop, config->workers, &limits);
+    peer_conn_net_init(&self->net, self->loop, config->workers, &limits);
     self->net.handler = &peer_serve_handler;
     self->net.swept = swept;
     self->net.ctx = self;
@@ -616,7 +616,7 @@ void peers_free(struct peers *self)
     peer_leases_free(self->leases);
     peer_questions_free(self->questions);
     peer_hashes_free(self->hashes);
-    peer_link_net_done(&self->net);
+    peer_conn_net_done(&self->net);
     free(self->urls_text);
     free(self);
 }
@@ -631,7 +631,7 @@ void peers_shutdown(struct peers *self)
             stream_out_end(&peer->out[i]);
         }
     }
-    (void)peer_link_net_output(&self->net);
+    (void)peer_conn_net_output(&self->net);
 }
 
 /* ---- Looking in ------------------------------------------------------------------------- */

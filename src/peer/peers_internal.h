@@ -9,7 +9,7 @@
  *     questions.c promotions, downgrades */
 #pragma once
 
-#include "peer/link.h"
+#include "peer/peer_conn.h"
 #include "peer/peer_metrics.h"
 #include "peer/peers.h"
 #include "peer/served.h"
@@ -38,8 +38,8 @@ struct snapshot_out;
 struct stream_in {
     struct peer *peer;
     enum peer_way way;
-    struct peer_link *link; /* NULL: waiting to dial again */
-    size_t url_at;          /* of the link */
+    struct peer_conn *conn; /* NULL: waiting to dial again */
+    size_t url_at;          /* of the connection */
     struct stream_decoder *decoder;
     struct buf answer; /* the text of a refusal */
     struct io_timer timer;
@@ -74,7 +74,7 @@ struct peer_post {
 
 struct poster {
     struct peer *peer;
-    struct peer_link *link;
+    struct peer_conn *conn;
     size_t url_at;
     struct peer_post *post; /* being sent */
     struct buf answer;
@@ -86,7 +86,7 @@ enum probe_step { PROBE_IDLE, PROBE_CLOCK, PROBE_VERSION };
 
 struct probe {
     struct peer *peer;
-    struct peer_link *link;
+    struct peer_conn *conn;
     size_t url_at;
     struct io_timer timer;
     enum probe_step step;
@@ -131,7 +131,7 @@ struct peer {
 struct peers {
     struct peers_handler handler;
     void *ctx;
-    struct link_net net;
+    struct peer_conn_net net;
     struct io_loop *loop;
     uint64_t member_id, cluster_id;
     char id_text[ID_TEXT_MAX];
@@ -183,11 +183,11 @@ void peer_refused(struct peer *self, const char *way, unsigned status, struct by
 /* Something works again: failures will be said anew. */
 void peer_works(struct peer *self);
 void peer_failed(struct peer *self, const char *way, err why);
-struct peer_link *peer_dial(struct peer *self, size_t *ret_url_at,
-                            const struct peer_link_owner *owner, void *ctx);
+struct peer_conn *peer_dial(struct peer *self, size_t *ret_url_at,
+                            const struct peer_conn_owner *owner, void *ctx);
 /* For a body that takes its time: no answer is missed meanwhile. */
-struct peer_link *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
-                                     const struct peer_link_owner *owner, void *ctx);
+struct peer_conn *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
+                                     const struct peer_conn_owner *owner, void *ctx);
 
 /* ── ident.c ── */
 /* Major and minor of a version with whatever follows. Fails: ERR_SYNTAX. */

@@ -3,7 +3,7 @@
  * of messages, and its peer reported unreachable. So is one that has waited for longer than a post
  * may take: to a member that was cut off the queue would bring requests that have long failed.
  *
- *     IDLE ─ queue ─> has a post ─┬─ link usable ──────────> fetch ─> fetched ─> IDLE or next
+ *     IDLE ─ queue ─> has a post ─┬─ connection usable ──────────> fetch ─> fetched ─> IDLE or next
  *                                 └─ dial ─> opened ─────────┘  └─ closed: the post is lost */
 #include "peer/peers_internal.h"
 
@@ -42,8 +42,8 @@ static void send_post(struct poster *self)
     struct http_header headers[REQUEST_HEADERS_MAX];
     buf_clear(&self->answer);
     self->answered = false;
-    err e = peer_link_fetch(
-        self->link,
+    err e = peer_conn_fetch(
+        self->conn,
         &(struct http_fetch_start){
             .method = BYTES_LIT("POST"),
             .target = BYTES_LIT("/raft"),
@@ -51,26 +51,26 @@ static void send_post(struct poster *self)
             .header_count = peer_request_headers(peers, NULL, "application/protobuf", headers),
             .body = bytes_of(self->post->data, self->post->len),
             .timeout_ms = peers->dial_timeout_ms + peers->read_timeout_ms});
-    CHECK(err_ok(e)); /* only a usable link comes here */
+    CHECK(err_ok(e)); /* only a usable connection comes here */
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct poster *self = ctx;
     poster_run(self);
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct poster *self = ctx;
     (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct poster *self = ctx;
     struct peer *peer = self->peer;
-    unsigned status = peer_link_status(link);
+    unsigned status = peer_conn_status(conn);
     if (!self->post)
         return;
     if (err_ok(result) && status == 204) {
@@ -78,24 +78,24 @@ static void on_fetched(void *ctx, struct peer_link *link, err result)
         peer_works(peer);
     } else {
         uint64_t theirs = 0;
-        (void)id_parse(peer_link_header(link, "X-Etcd-Cluster-ID"), &theirs).code;
+        (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
         if (err_ok(result))
             peer_refused(peer, "pipeline", status, buf_bytes(&self->answer), theirs);
         post_lost(self, err_ok(result) ? ERR_REFUSED : result);
     }
-    if (!err_ok(result) || !peer_link_usable(link)) {
-        self->link = NULL;
-        peer_link_close(link);
+    if (!err_ok(result) || !peer_conn_usable(conn)) {
+        self->conn = NULL;
+        peer_conn_close(conn);
     }
     poster_run(self);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct poster *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    self->link = NULL;
+    self->conn = NULL;
     if (self->post) { /* else it was only kept for the next */
         peer_url_failed(self->peer, self->url_at);
         post_lost(self, why);
@@ -103,7 +103,7 @@ static void on_closed(void *ctx, struct peer_link *link, err why)
     poster_run(self);
 }
 
-static const struct peer_link_owner owner = {
+static const struct peer_conn_owner owner = {
     .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 static void poster_run(struct poster *self)
@@ -119,11 +119,11 @@ static void poster_run(struct poster *self)
         if (now_ms - self->post->since_ms > peer->peers->read_timeout_ms)
             post_lost(self, ERR_TIMEOUT);
     }
-    if (!self->link)
-        self->link = peer_dial(peer, &self->url_at, &owner, self);
-    if (!self->link)
+    if (!self->conn)
+        self->conn = peer_dial(peer, &self->url_at, &owner, self);
+    if (!self->conn)
         post_lost(self, ERR_UNREACHABLE);
-    else if (peer_link_usable(self->link))
+    else if (peer_conn_usable(self->conn))
         send_post(self);
 }
 
@@ -133,7 +133,7 @@ static struct poster *find_idle(struct peer *peer)
     struct poster *found = NULL;
     for (unsigned i = 0; i < POSTERS; i++) {
         struct poster *poster = &peer->posters[i];
-        if (!poster->post && (!found || (poster->link && !found->link)))
+        if (!poster->post && (!found || (poster->conn && !found->conn)))
             found = poster;
     }
     return found;
@@ -175,8 +175,8 @@ void pipeline_sweep(struct peer *peer)
     uint64_t now_ms = io_loop_now_ms(peer->peers->loop);
     for (unsigned i = 0; i < POSTERS; i++) {
         struct poster *poster = &peer->posters[i];
-        if (!poster->post && poster->link && now_ms - poster->idle_since_ms > POSTER_IDLE_MS)
-            peer_link_close(TAKE(poster->link));
+        if (!poster->post && poster->conn && now_ms - poster->idle_since_ms > POSTER_IDLE_MS)
+            peer_conn_close(TAKE(poster->conn));
     }
 }
 
@@ -193,7 +193,7 @@ void pipeline_done(struct peer *peer)
 {
     for (unsigned i = 0; i < POSTERS; i++) {
         struct poster *poster = &peer->posters[i];
-        peer_link_close(TAKE(poster->link));
+        peer_conn_close(TAKE(poster->conn));
         free(TAKE(poster->post));
         buf_done(&poster->answer);
     }

@@ -20,20 +20,20 @@ static void ask(struct probe *self, enum probe_step step, const char *path)
     self->begin_ns = clock_mono_ns();
     self->begin_wall_ns = clock_wall_ns();
     buf_clear(&self->answer);
-    err e = peer_link_fetch(
-        self->link,
+    err e = peer_conn_fetch(
+        self->conn,
         &(struct http_fetch_start){.method = BYTES_LIT("GET"),
                                    .target = bytes_str(path),
                                    .headers = headers,
                                    .header_count = peer_request_headers(peers, NULL, NULL, headers),
                                    .timeout_ms = peers->read_timeout_ms});
-    CHECK(err_ok(e)); /* only a usable link comes here */
+    CHECK(err_ok(e)); /* only a usable connection comes here */
 }
 
 static void stop_link(struct probe *self)
 {
     self->step = PROBE_IDLE;
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
 }
 
 static void clock_answered(struct probe *self)
@@ -77,50 +77,50 @@ static void version_answered(struct probe *self)
     peers_reports_later(peer->peers);
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     ask(ctx, PROBE_CLOCK, "/raft/probing");
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct probe *self = ctx;
-    if (self->link == link && !err_ok(buf_append(&self->answer, piece)))
+    if (self->conn == conn && !err_ok(buf_append(&self->answer, piece)))
         stop_link(self);
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct probe *self = ctx;
-    if (self->link != link || !err_ok(result))
+    if (self->conn != conn || !err_ok(result))
         return; /* closed comes next */
     enum probe_step step = self->step;
     self->step = PROBE_IDLE;
-    if (peer_link_status(link) == 200) {
+    if (peer_conn_status(conn) == 200) {
         if (step == PROBE_CLOCK)
             clock_answered(self);
         else
             version_answered(self);
     }
-    if (!peer_link_usable(link))
+    if (!peer_conn_usable(conn))
         stop_link(self);
     else if (step == PROBE_CLOCK)
         ask(self, PROBE_VERSION, "/version");
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct probe *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
     bool asked = self->step != PROBE_IDLE;
-    self->link = NULL;
+    self->conn = NULL;
     self->step = PROBE_IDLE;
     if (asked)
         peer_failed(self->peer, "probe", why);
 }
 
-static const struct peer_link_owner owner = {
+static const struct peer_conn_owner owner = {
     .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 static void run(struct probe *self)
@@ -129,12 +129,12 @@ static void run(struct probe *self)
     if (peers->shut_down)
         return;
     io_loop_timer_after(peers->loop, &self->timer, peers->probe_ms);
-    if (self->link && self->step == PROBE_IDLE && peer_link_usable(self->link)) {
+    if (self->conn && self->step == PROBE_IDLE && peer_conn_usable(self->conn)) {
         ask(self, PROBE_CLOCK, "/raft/probing");
         return;
     }
-    if (!self->link)
-        self->link = peer_dial(self->peer, &self->url_at, &owner, self);
+    if (!self->conn)
+        self->conn = peer_dial(self->peer, &self->url_at, &owner, self);
 }
 
 static void fire(void *ctx)
@@ -144,7 +144,7 @@ static void fire(void *ctx)
 
 void probe_kick(struct probe *self)
 {
-    if (!self->link && self->peer->version.major == 0)
+    if (!self->conn && self->peer->version.major == 0)
         run(self);
 }
 

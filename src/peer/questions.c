@@ -29,7 +29,7 @@ struct asked {
     struct list node; /* peer_questions.asked, then .finished */
     struct peer_questions *questions;
     struct replica_promote_forward what;
-    struct peer_link *link;
+    struct peer_conn *conn;
     size_t url_at;
     struct buf answer;
     err error;
@@ -54,7 +54,7 @@ struct peer_questions {
 static void asked_free(struct asked *self)
 {
     list_remove(&self->node);
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     buf_done(&self->answer);
     free(self);
 }
@@ -62,7 +62,7 @@ static void asked_free(struct asked *self)
 static void finish(struct asked *self, err error)
 {
     struct peer_questions *questions = self->questions;
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     self->error = error;
     list_remove(&self->node);
     questions->asked_count--;
@@ -70,15 +70,15 @@ static void finish(struct asked *self, err error)
     peers_reports_later(questions->peers);
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct asked *self = ctx;
     struct peers *peers = self->questions->peers;
     struct http_header headers[REQUEST_HEADERS_MAX];
     char path[PATH_BYTES];
     snprintf(path, sizeof(path), PROMOTE_PATH "%" PRIu64, self->what.member_id);
-    err e = peer_link_fetch(
-        link,
+    err e = peer_conn_fetch(
+        conn,
         &(struct http_fetch_start){.method = BYTES_LIT("POST"),
                                    .target = bytes_str(path),
                                    .headers = headers,
@@ -87,10 +87,10 @@ static void on_opened(void *ctx, struct peer_link *link)
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct asked *self = ctx;
-    (void)link;
+    (void)conn;
     (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
 }
 
@@ -112,26 +112,26 @@ static err read_answer(const struct asked *self, unsigned status)
     return ERR_REFUSED;
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct asked *self = ctx;
-    if (self->link == link)
-        finish(self, err_ok(result) ? read_answer(self, peer_link_status(link)) : result);
+    if (self->conn == conn)
+        finish(self, err_ok(result) ? read_answer(self, peer_conn_status(conn)) : result);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct asked *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    self->link = NULL;
+    self->conn = NULL;
     struct peer *peer = peers_find(self->questions->peers, self->what.leader_id);
     if (peer)
         peer_url_failed(peer, self->url_at);
     finish(self, why);
 }
 
-static const struct peer_link_owner owner = {
+static const struct peer_conn_owner owner = {
     .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 void peers_ask_promotions(struct peers *self, const struct replica_promote_forward *asks,
@@ -148,8 +148,8 @@ void peers_ask_promotions(struct peers *self, const struct replica_promote_forwa
         questions->asked_count++;
         struct peer *peer = peers_find(self, asks[i].leader_id);
         if (peer && !self->shut_down && questions->asked_count <= ASKED_MAX)
-            asked->link = peer_dial(peer, &asked->url_at, &owner, asked);
-        if (!asked->link)
+            asked->conn = peer_dial(peer, &asked->url_at, &owner, asked);
+        if (!asked->conn)
             finish(asked, ERR_UNREACHABLE);
     }
 }

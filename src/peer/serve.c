@@ -33,9 +33,9 @@ struct incoming {
     size_t bytes;
 };
 
-static struct peers *peers_of(void *link)
+static struct peers *peers_of(void *conn)
 {
-    return peer_link_net(link)->ctx;
+    return peer_conn_net(conn)->ctx;
 }
 
 /* ---- Answers ---------------------------------------------------------------------------- */
@@ -383,7 +383,7 @@ static void http_closed(void *ctx, struct http_exchange *exchange, bool complete
 }
 
 const struct rpc_handler peer_serve_handler = {
-    .conn_active = peer_link_active,
+    .conn_active = peer_conn_active,
     .http_begin = http_begin,
     .http_request = http_request,
     .http_body = http_body,

@@ -22,7 +22,7 @@
 
 struct snapshot_out {
     struct peer *peer; /* NULL: given up, and only waited for by a worker */
-    struct peer_link *link;
+    struct peer_conn *conn;
     size_t url_at;
     struct peer_snapshot_body body;
     struct raft_message *message; /* until its head is sent */
@@ -69,7 +69,7 @@ static void leave(struct snapshot_out *self, bool arrived)
     peer_snapshot_metrics_end(&peer->metrics->snapshots_out, arrived,
                               clock_mono_ns() - self->begin_ns);
     io_loop_timer_stop(peer->peers->loop, &self->timer);
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     peer->peers->snapshot_count--;
     peer->snapshot = NULL;
     self->peer = NULL;
@@ -119,7 +119,7 @@ static err head_send(struct snapshot_out *self)
     bytes_put_be64(length, raft_codec_message_size(self->message));
     TRY(buf_append(&head, bytes_of(length, sizeof(length))));
     TRY(raft_codec_message_encode(self->message, &head));
-    peer_link_send(self->link, buf_bytes(&head));
+    peer_conn_send(self->conn, buf_bytes(&head));
     raft_message_free(TAKE(self->message));
     return OK;
 }
@@ -150,7 +150,7 @@ static void post(struct snapshot_out *self, void (*work)(struct io_job *),
 static void read_next(struct snapshot_out *self)
 {
     if (self->message || self->reading || self->pausing || self->read_all ||
-        !peer_link_has_room(self->link))
+        !peer_conn_has_room(self->conn))
         return;
     post(self, read_work, read_done);
 }
@@ -199,9 +199,9 @@ static void read_done(struct io_job *job)
     }
     struct io_loop *loop = self->peer->peers->loop;
     self->bytes += self->chunk.len;
-    peer_link_send(self->link, buf_bytes(&self->chunk));
+    peer_conn_send(self->conn, buf_bytes(&self->chunk));
     if (self->read_all) {
-        peer_link_send_end(self->link);
+        peer_conn_send_end(self->conn);
         io_loop_timer_after(loop, &self->timer, ANSWER_TIMEOUT_MS);
         return;
     }
@@ -216,12 +216,12 @@ static void read_done(struct io_job *job)
 
 /* ── The connection ─────────────────────────────────────────────────────────────────────────── */
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct snapshot_out *self = ctx;
     struct http_header headers[REQUEST_HEADERS_MAX];
     err e =
-        peer_link_fetch(link, &(struct http_fetch_start){
+        peer_conn_fetch(conn, &(struct http_fetch_start){
                                   .method = BYTES_LIT("POST"),
                                   .target = BYTES_LIT("/raft/snapshot"),
                                   .headers = headers,
@@ -233,22 +233,22 @@ static void on_opened(void *ctx, struct peer_link *link)
     post(self, open_work, open_done);
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct snapshot_out *self = ctx;
     (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
 }
 
-static void on_writable(void *ctx, struct peer_link *link)
+static void on_writable(void *ctx, struct peer_conn *conn)
 {
     read_next(ctx);
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct snapshot_out *self = ctx;
     struct peer *peer = self->peer;
-    unsigned status = peer_link_status(link);
+    unsigned status = peer_conn_status(conn);
     if (!err_ok(result)) {
         end(self, result, NULL);
         return;
@@ -259,20 +259,20 @@ static void on_fetched(void *ctx, struct peer_link *link, err result)
         return;
     }
     uint64_t theirs = 0;
-    (void)id_parse(peer_link_header(link, "X-Etcd-Cluster-ID"), &theirs).code;
+    (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
     peer_refused(peer, "snapshot", status, buf_bytes(&self->answer), theirs);
     end(self, ERR_REFUSED, NULL);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct snapshot_out *self = ctx;
-    self->link = NULL;
+    self->conn = NULL;
     peer_url_failed(self->peer, self->url_at);
     end(self, why, NULL);
 }
 
-static const struct peer_link_owner owner = {.opened = on_opened,
+static const struct peer_conn_owner owner = {.opened = on_opened,
                                              .body = on_body,
                                              .writable = on_writable,
                                              .fetched = on_fetched,
@@ -312,7 +312,7 @@ void peers_send_snapshot(struct peers *self, const struct raft_message *message,
     out->begin_ns = clock_mono_ns();
     peer_snapshot_metrics_begin(&peer->metrics->snapshots_out);
     self->snapshot_count++;
-    out->link = peer_dial_for_long(peer, &out->url_at, &owner, out);
-    if (!out->link)
+    out->conn = peer_dial_for_long(peer, &out->url_at, &owner, out);
+    if (!out->conn)
         end(out, ERR_UNREACHABLE, NULL);
 }

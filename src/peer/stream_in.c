@@ -4,8 +4,9 @@
  *        ▲                          │          │ other        │
  *        └──────────────────────────┴──────────┴──────────────┘ cut, timeout, malformed
  *
- * WAITING is link == NULL, OPEN is open. Redials come after 100 ms, and twice as late after each
- * further failure, up to half a second; a peer that asks for our streams is dialled at once. */
+ * WAITING is connection == NULL, OPEN is open. Redials come after 100 ms, and twice as late after
+ * each further failure, up to half a second; a peer that asks for our streams is dialled at once.
+ */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -36,7 +37,7 @@ static void go_down(struct stream_in *self, err why)
 {
     struct peer *peer = self->peer;
     bool was_open = self->open;
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     self->open = false;
     if (was_open) {
         peers_notice(peer->peers, &(struct peer_notice){.kind = PEER_NOTICE_STREAM_DOWN,
@@ -60,7 +61,7 @@ static void on_message(void *ctx, const struct raft_message *message, size_t fra
     peers_step(self->peer->peers, self->peer, message);
 }
 
-static void on_opened(void *ctx, struct peer_link *link)
+static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct stream_in *self = ctx;
     struct peer *peer = self->peer;
@@ -68,8 +69,8 @@ static void on_opened(void *ctx, struct peer_link *link)
     char path[STREAM_PATH_BYTES];
     snprintf(path, sizeof(path), "/raft/stream/%s/%s", peer_way_text(self->way),
              peer->peers->id_text);
-    err e = peer_link_fetch(
-        link, &(struct http_fetch_start){
+    err e = peer_conn_fetch(
+        conn, &(struct http_fetch_start){
                   .method = BYTES_LIT("GET"),
                   .target = bytes_str(path),
                   .headers = headers,
@@ -78,13 +79,13 @@ static void on_opened(void *ctx, struct peer_link *link)
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
-static void on_response(void *ctx, struct peer_link *link, unsigned status)
+static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
 {
     struct stream_in *self = ctx;
     struct peer *peer = self->peer;
     buf_clear(&self->answer);
     self->theirs = 0;
-    (void)id_parse(peer_link_header(link, "X-Etcd-Cluster-ID"), &self->theirs).code;
+    (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &self->theirs).code;
     if (status != 200)
         return; /* its text comes first */
     if (self->theirs != peer->peers->cluster_id) {
@@ -112,11 +113,11 @@ static void on_response(void *ctx, struct peer_link *link, unsigned status)
     probe_kick(&peer->probe);
 }
 
-static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
+static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct stream_in *self = ctx;
     struct peer *peer = self->peer;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
     if (!self->open) {
         (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
@@ -134,12 +135,12 @@ static void on_body(void *ctx, struct peer_link *link, struct bytes piece)
     go_down(self, e);
 }
 
-static void on_fetched(void *ctx, struct peer_link *link, err result)
+static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct stream_in *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    unsigned status = peer_link_status(link);
+    unsigned status = peer_conn_status(conn);
     if (!self->open && status && status != 200)
         peer_refused(self->peer, peer_way_text(self->way), status, buf_bytes(&self->answer),
                      self->theirs);
@@ -148,17 +149,17 @@ static void on_fetched(void *ctx, struct peer_link *link, err result)
     go_down(self, err_ok(result) ? ERR_CLOSED : result);
 }
 
-static void on_closed(void *ctx, struct peer_link *link, err why)
+static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct stream_in *self = ctx;
-    if (self->link != link)
+    if (self->conn != conn)
         return;
-    self->link = NULL;
+    self->conn = NULL;
     peer_failed(self->peer, peer_way_text(self->way), why);
     go_down(self, why);
 }
 
-static const struct peer_link_owner owner = {.opened = on_opened,
+static const struct peer_conn_owner owner = {.opened = on_opened,
                                              .response = on_response,
                                              .body = on_body,
                                              .fetched = on_fetched,
@@ -166,10 +167,10 @@ static const struct peer_link_owner owner = {.opened = on_opened,
 
 static void dial_now(struct stream_in *self)
 {
-    if (self->link || self->peer->peers->shut_down)
+    if (self->conn || self->peer->peers->shut_down)
         return;
     io_loop_timer_stop(self->peer->peers->loop, &self->timer);
-    self->link = peer_dial(self->peer, &self->url_at, &owner, self);
+    self->conn = peer_dial(self->peer, &self->url_at, &owner, self);
 }
 
 static void fire(void *ctx)
@@ -179,7 +180,7 @@ static void fire(void *ctx)
 
 void stream_in_kick(struct stream_in *self)
 {
-    if (self->link)
+    if (self->conn)
         return;
     self->failures = 0;
     dial_now(self);
@@ -197,7 +198,7 @@ void stream_in_init(struct stream_in *self, struct peer *peer, enum peer_way way
 void stream_in_stop(struct stream_in *self)
 {
     io_loop_timer_stop(self->peer->peers->loop, &self->timer);
-    peer_link_close(TAKE(self->link));
+    peer_conn_close(TAKE(self->conn));
     self->open = false;
 }
 

@@ -1,7 +1,7 @@
 /* What we say on a stream: a pass's messages are gathered into one buffer, which rpc lends to the
  * socket and gives back when it is written. So each message is encoded and copied once.
  *
- *     stream_out_put … put ─> gathered ── flush ─> frame (a promise) ─> released when written
+ *     stream_out_put … put ─> gathered ── flush ─> frame (a data source) ─> released when written
  *
  * queued_messages and queued_bytes count from put to release. */
 #include "peer/peers_internal.h"
@@ -47,7 +47,7 @@ static void frame_release(void *ctx)
     free(self);
 }
 
-static const struct rpc_promise_ops frame_ops = {
+static const struct rpc_data_source_ops frame_ops = {
     .produce = frame_produce, .advance = frame_advance, .release = frame_release};
 
 void stream_out_init(struct stream_out *self, struct peer *peer, enum peer_way way)
@@ -176,8 +176,9 @@ void stream_out_flush(struct stream_out *self)
     list_push(&self->frames, &frame->node);
     buf_init(&self->gathered, 0);
     self->gathered_messages = 0;
-    http_response_body_promise(
-        self->exchange, &(struct rpc_promise){.len = frame->len, .ops = &frame_ops, .ctx = frame});
+    http_response_body_source(
+        self->exchange,
+        &(struct rpc_data_source){.len = frame->len, .ops = &frame_ops, .ctx = frame});
 }
 
 void stream_out_heartbeat(struct stream_out *self)

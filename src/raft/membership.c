@@ -1,4 +1,4 @@
-#include "raft/internal.h"
+#include "raft/raft_internal.h"
 
 #include <inttypes.h>
 

@@ -1,5 +1,5 @@
 #include "base/bug.h"
-#include "raft/internal.h"
+#include "raft/raft_internal.h"
 
 static void answer(struct raft *self, uint64_t from, uint64_t index, struct bytes context)
 {

@@ -4,7 +4,7 @@
  * is under way. In synchronous mode the member's word to itself (its vote, its own append) and the
  * storage's answer wait for raft_advance; in asynchronous mode they travel as responses of
  * MsgStorageAppend. */
-#include "raft/internal.h"
+#include "raft/raft_internal.h"
 
 static bool hard_state_changed(const struct raft *self)
 {

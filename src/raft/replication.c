@@ -1,5 +1,5 @@
 #include "base/bug.h"
-#include "raft/internal.h"
+#include "raft/raft_internal.h"
 
 #include <inttypes.h>
 

@@ -9,7 +9,7 @@
  *
  * The leader also steps down where a quorum was silent for an election timeout (check_quorum), or
  * where it is removed (step_down_on_removal). */
-#include "raft/internal.h"
+#include "raft/raft_internal.h"
 
 #include "base/bug.h"
 

@@ -1,6 +1,6 @@
 /* A message's way: its shape is proved, then its term settled, then the handler for (role, type)
  * is called; a pair that has none is ignored, as Raft says. */
-#include "raft/internal.h"
+#include "raft/raft_internal.h"
 
 #include <inttypes.h>
 

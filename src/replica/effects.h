@@ -38,7 +38,7 @@ static inline uint64_t token_make(unsigned front, uint32_t slot, uint32_t genera
 /* A batch of the write-ahead log. The log writes entries, then hard state, then the snapshot
  * record, syncs if asked, and only then reports the batch. Entries replace what the log holds
  * from their first index on. Immutable and valid until replica_log_done names this batch or a
- * later one; the node is the log stage's to link it with. Its thread may read everything here and
+ * later one; the node is the log storage's to link it with. Its thread may read everything here and
  * the entries' data, but not count a blob. */
 struct replica_append {
     struct mailbox_node node;

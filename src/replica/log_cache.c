@@ -151,7 +151,7 @@ static uint64_t storage_first_index(void *ctx)
 {
     struct log_cache *self = ctx;
     uint64_t first = self->older.first_index(self->older.ctx);
-    /* The stage may not know of entries yet that are in memory alone. */
+    /* The storage may not know of entries yet that are in memory alone. */
     uint64_t least = self->snapshot_index + 1;
     if (first > self->last + 1)
         first = self->last + 1;

@@ -1,7 +1,7 @@
 /* The stable half of the log as raft reads it: the newest durable entries in memory up to a byte
- * bound, older ones by place through the stage.
+ * bound, older ones by place through the storage.
  *
- *     first_index (stage) … | cached first … last |
+ *     first_index (storage) … | cached first … last |
  *
  * An entry gets in when its batch is durable; raft keeps it itself until then. What a batch
  * replaces is dropped from the cache as it comes in.

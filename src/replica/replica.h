@@ -38,9 +38,9 @@ struct replica;
 struct request_ids;
 struct tail;
 
-/* The stage's half of the log: what lies on disk and no more in memory. As raft_storage's calls of
- * the same names (raft/storage.h), for entries that were reported durable.
- * Called on the core's thread; may touch mapped files, waits for nothing else. */
+/* The storage's half of the log: what lies on disk and no more in memory. As raft_storage's calls
+ * of the same names (raft/storage.h), for entries that were reported durable. Called on the core's
+ * thread; may touch mapped files, waits for nothing else. */
 struct replica_log {
     void *ctx;
     err (*entries)(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,

@@ -1,7 +1,7 @@
 /* What the files of src/replica share. Not for other folders.
  *
  *     replica.c     life, events, the pass
- *     log_cache.c   raft's storage: newest entries in memory, older ones through the stage
+ *     log_cache.c   raft's storage: newest entries in memory, older ones through the storage
  *     appends.c     batches with the log, and the messages that wait for them
  *     applying.c    committed entries into the state, and what comes of each
  *     proposals.c   proposals under way, by request id and by age
@@ -120,7 +120,7 @@ struct read_group {
 /* --- appends --- */
 
 struct append {
-    struct replica_append out; /* first: what the log stage sees */
+    struct replica_append out; /* first: what the log storage sees */
     struct append *next;
     uint64_t issued_ms;
     size_t bytes;

@@ -120,9 +120,9 @@ static void start_response(struct rpc_call *self)
         return;
     self->response_started = true;
     self->stream.with_trailers = true;
-    nghttp2_data_provider source = h2_stream_source(&self->stream);
+    nghttp2_data_provider provider = h2_stream_provider(&self->stream);
     check_submitted(self, nghttp2_submit_response(self->stream.link->session, self->stream.id,
-                                                  response_head, RESPONSE_HEAD_COUNT, &source));
+                                                  response_head, RESPONSE_HEAD_COUNT, &provider));
 }
 
 static void put_text(struct rpc_call *self, struct bytes text)
@@ -233,29 +233,29 @@ void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned pa
     conn_touch(self->conn);
 }
 
-static void put_promise(struct rpc_call *self, const struct rpc_promise *promise)
+static void put_source(struct rpc_call *self, const struct rpc_data_source *source)
 {
     uint8_t prefix[GRPC_PREFIX_BYTES];
-    grpc_prefix_put(prefix, (uint32_t)promise->len);
+    grpc_prefix_put(prefix, (uint32_t)source->len);
     struct bytes part = bytes_of(prefix, sizeof(prefix));
     start_response(self);
     h2_stream_put(&self->stream, &part, 1);
-    h2_stream_put_promise(&self->stream, promise);
+    h2_stream_put_source(&self->stream, source);
 }
 
-void rpc_call_send_promise(struct rpc_call *self, const struct rpc_promise *promise)
+void rpc_call_send_source(struct rpc_call *self, const struct rpc_data_source *source)
 {
-    if (self->over || refuse_long(self, promise->len)) {
-        promise->ops->release(promise->ctx);
+    if (self->over || refuse_long(self, source->len)) {
+        source->ops->release(source->ctx);
         return;
     }
-    put_promise(self, promise);
+    put_source(self, source);
     conn_touch(self->conn);
 }
 
-void rpc_call_answer_promise(struct rpc_call *self, const struct rpc_promise *promise)
+void rpc_call_answer_source(struct rpc_call *self, const struct rpc_data_source *source)
 {
-    rpc_call_send_promise(self, promise);
+    rpc_call_send_source(self, source);
     rpc_call_finish(self, GRPC_OK, BYTES_NONE);
 }
 

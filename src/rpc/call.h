@@ -11,8 +11,8 @@
  * rpc_conn_wrote. */
 #pragma once
 
+#include "rpc/data_source.h"
 #include "rpc/grpc.h"
-#include "rpc/promise.h"
 
 struct rpc_call;
 struct rpc_conn;
@@ -64,15 +64,15 @@ void rpc_call_headers(struct rpc_call *self);
 /* One message, gathered from parts and copied. Longer than send_bytes_max: the call finishes with
  * ResourceExhausted instead. */
 void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned part_count);
-/* One message whose bytes are made at write time. Takes the promise over in every case. */
-void rpc_call_send_promise(struct rpc_call *self, const struct rpc_promise *promise);
+/* One message whose bytes are made at write time. Takes the data source over in every case. */
+void rpc_call_send_source(struct rpc_call *self, const struct rpc_data_source *source);
 /* Trailers: after what was sent before; trailers-only where nothing was. text: unencoded, copied.
  */
 void rpc_call_finish(struct rpc_call *self, enum grpc_status status, struct bytes text);
 /* Headers, one message, trailers OK: the cheapest way to answer a unary call. */
 void rpc_call_answer(struct rpc_call *self, const struct bytes *parts, unsigned part_count);
-/* The same with a promise for the message. */
-void rpc_call_answer_promise(struct rpc_call *self, const struct rpc_promise *promise);
+/* The same with a data source for the message. */
+void rpc_call_answer_source(struct rpc_call *self, const struct rpc_data_source *source);
 /* RST_STREAM; what was queued and not yet framed is dropped. */
 void rpc_call_reset(struct rpc_call *self, uint32_t http2_error);
 

@@ -5,7 +5,7 @@
  *     socket ─ rpc_conn_read ─> [sniff] ─┬─> HTTP/2 session ─┬─> gRPC call     rpc/call.h
  *                                        │                   └─> exchange      rpc/http.h
  *                                        └─> HTTP/1.1 parser ──> exchange
- *     socket <─ rpc_conn_output/wrote ─ output queue of literal bytes and promises
+ *     socket <─ rpc_conn_output/wrote ─ output queue of literal bytes and data sources
  *
  * Every event is delivered outside of the protocol libraries' own callbacks, so a handler may
  * call any function of this folder except rpc_conn_read, rpc_conn_output, rpc_conn_wrote,

@@ -214,7 +214,7 @@ bool h1_server_wants_read(const struct h1_server *self);
 void h1_response_begin(struct http_exchange *exchange, unsigned status,
                        const struct http_header *headers, size_t header_count);
 void h1_response_body(struct http_exchange *exchange, struct bytes piece);
-void h1_response_body_promise(struct http_exchange *exchange, const struct rpc_promise *promise);
+void h1_response_body_source(struct http_exchange *exchange, const struct rpc_data_source *source);
 void h1_response_end(struct http_exchange *exchange);
 void h1_exchange_abort(struct http_exchange *exchange);
 /* Looks at kept input again, when an answer is whole or a body is wanted again. */

@@ -342,9 +342,9 @@ static void h2_response_begin(struct http_exchange *self, unsigned status,
                        (unsigned long long)self->length);
         fields[n++] = h2_nv_bytes(BYTES_LIT("content-length"), bytes_str(length_digits), 0);
     }
-    nghttp2_data_provider source = h2_stream_source(&self->stream);
-    if (nghttp2_submit_response(self->stream.link->session, self->stream.id, fields, n, &source) ==
-        NGHTTP2_ERR_NOMEM)
+    nghttp2_data_provider provider = h2_stream_provider(&self->stream);
+    if (nghttp2_submit_response(self->stream.link->session, self->stream.id, fields, n,
+                                &provider) == NGHTTP2_ERR_NOMEM)
         self->stream.link->failed = true;
     pool_release(pool, names);
     pool_release(pool, fields);
@@ -382,21 +382,21 @@ void http_response_body(struct http_exchange *self, struct bytes piece)
     conn_touch(self->conn);
 }
 
-void http_response_body_promise(struct http_exchange *self, const struct rpc_promise *promise)
+void http_response_body_source(struct http_exchange *self, const struct rpc_data_source *source)
 {
     if (!self->over) {
         CHECK(self->responding);
-        self->length_put += promise->len;
+        self->length_put += source->len;
         CHECK(self->length_put <= self->length);
     }
-    if (self->over || self->no_body || promise->len == 0) {
-        promise->ops->release(promise->ctx);
+    if (self->over || self->no_body || source->len == 0) {
+        source->ops->release(source->ctx);
         return;
     }
     if (self->version == 2)
-        h2_stream_put_promise(&self->stream, promise);
+        h2_stream_put_source(&self->stream, source);
     else
-        h1_response_body_promise(self, promise);
+        h1_response_body_source(self, source);
     conn_touch(self->conn);
 }
 

@@ -332,21 +332,21 @@ void http_fetch_send(struct http_fetch *self, struct bytes piece)
     count_body(self, piece.len);
 }
 
-void http_fetch_send_promise(struct http_fetch *self, const struct rpc_promise *promise)
+void http_fetch_send_source(struct http_fetch *self, const struct rpc_data_source *source)
 {
-    if (self->over || promise->len == 0) {
-        promise->ops->release(promise->ctx);
+    if (self->over || source->len == 0) {
+        source->ops->release(source->ctx);
         return;
     }
     struct out *out = &self->client->out;
-    struct out_promise *run_of = out_promise_new(out->pool, promise);
+    struct out_source *run_of = out_source_new(out->pool, source);
     if (self->chunked)
-        h1_put_chunk_head(out, promise->len);
-    out_put_promise(out, run_of, promise->len);
-    out_promise_unref(out->pool, run_of);
+        h1_put_chunk_head(out, source->len);
+    out_put_source(out, run_of, source->len);
+    out_source_unref(out->pool, run_of);
     if (self->chunked)
         out_put(out, BYTES_LIT("\r\n"));
-    count_body(self, promise->len);
+    count_body(self, source->len);
 }
 
 void http_fetch_send_end(struct http_fetch *self)

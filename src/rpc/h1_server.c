@@ -416,14 +416,14 @@ void h1_response_body(struct http_exchange *exchange, struct bytes piece)
         out_put(out, BYTES_LIT("\r\n"));
 }
 
-void h1_response_body_promise(struct http_exchange *exchange, const struct rpc_promise *promise)
+void h1_response_body_source(struct http_exchange *exchange, const struct rpc_data_source *source)
 {
     struct out *out = &exchange->conn->out;
-    struct out_promise *run_of = out_promise_new(out->pool, promise);
+    struct out_source *run_of = out_source_new(out->pool, source);
     if (exchange->chunked)
-        h1_put_chunk_head(out, promise->len);
-    out_put_promise(out, run_of, promise->len);
-    out_promise_unref(out->pool, run_of);
+        h1_put_chunk_head(out, source->len);
+    out_put_source(out, run_of, source->len);
+    out_source_unref(out->pool, run_of);
     if (exchange->chunked)
         out_put(out, BYTES_LIT("\r\n"));
 }

@@ -389,9 +389,9 @@ err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_sta
     char timeout[GRPC_TIMEOUT_TEXT_BYTES];
     size_t count = request_fields(client, start, fields, timeout);
     h2_stream_init(&self->stream, &client->link, 0);
-    nghttp2_data_provider source = h2_stream_source(&self->stream);
+    nghttp2_data_provider provider = h2_stream_provider(&self->stream);
     int32_t id =
-        nghttp2_submit_request(client->link.session, NULL, fields, count, &source, &self->stream);
+        nghttp2_submit_request(client->link.session, NULL, fields, count, &provider, &self->stream);
     pool_release(pool, fields);
     if (id < 0) {
         h2_stream_done(&self->stream);

@@ -175,7 +175,7 @@ void h2_stream_work(struct h2_stream *self)
         list_push(&self->link->work, &self->work);
 }
 
-nghttp2_data_provider h2_stream_source(struct h2_stream *self)
+nghttp2_data_provider h2_stream_provider(struct h2_stream *self)
 {
     self->with_body = true;
     self->progress_ms = pool_now_ms(self->link->pool);
@@ -213,9 +213,9 @@ void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, un
     h2_stream_resume(self);
 }
 
-void h2_stream_put_promise(struct h2_stream *self, const struct rpc_promise *promise)
+void h2_stream_put_source(struct h2_stream *self, const struct rpc_data_source *source)
 {
-    outbox_put_promise(&self->outbox, self->link->pool, promise);
+    outbox_put_source(&self->outbox, self->link->pool, source);
     h2_stream_resume(self);
 }
 

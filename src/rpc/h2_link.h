@@ -3,9 +3,8 @@
  *
  * No handler ever runs inside a callback of nghttp2: a callback notes what happened in the
  * stream and puts the stream on the link's work list; the owner delivers the list afterwards.
- * DATA is answered by a promise of n bytes (NO_COPY), so that nghttp2 never copies a body; it is
- * told to pause when a slice is full.
- * Thread: the connection's.  Owns: the session. */
+ * DATA is answered by a data source of n bytes (NO_COPY), so that nghttp2 never copies a body; it
+ * is told to pause when a slice is full. Thread: the connection's.  Owns: the session. */
 #pragma once
 
 #include "rpc/inbox.h"
@@ -91,11 +90,11 @@ void h2_stream_init(struct h2_stream *self, struct h2_link *link, int32_t id);
 void h2_stream_done(struct h2_stream *self);
 /* On the work list, once. */
 void h2_stream_work(struct h2_stream *self);
-nghttp2_data_provider h2_stream_source(struct h2_stream *self);
+nghttp2_data_provider h2_stream_provider(struct h2_stream *self);
 /* After putting something into the outbox, or finishing. */
 void h2_stream_resume(struct h2_stream *self);
 void h2_stream_put(struct h2_stream *self, const struct bytes *parts, unsigned part_count);
-void h2_stream_put_promise(struct h2_stream *self, const struct rpc_promise *promise);
+void h2_stream_put_source(struct h2_stream *self, const struct rpc_data_source *source);
 /* prefix + message */
 void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, unsigned part_count,
                            size_t len);

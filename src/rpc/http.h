@@ -15,7 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
-#include "rpc/promise.h"
+#include "rpc/data_source.h"
 
 struct http_exchange;
 struct rpc_conn;
@@ -57,8 +57,8 @@ void http_response_begin(struct http_exchange *self, unsigned status,
                          const struct http_header *headers, size_t header_count, uint64_t length);
 /* A piece of body, copied; endless streams flush with each. For HEAD it is dropped. */
 void http_response_body(struct http_exchange *self, struct bytes piece);
-/* Takes the promise over in every case. */
-void http_response_body_promise(struct http_exchange *self, const struct rpc_promise *promise);
+/* Takes the data source over in every case. */
+void http_response_body_source(struct http_exchange *self, const struct rpc_data_source *source);
 /* All said. With fewer bytes than announced the connection (HTTP/1.1) or stream is cut. */
 void http_response_end(struct http_exchange *self);
 /* Gives the exchange up: the client sees the connection or stream cut. */

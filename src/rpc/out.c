@@ -30,39 +30,39 @@ void out_init(struct out *self, struct rpc_pool *pool)
     *self = (struct out){.pool = pool};
 }
 
-/* ---- promises --------------------------------------------------------------------------- */
+/* ---- data sources --------------------------------------------------------------------------- */
 
-struct out_promise *out_promise_new(struct rpc_pool *pool, const struct rpc_promise *promise)
+struct out_source *out_source_new(struct rpc_pool *pool, const struct rpc_data_source *source)
 {
-    struct out_promise *self = POOL_NEW(pool, struct out_promise);
-    self->promise = *promise;
-    self->unframed = promise->len;
+    struct out_source *self = POOL_NEW(pool, struct out_source);
+    self->source = *source;
+    self->unframed = source->len;
     self->refs = 1;
     return self;
 }
 
-static void promise_release(struct out_promise *self)
+static void source_release(struct out_source *self)
 {
     if (self->over)
         return;
     self->over = true;
-    self->promise.ops->release(self->promise.ctx);
+    self->source.ops->release(self->source.ctx);
 }
 
-void out_promise_unref(struct rpc_pool *pool, struct out_promise *self)
+void out_source_unref(struct rpc_pool *pool, struct out_source *self)
 {
     CHECK(self->refs > 0);
     if (--self->refs > 0)
         return;
-    promise_release(self);
+    source_release(self);
     pool_release(pool, self);
 }
 
-void out_promise_drop(struct rpc_pool *pool, struct out_promise *self)
+void out_source_drop(struct rpc_pool *pool, struct out_source *self)
 {
     self->unframed = 0;
-    promise_release(self);
-    out_promise_unref(pool, self);
+    source_release(self);
+    out_source_unref(pool, self);
 }
 
 /* ---- putting ---------------------------------------------------------------------------- */
@@ -111,7 +111,7 @@ uint8_t *out_reserve(struct out *self, size_t n)
     struct out_block *block = self->last;
     uint8_t *at = block->data + block->used;
     struct out_segment *tail = self->count ? segment_at(self, self->count - 1) : NULL;
-    if (!tail || tail->promise || tail->data + tail->len != at) {
+    if (!tail || tail->source || tail->data + tail->len != at) {
         tail = segment_push(self);
         tail->data = at;
     }
@@ -133,16 +133,16 @@ void out_put(struct out *self, struct bytes literal)
     }
 }
 
-void out_put_promise(struct out *self, struct out_promise *promise, size_t n)
+void out_put_source(struct out *self, struct out_source *source, size_t n)
 {
-    CHECK(n <= promise->unframed);
+    CHECK(n <= source->unframed);
     if (n == 0)
         return;
-    promise->unframed -= n;
-    promise->framed += n;
-    promise->refs++;
+    source->unframed -= n;
+    source->framed += n;
+    source->refs++;
     struct out_segment *segment = segment_push(self);
-    segment->promise = promise;
+    segment->source = source;
     segment->len = n;
     self->bytes += n;
 }
@@ -191,25 +191,25 @@ static void show_zeros(struct rpc_slice *slice)
     }
 }
 
-/* Shows want bytes of the promise; fewer where iovecs ran out. */
-static void show_promise(struct out *self, struct out_promise *promise, struct rpc_slice *slice,
-                         size_t want)
+/* Shows want bytes of the data source; fewer where iovecs ran out. */
+static void show_source(struct out *self, struct out_source *source, struct rpc_slice *slice,
+                        size_t want)
 {
     size_t rest = slice->room - want;
     slice->room = want;
     while (slice->room > 0 && slice->count < slice->max) {
-        if (promise->over || promise->broken) {
+        if (source->over || source->broken) {
             show_zeros(slice);
             break;
         }
         size_t before = slice->room;
-        promise->shown = true;
-        err e = promise->promise.ops->produce(promise->promise.ctx, slice);
+        source->shown = true;
+        err e = source->source.ops->produce(source->source.ctx, slice);
         if (!err_ok(e) || (slice->room == before && slice->count < slice->max)) {
             /* The last bytes are framed already: zeros would complete a false message. */
-            if (promise->unframed == 0)
+            if (source->unframed == 0)
                 self->broken = true;
-            promise->broken = true;
+            source->broken = true;
             continue;
         }
         if (slice->room == before)
@@ -227,10 +227,10 @@ size_t out_show(struct out *self, struct iovec *iov, unsigned iov_max, unsigned 
         struct out_segment *segment = segment_at(self, i);
         size_t want = segment->len < slice.room ? segment->len : slice.room;
         size_t before = slice.room;
-        if (segment->promise) {
+        if (segment->source) {
             if (!slice.scratch)
                 slice.scratch = pool_scratch(self->pool);
-            show_promise(self, segment->promise, &slice, want);
+            show_source(self, segment->source, &slice, want);
         } else {
             iov[slice.count++] = (struct iovec){(void *)(uintptr_t)segment->data, want};
             slice.room -= want;
@@ -266,19 +266,19 @@ static void block_went(struct out *self, size_t n)
     }
 }
 
-/* Tells the promise how far it came in this write. */
-static void promise_settle(struct out_promise *promise)
+/* Tells the data source how far it came in this write. */
+static void source_settle(struct out_source *source)
 {
-    size_t went = promise->went;
-    if (!promise->shown && went == 0)
+    size_t went = source->went;
+    if (!source->shown && went == 0)
         return;
-    promise->shown = false;
-    promise->went = 0;
-    promise->framed -= went;
-    if (promise->broken)
-        promise_release(promise);
-    if (!promise->over)
-        promise->promise.ops->advance(promise->promise.ctx, went);
+    source->shown = false;
+    source->went = 0;
+    source->framed -= went;
+    if (source->broken)
+        source_release(source);
+    if (!source->over)
+        source->source.ops->advance(source->source.ctx, went);
 }
 
 void out_wrote(struct out *self, size_t n)
@@ -292,8 +292,8 @@ void out_wrote(struct out *self, size_t n)
         size_t took = left < segment->len ? left : segment->len;
         segment->len -= took;
         left -= took;
-        if (segment->promise) {
-            segment->promise->went += took;
+        if (segment->source) {
+            segment->source->went += took;
         } else {
             segment->data += took;
             literal += took;
@@ -306,15 +306,15 @@ void out_wrote(struct out *self, size_t n)
         if (i >= touched && shown >= self->pool->limits.slice_bytes)
             break;
         shown += i >= touched ? segment->len : 0;
-        if (segment->promise)
-            promise_settle(segment->promise);
+        if (segment->source)
+            source_settle(segment->source);
     }
     while (self->count && segment_at(self, 0)->len == 0) {
-        struct out_promise *promise = segment_at(self, 0)->promise;
+        struct out_source *source = segment_at(self, 0)->source;
         self->head = (self->head + 1) & (self->cap - 1);
         self->count--;
-        if (promise)
-            out_promise_unref(self->pool, promise);
+        if (source)
+            out_source_unref(self->pool, source);
     }
     block_went(self, literal);
     if (self->bytes == 0)
@@ -324,9 +324,9 @@ void out_wrote(struct out *self, size_t n)
 void out_done(struct out *self)
 {
     for (unsigned i = 0; i < self->count; i++) {
-        struct out_promise *promise = segment_at(self, i)->promise;
-        if (promise)
-            out_promise_unref(self->pool, promise);
+        struct out_source *source = segment_at(self, i)->source;
+        if (source)
+            out_source_unref(self->pool, source);
     }
     for (struct out_block *block = self->first, *next; block; block = next) {
         next = block->next;

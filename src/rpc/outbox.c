@@ -17,11 +17,11 @@ static void item_free(struct outbox_item *item, struct rpc_pool *pool)
 {
     if (item->lent)
         return;
-    if (item->promise) {
+    if (item->source) {
         if (item->taken < item->len)
-            out_promise_drop(pool, item->promise);
+            out_source_drop(pool, item->source);
         else
-            out_promise_unref(pool, item->promise);
+            out_source_unref(pool, item->source);
     }
     pool_release(pool, item);
 }
@@ -90,18 +90,18 @@ void outbox_put(struct outbox *self, struct rpc_pool *pool, const struct bytes *
         parts_copy(outbox_reserve(self, pool, len), parts, part_count);
 }
 
-void outbox_put_promise(struct outbox *self, struct rpc_pool *pool,
-                        const struct rpc_promise *promise)
+void outbox_put_source(struct outbox *self, struct rpc_pool *pool,
+                       const struct rpc_data_source *source)
 {
-    struct out_promise *run = out_promise_new(pool, promise);
-    if (promise->len == 0) {
-        out_promise_unref(pool, run);
+    struct out_source *run = out_source_new(pool, source);
+    if (source->len == 0) {
+        out_source_unref(pool, run);
         return;
     }
     struct outbox_item *item = pool_alloc(pool, sizeof(*item));
-    *item = (struct outbox_item){.promise = run, .len = promise->len};
+    *item = (struct outbox_item){.source = run, .len = source->len};
     item_push(self, item);
-    self->promised += promise->len;
+    self->source_bytes += source->len;
 }
 
 void outbox_lend(struct outbox *self, struct outbox_item *item, const struct bytes *parts,
@@ -179,9 +179,9 @@ void outbox_frame(struct outbox *self, struct out *out, size_t n)
         CHECK(item);
         size_t left = item->len - item->taken;
         size_t took = n < left ? n : left;
-        if (item->promise) {
-            out_put_promise(out, item->promise, took);
-            self->promised -= took;
+        if (item->source) {
+            out_put_source(out, item->source, took);
+            self->source_bytes -= took;
         } else {
             literal_frame(item, out, took);
         }
@@ -199,5 +199,5 @@ void outbox_frame(struct outbox *self, struct out *out, size_t n)
 bool outbox_broken(const struct outbox *self)
 {
     const struct outbox_item *item = self->first;
-    return item && item->promise && (item->promise->over || item->promise->broken);
+    return item && item->source && (item->source->over || item->source->broken);
 }

@@ -176,17 +176,17 @@ static err initial_members(struct boot *self, const struct boot_config *boot,
 
 /* ── The log ────────────────────────────────────────────────────────────────────────────────── */
 
-static struct stage_log_config log_config(struct boot *self, const struct boot_config *config)
+static struct storage_log_config log_config(struct boot *self, const struct boot_config *config)
 {
-    return (struct stage_log_config){.fs = config->fs,
-                                     .dir = log_dir(self, config->config),
-                                     .segment_bytes = config->log_segment_bytes,
-                                     .completions = config->log_completions,
-                                     .workers = config->workers,
-                                     .fatal = config->fatal,
-                                     .fatal_ctx = config->fatal_ctx,
-                                     .now_ns = config->now_ns,
-                                     .now_ctx = config->now_ctx};
+    return (struct storage_log_config){.fs = config->fs,
+                                       .dir = log_dir(self, config->config),
+                                       .segment_bytes = config->log_segment_bytes,
+                                       .completions = config->log_completions,
+                                       .workers = config->workers,
+                                       .fatal = config->fatal,
+                                       .fatal_ctx = config->fatal_ctx,
+                                       .now_ns = config->now_ns,
+                                       .now_ctx = config->now_ctx};
 }
 
 /* One committed conf change a member, as every etcd begins; where a cluster is joined none, as its
@@ -199,13 +199,13 @@ static err create_log(struct boot *self, const struct boot_config *config, bool 
     err e = joins ? OK : founding_entries(self->initial, &self->arena, &entries);
     if (e.code)
         return refuse(self, ret_reason, e, "--initial-cluster");
-    struct stage_log_config log = log_config(self, config);
-    struct stage_log_bootstrap bootstrap = {
+    struct storage_log_config log = log_config(self, config);
+    struct storage_log_bootstrap bootstrap = {
         .metadata = founding_metadata(self->member_id, self->cluster_id, &self->arena),
         .entries = entries,
         .entry_count = count,
         .state = {.term = joins ? 0 : 1, .commit = count}};
-    e = stage_log_create(&log, &bootstrap);
+    e = storage_log_create(&log, &bootstrap);
     if (e.code)
         return refuse(self, ret_reason, e,
                       arena_printf(&self->arena, "cannot write to WAL directory: %s", log.dir));
@@ -244,17 +244,17 @@ static void log_read_work(struct io_job *job)
 {
     struct log_reading *reading = LIST_ENTRY(job, struct log_reading, job);
     struct boot *boot = reading->boot;
-    reading->error = stage_log_read(boot->log, &boot->log_recovery, &reading->fault);
+    reading->error = storage_log_read(boot->log, &boot->log_recovery, &reading->fault);
     CHECK(sem_post(&reading->ended) == 0);
 }
 
 static err log_read_begin(struct boot *self, const struct boot_config *config,
                           struct log_reading *reading, const char **ret_reason)
 {
-    struct stage_log_config log = log_config(self, config);
+    struct storage_log_config log = log_config(self, config);
     *reading = (struct log_reading){.job = {.work = log_read_work}, .boot = self};
     CHECK(sem_init(&reading->ended, 0, 0) == 0);
-    err e = stage_log_lock(&log, &self->log, &reading->metadata);
+    err e = storage_log_lock(&log, &self->log, &reading->metadata);
     if (e.code)
         return log_refused(self, log.dir, e, &reading->fault, ret_reason);
     if (config->workers)
@@ -286,10 +286,10 @@ static err log_read_end(struct boot *self, const struct boot_config *config,
 
 /* ── The store ──────────────────────────────────────────────────────────────────────────────── */
 
-static struct stage_store_config store_config(struct boot *self, const struct boot_config *config,
-                                              uint64_t index)
+static struct storage_store_config store_config(struct boot *self, const struct boot_config *config,
+                                                uint64_t index)
 {
-    return (struct stage_store_config){
+    return (struct storage_store_config){
         .fs = config->fs,
         .dir = arena_printf(&self->arena, "%s/%016llx", store_parent(self, config->config),
                             (unsigned long long)index),
@@ -310,7 +310,7 @@ static struct stage_store_config store_config(struct boot *self, const struct bo
 static err facts_fill(struct boot *self, const struct boot_config *config, bool has_store,
                       struct wal_start_facts *ret_facts)
 {
-    const struct stage_log_recovery *log = &self->log_recovery;
+    const struct storage_log_recovery *log = &self->log_recovery;
     const struct mvcc_frame *frame = &self->store.recovery.frame;
     const char *parent = store_parent(self, config->config);
     *ret_facts = (struct wal_start_facts){.has_log = true,
@@ -327,16 +327,16 @@ static err facts_fill(struct boot *self, const struct boot_config *config, bool 
         import_is_frame(config->fs, parent, self->store_index, frame->index);
     ret_facts->has_term_at_frame =
         frame->index &&
-        stage_log_term(self->log, frame->index, &ret_facts->term_at_frame).code == 0;
-    return stage_store_there(config->fs, parent, log->snapshot.index, ".staged",
-                             &ret_facts->staged);
+        storage_log_term(self->log, frame->index, &ret_facts->term_at_frame).code == 0;
+    return storage_store_there(config->fs, parent, log->snapshot.index, ".staged",
+                               &ret_facts->staged);
 }
 
 /* *ret_install: the staged store at the log's newest snapshot is to be opened instead. */
 static err decide(struct boot *self, const struct boot_config *config, bool has_store,
                   bool *ret_install, const char **ret_reason)
 {
-    const struct stage_log_recovery *log = &self->log_recovery;
+    const struct storage_log_recovery *log = &self->log_recovery;
     struct wal_start_facts facts;
     err e = facts_fill(self, config, has_store, &facts);
     if (e.code)
@@ -366,7 +366,7 @@ static err decide(struct boot *self, const struct boot_config *config, bool has_
 
 static err fill_start(struct boot *self, const char **ret_reason)
 {
-    const struct stage_log_recovery *log = &self->log_recovery;
+    const struct storage_log_recovery *log = &self->log_recovery;
     struct replica_start *start = &self->start;
     struct revlog_sizes sizes;
     revlog_sizes(self->store.recovery.log, &sizes);
@@ -376,7 +376,7 @@ static err fill_start(struct boot *self, const char **ret_reason)
     start->recorded_index = log->snapshot.index;
     start->snapshot_index = log->first_index - 1;
     if (start->snapshot_index) {
-        err e = stage_log_term(self->log, start->snapshot_index, &start->snapshot_term);
+        err e = storage_log_term(self->log, start->snapshot_index, &start->snapshot_term);
         if (e.code)
             return refuse(self, ret_reason, e, "the write-ahead log's beginning");
     }
@@ -392,8 +392,8 @@ static err fill_start(struct boot *self, const char **ret_reason)
     /* The newest entries, as far as they go in one read: the rest is read by place. */
     while (lo <= log->last_index) {
         size_t count;
-        err e = stage_log_entries(self->log, lo, log->last_index + 1, (uint64_t)16 << 20,
-                                  BOOT_ENTRIES_MAX, self->entries, &count);
+        err e = storage_log_entries(self->log, lo, log->last_index + 1, (uint64_t)16 << 20,
+                                    BOOT_ENTRIES_MAX, self->entries, &count);
         if (e.code)
             return refuse(self, ret_reason, e, "the write-ahead log's newest entries");
         start->entry_count = count;
@@ -423,7 +423,7 @@ static err find_log(struct boot *self, const struct boot_config *config, bool ha
 {
     const struct config *settings = config->config;
     bool exists;
-    err e = stage_log_exists(config->fs, log_dir(self, settings), &exists);
+    err e = storage_log_exists(config->fs, log_dir(self, settings), &exists);
     if (e.code)
         return refuse(self, ret_reason, e, "cannot access the WAL directory");
     if (exists)
@@ -451,19 +451,19 @@ static err check_learners(const struct boot *self, const struct config *config,
 static err open_store(struct boot *self, const struct boot_config *config, uint64_t index,
                       const char **ret_reason)
 {
-    struct stage_store *old = self->store.stage;
+    struct storage_store *old = self->store.storage;
     opened_store_close(&self->store);
     (void)epoch_reclaim(config->epoch, UINT_MAX);
-    stage_store_free(old);
-    struct stage_store_config store = store_config(self, config, index);
+    storage_store_free(old);
+    struct storage_store_config store = store_config(self, config, index);
     self->store_index = index;
     return opened_store_open(&self->store, &store, &config->tail, config->config, &self->arena,
                              ret_reason);
 }
 
-struct stage_build_config boot_build_config(struct boot *self, const struct boot_config *config)
+struct storage_build_config boot_build_config(struct boot *self, const struct boot_config *config)
 {
-    return (struct stage_build_config){
+    return (struct storage_build_config){
         .fs = config->fs,
         .parent = store_parent(self, config->config),
         .owner = {.cluster_id = self->cluster_id, .member_id = self->member_id},
@@ -476,7 +476,7 @@ struct stage_build_config boot_build_config(struct boot *self, const struct boot
 static err take_over(struct boot *self, const struct boot_config *config, bool *has_store,
                      const char **ret_reason)
 {
-    struct stage_build_config build = boot_build_config(self, config);
+    struct storage_build_config build = boot_build_config(self, config);
     const struct import import = {
         .build = &build,
         .config = config->config,
@@ -502,7 +502,7 @@ static err take_over(struct boot *self, const struct boot_config *config, bool *
 
 static err prepare_log(struct boot *self, const char **ret_reason)
 {
-    err e = stage_log_prepare(self->log);
+    err e = storage_log_prepare(self->log);
     return e.code ? refuse(self, ret_reason, e, "cannot write to WAL directory") : OK;
 }
 
@@ -513,7 +513,7 @@ static err install(struct boot *self, const struct boot_config *config, const ch
     uint64_t index = self->log_recovery.snapshot.index;
     TRY(prepare_log(self, ret_reason));
     err e =
-        stage_store_rename(config->fs, store_parent(self, config->config), index, ".staged", "");
+        storage_store_rename(config->fs, store_parent(self, config->config), index, ".staged", "");
     if (e.code)
         return refuse(self, ret_reason, e, "cannot name the received store");
     self->installed_index = index;
@@ -541,7 +541,7 @@ static err open_all(struct boot *self, const struct boot_config *config, const c
     TRY(make_dirs(self, config, ret_reason));
     uint64_t index = 0;
     err found =
-        stage_store_find(config->fs, store_parent(self, config->config), UINT64_MAX, &index);
+        storage_store_find(config->fs, store_parent(self, config->config), UINT64_MAX, &index);
     bool has_store = err_ok(found);
     if (!has_store && !err_is(found, ERR_NOT_FOUND))
         return refuse(self, ret_reason, found, "cannot access the store's directory");
@@ -559,8 +559,8 @@ static err open_all(struct boot *self, const struct boot_config *config, const c
     TRY(check_learners(self, config->config, ret_reason));
     if (!self->installed_index)
         TRY(prepare_log(self, ret_reason));
-    err e = stage_store_remove_others(config->fs, store_parent(self, config->config),
-                                      self->store_index);
+    err e = storage_store_remove_others(config->fs, store_parent(self, config->config),
+                                        self->store_index);
     if (e.code)
         return refuse(self, ret_reason, e, "cannot remove what is left of other stores");
     if (config->config->force_new_cluster && !self->is_new)
@@ -589,7 +589,7 @@ void boot_done(struct boot *self)
 {
     boot_handed_on(self);
     opened_store_close(&self->store);
-    stage_log_free(self->log);
+    storage_log_free(self->log);
     membership_free(self->initial);
     if (self->asking)
         io_loop_free(self->asking);

@@ -11,8 +11,8 @@
 #include "io/worker.h"
 #include "replica/replica.h"
 #include "server/opened_store.h"
-#include "stage/log.h"
 #include "state/ids.h"
+#include "storage/log.h"
 
 struct join_wire;
 
@@ -48,8 +48,8 @@ struct boot {
     const char *made_dirs[BOOT_DIRS_MAX]; /* by this start too, parents first */
     unsigned made_count;
     struct membership *initial; /* of --initial-cluster, or of the cluster that is joined */
-    struct stage_log *log;
-    struct stage_log_recovery log_recovery;
+    struct storage_log *log;
+    struct storage_log_recovery log_recovery;
     struct opened_store store;
     uint64_t store_index;      /* of its directory */
     uint64_t installed_index;  /* this start has gone on from a received store; 0: no */
@@ -64,7 +64,7 @@ struct boot {
  * boot_done is to be called whatever the outcome. */
 MUST err boot_open(struct boot *self, const struct boot_config *config, const char **ret_reason);
 /* For stores that are built beside the one in use; index and suffix are the caller's. */
-struct stage_build_config boot_build_config(struct boot *self, const struct boot_config *config);
+struct storage_build_config boot_build_config(struct boot *self, const struct boot_config *config);
 /* The replica has begun: lets go of the entries that it began with, so that the log may let go of
  * the segments they lie in. */
 void boot_handed_on(struct boot *self);

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "mvcc/view_pin.h"
 #include "server/defragment.h"
-#include "server/notices.h"
+#include "server/event_log.h"
 #include "wal/raft_codec.h"
 
 #include <stdlib.h>
@@ -100,26 +100,26 @@ static void take_log(struct core *self, uint64_t now_ms)
     struct mailbox_node *next;
     for (struct mailbox_node *node = mailbox_take(&self->log_completions); node; node = next) {
         next = node->next;
-        struct stage_log_reply *reply = LIST_ENTRY(node, struct stage_log_reply, node);
-        stage_log_settle(self->config.log, reply);
-        if (reply->kind != STAGE_LOG_DONE) {
-            replica_log_full(self->config.replica, reply->kind == STAGE_LOG_FULL, now_ms);
+        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
+        storage_log_settle(self->config.log, reply);
+        if (reply->kind != STORAGE_LOG_DONE) {
+            replica_log_full(self->config.replica, reply->kind == STORAGE_LOG_FULL, now_ms);
             self->config.notice(self->config.ctx,
-                                reply->kind == STAGE_LOG_FULL ? CORE_LOG_FULL : CORE_LOG_ROOM,
+                                reply->kind == STORAGE_LOG_FULL ? CORE_LOG_FULL : CORE_LOG_ROOM,
                                 NULL);
             continue;
         }
-        struct stage_log_batch *batch = LIST_ENTRY(reply, struct stage_log_batch, reply);
+        struct storage_log_batch *batch = LIST_ENTRY(reply, struct storage_log_batch, reply);
         struct append_extra *extra = batch->owner;
         replica_log_done(self->config.replica, batch->id, now_ms);
         if (extra && extra->release_index)
-            stage_log_release(self->config.log, extra->release_index);
+            storage_log_release(self->config.log, extra->release_index);
         extra_free(extra);
-        stage_log_batch_free(batch);
+        storage_log_batch_free(batch);
     }
 }
 
-static void watch_store(struct core *self, const struct stage_store_status *status)
+static void watch_store(struct core *self, const struct storage_store_status *status)
 {
     const struct core_config *config = &self->config;
     if (status->disk_full != self->store_full)
@@ -135,10 +135,10 @@ static void take_store(struct core *self, uint64_t now_ms)
     struct mailbox_node *next;
     for (struct mailbox_node *node = mailbox_take(&self->store_completions); node; node = next) {
         next = node->next;
-        struct stage_store_status status;
+        struct storage_store_status status;
         struct revlog_sizes sizes;
-        stage_store_settle(self->config.store, LIST_ENTRY(node, struct stage_store_reply, node),
-                           &status);
+        storage_store_settle(self->config.store, LIST_ENTRY(node, struct storage_store_reply, node),
+                             &status);
         watch_store(self, &status);
         revlog_sizes(self->config.revlog, &sizes);
         struct replica_flushed flushed = {.written_seq = status.written_seq,
@@ -163,7 +163,7 @@ static void take_batch(struct core *self, struct front_batch *batch, uint64_t no
     if (batch->read_count)
         replica_read(replica, batch->reads, batch->read_count, now_ms);
     for (unsigned i = 0; i < batch->member_count; i++) {
-        const struct link_member_request *member = &batch->members[i];
+        const struct front_member_request *member = &batch->members[i];
         if (member->is_transfer)
             replica_transfer_leader(replica, member->token, member->change.member.id, now_ms);
         else
@@ -195,9 +195,9 @@ static void take_fronts(struct core *self, uint64_t now_ms)
 
 static void submit(struct core *self, const struct replica_append *append)
 {
-    struct stage_log_batch *batch = stage_log_batch_new(append->entry_count);
+    struct storage_log_batch *batch = storage_log_batch_new(append->entry_count);
     for (size_t i = 0; i < append->entry_count; i++)
-        stage_log_batch_add(batch, &append->entries[i]);
+        storage_log_batch_add(batch, &append->entries[i]);
     batch->id = append->batch;
     batch->term = append->hard_state.term;
     batch->must_sync = append->must_sync;
@@ -212,7 +212,7 @@ static void submit(struct core *self, const struct replica_append *append)
                                                 .term = append->snapshot_term,
                                                 .conf_state = buf_bytes(&extra->conf_state)};
     }
-    stage_log_submit(self->config.log, batch);
+    storage_log_submit(self->config.log, batch);
 }
 
 static void flush(struct core *self, const struct replica_flush *flush)
@@ -227,10 +227,10 @@ static void flush(struct core *self, const struct replica_flush *flush)
                                    .revision = flush->revision,
                                    .compact_revision = flush->compact_revision,
                                    .conf_state = buf_bytes(&self->conf_state)};
-        stage_store_flush(self->config.store, &frame);
+        storage_store_flush(self->config.store, &frame);
     }
     if (flush->open_seq > flush->seq)
-        stage_store_spill(self->config.store, flush->open_seq);
+        storage_store_spill(self->config.store, flush->open_seq);
 }
 
 static void carry_out(struct core *self, const struct replica_effects *effects)
@@ -271,10 +271,10 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
     if (effects->flush)
         flush(self, effects->flush);
     if (effects->sync_store)
-        stage_store_sync(config->store);
+        storage_store_sync(config->store);
     if (effects->floor_seq > self->floor_seq) {
         self->floor_seq = effects->floor_seq;
-        stage_store_swept(config->store, effects->floor_seq);
+        storage_store_swept(config->store, effects->floor_seq);
     }
     if (effects->stopped && !self->told_stopped) {
         self->told_stopped = true;
@@ -291,7 +291,7 @@ static void watch_apply(const struct core *self, const struct replica_effects *e
     if (!limit_ns || now_ns - begin_ns <= limit_ns)
         return;
     const struct replica_view *view = replica_view_get(self->config.replica);
-    notice_slow_apply(now_ns - begin_ns, limit_ns, view->applied_index);
+    event_log_slow_apply(now_ns - begin_ns, limit_ns, view->applied_index);
 }
 
 bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms)
@@ -369,13 +369,13 @@ void core_drain(struct core *self, uint64_t now_ms)
     take_fronts(self, now_ms);
 }
 
-void core_settle_store(struct core *self, struct stage_store *store)
+void core_settle_store(struct core *self, struct storage_store *store)
 {
     struct mailbox_node *next;
     for (struct mailbox_node *node = mailbox_take(&self->store_completions); node; node = next) {
-        struct stage_store_status status;
+        struct storage_store_status status;
         next = node->next;
-        stage_store_settle(store, LIST_ENTRY(node, struct stage_store_reply, node), &status);
+        storage_store_settle(store, LIST_ENTRY(node, struct storage_store_reply, node), &status);
     }
 }
 

@@ -8,10 +8,10 @@
  * Thread: the loop's.  Owns: its mailboxes. All else is borrowed and outlives it. */
 #pragma once
 
-#include "api/link.h"
+#include "api/core_queue.h"
 #include "io/loop.h"
-#include "stage/log.h"
-#include "stage/store.h"
+#include "storage/log.h"
+#include "storage/store.h"
 
 enum { CORE_STAGE = 30 };
 
@@ -29,8 +29,8 @@ enum core_notice {
 struct core_config {
     struct io_loop *loop;
     struct replica *replica;
-    struct stage_log *log;
-    struct stage_store *store;
+    struct storage_log *log;
+    struct storage_store *store;
     struct revlog *revlog;
     struct mvcc_pins *pins;
     struct front_inbox *const *fronts;
@@ -81,6 +81,6 @@ bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms);
 /* After the stages have stopped: takes the completions that are left. */
 void core_drain(struct core *self, uint64_t now_ms);
 /* The same where passes never began: all that there can be is what the store's thread has said. */
-void core_settle_store(struct core *self, struct stage_store *store);
+void core_settle_store(struct core *self, struct storage_store *store);
 /* Something was stepped into the replica: run a pass soon. */
 void core_wake(struct core *self);

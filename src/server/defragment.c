@@ -41,7 +41,7 @@ void defragment_ask(struct defragment *self, struct replica *replica, uint64_t t
     self->waits |= !self->runs;
 }
 
-static void begin(struct defragment *self, struct stage_store *store, const struct revlog *log,
+static void begin(struct defragment *self, struct storage_store *store, const struct revlog *log,
                   uint64_t now_ms)
 {
     self->waits = false;
@@ -50,7 +50,7 @@ static void begin(struct defragment *self, struct stage_store *store, const stru
     revlog_sizes(log, &self->before);
     metric_set(&inflight, 1);
     LOGI("starting defragment");
-    stage_store_defragment(store);
+    storage_store_defragment(store);
 }
 
 void defragment_cleaned(struct defragment *self, struct replica *replica, const struct revlog *log,
@@ -71,7 +71,7 @@ void defragment_cleaned(struct defragment *self, struct replica *replica, const 
 }
 
 uint64_t defragment_tick(struct defragment *self, struct replica *replica,
-                         struct stage_store *store, const struct revlog *log, uint64_t now_ms)
+                         struct storage_store *store, const struct revlog *log, uint64_t now_ms)
 {
     if (self->waits && (replica_is_swept(replica) || now_ms >= self->answer_ms))
         begin(self, store, log, now_ms);

@@ -9,7 +9,7 @@
 
 #include "mvcc/revlog.h"
 #include "replica/replica.h"
-#include "stage/store.h"
+#include "storage/store.h"
 
 #define DEFRAGMENT_ANSWER_MS   2000
 #define DEFRAGMENT_WAITING_MAX 64
@@ -34,4 +34,4 @@ void defragment_cleaned(struct defragment *self, struct replica *replica, const 
 /* Each pass: begins what may begin, answers who has waited long enough. Returns when it is to be
  * called again at the latest; UINT64_MAX: never. */
 uint64_t defragment_tick(struct defragment *self, struct replica *replica,
-                         struct stage_store *store, const struct revlog *log, uint64_t now_ms);
+                         struct storage_store *store, const struct revlog *log, uint64_t now_ms);

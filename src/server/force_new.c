@@ -39,8 +39,8 @@ static err effective_conf(struct boot *self, struct raft_conf_state *ret_conf)
         return ERR_CORRUPT;
     while (at <= last) {
         size_t count;
-        TRY(stage_log_entries(self->log, at, last + 1, (uint64_t)16 << 20,
-                              sizeof(entries) / sizeof(entries[0]), entries, &count));
+        TRY(storage_log_entries(self->log, at, last + 1, (uint64_t)16 << 20,
+                                sizeof(entries) / sizeof(entries[0]), entries, &count));
         err e = OK;
         for (size_t i = 0; i < count && err_ok(e); i++)
             e = apply_entry(&entries[i], &conf);
@@ -107,15 +107,15 @@ static void remove_others(struct making *self, const struct raft_conf_state *con
 static void write_entries(struct boot *self, const struct making *made,
                           struct mailbox *log_completions)
 {
-    struct stage_log_batch *batch = stage_log_batch_new(made->count);
+    struct storage_log_batch *batch = storage_log_batch_new(made->count);
     for (size_t i = 0; i < made->count; i++)
-        stage_log_batch_add(batch, &made->entries[i]);
+        storage_log_batch_add(batch, &made->entries[i]);
     batch->id = 1;
     batch->term = made->term;
     batch->must_sync = batch->has_state = true;
     batch->state = self->start.hard_state;
     batch->state.commit = made->next_index - 1;
-    stage_log_write_now(self->log, batch, log_completions);
+    storage_log_write_now(self->log, batch, log_completions);
 }
 
 err boot_force_new_cluster(struct boot *self, struct mailbox *log_completions,

@@ -1,4 +1,4 @@
-/* --force-new-cluster: a member whose fellows are lost for good goes on alone, with what it has.
+/* --force-new-cluster: a member whose peers are lost for good goes on alone, with what it has.
  *
  * Entries that remove all others follow on those in its log, all of which count as agreed on from
  * now on: the member then starts as usual, applies them, and leads alone. (etcd drops what is not

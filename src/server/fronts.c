@@ -1,7 +1,7 @@
 #include "server/fronts.h"
 
 #include "base/check.h"
-#include "server/notices.h"
+#include "server/event_log.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -72,9 +72,9 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .keepalive_timeout_ms = (uint64_t)config->keepalive_timeout_ns / 1000000,
         .election_timeout_ms = config->election_timeout_ms,
         .warning_unary_ns = config->warning_unary_ns > 0 ? (uint64_t)config->warning_unary_ns : 0,
-        .slow = notice_slow_call,
-        .snapshot = notice_snapshot,
-        .damaged = notice_damage,
+        .slow = event_log_slow_call,
+        .snapshot = event_log_snapshot,
+        .damaged = event_log_damage,
         .workers = shared->workers,
         .quota_bytes = config_quota_bytes(config),
         .watch_progress_ms = watch_progress_ms(config),

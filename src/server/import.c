@@ -25,14 +25,14 @@ static void mark_text(uint64_t index, char text[MARK_BYTES + 1])
     (void)snprintf(text, MARK_BYTES + 1, "%016" PRIx64 "\n", index);
 }
 
-static err mark_write(const struct stage_build_config *build, uint64_t index, struct arena *arena)
+static err mark_write(const struct storage_build_config *build, uint64_t index, struct arena *arena)
 {
-    char name[STAGE_STORE_NAME_BYTES], text[MARK_BYTES + 1];
+    char name[STORAGE_STORE_NAME_BYTES], text[MARK_BYTES + 1];
     int dir, file;
     mark_text(index, text);
     TRY(io_open(
         build->fs, IO_CWD,
-        arena_printf(arena, "%s/%s", build->parent, stage_store_name(index, ".staged", name)),
+        arena_printf(arena, "%s/%s", build->parent, storage_store_name(index, ".staged", name)),
         IO_READ | IO_DIRECTORY, 0, &dir));
     err e = io_open(build->fs, dir, MARK_NAME, IO_WRITE | IO_CREATE | IO_TRUNCATE, 0600, &file);
     if (err_ok(e)) {
@@ -50,12 +50,12 @@ static err mark_write(const struct stage_build_config *build, uint64_t index, st
 bool import_is_frame(const struct io_fs *fs, const char *parent, uint64_t store_index,
                      uint64_t frame_index)
 {
-    char name[STAGE_STORE_NAME_BYTES], path[STAGE_STORE_NAME_BYTES + sizeof(MARK_NAME) + 1];
+    char name[STORAGE_STORE_NAME_BYTES], path[STORAGE_STORE_NAME_BYTES + sizeof(MARK_NAME) + 1];
     char want[MARK_BYTES + 1], have[MARK_BYTES] = {0};
     int dir, file;
     size_t got = 0;
     mark_text(frame_index, want);
-    (void)snprintf(path, sizeof(path), "%s/" MARK_NAME, stage_store_name(store_index, "", name));
+    (void)snprintf(path, sizeof(path), "%s/" MARK_NAME, storage_store_name(store_index, "", name));
     if (io_open(fs, IO_CWD, parent, IO_READ | IO_DIRECTORY, 0, &dir).code)
         return false;
     err e = io_open(fs, dir, path, IO_READ, 0, &file);
@@ -107,7 +107,7 @@ static uint64_t term_of(const struct import *self, const struct snapshot_facts *
     uint64_t term = facts->term;
     if (term)
         return term;
-    if (err_ok(stage_log_term(self->log, index, &term)))
+    if (err_ok(storage_log_term(self->log, index, &term)))
         return term;
     return self->recovery->last_term;
 }
@@ -182,8 +182,8 @@ err import_stage(const struct import *self, uint64_t *ret_index, const char **re
 
 err import_name(const struct import *self, uint64_t index)
 {
-    const struct stage_build_config *build = self->build;
+    const struct storage_build_config *build = self->build;
     if (self->has_store)
-        TRY(stage_store_rename(build->fs, build->parent, self->store_index, "", ".aside"));
-    return stage_store_rename(build->fs, build->parent, index, ".staged", "");
+        TRY(storage_store_rename(build->fs, build->parent, self->store_index, "", ".aside"));
+    return storage_store_rename(build->fs, build->parent, index, ".staged", "");
 }

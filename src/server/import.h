@@ -15,14 +15,14 @@
 #pragma once
 
 #include "server/staged_store.h"
-#include "stage/log.h"
+#include "storage/log.h"
 
 struct import {
-    const struct stage_build_config *build; /* index and suffix are set here */
+    const struct storage_build_config *build; /* index and suffix are set here */
     const struct config *config;
     const char *snap_dir; /* DATA/member/snap */
-    const struct stage_log *log;
-    const struct stage_log_recovery *recovery; /* of the log */
+    const struct storage_log *log;
+    const struct storage_log_recovery *recovery; /* of the log */
     bool has_store;
     uint64_t store_index; /* of its directory */
     uint64_t frame_index; /* of its newest frame */

@@ -1,5 +1,6 @@
 #include "server/join.h"
 
+#include "base/etcd_version.h"
 #include "base/log.h"
 #include "io/lookup.h"
 #include "state/ids.h"
@@ -208,7 +209,7 @@ static uint64_t patient_ms(const struct join *self, uint64_t timeout_ms)
  * heard of first, us included: whoever asks is let in. */
 static err check_version(const struct join *self, const struct membership *members, uint64_t own_id)
 {
-    struct cluster_version low = {3, 0}, high = {3, 7};
+    struct cluster_version low = {3, 0}, high = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
     uint64_t timeout_ms = 5000 + 2 * self->config->election_timeout_ms;
     bool asked = false, fits = false;
     char undecided[CLUSTER_VERSION_TEXT_MAX];

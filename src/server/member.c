@@ -1,8 +1,9 @@
 #include "server/member.h"
 
-#include "api/cluster.h"
+#include "api/front_internal.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/etcd_version.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/prng.h"
@@ -12,12 +13,12 @@
 #include "server/core.h"
 #include "server/corruption.h"
 #include "server/defragment.h"
-#include "server/fellows.h"
+#include "server/event_log.h"
 #include "server/fronts.h"
 #include "server/listeners.h"
 #include "server/member_changes.h"
 #include "server/member_metrics.h"
-#include "server/notices.h"
+#include "server/peer_bridge.h"
 #include "server/supervisor.h"
 #include "state/auth.h"
 
@@ -51,7 +52,7 @@ struct member_run {
     struct arena reasons; /* of refusals that come before the boot */
     struct core *core;
     struct replica *replica;
-    struct fellows fellows;
+    struct peer_bridge bridge;
     struct corruption *corruption;
     struct fronts fronts;
     bool started; /* the core runs passes */
@@ -78,7 +79,7 @@ __attribute__((noreturn)) static void die(const char *what, const char *file, er
     _exit(1);
 }
 
-static void stage_fatal(void *ctx, const char *what, const char *file, err e)
+static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
     (void)ctx;
     die(what, file, e);
@@ -125,26 +126,26 @@ static void told_removed(void *ctx)
     leave(self, LEAVE_TOLD_MS);
 }
 
-static err open_fellows(struct member_run *self)
+static err open_peer_bridge(struct member_run *self)
 {
     const struct boot_config boot = {
-        .config = self->config, .fs = &io_fs_real, .seed = seed_new(), .fatal = stage_fatal};
-    const struct stage_build_config build = boot_build_config(&self->boot, &boot);
-    const struct fellows_config fellows = {.config = self->config,
-                                           .loop = self->loop,
-                                           .workers = self->workers,
-                                           .bulk = self->bulk,
-                                           .epoch = &self->epoch,
-                                           .pins = mvcc_store_pins(self->boot.store.mvcc),
-                                           .build = &build,
-                                           .core = self->core,
-                                           .replica = self->replica,
-                                           .member_id = self->boot.member_id,
-                                           .cluster_id = self->boot.cluster_id,
-                                           .front = self->fronts.count,
-                                           .removed = told_removed,
-                                           .ctx = self};
-    return fellows_open(&self->fellows, &fellows);
+        .config = self->config, .fs = &io_fs_real, .seed = seed_new(), .fatal = storage_fatal};
+    const struct storage_build_config build = boot_build_config(&self->boot, &boot);
+    const struct peer_bridge_config bridge = {.config = self->config,
+                                              .loop = self->loop,
+                                              .workers = self->workers,
+                                              .bulk = self->bulk,
+                                              .epoch = &self->epoch,
+                                              .pins = mvcc_store_pins(self->boot.store.mvcc),
+                                              .build = &build,
+                                              .core = self->core,
+                                              .replica = self->replica,
+                                              .member_id = self->boot.member_id,
+                                              .cluster_id = self->boot.cluster_id,
+                                              .front = self->fronts.count,
+                                              .removed = told_removed,
+                                              .ctx = self};
+    return peer_bridge_open(&self->bridge, &bridge);
 }
 
 static void wake_core(void *ctx)
@@ -161,7 +162,7 @@ static err check_corruption(struct member_run *self, const char **ret_reason)
     const struct corruption_config corruption = {
         .loop = self->loop,
         .replica = self->replica,
-        .peers = self->fellows.peers,
+        .peers = self->bridge.peers,
         .pins = mvcc_store_pins(self->boot.store.mvcc),
         .member_id = self->boot.member_id,
         .compaction_check_ms = (uint64_t)(config->compact_hash_check_ns / NS_PER_MS),
@@ -172,7 +173,7 @@ static err check_corruption(struct member_run *self, const char **ret_reason)
         .ctx = self};
     char id[ID_TEXT_MAX];
     self->corruption = corruption_new(&corruption);
-    self->fellows.corruption = self->corruption;
+    self->bridge.corruption = self->corruption;
     if (self->boot.is_new ||
         !(config->feature_gates.on[GATE_InitialCorruptCheck] || config->old_initial_corrupt_check))
         return OK;
@@ -186,19 +187,19 @@ static err check_corruption(struct member_run *self, const char **ret_reason)
 static void core_send(void *ctx, const struct raft_message *messages, size_t count)
 {
     struct member_run *self = ctx;
-    peers_send(self->fellows.peers, messages, count);
+    peers_send(self->bridge.peers, messages, count);
 }
 
 static void core_ask_leader(void *ctx, const struct replica_lease_forward *asks, size_t count)
 {
     struct member_run *self = ctx;
-    peers_ask_leases(self->fellows.peers, asks, count);
+    peers_ask_leases(self->bridge.peers, asks, count);
 }
 
 static void core_ask_promotion(void *ctx, const struct replica_promote_forward *asks, size_t count)
 {
     struct member_run *self = ctx;
-    peers_ask_promotions(self->fellows.peers, asks, count);
+    peers_ask_promotions(self->bridge.peers, asks, count);
 }
 
 static void core_promoted(void *ctx, err outcome)
@@ -210,14 +211,14 @@ static void core_promoted(void *ctx, err outcome)
 static void core_member_replies(void *ctx, const struct replica_replies *replies)
 {
     struct member_run *self = ctx;
-    fellows_reply(&self->fellows, replies);
+    peer_bridge_reply(&self->bridge, replies);
 }
 
 static void core_members_changed(void *ctx)
 {
     struct member_run *self = ctx;
     const struct replica_view *view = replica_view_get(self->replica);
-    peers_set_members(self->fellows.peers, view->members);
+    peers_set_members(self->bridge.peers, view->members);
     member_changes_view(&self->changes, view);
 }
 
@@ -261,13 +262,13 @@ static void ready_timer_fired(void *ctx)
 static void core_notice(void *ctx, enum core_notice kind, const struct revlog_fault *fault)
 {
     (void)ctx;
-    notice_disk(kind, fault);
+    event_log_disk(kind, fault);
 }
 
 static void core_send_snapshot(void *ctx, const struct raft_message *message)
 {
     struct member_run *self = ctx;
-    fellows_send_snapshot(&self->fellows, message);
+    peer_bridge_send_snapshot(&self->bridge, message);
 }
 
 static void begin_stop(struct member_run *self);
@@ -308,7 +309,7 @@ static void accepted_metrics(void *ctx, int fd, const struct io_address *peer)
 static void accepted_peer(void *ctx, int fd, const struct io_address *peer)
 {
     struct member_run *self = ctx;
-    peers_accept(self->fellows.peers, fd);
+    peers_accept(self->bridge.peers, fd);
 }
 
 static err open_listeners(struct member_run *self, const char **ret_reason)
@@ -440,9 +441,9 @@ static void stop_threads(struct member_run *self)
     if (self->core)
         core_stop(self->core);
     if (self->boot.log)
-        stage_log_stop(self->boot.log);
-    if (self->boot.store.stage)
-        stage_store_stop(self->boot.store.stage);
+        storage_log_stop(self->boot.log);
+    if (self->boot.store.storage)
+        storage_store_stop(self->boot.store.storage);
 }
 
 static void take_down(struct member_run *self)
@@ -456,16 +457,16 @@ static void take_down(struct member_run *self)
     }
     listeners_close(&self->listeners);
     fronts_close(&self->fronts);
-    fellows_give_up_states(&self->fellows);
+    peer_bridge_give_up_states(&self->bridge);
     if (self->bulk)
         io_workers_free(self->bulk);
     if (self->loop)
         io_loop_run_tasks(self->loop);
     if (self->replica && self->started)
         core_drain(self->core, io_loop_now_ms(self->loop));
-    else if (self->boot.store.stage)
-        core_settle_store(self->core, self->boot.store.stage);
-    fellows_close(&self->fellows);
+    else if (self->boot.store.storage)
+        core_settle_store(self->core, self->boot.store.storage);
+    peer_bridge_close(&self->bridge);
     corruption_free(self->corruption);
     if (self->replica) {
         opened_store_state_taken(&self->boot.store);
@@ -473,11 +474,11 @@ static void take_down(struct member_run *self)
     }
     if (self->workers)
         io_workers_free(self->workers);
-    struct stage_store *store = self->boot.store.stage;
+    struct storage_store *store = self->boot.store.storage;
     boot_done(&self->boot);
     fronts_free(&self->fronts);
     epoch_done(&self->epoch);
-    stage_store_free(store);
+    storage_store_free(store);
     core_free(self->core);
     fronts_loops_free(&self->fronts);
     io_loop_free(self->loop);
@@ -489,22 +490,22 @@ static void take_down(struct member_run *self)
 static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
                        struct raft_entry *ret_entries, size_t *ret_count)
 {
-    return stage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+    return storage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
 }
 
 static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
 {
-    return stage_log_term(ctx, index, ret_term);
+    return storage_log_term(ctx, index, ret_term);
 }
 
 static uint64_t log_first_index(void *ctx)
 {
-    return stage_log_first_index(ctx);
+    return storage_log_first_index(ctx);
 }
 
 static uint64_t log_first_within(void *ctx, uint64_t bytes)
 {
-    return stage_log_first_within(ctx, bytes);
+    return storage_log_first_within(ctx, bytes);
 }
 
 static struct cluster_version version_max_of(const struct config *config)
@@ -529,7 +530,7 @@ static err make_replica(struct member_run *self, const char **ret_reason)
         .name = config->name,
         .client_urls = {.items = urls, .count = url_count},
         .boot = boot->initial,
-        .server_version = {3, 7},
+        .server_version = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR},
         .version_max = version_max_of(config),
         .heartbeat_ms = (unsigned)config->heartbeat_interval_ms,
         .election_ticks = (unsigned)(config->election_timeout_ms / config->heartbeat_interval_ms),
@@ -598,7 +599,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
                                .log_completions = core_log_completions(self->core),
                                .store_completions = core_store_completions(self->core),
                                .seed = seed_new(),
-                               .fatal = stage_fatal};
+                               .fatal = storage_fatal};
     TRY(boot_open(&self->boot, &boot, ret_reason));
     if (state_auth_is_enabled(self->boot.store.state)) {
         *ret_reason = arena_printf(&self->reasons, "%s: " AUTH_REFUSED, self->config->data_dir);
@@ -608,11 +609,11 @@ static err set_up(struct member_run *self, const char **ret_reason)
     fronts_init(&self->fronts);
     TRY(make_replica(self, ret_reason));
     *ret_reason = "out of descriptors or threads";
-    TRY(open_fellows(self));
+    TRY(open_peer_bridge(self));
     TRY(make_fronts(self));
     *ret_reason = "out of threads";
-    TRY(stage_log_start(self->boot.log));
-    TRY(stage_store_start(self->boot.store.stage));
+    TRY(storage_log_start(self->boot.log));
+    TRY(storage_store_start(self->boot.store.storage));
     TRY(io_loop_signal_add(self->loop, SIGTERM, signal_arrived, self));
     TRY(io_loop_signal_add(self->loop, SIGINT, signal_arrived, self));
     return check_corruption(self, ret_reason);
@@ -623,7 +624,7 @@ static void start(struct member_run *self)
     struct core_config core = {.loop = self->loop,
                                .replica = self->replica,
                                .log = self->boot.log,
-                               .store = self->boot.store.stage,
+                               .store = self->boot.store.storage,
                                .revlog = self->boot.store.recovery.log,
                                .pins = mvcc_store_pins(self->boot.store.mvcc),
                                .fronts = self->fronts.inboxes,
@@ -651,8 +652,8 @@ static void start(struct member_run *self)
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);
     io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
-    notice_start(self->config, &self->boot);
-    peers_set_members(self->fellows.peers, replica_view_get(self->replica)->members);
+    event_log_start(self->config, &self->boot);
+    peers_set_members(self->bridge.peers, replica_view_get(self->replica)->members);
     core_start(self->core, &core);
     corruption_start(self->corruption);
     self->started = true;
@@ -668,8 +669,8 @@ static void register_metrics(const struct config *config)
     watch_metrics_init();
     maintenance_snapshot_metrics_init();
     maintenance_metrics_init();
-    stage_log_register_metrics();
-    stage_store_register_metrics();
+    storage_log_register_metrics();
+    storage_store_register_metrics();
     replica_register_metrics();
     state_in_register_metrics();
     if (config->enable_v2)

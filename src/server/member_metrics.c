@@ -3,6 +3,7 @@
 #include "api/cluster.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/etcd_version.h"
 #include "base/metrics.h"
 #include "state/ids.h"
 #include "state/op_metrics.h"

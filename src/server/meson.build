@@ -1,5 +1,5 @@
 server_inc = declare_dependency(compile_args: '-I' + inc_root / 'server')
-server_deps = [api_dep, peer_dep, stage_dep, yaml_dep]
+server_deps = [api_dep, peer_dep, storage_dep, yaml_dep]
 server_src = files(
   'boot.c',
   'cluster_list.c',
@@ -8,20 +8,20 @@ server_src = files(
   'config_text.c',
   'config_verify.c',
   'core.c',
-  'founding.c',
   'corruption.c',
   'defragment.c',
-  'fellows.c',
-  'fronts.c',
+  'event_log.c',
   'force_new.c',
+  'founding.c',
+  'fronts.c',
+  'import.c',
   'join.c',
   'listeners.c',
-  'import.c',
   'member.c',
   'member_changes.c',
   'member_metrics.c',
-  'notices.c',
   'opened_store.c',
+  'peer_bridge.c',
   'staged_store.c',
   'state_in.c',
   'state_out.c',

@@ -5,8 +5,8 @@
 #include <string.h>
 
 /* What was healed, or passed over, is a reason to look at the disk. */
-static void damage_log(const struct stage_store_config *config,
-                       const struct stage_store_recovery *recovery)
+static void damage_log(const struct storage_store_config *config,
+                       const struct storage_store_recovery *recovery)
 {
     if (!recovery->damaged[0])
         return;
@@ -17,11 +17,11 @@ static void damage_log(const struct stage_store_config *config,
          LOG_UINT("dead-files-lost", recovery->marks_refused));
 }
 
-static err stage_open(struct opened_store *self, const struct stage_store_config *config,
+static err stage_open(struct opened_store *self, const struct storage_store_config *config,
                       struct arena *arena, const char **ret_reason)
 {
     struct revlog_fault fault = {0};
-    err e = stage_store_open(config, 0, &self->stage, &self->recovery, &fault);
+    err e = storage_store_open(config, 0, &self->storage, &self->recovery, &fault);
     if (err_is(e, ERR_CORRUPT) || err_is(e, ERR_MISMATCH))
         *ret_reason = arena_printf(arena, "the store is %s: %s/%s at offset %llu, change %llu",
                                    err_is(e, ERR_CORRUPT) ? "corrupt" : "another member's",
@@ -54,7 +54,7 @@ static err mvcc_load(struct opened_store *self, struct epoch *epoch,
     return mvcc_store_open(self->mvcc, frame->seq, frame->revision);
 }
 
-static err state_load(struct opened_store *self, const struct stage_store_config *stage_config,
+static err state_load(struct opened_store *self, const struct storage_store_config *stage_config,
                       const struct config *config)
 {
     struct state_config state = {.store = self->mvcc,
@@ -68,7 +68,7 @@ static err state_load(struct opened_store *self, const struct stage_store_config
     return state_new(&state, &self->state);
 }
 
-err opened_store_open(struct opened_store *self, const struct stage_store_config *stage_config,
+err opened_store_open(struct opened_store *self, const struct storage_store_config *stage_config,
                       const struct tail_limits *limits, const struct config *config,
                       struct arena *arena, const char **ret_reason)
 {
@@ -86,10 +86,10 @@ err opened_store_open(struct opened_store *self, const struct stage_store_config
                                err_text(e));
         return e;
     }
-    stage_store_loaded(self->stage, self->tail);
+    storage_store_loaded(self->storage, self->tail);
     mvcc_checkpoint_source_init(&self->source, self->mvcc, stage_config->epoch);
     self->has_source = true;
-    stage_store_set_source(self->stage, &self->source.source);
+    storage_store_set_source(self->storage, &self->source.source);
     e = state_load(self, stage_config, config);
     if (e.code)
         *ret_reason = arena_printf(arena, "the store's members or alarms: %s", err_text(e));

@@ -75,7 +75,7 @@ static err members_put(const struct membership *members, struct mvcc_store *stor
                                     bytes_str(cluster_version_text(members->version, version)));
 }
 
-static err build(struct staging *self, struct stage_build *build)
+static err build(struct staging *self, struct storage_build *build)
 {
     const struct staged_store *what = self->what;
     struct buf conf AUTO(buf_done);
@@ -84,25 +84,25 @@ static err build(struct staging *self, struct stage_build *build)
     if (BUG(install_loses_learners))
         members.learners.count = 0;
     TRY(raft_codec_conf_state_encode(&members, &conf));
-    TRY(stage_build_load(build, &self->file, self->members != NULL, &self->fault));
+    TRY(storage_build_load(build, &self->file, self->members != NULL, &self->fault));
     if (self->members)
-        TRY(members_put(self->members, stage_build_store(build)));
-    return stage_build_end(build, what->term, buf_bytes(&conf));
+        TRY(members_put(self->members, storage_build_store(build)));
+    return storage_build_end(build, what->term, buf_bytes(&conf));
 }
 
 /* Whether a start would take it: the way of one, but for the rest of the member. */
 static err open_once(struct staging *self)
 {
-    const struct stage_build_config *build = &self->what->build;
-    char name[STAGE_STORE_NAME_BYTES];
+    const struct storage_build_config *build = &self->what->build;
+    char name[STORAGE_STORE_NAME_BYTES];
     struct epoch epoch;
     struct mailbox completions;
     epoch_init(&epoch);
     mailbox_init(&completions, NULL, NULL);
-    const struct stage_store_config stage = {
+    const struct storage_store_config storage = {
         .fs = build->fs,
         .dir = arena_printf(self->arena, "%s/%s", build->parent,
-                            stage_store_name(build->index, SUFFIX, name)),
+                            storage_store_name(build->index, SUFFIX, name)),
         .owner = build->owner,
         .epoch = &epoch,
         .completions = &completions,
@@ -110,28 +110,29 @@ static err open_once(struct staging *self)
         .fatal = build->fatal,
         .fatal_ctx = build->fatal_ctx};
     struct opened_store store;
-    err e = opened_store_open(&store, &stage, NULL, self->what->config, self->arena, self->reason);
+    err e =
+        opened_store_open(&store, &storage, NULL, self->what->config, self->arena, self->reason);
     if (err_ok(e) && state_auth_is_enabled(store.state)) {
         *self->reason = AUTH_REFUSED;
         e = ERR_UNSUPPORTED;
     }
     opened_store_close(&store);
     epoch_done(&epoch);
-    stage_store_free(store.stage);
+    storage_store_free(store.storage);
     return e;
 }
 
 static err make(struct staging *self, struct bytes file)
 {
-    struct stage_build_config config = self->what->build;
-    struct stage_build *build_of = NULL;
+    struct storage_build_config config = self->what->build;
+    struct storage_build *build_of = NULL;
     config.suffix = SUFFIX;
     TRY(file_check(self, file));
-    TRY(stage_store_remove(config.fs, config.parent, config.index, SUFFIX));
-    err e = stage_build_begin(&config, &build_of);
+    TRY(storage_store_remove(config.fs, config.parent, config.index, SUFFIX));
+    err e = storage_build_begin(&config, &build_of);
     if (err_ok(e))
         e = build(self, build_of);
-    stage_build_free(build_of);
+    storage_build_free(build_of);
     return e.code ? refuse(self, e, "a store cannot be built of the file") : open_once(self);
 }
 
@@ -143,8 +144,8 @@ err staged_store_make(const struct staged_store *self, struct bytes file, struct
     err e = make(&staging, file);
     membership_free(staging.members);
     if (e.code) {
-        const struct stage_build_config *build = &self->build;
-        (void)stage_store_remove(build->fs, build->parent, build->index, SUFFIX).code;
+        const struct storage_build_config *build = &self->build;
+        (void)storage_store_remove(build->fs, build->parent, build->index, SUFFIX).code;
         if (!**ret_reason)
             *ret_reason = err_text(e);
     }

@@ -1,11 +1,11 @@
 /* A store staged out of a file of etcd's store (a received snapshot, another etcd's snap/db): built
  * beside the store in use, whole and synced, and opened once to see that a start will take it.
  *
- *     file ─ checked ─> stage/store_build ─> %016x.staged ─ opened and closed ─>
+ *     file ─ checked ─> storage/store_build ─> %016x.staged ─ opened and closed ─>
  *
  * A received state without sockets (a simulator): snapshot_source_new on a view, measure and read
  * it to the end; at the other end staged_store_make with the message's index, then
- * replica_step_snapshot; where it says no, stage_store_remove. core_config.installed ends that
+ * replica_step_snapshot; where it says no, storage_store_remove. core_config.installed ends that
  * life, and boot_open begins the next one on the same disk. A crash may come between any two of
  * these, and inside each file call.
  *
@@ -14,10 +14,10 @@
 
 #include "raft/types.h"
 #include "server/opened_store.h"
-#include "stage/store_build.h"
+#include "storage/store_build.h"
 
 struct staged_store {
-    struct stage_build_config build; /* parent, index, owner and the like; suffix is set here */
+    struct storage_build_config build; /* parent, index, owner and the like; suffix is set here */
     const struct config *config;
     uint64_t term; /* of the entry with that index */
     const struct raft_conf_state *conf;

@@ -42,7 +42,7 @@ struct incoming {
     struct peer_snapshot_in *from; /* NULL: answered or gone */
     struct raft_message *message;
     const struct state_in_config *config;
-    struct stage_build_config build;
+    struct storage_build_config build;
     char *path;
     struct io_bulk file; /* .file < 0: removed */
     struct buf filling, writing;
@@ -161,8 +161,8 @@ static void stage_work(struct io_job *job)
 static void drop_work(struct io_job *job)
 {
     struct incoming *self = LIST_ENTRY(job, struct incoming, job);
-    const struct stage_build_config *build = &self->build;
-    (void)stage_store_remove(build->fs, build->parent, build->index, ".staged").code;
+    const struct storage_build_config *build = &self->build;
+    (void)storage_store_remove(build->fs, build->parent, build->index, ".staged").code;
 }
 
 static void drop_done(struct io_job *job)

@@ -34,7 +34,8 @@ struct state_in_config {
     const struct state_in_wire *wire; /* NULL: the two above, and the peers' own; copied */
     struct core *core;
     struct replica *replica;
-    struct stage_build_config build; /* index, suffix and given_up are set here; parent is copied */
+    struct storage_build_config
+        build; /* index, suffix and given_up are set here; parent is copied */
     const struct config *config;
 };
 

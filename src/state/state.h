@@ -151,5 +151,5 @@ void state_watch_leases(struct state *self, void (*on_removed)(void *ctx, struct
                         void *ctx);
 /* Which keys each lease holds, as of the last publish: a root for lease.h. Lives like the view. */
 const struct tree_node *state_lease_keys(const struct state *self);
-/* Bytes in use, for the quota; from the store's stage. Local to this member. */
+/* Bytes in use, for the quota; from the store's storage. Local to this member. */
 void state_set_size(struct state *self, int64_t in_use_bytes);

@@ -2,7 +2,7 @@
  *
  *     open(sequence…)            the head of a new segment: crc, metadata, last state
  *     [mark] [snapshot] entries state …   as many batches as one write takes
- *     pieces -> write, sync      the stage's work
+ *     pieces -> write, sync      the storage's work
  *     written(synced)            the offset moves on; only after a sync may a mark follow
  *
  * Small data is copied behind its head, large data is lent from the entry until `written`.

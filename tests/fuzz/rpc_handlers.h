@@ -12,11 +12,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static unsigned fuzz_open;
 
-/* ---- a promise of 'x's ------------------------------------------------------------------ */
+/* ---- a data source of 'x's ------------------------------------------------------------------ */
 
 static uint8_t fuzz_page[4096];
 static size_t fuzz_shown, fuzz_len, fuzz_committed;
-static unsigned fuzz_promises;
+static unsigned fuzz_sources;
 
 static err fuzz_produce(void *ctx, struct rpc_slice *slice)
 {
@@ -39,20 +39,20 @@ static void fuzz_advance(void *ctx, size_t n)
 
 static void fuzz_release(void *ctx)
 {
-    fuzz_promises--;
+    fuzz_sources--;
 }
 
-static const struct rpc_promise_ops fuzz_ops = {fuzz_produce, fuzz_advance, fuzz_release};
+static const struct rpc_data_source_ops fuzz_ops = {fuzz_produce, fuzz_advance, fuzz_release};
 
 /* One at a time, as the cursor is shared. */
-static bool fuzz_promise(struct rpc_promise *ret_promise)
+static bool fuzz_source(struct rpc_data_source *ret_source)
 {
-    if (fuzz_promises > 0)
+    if (fuzz_sources > 0)
         return false;
-    fuzz_promises = 1;
+    fuzz_sources = 1;
     fuzz_len = 20000;
     fuzz_shown = fuzz_committed = 0;
-    *ret_promise = (struct rpc_promise){.len = fuzz_len, .ops = &fuzz_ops};
+    *ret_source = (struct rpc_data_source){.len = fuzz_len, .ops = &fuzz_ops};
     return true;
 }
 
@@ -77,9 +77,9 @@ static void fuzz_message(void *ctx, struct rpc_call *call, struct bytes message)
 {
     struct bytes method = rpc_call_method(call);
     uint8_t first = method.len ? method.data[0] : 0;
-    struct rpc_promise promise;
-    if (first == 'L' && fuzz_promise(&promise))
-        rpc_call_answer_promise(call, &promise);
+    struct rpc_data_source source;
+    if (first == 'L' && fuzz_source(&source))
+        rpc_call_answer_source(call, &source);
     else if (first == 'U')
         rpc_call_answer(call, &message, 1);
     else
@@ -109,10 +109,10 @@ static void fuzz_http_begin(void *ctx, struct http_exchange *exchange)
 static void fuzz_http_request(void *ctx, struct http_exchange *exchange, struct bytes body)
 {
     struct bytes target = http_exchange_target(exchange);
-    struct rpc_promise promise;
-    if (target.len > 1 && target.data[1] == 'l' && fuzz_promise(&promise)) {
-        http_response_begin(exchange, 200, NULL, 0, body.len % 2 ? promise.len : UINT64_MAX);
-        http_response_body_promise(exchange, &promise);
+    struct rpc_data_source source;
+    if (target.len > 1 && target.data[1] == 'l' && fuzz_source(&source)) {
+        http_response_begin(exchange, 200, NULL, 0, body.len % 2 ? source.len : UINT64_MAX);
+        http_response_body_source(exchange, &source);
         http_response_end(exchange);
     } else {
         http_response(exchange, 200, "text/plain", body);
@@ -190,5 +190,5 @@ static inline void fuzz_serve(struct rpc_pool *pool, struct rpc_conn *conn, stru
     rpc_conn_free(conn);
     rpc_pool_free(pool);
     CHECK(fuzz_open == 0);
-    CHECK(fuzz_promises == 0);
+    CHECK(fuzz_sources == 0);
 }

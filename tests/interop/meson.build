@@ -1,6 +1,6 @@
 # Programs and files that others wrote, beside ours. Each is skipped where what it compares with can
 # neither be found nor built.
-wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [stage_dep])
+wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [storage_dep])
 test('wal-interop', find_program('wal_interop.py'), suite: 'interop', timeout: 900,
   args: [wal_tool, meson.current_build_dir()])
 test('ctl-interop', find_program('ctl_interop.py'), suite: 'interop', timeout: 900,

@@ -13,7 +13,7 @@
 #include "sim.h"
 
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 #include "quorum.h"
 #include "roster.h"
 #include "state/ids.h"

@@ -15,7 +15,7 @@
  *  3. nothing answered is older than what was answered before it was asked;
  *  4. errors are those that leave the outcome open, or what the entry itself came to;
  *  5. what failed takes effect soon, or never (client_life.c). */
-#include "client_priv.h"
+#include "client_internal.h"
 
 #include "base/check.h"
 #include "wire/encode.h"

@@ -3,7 +3,7 @@
  *  1. no lease ends, unless a client asked for it, before the time that any answer promised has
  *     passed since the question was asked; clocks may drift, but where one jumped nothing is said;
  *  2. a lease that nobody keeps alive ends, once there is nothing in its way. */
-#include "client_priv.h"
+#include "client_internal.h"
 
 #include "base/check.h"
 

@@ -8,7 +8,7 @@
  *
  * Soon: as long as the member keeps it that was asked, wherever it waits, and its way to the
  * leader. While members stand still the time does not count: their sockets keep what was sent. */
-#include "client_priv.h"
+#include "client_internal.h"
 
 #include "base/array.h"
 #include "base/check.h"

@@ -2,7 +2,7 @@
  * while the cluster goes on, compactions included. As a front sends them (api/kv.h).
  *
  * At the end each key that was there at the revision was given, once, in order, as it was. */
-#include "client_priv.h"
+#include "client_internal.h"
 
 #include "base/check.h"
 

@@ -12,7 +12,7 @@
  *   create         a watch is refused, or ends as compacted, only where it must
  * All of it is one comparison: between the first revision that a client has not seen and the last
  * one of a delivery, what was told is what the model says. */
-#include "client_priv.h"
+#include "client_internal.h"
 
 #include "base/check.h"
 

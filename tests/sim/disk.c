@@ -1,4 +1,4 @@
-#include "disk_priv.h"
+#include "disk_internal.h"
 
 #include "base/crc.h"
 

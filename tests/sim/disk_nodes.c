@@ -1,4 +1,4 @@
-#include "disk_priv.h"
+#include "disk_internal.h"
 
 #ifdef __SANITIZE_ADDRESS__
 #define POOL_MAX 0u /* who reads what was unmapped is to be caught */

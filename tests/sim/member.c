@@ -12,10 +12,10 @@
 #include "sim.h"
 
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 #include "replica/replica_internal.h"
-#include "stage/log_priv.h"
-#include "stage/store_priv.h"
+#include "storage/log_internal.h"
+#include "storage/store_internal.h"
 
 #include <stdlib.h>
 
@@ -57,7 +57,7 @@ struct replica *member_replica(const struct node *self)
     return self->life->replica;
 }
 
-struct stage_log *member_log(const struct node *self)
+struct storage_log *member_log(const struct node *self)
 {
     return self->life->boot.log;
 }
@@ -116,17 +116,17 @@ static void free_batches(struct life *life)
 /* In the server's order. The stages' steps are run to their end on a disk that is dead. */
 static void take_down(struct life *life, uint64_t now_ms, bool log_flies)
 {
-    struct stage_store *store = life->boot.store.stage;
+    struct storage_store *store = life->boot.store.storage;
     watch_hub_free(life->hub);
     if (life->in)
         streams_close(life);
     if (life->replica) {
         if (log_flies)
-            stage_log_finish(life->boot.log);
-        while (stage_log_begin(life->boot.log))
-            stage_log_finish(life->boot.log);
-        (void)stage_store_begin(store);
-        stage_store_finish(store);
+            storage_log_finish(life->boot.log);
+        while (storage_log_begin(life->boot.log))
+            storage_log_finish(life->boot.log);
+        (void)storage_store_begin(store);
+        storage_store_finish(store);
         core_drain(life->core, now_ms);
         free_batches(life);
         opened_store_state_taken(&life->boot.store);
@@ -134,7 +134,7 @@ static void take_down(struct life *life, uint64_t now_ms, bool log_flies)
     }
     boot_done(&life->boot);
     epoch_done(&life->epoch);
-    stage_store_free(store);
+    storage_store_free(store);
     core_free(life->core);
     config_done(&life->config);
     free(life);
@@ -176,7 +176,7 @@ static void ended(struct node *self, enum leave how);
 
 static void check_recovered(struct node *self, const struct life *life)
 {
-    const struct stage_log_recovery *log = &life->boot.log_recovery;
+    const struct storage_log_recovery *log = &life->boot.log_recovery;
     if (self->suspect)
         return;
     if (log->last_index < self->applied_max)
@@ -348,13 +348,13 @@ static void stop_stages(struct node *self)
 {
     struct boot *boot = &self->life->boot;
     if (self->log_flies)
-        stage_log_finish(boot->log);
-    while (stage_log_begin(boot->log))
-        stage_log_finish(boot->log);
+        storage_log_finish(boot->log);
+    while (storage_log_begin(boot->log))
+        storage_log_finish(boot->log);
     if (self->store_flies)
-        stage_store_finish(boot->store.stage);
-    while (stage_store_begin(boot->store.stage))
-        stage_store_finish(boot->store.stage);
+        storage_store_finish(boot->store.storage);
+    while (storage_store_begin(boot->store.storage))
+        storage_store_finish(boot->store.storage);
     self->log_flies = self->store_flies = false;
 }
 
@@ -408,7 +408,7 @@ static uint64_t disk_time(struct node *self, uint64_t usual_us)
 
 static void log_begin(struct node *self)
 {
-    if (self->log_flies || !stage_log_begin(self->life->boot.log))
+    if (self->log_flies || !storage_log_begin(self->life->boot.log))
         return;
     self->log_flies = true;
     sim_at(self->sim, self->sim->now_us + disk_time(self, 400), EVENT_LOG_DONE, self->at,
@@ -438,7 +438,7 @@ static void check_change_durable(struct node *self)
 static void log_done(struct node *self)
 {
     self->log_flies = false;
-    stage_log_finish(self->life->boot.log);
+    storage_log_finish(self->life->boot.log);
     note_durable(self);
     log_begin(self);
     check_change_durable(self);
@@ -466,7 +466,7 @@ static void log_tick(struct node *self)
     if (!self->log_flies)
         log_begin(self);
     if (!self->log_flies)
-        stage_log_mark(self->life->boot.log);
+        storage_log_mark(self->life->boot.log);
     member_wake(self);
     sim_at(self->sim, self->sim->now_us + LOG_TICK_US, EVENT_LOG_TICK, self->at, self->life_number,
            NULL);
@@ -474,16 +474,16 @@ static void log_tick(struct node *self)
 
 void member_check_stored(struct node *self)
 {
-    const struct stage_store *store = self->life->boot.store.stage;
-    if (store->frame.index > stage_log_last_index(self->life->boot.log))
+    const struct storage_store *store = self->life->boot.store.storage;
+    if (store->frame.index > storage_log_last_index(self->life->boot.log))
         sim_fail(self->sim, "m%u: the store's frame %llu is ahead of the durable log, %llu",
                  self->at, (unsigned long long)store->frame.index,
-                 (unsigned long long)stage_log_last_index(self->life->boot.log));
+                 (unsigned long long)storage_log_last_index(self->life->boot.log));
 }
 
 static void store_begin(struct node *self)
 {
-    if (self->store_flies || !stage_store_begin(self->life->boot.store.stage))
+    if (self->store_flies || !storage_store_begin(self->life->boot.store.storage))
         return;
     member_check_stored(self);
     self->store_flies = true;
@@ -492,7 +492,7 @@ static void store_begin(struct node *self)
 }
 
 /* There are never that many segments: it rewrites the same ones. */
-static void cleaning_begun(struct node *self, const struct stage_store *store)
+static void cleaning_begun(struct node *self, const struct storage_store *store)
 {
     uint64_t news = store->synced_seq + store->floor + store->checkpoint_seqs[1];
     self->sim->counts->cleanings++;
@@ -505,9 +505,9 @@ static void cleaning_begun(struct node *self, const struct stage_store *store)
 static void store_done(struct node *self)
 {
     const struct sim *sim = self->sim;
-    struct stage_store *store = self->life->boot.store.stage;
+    struct storage_store *store = self->life->boot.store.storage;
     self->store_flies = false;
-    stage_store_finish(store);
+    storage_store_finish(store);
     /* As the store's thread does, which writes what has come between any two slices. */
     if (sim->plan.piece_bytes && self->sliced)
         store_begin(self);
@@ -519,8 +519,8 @@ static void store_done(struct node *self)
     uint64_t checkpoint = store->checkpoint_seqs[0];
     bool rests = store->checkpoint.step == CHECKPOINT_IDLE;
     enum store_clean_step step = store->clean.step;
-    if (!store_wants_write(store) && stage_store_work(store)) {
-        stage_store_finish(store);
+    if (!store_wants_write(store) && storage_store_work(store)) {
+        storage_store_finish(store);
         self->store_flies = self->sliced = true; /* the next slice after a while */
         sim_at(self->sim, sim->now_us + disk_time(self, sim->plan.slice_us), EVENT_STORE_DONE,
                self->at, self->life_number, NULL);

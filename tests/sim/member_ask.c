@@ -2,7 +2,7 @@
 #include "sim.h"
 
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 
 #include <stdlib.h>
 
@@ -90,7 +90,7 @@ void member_transfer(struct node *self, uint64_t token, uint64_t to)
 {
     struct front_batch *batch = batch_new();
     batch->members[batch->member_count++] =
-        (struct link_member_request){.token = token, .is_transfer = true, .change.member.id = to};
+        (struct front_member_request){.token = token, .is_transfer = true, .change.member.id = to};
     batch_post(self, batch);
 }
 
@@ -98,7 +98,7 @@ void member_change(struct node *self, uint64_t token, const struct member_change
 {
     struct front_batch *batch = batch_new();
     batch->members[batch->member_count++] =
-        (struct link_member_request){.token = token, .change = *change};
+        (struct front_member_request){.token = token, .change = *change};
     batch_post(self, batch);
 }
 

@@ -1,9 +1,9 @@
 /* A member's start: the server's own settings, boot and core over a simulated disk and network. */
-#include "member_priv.h"
+#include "member_internal.h"
 
 #include "base/check.h"
 
-static void stage_fatal(void *ctx, const char *what, const char *file, err e)
+static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
     struct node *self = ctx;
     if (!self->error_hit && !self->suspect && !disk_has_told(self->disk))
@@ -147,22 +147,22 @@ static void raft_trace(void *ctx, const char *line)
 static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
                        struct raft_entry *ret_entries, size_t *ret_count)
 {
-    return stage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+    return storage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
 }
 
 static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
 {
-    return stage_log_term(ctx, index, ret_term);
+    return storage_log_term(ctx, index, ret_term);
 }
 
 static uint64_t log_first_index(void *ctx)
 {
-    return stage_log_first_index(ctx);
+    return storage_log_first_index(ctx);
 }
 
 static uint64_t log_first_within(void *ctx, uint64_t bytes)
 {
-    return stage_log_first_within(ctx, bytes);
+    return storage_log_first_within(ctx, bytes);
 }
 
 static err make_replica(struct node *self, struct life *life)
@@ -221,7 +221,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .log_completions = core_log_completions(life->core),
                                .store_completions = core_store_completions(life->core),
                                .seed = prng_next(&sim->prng),
-                               .fatal = stage_fatal,
+                               .fatal = storage_fatal,
                                .fatal_ctx = self,
                                .log_segment_bytes = self->flags.log_segment_bytes,
                                .store_segment_bytes = self->flags.store_segment_bytes,
@@ -239,7 +239,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
     life->pins = mvcc_store_pins(life->boot.store.mvcc);
     struct core_config core = {.replica = life->replica,
                                .log = life->boot.log,
-                               .store = life->boot.store.stage,
+                               .store = life->boot.store.storage,
                                .revlog = life->boot.store.recovery.log,
                                .pins = mvcc_store_pins(life->boot.store.mvcc),
                                .fronts = life->fronts,

@@ -4,7 +4,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 #include "roster.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "sim.h"
 
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 #include "roster.h"
 
 static uint64_t hit_below(struct sim *sim, uint64_t bound)
@@ -420,11 +420,11 @@ static struct node *removed_at(struct sim *sim, uint64_t index)
 static const struct node *unaware_ahead(struct sim *sim, const struct node *by, uint64_t index)
 {
     const struct raft_id_set *voters = &roster_at(oracle_roster(sim->oracle), index)->voters;
-    uint64_t last = stage_log_last_index(by->life->boot.log);
+    uint64_t last = storage_log_last_index(by->life->boot.log);
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct node *other = network_member(sim, voters->ids[i]);
         if (other && other->state == MEMBER_UP && other->changed_index < index &&
-            stage_log_last_index(other->life->boot.log) > last)
+            storage_log_last_index(other->life->boot.log) > last)
             return other;
     }
     return NULL;

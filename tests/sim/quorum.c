@@ -9,10 +9,10 @@
 #include "quorum.h"
 
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 #include "roster.h"
 #include "sim.h"
-#include "stage/log.h"
+#include "storage/log.h"
 
 #include <stdlib.h>
 
@@ -55,12 +55,12 @@ static void check_alone(struct quorum *self, const struct node *member,
 {
     struct replica_status status;
     struct raft_entry entries[64];
-    struct stage_log *log = member->life->boot.log;
+    struct storage_log *log = member->life->boot.log;
     size_t count = 0;
     replica_status_get(member_replica(member), &status);
-    uint64_t other = 0, from = status.applied_index + 1, last = stage_log_last_index(log);
+    uint64_t other = 0, from = status.applied_index + 1, last = storage_log_last_index(log);
     uint64_t end = change->index < last + 1 ? change->index : last + 1;
-    if (from < end && !err_ok(stage_log_entries(log, from, end, UINT64_MAX, 64, entries, &count)))
+    if (from < end && !err_ok(storage_log_entries(log, from, end, UINT64_MAX, 64, entries, &count)))
         count = 0;
     for (size_t i = 0; i < count; i++)
         other = entries[i].type != RAFT_ENTRY_NORMAL ? entries[i].index : other;
@@ -151,7 +151,7 @@ static void check_committed(struct quorum *self, const struct node *member,
                             const struct replica_status *status, uint64_t applied_before)
 {
     struct raft_id_set who = {0};
-    if (stage_log_last_index(member->life->boot.log) >= status->commit_index)
+    if (storage_log_last_index(member->life->boot.log) >= status->commit_index)
         CHECK(raft_id_set_add(&who, member->id));
     for (size_t i = 0; i < self->count; i++) {
         const struct acknowledged *entry = &self->acknowledged[i];

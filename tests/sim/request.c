@@ -1,4 +1,4 @@
-#include "client_priv.h"
+#include "client_internal.h"
 
 #include "base/check.h"
 #include "model_hash.h"

@@ -541,7 +541,7 @@ void member_report(struct node *self, uint64_t peer, bool up);
 uint64_t member_ms(const struct node *self);
 void member_clock_jump(struct node *self, uint64_t us);
 struct replica *member_replica(const struct node *self);
-struct stage_log *member_log(const struct node *self);
+struct storage_log *member_log(const struct node *self);
 void member_propose(struct node *self, uint64_t token, uint64_t request_id, struct bytes data,
                     bool until_swept);
 void member_read(struct node *self, uint64_t token);

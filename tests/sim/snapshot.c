@@ -12,7 +12,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/check.h"
-#include "member_priv.h"
+#include "member_internal.h"
 #include "wal/raft_codec.h"
 
 #include <stdlib.h>

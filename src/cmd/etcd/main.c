@@ -1,5 +1,5 @@
 /* etcd: the server. */
-#include "api/cluster.h"
+#include "base/etcd_version.h"
 #include "base/log.h"
 #include "server/config.h"
 #include "server/member.h"

@@ -1,6 +1,7 @@
 #include "etcdctl/ctl.h"
 
 #include "base/check.h"
+#include "base/etcd_version.h"
 #include "base/log.h"
 #include "version.h"
 

@@ -8,9 +8,6 @@
 #include <limits.h>
 #include <stdio.h>
 
-#define ETCD_VERSION     "3.7.1"
-#define ETCD_API_VERSION "3.7"
-
 enum ctl_exit {
     CTL_OK = 0,
     CTL_ERROR = 1,

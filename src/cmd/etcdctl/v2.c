@@ -1,6 +1,7 @@
 #include "etcdctl/v2.h"
 
 #include "base/clock.h"
+#include "base/etcd_version.h"
 #include "etcdctl/ctl.h"
 
 #include <stdlib.h>

@@ -1,10 +1,11 @@
 #include "etcdutl/etcdutl.h"
 
+#include "base/etcd_version.h"
 #include "offline/rewrite.h"
 #include "state/members.h"
 
 static const struct cluster_version oldest = {3, 5};
-static const struct cluster_version newest = {3, 7};
+static const struct cluster_version newest = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
 static const struct cluster_version first_stored = {3, 6};
 
 #define O struct migrate_options
@@ -26,7 +27,8 @@ static int target_of(struct ctl *ctl, const char *text, struct cluster_version *
     if (cluster_version_compare(*ret_version, oldest) < 0)
         return ctl_fail(CTL_BAD_ARGS, "target version \"%s\" not supported. Minimal \"3.5\"", text);
     if (cluster_version_compare(*ret_version, newest) > 0)
-        return ctl_fail(CTL_ERROR, "target version \"%s\" not supported. Maximal \"3.7\"", text);
+        return ctl_fail(CTL_ERROR, "target version \"%s\" not supported. Maximal \"%s\"", text,
+                        ETCD_API_VERSION);
     return CTL_OK;
 }
 

@@ -6,6 +6,6 @@ foreach name, suites : {
     'threads': ['unit', 'threads'],
     'log': ['unit', 'threads'],
   }
-  test('base-' + name, executable('test_base_' + name, 'test_' + name + '.c',
+  test('base-' + name, executable('base_' + name + '_test', name + '_test.c',
     dependencies: [base_dep, cmocka_dep]), suite: suites, timeout: 60)
 endforeach

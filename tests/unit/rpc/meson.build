@@ -1,7 +1,7 @@
 # unit tests of src/rpc
 rpc_pair = static_library('rpc_pair', 'pair.c', 'pages.c', 'raw.c', dependencies: [rpc_dep, cmocka_dep])
-foreach name : ['call', 'flood', 'formats', 'http1', 'http2', 'promise', 'window']
-  test('rpc-' + name, executable('test_rpc_' + name, 'test_' + name + '.c',
+foreach name : ['call', 'flood', 'formats', 'http1', 'http2', 'data_source', 'window']
+  test('rpc-' + name, executable('rpc_' + name + '_test', name + '_test.c',
     link_with: rpc_pair, dependencies: [rpc_dep, cmocka_dep]), suite: 'unit', timeout: 120)
 endforeach
 rpc_programs = {}
@@ -9,5 +9,5 @@ foreach name : ['measure', 'serve']
   rpc_programs += {name: executable('rpc_' + name, name + '.c', link_with: rpc_pair,
     dependencies: [rpc_dep, cmocka_dep])}
 endforeach
-test('rpc-real-clients', find_program('test_real_clients.py'), args: [rpc_programs['serve']],
+test('rpc-real-clients', find_program('real_clients_test.py'), args: [rpc_programs['serve']],
   suite: 'unit', timeout: 120, is_parallel: false)

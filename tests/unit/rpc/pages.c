@@ -77,11 +77,11 @@ static void on_request(void *ctx, struct http_exchange *exchange, struct bytes b
         char digits[24] = {0};
         struct bytes number = bytes_skip(target, list.len);
         memcpy(digits, number.data, number.len < 23 ? number.len : 23);
-        struct rpc_promise promise =
-            pattern_promise(strtoul(digits, NULL, 10), 700, &pages.released);
+        struct rpc_data_source source =
+            pattern_source(strtoul(digits, NULL, 10), 700, &pages.released);
         http_response_begin(exchange, 200, NULL, 0,
-                            promise.len % 2 ? HTTP_LENGTH_UNKNOWN : promise.len);
-        http_response_body_promise(exchange, &promise);
+                            source.len % 2 ? HTTP_LENGTH_UNKNOWN : source.len);
+        http_response_body_source(exchange, &source);
         http_response_end(exchange);
     } else {
         http_response(exchange, 404, "text/plain", BYTES_LIT("404 page not found\n"));

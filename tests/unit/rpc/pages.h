@@ -2,7 +2,7 @@
  *
  *     GET /hello       "hello\n"               GET /none     204
  *     any /echo        the body, collected     GET /chunks   three pieces, length unknown
- *     GET /list?n      n bytes, a promise      GET /hold     kept in pages.held
+ *     GET /list?n      n bytes, a data source      GET /hold     kept in pages.held
  *     POST /count      the body streamed; answers how many bytes came
  *     POST /early      answered before its body came
  *     GET /short       says 10 bytes, sends 3  GET /what     method, target, host, header x-test */

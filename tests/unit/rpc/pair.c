@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- pattern promises ------------------------------------------------------------------- */
+/* ---- pattern data sources ------------------------------------------------------------------- */
 
 uint8_t pattern_at(size_t i)
 {
@@ -47,22 +47,22 @@ static void pattern_release(void *ctx)
     free(self);
 }
 
-static const struct rpc_promise_ops pattern_ops = {pattern_produce, pattern_advance,
-                                                   pattern_release};
+static const struct rpc_data_source_ops pattern_ops = {pattern_produce, pattern_advance,
+                                                       pattern_release};
 
-struct rpc_promise pattern_promise(size_t len, size_t run, unsigned *released)
+struct rpc_data_source pattern_source(size_t len, size_t run, unsigned *released)
 {
     struct pattern *self = calloc(1, sizeof(*self));
     *self = (struct pattern){.len = len, .run = run, .break_at = SIZE_MAX, .released = released};
     self->bytes = malloc(len + 1);
     for (size_t i = 0; i < len; i++)
         self->bytes[i] = pattern_at(i);
-    return (struct rpc_promise){.len = len, .ops = &pattern_ops, .ctx = self};
+    return (struct rpc_data_source){.len = len, .ops = &pattern_ops, .ctx = self};
 }
 
-struct pattern *pattern_of(const struct rpc_promise *promise)
+struct pattern *pattern_of(const struct rpc_data_source *source)
 {
-    return promise->ctx;
+    return source->ctx;
 }
 
 /* ---- the server ------------------------------------------------------------------------- */
@@ -125,10 +125,10 @@ static void on_message(void *ctx, struct rpc_call *call, struct bytes message)
     } else if (method_is(call, "List")) {
         char digits[24] = {0};
         memcpy(digits, message.data, message.len < 23 ? message.len : 23);
-        struct rpc_promise promise =
-            pattern_promise(strtoul(digits, NULL, 10), 1000, &self->promises_released);
-        pattern_of(&promise)->break_at = self->pattern_break_at;
-        rpc_call_answer_promise(call, &promise);
+        struct rpc_data_source source =
+            pattern_source(strtoul(digits, NULL, 10), 1000, &self->sources_released);
+        pattern_of(&source)->break_at = self->pattern_break_at;
+        rpc_call_answer_source(call, &source);
     } else if (method_is(call, "Stream")) {
         rpc_call_send(call, &message, 1);
     }

@@ -4,7 +4,7 @@
  *     Unary    answers the message
  *     Parts    answers it cut into single bytes as parts (at most 40)
  *     Fail     finishes with status = first byte, text = the rest
- *     List     the message is a decimal n: answers n bytes of a pattern, as a promise
+ *     List     the message is a decimal n: answers n bytes of a pattern, as a data source
  *     Stream   answers each message; finishes OK when the client half-closes
  *     Hold     keeps the call (pair.held) for the test to answer
  *     Flow     pauses each call at its begin; the test resumes
@@ -18,7 +18,7 @@
 
 #define PAIR_HELD_MAX 8192
 
-/* A promise of len bytes; byte i is pattern_at(i). */
+/* A data source of len bytes; byte i is pattern_at(i). */
 struct pattern {
     size_t len, committed, shown;
     size_t run;      /* bytes of one run */
@@ -27,8 +27,8 @@ struct pattern {
     uint8_t *bytes; /* the whole pattern, to lend from */
 };
 uint8_t pattern_at(size_t i);
-struct rpc_promise pattern_promise(size_t len, size_t run, unsigned *released);
-struct pattern *pattern_of(const struct rpc_promise *promise);
+struct rpc_data_source pattern_source(size_t len, size_t run, unsigned *released);
+struct pattern *pattern_of(const struct rpc_data_source *source);
 
 struct pair {
     struct rpc_pool *server_pool, *client_pool;
@@ -45,7 +45,7 @@ struct pair {
     struct rpc_call *held[PAIR_HELD_MAX];
     unsigned held_count;
     size_t message_bytes_max;
-    unsigned promises_released;
+    unsigned sources_released;
     size_t pattern_break_at;
     bool refuse_reserve;
     unsigned reserved, unreserved;

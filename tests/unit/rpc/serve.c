@@ -51,10 +51,10 @@ static void page(void *ctx, struct http_exchange *exchange, struct bytes body)
         char digits[24] = {0};
         struct bytes number = bytes_skip(target, list.len);
         memcpy(digits, number.data, number.len < 23 ? number.len : 23);
-        struct rpc_promise promise =
-            pattern_promise(strtoul(digits, NULL, 10), 1000, &pair->promises_released);
-        http_response_begin(exchange, 200, NULL, 0, promise.len);
-        http_response_body_promise(exchange, &promise);
+        struct rpc_data_source source =
+            pattern_source(strtoul(digits, NULL, 10), 1000, &pair->sources_released);
+        http_response_begin(exchange, 200, NULL, 0, source.len);
+        http_response_body_source(exchange, &source);
         http_response_end(exchange);
     } else if (bytes_equal(target, BYTES_LIT("/stream"))) {
         http_response_begin(exchange, 200, NULL, 0, HTTP_LENGTH_UNKNOWN);

@@ -127,71 +127,72 @@ static void put_store(struct world *w, uint64_t index, uint64_t term, const char
     if (e.code)
         fail_msg("%s", reason);
     if (strcmp(suffix, ".staged") != 0)
-        assert_ok(stage_store_rename(&w->fs, PARENT, index, ".staged", suffix));
+        assert_ok(storage_store_rename(&w->fs, PARENT, index, ".staged", suffix));
     arena_done(&arena);
 }
 
-static struct stage_log_config log_config(struct world *w)
+static struct storage_log_config log_config(struct world *w)
 {
-    return (struct stage_log_config){.fs = &w->fs,
-                                     .dir = "/data/member/wal",
-                                     .segment_bytes = 65536,
-                                     .completions = &w->log_completions,
-                                     .fatal = fatal};
+    return (struct storage_log_config){.fs = &w->fs,
+                                       .dir = "/data/member/wal",
+                                       .segment_bytes = 65536,
+                                       .completions = &w->log_completions,
+                                       .fatal = fatal};
 }
 
-static void settle(struct world *w, struct stage_log *log)
+static void settle(struct world *w, struct storage_log *log)
 {
     struct mailbox_node *node = mailbox_take(&w->log_completions);
     while (node) {
-        struct stage_log_reply *reply = LIST_ENTRY(node, struct stage_log_reply, node);
+        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
         node = node->next;
-        stage_log_settle(log, reply);
-        if (reply->kind == STAGE_LOG_DONE)
-            stage_log_batch_free(LIST_ENTRY(reply, struct stage_log_batch, reply));
+        storage_log_settle(log, reply);
+        if (reply->kind == STORAGE_LOG_DONE)
+            storage_log_batch_free(LIST_ENTRY(reply, struct storage_log_batch, reply));
     }
 }
 
 /* Entries 1 … last of that term, committed up to commit. */
 static void put_log(struct world *w, uint64_t last, uint64_t term, uint64_t commit)
 {
-    struct stage_log_config with = log_config(w);
+    struct storage_log_config with = log_config(w);
     struct raft_entry *entries = calloc(last, sizeof(*entries));
     for (uint64_t i = 0; i < last; i++)
         entries[i] = (struct raft_entry){.index = i + 1, .term = term};
-    const struct stage_log_bootstrap bootstrap = {.metadata = bytes_of(metadata, sizeof(metadata)),
-                                                  .entries = entries,
-                                                  .entry_count = last,
-                                                  .state = {term, MEMBER, commit}};
-    assert_ok(stage_log_create(&with, &bootstrap));
+    const struct storage_log_bootstrap bootstrap = {.metadata =
+                                                        bytes_of(metadata, sizeof(metadata)),
+                                                    .entries = entries,
+                                                    .entry_count = last,
+                                                    .state = {term, MEMBER, commit}};
+    assert_ok(storage_log_create(&with, &bootstrap));
     free(entries);
 }
 
 /* A snapshot's record with a state that reaches it, as an install or as a frame's. */
 static void put_record(struct world *w, uint64_t index, bool installs)
 {
-    struct stage_log_config with = log_config(w);
-    struct stage_log *log;
-    struct stage_log_recovery recovery;
+    struct storage_log_config with = log_config(w);
+    struct storage_log *log;
+    struct storage_log_recovery recovery;
     struct wal_fault fault;
     struct raft_conf_state conf = conf_of_one();
     struct buf bytes;
     buf_init(&bytes, 0);
     assert_ok(raft_codec_conf_state_encode(&conf, &bytes));
-    assert_ok(stage_log_open(&with, &log, &recovery, &fault));
-    assert_ok(stage_log_prepare(log));
-    struct stage_log_batch *batch = stage_log_batch_new(0);
+    assert_ok(storage_log_open(&with, &log, &recovery, &fault));
+    assert_ok(storage_log_prepare(log));
+    struct storage_log_batch *batch = storage_log_batch_new(0);
     batch->id = 1;
     batch->must_sync = batch->has_state = batch->has_snapshot = true;
     batch->installs = installs;
     batch->term = TERM;
     batch->state = (struct raft_hard_state){TERM, MEMBER, index};
     batch->snapshot = (struct wal_snapshot){index, TERM, buf_bytes(&bytes)};
-    stage_log_submit(log, batch);
-    assert_true(stage_log_begin(log));
-    stage_log_finish(log);
+    storage_log_submit(log, batch);
+    assert_true(storage_log_begin(log));
+    storage_log_finish(log);
     settle(w, log);
-    stage_log_free(log);
+    storage_log_free(log);
     buf_done(&bytes);
 }
 
@@ -215,12 +216,12 @@ static err boot_up(struct world *w, const char **ret_reason)
 
 static void boot_down(struct world *w)
 {
-    struct stage_store *store = w->boot.store.stage;
+    struct storage_store *store = w->boot.store.storage;
     if (w->boot.log)
         settle(w, w->boot.log);
     boot_done(&w->boot);
     epoch_done(&w->epoch);
-    stage_store_free(store);
+    storage_store_free(store);
 }
 
 static void assert_starts(struct world *w, uint64_t applied, uint64_t skip_until)

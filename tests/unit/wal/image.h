@@ -1,4 +1,4 @@
-/* A segment in memory, written as the stage writes it to a file. */
+/* A segment in memory, written as the storage writes it to a file. */
 #pragma once
 
 #include "wal/plan.h"

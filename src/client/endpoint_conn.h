@@ -1,0 +1,84 @@
+/* One endpoint and at most one connection to it.
+ *
+ *     IDLE ─endpoint_conn_connect─> LOOKUP ─> CONNECTING ─> GREETING ─SETTINGS─> UP ─GOAWAY─>
+ * LEAVING ▲   (a name)                 (each address)  (HTTP/1.1: none)    │              │
+ *       └──────────────── failed, timed out, cut, finished ──────────────┴──────────────┘
+ *
+ * It fails and goes back to IDLE by itself, with a time before which it should be left alone.
+ * Thread: the loop's.  Owns: socket, rpc client, endpoint. Internal to src/client. */
+#pragma once
+
+#include "client/endpoint.h"
+#include "client/hub.h"
+#include "io/lookup.h"
+#include "io/socket.h"
+#include "rpc/client.h"
+
+enum endpoint_conn_state {
+    ENDPOINT_CONN_IDLE,
+    ENDPOINT_CONN_LOOKUP,
+    ENDPOINT_CONN_CONNECTING,
+    ENDPOINT_CONN_GREETING,
+    ENDPOINT_CONN_UP,
+    ENDPOINT_CONN_LEAVING
+};
+
+#define ENDPOINT_CONN_FAILURE_BYTES_MAX 256
+
+struct endpoint_conn_config {
+    enum rpc_client_protocol protocol;
+    struct bytes user_agent;
+    uint64_t dial_timeout_ms;
+    uint64_t ping_interval_ms;
+    uint64_t ping_timeout_ms;
+};
+
+/* A lookup under way; it outlives a connection that is done. */
+struct endpoint_conn_lookup {
+    struct io_lookup lookup;
+    struct list node;           /* among the hub's */
+    struct endpoint_conn *conn; /* NULL: nobody waits */
+};
+
+struct endpoint_conn {
+    struct hub *hub;
+    struct list hub_node;
+    const struct endpoint_conn_config *config; /* the holder's */
+    struct endpoint endpoint;
+    bool bad; /* its endpoint cannot be understood: never connected */
+    enum endpoint_conn_state state;
+    struct io_socket socket;
+    struct rpc_client *rpc; /* from GREETING on */
+    struct endpoint_conn_lookup *lookup;
+    struct io_address addresses[IO_LOOKUP_ADDRESSES_MAX];
+    unsigned address_count, address_next;
+    uint64_t dial_deadline_ms;
+    uint64_t not_before_ms; /* IDLE: rather not sooner */
+    uint64_t backoff_ms;
+    err failed; /* why the last connection or attempt ended */
+    char failure[ENDPOINT_CONN_FAILURE_BYTES_MAX];
+};
+
+/* Takes the endpoint over. */
+void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
+                        const struct endpoint_conn_config *config, struct endpoint *endpoint,
+                        bool bad);
+/* Open calls end Unavailable, fetches with ERR_CLOSED. Not from an event of rpc. */
+void endpoint_conn_done(struct endpoint_conn *self);
+/* IDLE only. */
+void endpoint_conn_connect(struct endpoint_conn *self);
+/* Gives an attempt up whose time is over. In the service. */
+void endpoint_conn_check_deadline(struct endpoint_conn *self, uint64_t now_ms);
+/* The hub's: true: there is more to read. */
+bool endpoint_conn_ready(struct endpoint_conn *self);
+void endpoint_conn_flush(struct endpoint_conn *self);
+
+static inline bool endpoint_conn_dialing(const struct endpoint_conn *self)
+{
+    return self->state >= ENDPOINT_CONN_LOOKUP && self->state <= ENDPOINT_CONN_GREETING;
+}
+
+static inline bool endpoint_conn_usable(const struct endpoint_conn *self)
+{
+    return self->state == ENDPOINT_CONN_UP && rpc_client_usable(self->rpc);
+}
