@@ -2,13 +2,16 @@
 with values of a byte to megabytes. Its program is built as the interop tests build it."""
 import os
 import subprocess
-import sys
 import tempfile
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.append(os.path.join(ROOT, "tests", "interop"))
-import golang  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from measure import ROOT, Bench, Cluster, Figures, Group, Row
+
+import golang
+
+ROWS = [
+    Row("clients_rate", "etcd's Go client, everything at once: calls answered", "/s"),
+    Row("clients_cpu", "… CPU a call", "µs"),
+]
 
 BUILD = os.path.join(ROOT, "build", "bench")
 SEED = 1
@@ -27,7 +30,7 @@ def answered(journal: str) -> int:
     return count
 
 
-def group_clients(binary: str, bench: object, quick: bool) -> dict[str, float]:
+def group_clients(binary: str, bench: Bench, quick: bool) -> Figures:
     os.makedirs(BUILD, exist_ok=True)
     program, reason = golang.build("client37", "gauntlet", BUILD)
     assert program, reason
@@ -39,3 +42,6 @@ def group_clients(binary: str, bench: object, quick: bool) -> dict[str, float]:
         calls = answered(journal)
         return {"clients_rate": calls / seconds,
                 "clients_cpu": cluster.members[0].cpu_seconds() * 1e6 / calls}
+
+
+GROUPS: dict[str, Group] = {"clients": group_clients}

@@ -6,10 +6,36 @@ import re
 import subprocess
 import time
 import urllib.request
+from typing import Any, Callable
 
-from cluster import Cluster, http_get, wait_for
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, wait_for
 
-MEGABYTE_KIB = 1000 * 1000 / 1024
+ROWS = [
+    Row("watch_one_rate", "One key, 10,000 watchers, 10 Puts a second: events a second of CPU", "/s",
+        ratio=5, more_is_better=True),
+    Row("watch_one_p99", "… p99 of an event after its Put", "ms", ratio=1 / 3),
+    Row("watch_each_rate", "10,000 keys, a watcher each, 5,000 Puts a second: events a second of CPU",
+        "/s", ratio=5, more_is_better=True),
+    Row("watch_each_p99", "… p99 of an event after its Put", "ms", ratio=1 / 3),
+    Row("watch_most_rate", "… with 1,000 Puts outstanding: events a second of CPU", "/s", ratio=5,
+        more_is_better=True),
+    Row("grant_rate", "Leases granted, 50 × 20: throughput", "/s"),
+    Row("grant_cpu", "… CPU a grant", "µs", ratio=1 / 5),
+    Row("expiry_late", "10,000 leases due at once: the last is gone after", "s"),
+    Row("expiry_p99", "… p99 of 1,000 Puts a second meanwhile", "ms", ratio=1 / 3),
+    Row("expiry_longest", "… the longest of them", "ms", limit=50),
+    Row("compaction_time", "500,000 changes compacted to 100,000 in ten pieces: time", "s"),
+    Row("compaction_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
+    Row("compaction_longest", "… the longest of them", "ms", limit=50),
+    Row("compaction_sync", "… the slowest sync of the log meanwhile, at most", "ms"),
+    Row("snapshot_time", "Snapshot of 1,000,000 keys (64 B, 256 B): time", "s"),
+    Row("snapshot_size", "… its size", "MB"),
+    Row("snapshot_memory", "… the member's memory grows by", "MB", limit=64),
+    Row("snapshot_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
+    Row("snapshot_longest", "… the longest of them", "ms", limit=50),
+    Row("snapshot_sync", "… the slowest sync of the log meanwhile, at most", "ms"),
+]
+
 WATCHERS = 10000
 PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
 LARGE = {"key_bytes": 64, "value_bytes": 256}
@@ -18,7 +44,7 @@ COMPACTIONS = 10
 BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
 
 
-def group_watch(binary, bench, quick):
+def group_watch(binary: str, bench: Bench, quick: bool) -> Figures:
     """Each load on a member of its own. A single writer's connection, so that what is measured is
     telling watchers."""
     figures = {}
@@ -38,26 +64,26 @@ class Observing:
     a load that is measured in milliseconds, on the same few cores. No process is to be started in
     it, which would run the same way."""
 
-    def __enter__(self):
+    def __enter__(self) -> None:
         os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
-    def __exit__(self, *error):
+    def __exit__(self, *error: object) -> None:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
 
 # ── Leases ───────────────────────────────────────────────────────────────────────────────────
 
 
-def leases(member):
+def leases(member: Member) -> float:
     """Granted and not gone; by one page of metrics, which is work for a member too."""
     status, body = http_get("http://%s/metrics" % member.client, 20)
     assert status == 200
-    granted, gone = (float(re.search(r"^etcd_debugging_lease_%s_total (\S+)$" % what, body,
-                                     re.M).group(1)) for what in ("granted", "revoked"))
+    granted, gone = (float(re.findall(r"^etcd_debugging_lease_%s_total (\S+)$" % what, body, re.M)[0])
+                     for what in ("granted", "revoked"))
     return granted - gone
 
 
-def group_lease(binary, bench, quick):
+def group_lease(binary: str, bench: Bench, quick: bool) -> Figures:
     figures = {}
     with Cluster(binary, 1) as cluster:
         report = bench.run(cluster.members, kind="grant", lease_ttl=3600)
@@ -68,7 +94,7 @@ def group_lease(binary, bench, quick):
     return figures
 
 
-def mass_expiry(member, bench, count, ttl_s=5):
+def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 5) -> Figures:
     """All are due within the time that granting took; Puts go on meanwhile, and are measured from
     the first one's end to the last one's. It is looked at rarely, so as not to measure the looking.
     """
@@ -92,7 +118,7 @@ def mass_expiry(member, bench, count, ttl_s=5):
 # ── Compaction and snapshots, and what writers notice ────────────────────────────────────────
 
 
-def sync_counts(member):
+def sync_counts(member: Member) -> dict[float, float]:
     """Of each bucket of the log's syncs, how many came no later."""
     status, body = http_get("http://%s/metrics" % member.client, 20)
     assert status == 200
@@ -103,7 +129,7 @@ def sync_counts(member):
     return counts
 
 
-def slowest_bucket_ms(before, after):
+def slowest_bucket_ms(before: dict[float, float], after: dict[float, float]) -> float:
     """The upper bound of the slowest sync between two looks."""
     slowest, below = 0.0, 0.0
     for bound in sorted(after):
@@ -113,7 +139,8 @@ def slowest_bucket_ms(before, after):
     return slowest * 1e3
 
 
-def beside_writes(member, bench, key_space, work):
+def beside_writes(member: Member, bench: Bench, key_space: int,
+                  work: Callable[[float], None]) -> tuple[float, float, float, float]:
     """Puts at a steady rate, alone and then while work(end) runs, where end is when it may have
     taken as long: (p99 meanwhile / p99 alone, the longest meanwhile in ms, memory grown in MB, the
     slowest sync's bucket in ms)."""
@@ -131,26 +158,26 @@ def beside_writes(member, bench, key_space, work):
             slowest_bucket_ms(syncs, sync_counts(member)))
 
 
-def post(member, path, body, timeout_s=120):
+def post(member: Member, path: str, body: object, timeout_s: float = 120) -> Any:
     request = urllib.request.Request("http://%s%s" % (member.client, path),
                                      json.dumps(body).encode())
     with urllib.request.urlopen(request, timeout=timeout_s) as answer:
         return json.load(answer)
 
 
-def revision(member):
+def revision(member: Member) -> int:
     return int(member.metric("etcd_debugging_mvcc_current_revision"))
 
 
-def group_compaction(binary, bench, quick):
+def group_compaction(binary: str, bench: Bench, quick: bool) -> Figures:
     keys, versions = (20000, 5) if quick else (100000, 5)
     with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
         member = cluster.members[0]
         bench.run([member], kind="put", sequential=True, total=keys * versions, key_space=keys,
                   warm_up=0, **LARGE)
-        took = []
+        took: list[float] = []
 
-        def compact(end):
+        def compact(end: float) -> None:
             """In pieces, spread over the time; what is cleaned behind them counts too."""
             first, last = 1, revision(member)
             with Observing():
@@ -166,16 +193,16 @@ def group_compaction(binary, bench, quick):
                 "compaction_longest": longest, "compaction_sync": sync_ms}
 
 
-def group_snapshot(binary, bench, quick):
+def group_snapshot(binary: str, bench: Bench, quick: bool) -> Figures:
     keys = 100000 if quick else 1000000
     with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
         member = cluster.members[0]
         bench.run([member], kind="put", sequential=True, total=keys, key_space=keys, warm_up=0,
                   **LARGE)
         path = os.path.join(cluster.dir, "large.db")
-        took = []
+        took: list[float] = []
 
-        def save(end):
+        def save(end: float) -> None:
             while not took or time.monotonic() < end:
                 begin = time.monotonic()
                 done = subprocess.run(
@@ -189,5 +216,5 @@ def group_snapshot(binary, bench, quick):
                 "snapshot_sync": sync_ms}
 
 
-GROUPS = {"watch": group_watch, "lease": group_lease, "compaction": group_compaction,
-          "snapshot": group_snapshot}
+GROUPS: dict[str, Group] = {"watch": group_watch, "lease": group_lease,
+                            "compaction": group_compaction, "snapshot": group_snapshot}
