@@ -25,7 +25,7 @@ for argument; do
     esac
 done
 
-tidy_budget_s=150
+tidy_budget_s=300
 passed=0
 failed=0
 skipped=0
@@ -100,6 +100,19 @@ build_in() { # build folder
     tail -1 "$1/build.log"
 }
 
+build_sanitized() { # asan or tsan
+    scripts/build-sanitized.sh "$1" && return
+    fail "build-$1: does not build"
+    return 1
+}
+
+# Starts a command that gets only the processor time that nothing else wants. If the kernel groups
+# tasks automatically, priorities count within a group only, so the group is made nice as well.
+start_when_idle() { # shell command
+    setsid chrt --idle 0 sh -c "echo 19 2>/dev/null >/proc/self/autogroup; $1" &
+    trap "kill -TERM -$!; exit 1" INT TERM HUP
+}
+
 # A finding of any sanitizer fails the test that met it.
 export ASAN_OPTIONS="halt_on_error=1:abort_on_error=1:detect_leaks=1"
 export UBSAN_OPTIONS="halt_on_error=1:abort_on_error=1:print_stacktrace=1"
@@ -118,9 +131,24 @@ if ! configure build-test -Dwerror=true || ! build_in build-test; then
     finish
 fi
 
-stage "gates"
+# The plain tests mostly wait for timers, so the sanitizer builds and the gates run beside them.
+# A build that fails here fails again in its own stage, and is counted there.
+ahead="asan tsan"
+[ -n "$fast" ] && ahead=""
 gates=$(mktemp)
-scripts/gates.sh --budget=$tidy_budget_s | tee "$gates"
+start_when_idle "for kind in $ahead; do scripts/build-sanitized.sh \$kind >/dev/null 2>&1; done
+    scripts/gates.sh --budget=$tidy_budget_s >$gates 2>&1"
+
+without_long="--no-suite long"
+[ -n "$long" ] && without_long=""
+
+stage "tests, plain build"
+run_tests build-test $without_long
+
+stage "gates"
+wait
+trap - INT TERM HUP
+cat "$gates"
 if tail -1 "$gates" | grep -qxE '[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped'; then
     passed=$((passed + $(tail -1 "$gates" | cut -d' ' -f1)))
     skipped=$((skipped + $(tail -1 "$gates" | cut -d' ' -f5)))
@@ -133,23 +161,14 @@ while read -r _ name; do
 done <"$gates.failed"
 rm -f "$gates" "$gates.failed"
 
-without_long="--no-suite long"
-[ -n "$long" ] && without_long=""
-
-stage "tests, plain build"
-run_tests build-test $without_long
-
 if [ -z "$fast" ]; then
     stage "tests, address and undefined sanitizers"
-    configure build-asan -Db_sanitize=address,undefined -Db_lundef=false \
-        -Dc_args=-DCORACLE_DCHECK && build_in build-asan &&
+    build_sanitized asan &&
         run_tests build-asan --timeout-multiplier 4 --no-suite long --no-suite integration \
             --no-suite interop
 
     stage "tests of what is threaded, thread sanitizer"
-    configure build-tsan -Dpauses=true -Db_sanitize=thread -Db_lundef=false \
-        -Dc_args=-DCORACLE_DCHECK && build_in build-tsan &&
-        run_tests build-tsan --timeout-multiplier 4 --suite threads
+    build_sanitized tsan && run_tests build-tsan --timeout-multiplier 4 --suite threads
 fi
 
 if [ -n "$long" ]; then

@@ -26,7 +26,7 @@ if [ -n "$alone" ]; then
 fi
 
 if [ ! -f build-clang/build.ninja ]; then
-    CC=clang-14 meson setup build-clang -Dwerror=true >/dev/null
+    CC=clang-14 meson setup build-clang -Dwerror=true -Doptimization=0 -Ddebug=false >/dev/null
 fi
 built=$(ninja -C build-clang) || {
     printf '%s\n' "$built" | grep -v '^\[[0-9]*/[0-9]*\]'
