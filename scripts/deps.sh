@@ -9,7 +9,7 @@ build_packages="gcc libc6-dev meson ninja-build pkg-config
     libnghttp2-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler libssl-dev
     libjson-c-dev libyaml-dev libc-ares-dev libisal-dev libdeflate-dev libcrypt-dev"
 test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev
-    etcd-client etcd-server python3 python3-etcd3 python3-grpcio
+    etcd-client etcd-server python3 python3-etcd3 python3-grpcio python3-pip mypy
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 static_packages="nasm make"
 
@@ -55,7 +55,13 @@ if [ -n "$missing" ]; then
             chmod +x "$policy"
         fi
         apt-get update -qq
-        apt-get install -y -qq --no-install-recommends "$@"' sh $missing
+        apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "$@"' sh $missing
+fi
+
+tools=$(dirname "$0")/../.deps/python
+if [ "${1:-}" = --test ] && [ ! -x "$tools/bin/ruff" ]; then
+    /usr/bin/python3 -m pip install --quiet --root-user-action=ignore --target "$tools" ruff==0.17.8 ||
+        echo "deps.sh: pip cannot get ruff; its gate will be skipped" >&2
 fi
 
 llhttp=$(dirname "$0")/llhttp.sh

@@ -55,6 +55,17 @@ refuses "includes: an upward include" "base may not see raft" scripts/includes.s
 refuses "includes: a way around" "goes around" scripts/includes.sh tests/gates/upward
 holds "banned calls: the tree" scripts/banned.sh
 refuses "banned calls: a bad sample" "bad_call.c:8:" scripts/banned.sh tests/gates/bad_call.c
+holds "python types: the tree" scripts/python.sh types
+refuses "python types: a bad sample" no-untyped-def scripts/python.sh types tests/gates/bad_python.py
+scripts/python.sh lint >"$output" 2>&1
+status=$?
+if [ $status = 77 ]; then
+    skipped=$((skipped + 1))
+    echo "skip  python lint: ruff is not installed"
+else
+    result "python lint: the tree" $status
+    refuses "python lint: a bad sample" "imported but unused" scripts/python.sh lint tests/gates/bad_python.py
+fi
 refuses "warnings: a bad sample" conversion gcc $warnings -fsyntax-only tests/gates/bad_warning.c
 holds "tidy: the tree" scripts/tidy.sh --budget="$budget"
 left_out=$(grep -c '^left out' "$output")

@@ -429,8 +429,8 @@ class Tool:
             [self.path, "--endpoints", endpoints or self.endpoints] + words, input=stdin,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=timeout_s,
             env=dict(self.environment, **dict(environment)))
-        lines = [l for l in end.stderr.decode(errors="replace").split("\n")
-                 if l and not LOG_LINE.match(l)]
+        lines = [line for line in end.stderr.decode(errors="replace").split("\n")
+                 if line and not LOG_LINE.match(line)]
         return end.returncode, end.stdout, lines[0] if lines else ""
 
 

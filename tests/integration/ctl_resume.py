@@ -115,7 +115,7 @@ def main():
             wait_for(lambda: values(watch) == first, "all watches tell the same")
             watch.end(signal.SIGTERM)
         wait_for(lambda: exact.text().count('"Key"') == len(first), "all with revisions")
-        revisions = [int(l.split()[2]) for l in exact.text().split("\n") if "ModRevision" in l]
+        revisions = [int(line.split()[2]) for line in exact.text().split("\n") if "ModRevision" in line]
         assert revisions == sorted(set(revisions)), revisions
         exact.end(signal.SIGTERM)
         assert keeper.process.poll() is None, keeper.end()

@@ -13,7 +13,6 @@ import shlex
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
@@ -55,7 +54,7 @@ class Live:
 
     def errors(self):
         lines = b"".join(self.err).decode(errors="replace").split("\n")
-        return "\n".join(l for l in lines if l and not LOG_LINE.match(l))
+        return "\n".join(line for line in lines if line and not LOG_LINE.match(line))
 
     def type(self, line):
         self.process.stdin.write(line.encode() + b"\n")
@@ -137,8 +136,8 @@ def watch_history(bench, words, environment=()):
                  for line in out.strip().split("\n")}
         return code, general(json.dumps(events)), sorted(heads), err
     if "fields" in words:
-        out = "\n".join(l for l in out.split("\n") if not re.match(
-            r'"(ClusterID|MemberID|Revision|RaftTerm)"', l))
+        out = "\n".join(line for line in out.split("\n") if not re.match(
+            r'"(ClusterID|MemberID|Revision|RaftTerm)"', line))
     if "protobuf" in words:
         out = ""
     return code, general(out), err
@@ -315,21 +314,21 @@ def scenarios():
     for environment in ({"ETCDCTL_WATCH_KEY": "k"}, {"ETCDCTL_WATCH_RANGE_END": "k"}):
         for line in ("watch a", "watch a -- echo", "watch --prefix a"):
             if line.split()[1] and "ETCDCTL_WATCH_KEY" in environment or "RANGE" in str(environment):
-                yield "%s %s" % (environment, line), lambda b, l=line, e=environment: ended(
-                    b.run(*shlex.split(l), environment=e))
+                yield "%s %s" % (environment, line), lambda b, line=line, e=environment: ended(
+                    b.run(*shlex.split(line), environment=e))
     for line in WRONG:
-        yield line, lambda b, l=line: ended(b.run(*shlex.split(l)))
+        yield line, lambda b, line=line: ended(b.run(*shlex.split(line)))
     yield "watch -i", interactive
     yield "watch -i progress", progress
     for line in ("watch a --", "watch --nope a", "watch --prefix", "watch a --rev=x"):
-        yield "watch -i: " + line, lambda b, l=line: interactive_end(b, l)
+        yield "watch -i: " + line, lambda b, line=line: interactive_end(b, line)
     for words in ([], ["-w", "json"], ["-w", "fields"]):
         yield "watch of what is compacted %s" % words, lambda b, w=words: compacted(b, w)
     for words in ([], ["-w", "json"], ["-w", "fields"]):
         yield "lock %s" % words, lambda b, w=words: lock_held(b, w)
     yield "lock interrupted", lock_interrupted
     for line in LOCK_COMMANDS:
-        yield line, lambda b, l=line: lock_command(b, l)
+        yield line, lambda b, line=line: lock_command(b, line)
     for words in ([], ["-w", "json"], ["-w", "fields"]):
         yield "elect %s" % words, lambda b, w=words: election(b, w)
         yield "lease keep-alive %s" % words, lambda b, w=words: keep_alive(b, w)

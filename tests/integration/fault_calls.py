@@ -21,7 +21,7 @@ import subprocess
 import time
 
 from cluster import Cluster, leave, wait_for
-from fault_history import History, Stubs, Upkeep, grpc, rpc
+from fault_history import History, Stubs, Upkeep
 from fault_kills import hashes
 from runtime_fault import (FAILS, IS_FORGOTTEN, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, Fault, Orders,
                            calls_of)

@@ -13,7 +13,6 @@ import time
 
 from cluster import Cluster, wait_for
 from quota import Client
-from etcd3 import etcdrpc as rpc
 
 
 def bench(tool, endpoints, *options):

@@ -15,7 +15,7 @@ import threading
 import time
 
 from cluster import Cluster, free_ports, leave, wait_for
-from members import (Joiner, Load, add, ctl, grpc, id_of, ids, rpc, same_everywhere, stub,
+from members import (Joiner, Load, ctl, id_of, ids, rpc, same_everywhere, stub,
                      wait_exit)
 
 SIZE_MAX = 7
