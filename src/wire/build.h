@@ -1,5 +1,5 @@
 /* Building protobuf-c's structs in an arena, within bounds: what decoder and JSON parser share.
- * Thread: one at a time.  Owns: nothing.  Internal to src/wire. */
+ * Thread: one at a time.  Owns: nothing. */
 #pragma once
 
 #include "wire/decode.h"

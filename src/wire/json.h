@@ -38,6 +38,9 @@ MUST err wire_json_write(const ProtobufCMessage *msg, enum wire_json_form form, 
 /* Appends text as a JSON string, quotes included, escaped as the form does; what is not UTF-8
  * becomes U+FFFD. Fails: ERR_LIMIT. */
 MUST err wire_json_write_string(struct bytes text, enum wire_json_form form, struct buf *out);
+/* The same for the text of a decoded string field, in which C0 80 stands for a NUL. */
+MUST err wire_json_write_decoded_string(struct bytes text, enum wire_json_form form,
+                                        struct buf *out);
 /* Appends standard base64, without quotes. Fails: ERR_LIMIT. */
 MUST err wire_json_write_base64(struct bytes what, struct buf *out);
 

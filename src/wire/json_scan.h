@@ -1,7 +1,7 @@
 /* JSON's tokens (RFC 8259), one call a token, out of a text that may end too early.
  * All skip the white space before; all fail with ERR_TORN where the text ends before the token
  * does, with ERR_SYNTAX where it is another, and with ERR_LIMIT past the builder's bounds.
- * Thread: one at a time.  Owns: nothing.  Internal to src/wire. */
+ * Thread: one at a time.  Owns: nothing. */
 #pragma once
 
 #include "wire/build.h"

@@ -1,0 +1,42 @@
+/* JSON Web Tokens (RFC 7519) with etcd's claims: `username`, `revision` and `exp`.
+ * Methods: RS, PS, ES and HS, each with 256, 384 or 512 (RFC 7518), and EdDSA (RFC 8037).
+ * Only the configured method is accepted, whatever a token's header asks for.
+ *
+ * Thread: a `struct jwt` never changes, and any thread may use it. Each loop has its own verifier.
+ * Owns: the key; a verifier owns its cache. */
+#pragma once
+
+#include "credentials/token_options.h"
+
+#define JWT_BYTES_MAX (16U << 10)
+
+struct jwt;
+struct jwt_verifier;
+
+struct jwt_claims {
+    struct bytes username;
+    uint64_t revision; /* of the users and roles, when the token was issued */
+};
+
+/* Reads the key files. Fails: ERR_SYNTAX, with a message for the operator appended to `why`. */
+MUST err jwt_new(const struct token_options *options, struct buf *why, struct jwt **ret_jwt);
+/* NULL is fine. */
+void jwt_free(struct jwt *self);
+
+/* False if there is only a public key. */
+bool jwt_can_sign(const struct jwt *self);
+/* Appends a token, followed by a NUL that is not counted. `now_s` is Unix time. A large RSA key
+ * takes several milliseconds, so call this on a worker.
+ * Fails: ERR_UNSUPPORTED if there is only a public key; ERR_LIMIT. */
+MUST err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64_t now_s,
+                  struct buf *out);
+
+/* A verifier remembers up to 4 MiB of the tokens that it found valid, so that only a token's first
+ * use pays for the signature. `jwt` must outlive the verifier. */
+struct jwt_verifier *jwt_verifier_new(const struct jwt *jwt);
+/* NULL is fine. */
+void jwt_verifier_free(struct jwt_verifier *self);
+/* The user name is followed by a NUL and stays valid until the next call. The claims `exp` and
+ * `nbf` are compared with `now_s` at each call. Fails: ERR_INVALID_AUTH_TOKEN. */
+MUST err jwt_verify(struct jwt_verifier *self, struct bytes token, int64_t now_s,
+                    struct jwt_claims *ret_claims);
