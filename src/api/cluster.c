@@ -7,6 +7,7 @@
  * Source: etcd's interface, limits "Check order per request". */
 #include "api/cluster.h"
 
+#include "api/services.h"
 #include "base/clock.h"
 #include "base/url.h"
 #include "etcdserverpb.pb-c.h"
@@ -67,7 +68,7 @@ static void answer_members(struct request *request)
     Etcdserverpb__MemberAddResponse with_added = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
-    cluster_set_header(request, &header, 0);
+    request_set_header(request, &header, 0);
     Etcdserverpb__Member **list = ARENA_ARRAY(arena, Etcdserverpb__Member *, members->count);
     for (size_t i = 0; i < members->count; i++)
         if (members->members[i].id != gone)
@@ -88,7 +89,7 @@ static void answer_after(struct request *request, const struct replica_reply *re
         answer_members(request);
 }
 
-void cluster_member_list(struct request *request, const ProtobufCMessage *message)
+static void cluster_member_list(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberListRequest *list = (const void *)message;
     if (list->linearizable)
@@ -147,14 +148,13 @@ err cluster_new_member(struct arena *arena, char *const *urls, size_t count, boo
 }
 
 void cluster_member_change(struct request *request, enum member_change_kind kind,
-                           const struct member *member,
-                           void (*on_reply)(struct request *, const struct replica_reply *))
+                           const struct member *member, request_reply_fn *on_reply)
 {
     const struct front_member_request what = {.change = {kind, *member}};
     front_member_request(request->front, request, &what, on_reply);
 }
 
-void cluster_member_add(struct request *request, const ProtobufCMessage *message)
+static void cluster_member_add(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberAddRequest *add = (const void *)message;
     struct member *member = NULL;
@@ -168,7 +168,7 @@ void cluster_member_add(struct request *request, const ProtobufCMessage *message
     cluster_member_change(request, MEMBER_ADD, member, answer_after);
 }
 
-void cluster_member_remove(struct request *request, const ProtobufCMessage *message)
+static void cluster_member_remove(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberRemoveRequest *remove = (const void *)message;
     note_change(request, (struct changed){.removed_id = remove->id});
@@ -190,7 +190,7 @@ static bool update_is_sound(char *const *texts, size_t count)
     return bytes <= URLS_BYTES_MAX;
 }
 
-void cluster_member_update(struct request *request, const ProtobufCMessage *message)
+static void cluster_member_update(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberUpdateRequest *update = (const void *)message;
     if (!update_is_sound(update->peerurls, update->n_peerurls)) {
@@ -218,28 +218,40 @@ static void promoted(struct request *request, const struct replica_reply *reply)
         front_read_barrier(request->front, request, answer_whatever);
 }
 
-void cluster_member_promote(struct request *request, const ProtobufCMessage *message)
+static void cluster_member_promote(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberPromoteRequest *promote = (const void *)message;
     cluster_member_change(request, MEMBER_PROMOTE, &(struct member){.id = promote->id, .name = ""},
                           promoted);
 }
 
-/* ── Who leads ──────────────────────────────────────────────────────────────────────────────── */
+static const struct method methods[] = {
+    {.name = "MemberAdd",
+     METHOD_TYPES(etcdserverpb__member_add_request, etcdserverpb__member_add_response),
+     .run = cluster_member_add,
+     .gateway = "/v3/cluster/member/add",
+     .keeps = true},
+    {.name = "MemberRemove",
+     METHOD_TYPES(etcdserverpb__member_remove_request, etcdserverpb__member_remove_response),
+     .run = cluster_member_remove,
+     .gateway = "/v3/cluster/member/remove"},
+    {.name = "MemberUpdate",
+     METHOD_TYPES(etcdserverpb__member_update_request, etcdserverpb__member_update_response),
+     .run = cluster_member_update,
+     .gateway = "/v3/cluster/member/update",
+     .keeps = true},
+    {.name = "MemberList",
+     METHOD_TYPES(etcdserverpb__member_list_request, etcdserverpb__member_list_response),
+     .run = cluster_member_list,
+     .gateway = "/v3/cluster/member/list"},
+    {.name = "MemberPromote",
+     METHOD_TYPES(etcdserverpb__member_promote_request, etcdserverpb__member_promote_response),
+     .run = cluster_member_promote,
+     .gateway = "/v3/cluster/member/promote"},
+    {0},
+};
 
-static void moved(struct request *request, const struct replica_reply *reply)
-{
-    const Etcdserverpb__MoveLeaderResponse response = ETCDSERVERPB__MOVE_LEADER_RESPONSE__INIT;
-    if (reply->result.error.code)
-        request_fail(request, reply->result.error);
-    else
-        request_answer_message(request, &response.base); /* without a header, as etcd's */
-}
-
-void maintenance_move_leader(struct request *request, const ProtobufCMessage *message)
-{
-    const Etcdserverpb__MoveLeaderRequest *move = (const void *)message;
-    const struct front_member_request what = {.is_transfer = true,
-                                              .change.member.id = move->targetid};
-    front_member_request(request->front, request, &what, moved);
-}
+const struct service cluster_service = {
+    .name = "etcdserverpb.Cluster",
+    .methods = methods,
+};

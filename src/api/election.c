@@ -1,4 +1,5 @@
-#include "api/election.h"
+/* The Election service of etcd (v3electionpb). Thread: the front's. */
+#include "api/services.h"
 
 #include "api/kv.h"
 #include "api/lock_queue.h"
@@ -86,7 +87,7 @@ static void candidate_has_lease(struct request *request)
     lock_queue_make_key(request, bytes_pb(campaign->value), candidate_made);
 }
 
-void election_campaign(struct request *request, const ProtobufCMessage *message)
+static void election_campaign(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__CampaignRequest *campaign = (const void *)message;
     lock_queue_new(request, bytes_pb(campaign->name), campaign->lease)->only_own_create = true;
@@ -111,7 +112,7 @@ static void leader_has_lease(struct request *request)
                       lock_queue_value(proclaim->value), proclaimed);
 }
 
-void election_proclaim(struct request *request, const ProtobufCMessage *message)
+static void election_proclaim(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__ProclaimRequest *proclaim = (const void *)message;
     if (!proclaim->leader) {
@@ -128,7 +129,7 @@ static void resigned(struct request *request)
     answer_header(request, self->revision); /* whoever leads: it is not this one */
 }
 
-void election_resign(struct request *request, const ProtobufCMessage *message)
+static void election_resign(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__ResignRequest *resign = (const void *)message;
     if (!resign->leader) {
@@ -180,7 +181,7 @@ static void leader_after_barrier(struct request *request, const struct replica_r
         lock_queue_find_first(request, leader_found);
 }
 
-void election_leader(struct request *request, const ProtobufCMessage *message)
+static void election_leader(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__LeaderRequest *leader = (const void *)message;
     lock_queue_new(request, bytes_pb(leader->name), 0);
@@ -312,7 +313,7 @@ static void observe_release(struct request *request)
     lock_queue_release(request);
 }
 
-void election_observe(struct request *request, const ProtobufCMessage *message)
+static void election_observe(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__LeaderRequest *leader = (const void *)message;
     struct observer *self = ARENA_NEW(&request->arena, struct observer);
@@ -325,3 +326,39 @@ void election_observe(struct request *request, const ProtobufCMessage *message)
     else
         observe_look(request);
 }
+
+static const struct method methods[] = {
+    {.name = "Campaign",
+     METHOD_TYPES(v3electionpb__campaign_request, v3electionpb__campaign_response),
+     .run = election_campaign,
+     .gateway = "/v3/election/campaign",
+     .keeps = true,
+     .blocks = true},
+    {.name = "Proclaim",
+     METHOD_TYPES(v3electionpb__proclaim_request, v3electionpb__proclaim_response),
+     .run = election_proclaim,
+     .gateway = "/v3/election/proclaim",
+     .keeps = true},
+    {.name = "Leader",
+     METHOD_TYPES(v3electionpb__leader_request, v3electionpb__leader_response),
+     .run = election_leader,
+     .gateway = "/v3/election/leader",
+     .keeps = true},
+    {.name = "Observe",
+     METHOD_TYPES(v3electionpb__leader_request, v3electionpb__leader_response),
+     .run = election_observe,
+     .gateway = "/v3/election/observe",
+     .server_streams = true,
+     .keeps = true},
+    {.name = "Resign",
+     METHOD_TYPES(v3electionpb__resign_request, v3electionpb__resign_response),
+     .run = election_resign,
+     .gateway = "/v3/election/resign",
+     .keeps = true},
+    {0},
+};
+
+const struct service election_service = {
+    .name = "v3electionpb.Election",
+    .methods = methods,
+};

@@ -1,10 +1,11 @@
 /* /health, /livez and /readyz. A check that reads does what a client's read would do: a barrier
  * for the linearizable one, the view for the serializable one.
  * Source: etcd's interface, http table. */
-#include "api/cluster.h"
-#include "api/gateway.h"
+#include "api/maintenance.h"
+#include "api/services.h"
 #include "base/check.h"
 #include "base/metrics.h"
+#include "health.pb-c.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -71,7 +72,7 @@ static void count_check(const struct health *self, enum check_kind kind, bool go
                1);
 }
 
-void health_metrics_init(void)
+static void register_metrics(void)
 {
     check_metrics_init(false, CHECK_SERIALIZABLE);
     for (int k = 0; k < CHECK_COUNT; k++)
@@ -225,7 +226,7 @@ static void want_checks(struct health *self, struct bytes path)
     }
 }
 
-void health_serve(struct request *request)
+static void health_serve(struct request *request, struct bytes request_body)
 {
     struct health *self = ARENA_NEW(&request->arena, struct health);
     struct bytes target = http_exchange_target(request->exchange);
@@ -249,3 +250,70 @@ void health_serve(struct request *request)
     else
         checks_answer(request, self, OK);
 }
+
+/* ── grpc.health.v1 ─────────────────────────────────────────────────────────────────────────── */
+
+static void health_check(struct request *request, const ProtobufCMessage *message)
+{
+    const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;
+    if (check->service[0]) {
+        request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("unknown service"));
+        return;
+    }
+    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+    response.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    request_answer_message(request, &response.base);
+}
+
+static void health_list(struct request *request, const ProtobufCMessage *message)
+{
+    Grpc__Health__V1__HealthCheckResponse status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+    status.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    Grpc__Health__V1__HealthListResponse__StatusesEntry entry =
+        GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__STATUSES_ENTRY__INIT;
+    entry.key = "";
+    entry.value = &status;
+    Grpc__Health__V1__HealthListResponse__StatusesEntry *entries[] = {&entry};
+    Grpc__Health__V1__HealthListResponse response = GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__INIT;
+    response.n_statuses = 1;
+    response.statuses = entries;
+    request_answer_message(request, &response.base);
+}
+
+static const struct page pages[] = {
+    {.path = "/health", .serve = health_serve, .allow = "GET", .on_metrics = true},
+    {.path = "/livez", .serve = health_serve, .allow = "GET", .on_metrics = true},
+    {.path = "/readyz", .serve = health_serve, .allow = "GET", .on_metrics = true},
+    {.path = "/livez/serializable_read", .serve = health_serve, .allow = "GET", .on_metrics = true},
+    {.path = "/readyz/serializable_read",
+     .serve = health_serve,
+     .allow = "GET",
+     .on_metrics = true},
+    {.path = "/readyz/linearizable_read",
+     .serve = health_serve,
+     .allow = "GET",
+     .on_metrics = true},
+    {.path = "/readyz/data_corruption", .serve = health_serve, .allow = "GET", .on_metrics = true},
+    {.path = "/readyz/non_learner", .serve = health_serve, .allow = "GET", .on_metrics = true},
+    {0},
+};
+
+static const struct method methods[] = {
+    {.name = "Check",
+     METHOD_TYPES(grpc__health__v1__health_check_request, grpc__health__v1__health_check_response),
+     .run = health_check},
+    {.name = "List",
+     METHOD_TYPES(grpc__health__v1__health_list_request, grpc__health__v1__health_list_response),
+     .run = health_list},
+    {.name = "Watch",
+     METHOD_TYPES(grpc__health__v1__health_check_request, grpc__health__v1__health_check_response),
+     .server_streams = true},
+    {0},
+};
+
+const struct service health_service = {
+    .name = "grpc.health.v1.Health",
+    .methods = methods,
+    .pages = pages,
+    .register_metrics = register_metrics,
+};

@@ -1,66 +1,24 @@
 #include "api/kv.h"
 
-#include "api/answer.h"
+#include "api/page_counts.h"
+#include "api/propose.h"
 #include "api/quota.h"
-#include "api/v2.h"
+#include "api/services.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "etcdserverpb_internal.pb-c.h"
+#include "front/answer.h"
 #include "mvcc/store.h"
 #include "state/op_metrics.h"
 #include "state/request.h"
 #include "state/txn.h"
 
+#include <stdlib.h>
+
 /* Fields of InternalRaftRequest. */
 enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5, FIELD_TXN = 6, FIELD_COMPACTION = 7 };
 
-void kv_propose_body(struct request *request, unsigned field, struct bytes body,
-                     void (*on_reply)(struct request *, const struct replica_reply *))
-{
-    struct front *front = request->front;
-    uint64_t id = front_next_id(front);
-    size_t size = state_request_size(field, body.len, id, BYTES_NONE, 0);
-    if (size > front->config.max_request_bytes) {
-        request_fail(request, ERR_REQUEST_TOO_LARGE);
-        return;
-    }
-    uint8_t *at = front_propose(front, request, id, size, on_reply);
-    state_request_write(at, field, body, id, BYTES_NONE, 0);
-}
-
-void kv_propose(struct request *request, unsigned field,
-                void (*on_reply)(struct request *, const struct replica_reply *))
-{
-    struct bytes body = request->raw;
-    if (!request->canonical) {
-        err e = state_request_canonical(field, request->raw, &request->arena, &body);
-        if (e.code) {
-            request_fail_text(request, GRPC_INTERNAL, bytes_str(err_text(e)));
-            return;
-        }
-    }
-    kv_propose_body(request, field, body, on_reply);
-}
-
 /* ── Range ──────────────────────────────────────────────────────────────────────────────────── */
-
-struct mvcc_range_options kv_range_options(struct front *front,
-                                           const Etcdserverpb__RangeRequest *range)
-{
-    return (struct mvcc_range_options){
-        .span = mvcc_span_of(bytes_pb(range->key), bytes_pb(range->range_end)),
-        .limit = range->limit,
-        .order = (enum mvcc_order)range->sort_order,
-        .target = (enum mvcc_target)range->sort_target,
-        .min_mod_revision = range->min_mod_revision,
-        .max_mod_revision = range->max_mod_revision,
-        .min_create_revision = range->min_create_revision,
-        .max_create_revision = range->max_create_revision,
-        .keys_only = range->keys_only,
-        .count_only = range->count_only,
-        .room = &front->sort_room,
-    };
-}
 
 /* RangeResponse without its header: walk, more, count. */
 static size_t range_tail_size(const struct answer_walk *walk)
@@ -106,8 +64,8 @@ static void note_page(struct request *request, const struct answer_walk *walk)
     if (walk->more && walk->last_seq && page_is_plain(&walk->options) &&
         err_ok(mvcc_view_read(view, walk->last_seq, &record, NULL)) &&
         err_ok(mvcc_record_key(&record, &key)))
-        page_counts_put(&request->front->page_counts, walk->seq, &walk->options.span, key,
-                        walk->count - walk->items);
+        page_counts_put(service_state(request->front, &kv_service), walk->seq, &walk->options.span,
+                        key, walk->count - walk->items);
 }
 
 static void compose_range(struct answer *answer, void *ctx)
@@ -133,8 +91,8 @@ static void range_read(struct request *request)
     metric_add(&op_ranges, 1);
     struct mvcc_range_options options = kv_range_options(request->front, range);
     options.count_is_known =
-        seq != view->mvcc->seq &&
-        page_counts_get(&request->front->page_counts, seq, &options.span, &options.known_count);
+        seq != view->mvcc->seq && page_counts_get(service_state(request->front, &kv_service), seq,
+                                                  &options.span, &options.known_count);
     struct wire_header header = request_header(request, view, view->mvcc->revision);
     struct walk_answer *ctx = ARENA_NEW(&request->arena, struct walk_answer);
     ctx->header = header;
@@ -151,7 +109,7 @@ static void range_after_barrier(struct request *request, const struct replica_re
         range_read(request);
 }
 
-void kv_range(struct request *request, const ProtobufCMessage *message)
+static void kv_range(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *range = (const void *)message;
     if (front_view(request->front)->is_learner && !range->serializable) {
@@ -216,7 +174,7 @@ static struct mvcc_span *keep_span(struct request *request, ProtobufCBinaryData 
     return span;
 }
 
-void kv_put(struct request *request, const ProtobufCMessage *message)
+static void kv_put(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__PutRequest *put = (const void *)message;
     if (!quota_admits(request, put_cost(put)))
@@ -228,7 +186,7 @@ void kv_put(struct request *request, const ProtobufCMessage *message)
     }
     if (put->prev_kv)
         request->data = keep_span(request, put->key, (ProtobufCBinaryData){0, NULL});
-    kv_propose(request, FIELD_PUT, put_done);
+    propose_request(request, FIELD_PUT, put_done);
 }
 
 static void compose_delete(struct answer *answer, void *ctx)
@@ -262,7 +220,7 @@ static void delete_done(struct request *request, const struct replica_reply *rep
     answer_start(answer, compose_delete, ctx);
 }
 
-void kv_delete_range(struct request *request, const ProtobufCMessage *message)
+static void kv_delete_range(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__DeleteRangeRequest *del = (const void *)message;
     err e = kv_check_delete(del);
@@ -270,10 +228,10 @@ void kv_delete_range(struct request *request, const ProtobufCMessage *message)
         request_fail(request, e);
         return;
     }
-    v2_spare(request, (ProtobufCMessage *)(uintptr_t)message);
+    kv_spare_v2(request, (ProtobufCMessage *)(uintptr_t)message);
     if (del->prev_kv)
         request->data = keep_span(request, del->key, del->range_end);
-    kv_propose(request, FIELD_DELETE_RANGE, delete_done);
+    propose_request(request, FIELD_DELETE_RANGE, delete_done);
 }
 
 static void compact_done(struct request *request, const struct replica_reply *reply)
@@ -284,9 +242,60 @@ static void compact_done(struct request *request, const struct replica_reply *re
         answer_header(request, reply->result.revision);
 }
 
-void kv_compact(struct request *request, const ProtobufCMessage *message)
+static void kv_compact(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__CompactionRequest *compaction = (const void *)message;
     request->until_swept = compaction->physical;
-    kv_propose(request, FIELD_COMPACTION, compact_done);
+    propose_request(request, FIELD_COMPACTION, compact_done);
 }
+
+static void *page_counts_open(struct front *front)
+{
+    struct page_counts *counts = calloc(1, sizeof(*counts));
+    CHECK(counts);
+    return counts;
+}
+
+static const struct method methods[] = {
+    {.name = "Range",
+     METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_response),
+     .run = kv_range,
+     .gateway = "/v3/kv/range",
+     .keeps = true,
+     .on_learner = true,
+     .duration_label = "Range"},
+    {.name = "RangeStream",
+     METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_stream_response),
+     .run = kv_range_stream,
+     .server_streams = true,
+     .keeps = true},
+    {.name = "Put",
+     METHOD_TYPES(etcdserverpb__put_request, etcdserverpb__put_response),
+     .run = kv_put,
+     .gateway = "/v3/kv/put",
+     .duration_label = "Put"},
+    {.name = "DeleteRange",
+     METHOD_TYPES(etcdserverpb__delete_range_request, etcdserverpb__delete_range_response),
+     .run = kv_delete_range,
+     .gateway = "/v3/kv/deleterange",
+     .duration_label = "DeleteRange"},
+    {.name = "Txn",
+     METHOD_TYPES(etcdserverpb__txn_request, etcdserverpb__txn_response),
+     .run = kv_txn,
+     .gateway = "/v3/kv/txn",
+     .keeps = true,
+     .duration_label = "Txn"},
+    {.name = "Compact",
+     METHOD_TYPES(etcdserverpb__compaction_request, etcdserverpb__compaction_response),
+     .run = kv_compact,
+     .gateway = "/v3/kv/compaction",
+     .duration_label = "Compaction"},
+    {0},
+};
+
+const struct service kv_service = {
+    .name = "etcdserverpb.KV",
+    .methods = methods,
+    .open = page_counts_open,
+    .close = free,
+};

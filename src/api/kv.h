@@ -2,8 +2,8 @@
  * Thread: the front's.  Source: etcd's interface, "Check order per request", "Keys and ranges". */
 #pragma once
 
-#include "api/front_internal.h"
 #include "etcdserverpb.pb-c.h"
+#include "front/service.h"
 #include "mvcc/range.h"
 
 static inline struct bytes bytes_pb(ProtobufCBinaryData data)
@@ -26,16 +26,10 @@ bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn);
 struct mvcc_range_options kv_range_options(struct front *front,
                                            const Etcdserverpb__RangeRequest *range);
 
-/* Proposes canonical bytes as that field of InternalRaftRequest. */
-void kv_propose_body(struct request *request, unsigned field, struct bytes body,
-                     void (*on_reply)(struct request *, const struct replica_reply *));
-/* Proposes the request's own message as that field of InternalRaftRequest. */
-void kv_propose(struct request *request, unsigned field,
-                void (*on_reply)(struct request *, const struct replica_reply *));
+/* If a DeleteRangeRequest or TxnRequest would delete the nodes of the v2 API along with other keys,
+ * narrows it to spare them. Changes message and request->raw. */
+void kv_spare_v2(struct request *request, ProtobufCMessage *message);
 
-void kv_range(struct request *request, const ProtobufCMessage *message);
+/* Handlers that have files of their own. */
 void kv_range_stream(struct request *request, const ProtobufCMessage *message);
-void kv_put(struct request *request, const ProtobufCMessage *message);
-void kv_delete_range(struct request *request, const ProtobufCMessage *message);
 void kv_txn(struct request *request, const ProtobufCMessage *message);
-void kv_compact(struct request *request, const ProtobufCMessage *message);

@@ -310,3 +310,21 @@ bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn)
     return ops_are_serializable(txn->success, txn->n_success) &&
            ops_are_serializable(txn->failure, txn->n_failure);
 }
+
+struct mvcc_range_options kv_range_options(struct front *front,
+                                           const Etcdserverpb__RangeRequest *range)
+{
+    return (struct mvcc_range_options){
+        .span = mvcc_span_of(bytes_pb(range->key), bytes_pb(range->range_end)),
+        .limit = range->limit,
+        .order = (enum mvcc_order)range->sort_order,
+        .target = (enum mvcc_target)range->sort_target,
+        .min_mod_revision = range->min_mod_revision,
+        .max_mod_revision = range->max_mod_revision,
+        .min_create_revision = range->min_create_revision,
+        .max_create_revision = range->max_create_revision,
+        .keys_only = range->keys_only,
+        .count_only = range->count_only,
+        .room = &front->sort_room,
+    };
+}

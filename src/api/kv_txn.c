@@ -1,11 +1,11 @@
 /* Transactions: those that write go through the log, those that only read are judged here, on a
  * view, by the same code. Either way the outcome is a tree of ops, and the answer is composed of
  * it: sizes from the leaves up, then bytes from the top down. */
-#include "api/answer.h"
 #include "api/kv.h"
+#include "api/propose.h"
 #include "api/quota.h"
-#include "api/v2.h"
 #include "base/check.h"
+#include "front/answer.h"
 #include "state/txn.h"
 
 enum { FIELD_TXN = 6 };
@@ -292,8 +292,8 @@ static void read_after_barrier(struct request *request, const struct replica_rep
 
 static void propose_txn(struct request *request, const ProtobufCMessage *message)
 {
-    v2_spare(request, (ProtobufCMessage *)(uintptr_t)message);
-    kv_propose(request, FIELD_TXN, txn_done);
+    kv_spare_v2(request, (ProtobufCMessage *)(uintptr_t)message);
+    propose_request(request, FIELD_TXN, txn_done);
 }
 
 void kv_txn(struct request *request, const ProtobufCMessage *message)

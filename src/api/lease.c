@@ -1,11 +1,15 @@
-#include "api/lease.h"
+/* The Lease service. Grants and revokes go through the log; the rest asks the core, which knows
+ * (or finds out) what the leader knows.
+ * Thread: the front's.  Source: etcd's interface, limits "Leases", "Check order per request". */
+#include "api/services.h"
 
-#include "api/answer.h"
-#include "api/gateway.h"
 #include "api/kv.h"
+#include "api/propose.h"
 #include "api/quota.h"
 #include "base/budget.h"
 #include "base/check.h"
+#include "front/answer.h"
+#include "front/gateway.h"
 #include "state/lease.h"
 #include "wire/encode.h"
 
@@ -49,7 +53,7 @@ static void grant_done(struct request *request, const struct replica_reply *repl
         answer_lease(request, result->revision, result->lease_id, result->lease_ttl_s);
 }
 
-void lease_grant(struct request *request, const ProtobufCMessage *message)
+static void lease_grant(struct request *request, const ProtobufCMessage *message)
 {
     if (!quota_admits(request, GRANT_COST_BYTES))
         return;
@@ -61,7 +65,7 @@ void lease_grant(struct request *request, const ProtobufCMessage *message)
         request->raw = wire_encode_arena(&chosen.base, &request->arena);
         request->canonical = true;
     }
-    kv_propose(request, FIELD_LEASE_GRANT, grant_done);
+    propose_request(request, FIELD_LEASE_GRANT, grant_done);
 }
 
 static void revoke_done(struct request *request, const struct replica_reply *reply)
@@ -72,10 +76,10 @@ static void revoke_done(struct request *request, const struct replica_reply *rep
         answer_lease(request, reply->result.revision, 0, 0);
 }
 
-void lease_revoke(struct request *request, const ProtobufCMessage *message)
+static void lease_revoke(struct request *request, const ProtobufCMessage *message)
 {
     (void)message;
-    kv_propose(request, FIELD_LEASE_REVOKE, revoke_done);
+    propose_request(request, FIELD_LEASE_REVOKE, revoke_done);
 }
 
 /* ── Keeping alive ──────────────────────────────────────────────────────────────────────────────
@@ -138,7 +142,7 @@ static void keep_alive_half_closed(struct request *request)
         request_finish(request);
 }
 
-void lease_keep_alive(struct request *request, const ProtobufCMessage *message)
+static void lease_keep_alive(struct request *request, const ProtobufCMessage *message)
 {
     int64_t id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id;
     err e = request_rest(request);
@@ -295,7 +299,7 @@ static void time_left_done(struct request *request, const struct replica_reply *
         list_send(request);
 }
 
-void lease_time_to_live(struct request *request, const ProtobufCMessage *message)
+static void lease_time_to_live(struct request *request, const ProtobufCMessage *message)
 {
     int64_t id = ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->id;
     front_ask_lease(request->front, request, LEASE_TIME_LEFT, id, time_left_done);
@@ -346,8 +350,47 @@ static void leases_done(struct request *request, const struct replica_reply *rep
     }
 }
 
-void lease_leases(struct request *request, const ProtobufCMessage *message)
+static void lease_leases(struct request *request, const ProtobufCMessage *message)
 {
     (void)message;
     front_ask_lease(request->front, request, LEASE_LIST, 0, leases_done);
 }
+
+static const struct method methods[] = {
+    {.name = "LeaseGrant",
+     METHOD_TYPES(etcdserverpb__lease_grant_request, etcdserverpb__lease_grant_response),
+     .run = lease_grant,
+     .gateway = "/v3/lease/grant",
+     .duration_label = "LeaseGrant"},
+    {.name = "LeaseRevoke",
+     METHOD_TYPES(etcdserverpb__lease_revoke_request, etcdserverpb__lease_revoke_response),
+     .run = lease_revoke,
+     .gateway = "/v3/lease/revoke",
+     .gateway_alias = "/v3/kv/lease/revoke",
+     .duration_label = "LeaseRevoke"},
+    {.name = "LeaseKeepAlive",
+     METHOD_TYPES(etcdserverpb__lease_keep_alive_request, etcdserverpb__lease_keep_alive_response),
+     .run = lease_keep_alive,
+     .gateway = "/v3/lease/keepalive",
+     .client_streams = true,
+     .server_streams = true,
+     .ends_if_empty = true,
+     .failure_label = "lease-keepalive"},
+    {.name = "LeaseTimeToLive",
+     METHOD_TYPES(etcdserverpb__lease_time_to_live_request,
+                  etcdserverpb__lease_time_to_live_response),
+     .run = lease_time_to_live,
+     .gateway = "/v3/lease/timetolive",
+     .gateway_alias = "/v3/kv/lease/timetolive"},
+    {.name = "LeaseLeases",
+     METHOD_TYPES(etcdserverpb__lease_leases_request, etcdserverpb__lease_leases_response),
+     .run = lease_leases,
+     .gateway = "/v3/lease/leases",
+     .gateway_alias = "/v3/kv/lease/leases"},
+    {0},
+};
+
+const struct service lease_service = {
+    .name = "etcdserverpb.Lease",
+    .methods = methods,
+};

@@ -1,7 +1,9 @@
-#include "api/lock.h"
+/* The Lock service of etcd (v3lockpb). Thread: the front's. */
+#include "api/services.h"
 
 #include "api/kv.h"
 #include "api/lock_queue.h"
+#include "api/propose.h"
 #include "v3lockpb.pb-c.h"
 #include "wire/encode.h"
 
@@ -49,7 +51,7 @@ static void lease_made(struct request *request)
     lock_queue_make_key(request, BYTES_LIT(""), key_made);
 }
 
-void lock_lock(struct request *request, const ProtobufCMessage *message)
+static void lock_lock(struct request *request, const ProtobufCMessage *message)
 {
     const V3lockpb__LockRequest *lock = (const void *)message;
     lock_queue_new(request, bytes_pb(lock->name), lock->lease);
@@ -69,7 +71,7 @@ static void unlocked(struct request *request, const struct replica_reply *reply)
     request_answer(request, &part, 1);
 }
 
-void lock_unlock(struct request *request, const ProtobufCMessage *message)
+static void lock_unlock(struct request *request, const ProtobufCMessage *message)
 {
     const V3lockpb__UnlockRequest *unlock = (const void *)message;
     Etcdserverpb__DeleteRangeRequest del = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
@@ -82,5 +84,25 @@ void lock_unlock(struct request *request, const ProtobufCMessage *message)
     }
     request->raw = wire_encode_arena(&del.base, &request->arena);
     request->canonical = true;
-    kv_propose(request, FIELD_DELETE_RANGE, unlocked);
+    propose_request(request, FIELD_DELETE_RANGE, unlocked);
 }
+
+static const struct method methods[] = {
+    {.name = "Lock",
+     METHOD_TYPES(v3lockpb__lock_request, v3lockpb__lock_response),
+     .run = lock_lock,
+     .gateway = "/v3/lock/lock",
+     .keeps = true,
+     .blocks = true},
+    {.name = "Unlock",
+     METHOD_TYPES(v3lockpb__unlock_request, v3lockpb__unlock_response),
+     .run = lock_unlock,
+     .gateway = "/v3/lock/unlock",
+     .keeps = true},
+    {0},
+};
+
+const struct service lock_service = {
+    .name = "v3lockpb.Lock",
+    .methods = methods,
+};

@@ -1,6 +1,7 @@
 #include "api/lock_queue.h"
 
 #include "api/kv.h"
+#include "api/propose.h"
 #include "api/quota.h"
 #include "api/watch_local.h"
 #include "base/check.h"
@@ -64,15 +65,15 @@ static void conditional_put(struct conditional *self, struct bytes value, int64_
 }
 
 static void propose(struct request *request, unsigned field, const ProtobufCMessage *message,
-                    void (*on_reply)(struct request *, const struct replica_reply *))
+                    request_reply_fn *on_reply)
 {
     request->raw = wire_encode_arena(message, &request->arena);
     request->canonical = true;
-    kv_propose(request, field, on_reply);
+    propose_request(request, field, on_reply);
 }
 
 static void propose_conditional(struct request *request, const struct conditional *what,
-                                void (*on_reply)(struct request *, const struct replica_reply *))
+                                request_reply_fn *on_reply)
 {
     if (!quota_admits(request, txn_cost(&what->txn)))
         return;
@@ -93,7 +94,7 @@ static void take_key_away(struct request *request)
     struct arena arena;
     struct conditional what;
     self->queued = false;
-    if (front->shutting_down)
+    if (front->conns.shutting_down)
         return;
     arena_init(&arena, 512);
     conditional_init(&what, self->key, self->create);

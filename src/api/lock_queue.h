@@ -16,7 +16,7 @@
  * Source: etcd's interface, "Locks and elections". */
 #pragma once
 
-#include "api/front_internal.h"
+#include "front/service.h"
 #include "mvcc/range.h"
 
 #define LOCK_QUEUE_LEASE_TTL_S 60 /* of a lease that the client does not bring */

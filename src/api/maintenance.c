@@ -1,25 +1,15 @@
-#include "api/cluster.h"
+#include "api/maintenance.h"
 
 #include "api/kv.h"
+#include "api/propose.h"
+#include "api/services.h"
 #include "base/etcd_version.h"
 #include "etcdserverpb.pb-c.h"
-#include "health.pb-c.h"
 #include "wire/encode.h"
 
 #include <stdio.h>
 
 enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
-
-void cluster_set_header(struct request *request, Etcdserverpb__ResponseHeader *header,
-                        int64_t revision)
-{
-    struct wire_header values = request_header(request, front_view(request->front), revision);
-    etcdserverpb__response_header__init(header);
-    header->cluster_id = values.cluster_id;
-    header->member_id = values.member_id;
-    header->revision = values.revision;
-    header->raft_term = values.raft_term;
-}
 
 /* ── Status ─────────────────────────────────────────────────────────────────────────────────── */
 
@@ -32,7 +22,7 @@ const char *alarm_text(enum alarm_type type, char out[ALARM_TEXT_BYTES])
     return out;
 }
 
-void maintenance_status(struct request *request, const ProtobufCMessage *message)
+static void maintenance_status(struct request *request, const ProtobufCMessage *message)
 {
     struct arena *arena = &request->arena;
     const struct replica_view *view = front_view(request->front);
@@ -42,7 +32,7 @@ void maintenance_status(struct request *request, const ProtobufCMessage *message
     Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
     Etcdserverpb__DowngradeInfo downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
     Etcdserverpb__ResponseHeader header;
-    cluster_set_header(request, &header, view->mvcc->revision);
+    request_set_header(request, &header, view->mvcc->revision);
     response.header = &header;
     response.version = ETCD_VERSION;
     response.dbsize = view->size_bytes;
@@ -77,7 +67,7 @@ static void answer_alarms(struct request *request, int64_t revision, const struc
     struct arena *arena = &request->arena;
     Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
-    cluster_set_header(request, &header, revision);
+    request_set_header(request, &header, revision);
     response.header = &header;
     response.alarms = ARENA_ARRAY(arena, Etcdserverpb__AlarmMember *, count);
     for (size_t i = 0; i < count; i++) {
@@ -119,40 +109,77 @@ static void alarms_after_barrier(struct request *request, const struct replica_r
 }
 
 /* A read never becomes an entry. */
-void maintenance_alarm(struct request *request, const ProtobufCMessage *message)
+static void maintenance_alarm(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__AlarmRequest *alarm = (const void *)message;
     if (alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
         front_read_barrier(request->front, request, alarms_after_barrier);
     else
-        kv_propose(request, FIELD_ALARM, alarm_changed);
+        propose_request(request, FIELD_ALARM, alarm_changed);
 }
 
-/* ── grpc.health.v1 ─────────────────────────────────────────────────────────────────────────── */
+/* ── MoveLeader ─────────────────────────────────────────────────────────────────────────────── */
 
-void health_check(struct request *request, const ProtobufCMessage *message)
+static void moved(struct request *request, const struct replica_reply *reply)
 {
-    const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;
-    if (check->service[0]) {
-        request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("unknown service"));
-        return;
-    }
-    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    response.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
-    request_answer_message(request, &response.base);
+    const Etcdserverpb__MoveLeaderResponse response = ETCDSERVERPB__MOVE_LEADER_RESPONSE__INIT;
+    if (reply->result.error.code)
+        request_fail(request, reply->result.error);
+    else
+        request_answer_message(request, &response.base); /* without a header, as etcd's */
 }
 
-void health_list(struct request *request, const ProtobufCMessage *message)
+static void maintenance_move_leader(struct request *request, const ProtobufCMessage *message)
 {
-    Grpc__Health__V1__HealthCheckResponse status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    status.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
-    Grpc__Health__V1__HealthListResponse__StatusesEntry entry =
-        GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__STATUSES_ENTRY__INIT;
-    entry.key = "";
-    entry.value = &status;
-    Grpc__Health__V1__HealthListResponse__StatusesEntry *entries[] = {&entry};
-    Grpc__Health__V1__HealthListResponse response = GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__INIT;
-    response.n_statuses = 1;
-    response.statuses = entries;
-    request_answer_message(request, &response.base);
+    const Etcdserverpb__MoveLeaderRequest *move = (const void *)message;
+    const struct front_member_request what = {.is_transfer = true,
+                                              .change.member.id = move->targetid};
+    front_member_request(request->front, request, &what, moved);
 }
+
+static const struct method methods[] = {
+    {.name = "Alarm",
+     METHOD_TYPES(etcdserverpb__alarm_request, etcdserverpb__alarm_response),
+     .run = maintenance_alarm,
+     .gateway = "/v3/maintenance/alarm",
+     .duration_label = "Alarm"},
+    {.name = "Status",
+     METHOD_TYPES(etcdserverpb__status_request, etcdserverpb__status_response),
+     .run = maintenance_status,
+     .gateway = "/v3/maintenance/status",
+     .on_learner = true},
+    {.name = "Defragment",
+     METHOD_TYPES(etcdserverpb__defragment_request, etcdserverpb__defragment_response),
+     .run = maintenance_defragment,
+     .gateway = "/v3/maintenance/defragment"},
+    {.name = "Hash",
+     METHOD_TYPES(etcdserverpb__hash_request, etcdserverpb__hash_response),
+     .run = maintenance_hash,
+     .gateway = "/v3/maintenance/hash"},
+    {.name = "HashKV",
+     METHOD_TYPES(etcdserverpb__hash_kvrequest, etcdserverpb__hash_kvresponse),
+     .run = maintenance_hash_kv,
+     .gateway = "/v3/maintenance/hashkv"},
+    {.name = "Snapshot",
+     METHOD_TYPES(etcdserverpb__snapshot_request, etcdserverpb__snapshot_response),
+     .run = maintenance_snapshot,
+     .gateway = "/v3/maintenance/snapshot",
+     .server_streams = true,
+     .on_learner = true},
+    {.name = "MoveLeader",
+     METHOD_TYPES(etcdserverpb__move_leader_request, etcdserverpb__move_leader_response),
+     .run = maintenance_move_leader,
+     .gateway = "/v3/maintenance/transfer-leadership"},
+    {.name = "Downgrade",
+     METHOD_TYPES(etcdserverpb__downgrade_request, etcdserverpb__downgrade_response),
+     .run = maintenance_downgrade,
+     .gateway = "/v3/maintenance/downgrade",
+     .keeps = true},
+    {0},
+};
+
+const struct service maintenance_service = {
+    .name = "etcdserverpb.Maintenance",
+    .methods = methods,
+    .register_metrics = maintenance_hash_register_metrics,
+};

@@ -1,5 +1,5 @@
 /* Defragment: the store is cleaned beside everything else; see server/defragment.h. */
-#include "api/cluster.h"
+#include "api/maintenance.h"
 
 static void defragmented(struct request *request, const struct replica_reply *reply)
 {

@@ -1,5 +1,5 @@
 /* Hash and HashKV: sums over the whole store, in slices, at a pinned seq. */
-#include "api/cluster.h"
+#include "api/maintenance.h"
 
 #include "base/clock.h"
 #include "base/metrics.h"
@@ -19,7 +19,7 @@ static struct metric hash_rev_seconds = {.name = "etcd_mvcc_hash_rev_duration_se
                                          .bucket_factor = 2,
                                          .bucket_count = 15};
 
-void maintenance_metrics_init(void)
+void maintenance_hash_register_metrics(void)
 {
     metric_register(&hash_seconds);
     metric_register(&hash_rev_seconds);

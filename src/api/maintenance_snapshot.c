@@ -12,13 +12,15 @@
  * at least; and a compaction that has waited for ten minutes breaks its pin (view_pin.h).
  *
  * Messages: chunks of 32 KiB with what then remains; at the end the SHA-256 alone, remaining 0. */
-#include "api/cluster.h"
+#include "api/maintenance.h"
 
+#include "api/services.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "state/snapshot.h"
 
+#include <semaphore.h>
 #include <stdlib.h>
 
 #define CHUNK_BYTES   ((size_t)32 << 10)
@@ -40,18 +42,29 @@ static struct metric snapshot_seconds = {
     .bucket_count = 17,
 };
 
-void maintenance_snapshot_metrics_init(void)
+static void register_metrics(void)
 {
     metric_register(&snapshot_seconds);
 }
 
+/* The Snapshot calls of one front. */
+struct snapshots {
+    struct front *front;
+    struct io_stage stage;
+    struct mailbox results; /* calls that come back from workers */
+    sem_t returned;         /* posted once for each result */
+    unsigned at_worker, count;
+    struct list served;
+};
+
 struct snapshot_call {
+    struct snapshots *all;
     struct io_job job;
-    struct mailbox_node node; /* front.snapshot_results */
+    struct mailbox_node node; /* all.results */
     struct front *front;
     struct request *request; /* NULL: its client is gone */
     struct snapshot_source *source;
-    struct list served; /* front.snapshots, by when their clients last took something */
+    struct list served; /* all.served, by when their clients last took something */
     uint64_t moved_ms;  /* that time */
     struct io_timer pace;
     struct buf pages;
@@ -116,15 +129,16 @@ static void snapshot_work(struct io_job *job)
         epoch_leave(slot);
         self->worked_ns = clock_mono_ns() - from_ns;
     }
-    mailbox_post(&front->snapshot_results, &self->node);
-    CHECK(sem_post(&front->snapshot_returned) == 0);
+    struct snapshots *all = self->all;
+    mailbox_post(&all->results, &self->node);
+    CHECK(sem_post(&all->returned) == 0);
 }
 
 /* ── On the front ───────────────────────────────────────────────────────────────────────────── */
 
 static void snapshot_free(struct snapshot_call *self)
 {
-    self->front->snapshot_count--;
+    self->all->count--;
     list_remove(&self->served);
     io_loop_timer_stop(self->front->config.loop, &self->pace);
     snapshot_source_free(self->source);
@@ -145,7 +159,7 @@ static void snapshot_to_worker(struct snapshot_call *self)
     struct front *front = self->front;
     CHECK(self->request && !self->at_worker);
     self->at_worker = true;
-    front->snapshots_at_worker++;
+    self->all->at_worker++;
     list_remove(&self->request->node);
     io_loop_timer_stop(front->config.loop, &self->pace);
     buf_consume(&self->pages, self->sent);
@@ -173,14 +187,14 @@ static void snapshot_moved(struct snapshot_call *self)
 {
     self->moved_ms = io_loop_now_ms(self->front->config.loop);
     list_remove(&self->served);
-    list_push(&self->front->snapshots, &self->served);
+    list_push(&self->all->served, &self->served);
 }
 
 /* Gives up the one whose client has paused longest. False: none has for long enough. */
-static bool make_place(struct front *front)
+static bool make_place(struct snapshots *all)
 {
-    uint64_t now_ms = io_loop_now_ms(front->config.loop);
-    LIST_FOREACH (node, &front->snapshots) {
+    uint64_t now_ms = io_loop_now_ms(all->front->config.loop);
+    LIST_FOREACH (node, &all->served) {
         struct snapshot_call *self = LIST_ENTRY(node, struct snapshot_call, served);
         struct request *request = self->request;
         if (self->moved_ms + PAUSE_MS > now_ms)
@@ -248,7 +262,7 @@ static void snapshot_came_back(struct snapshot_call *self)
     struct front *front = self->front;
     self->at_worker = false;
     self->rest_to_ns = clock_mono_ns() + self->worked_ns;
-    front->snapshots_at_worker--;
+    self->all->at_worker--;
     if (!self->request) {
         snapshot_free(self);
         return;
@@ -274,38 +288,18 @@ static void snapshot_rested(void *ctx)
         front_add_job(self->request, snapshot_send);
 }
 
-void maintenance_snapshot_results(struct front *front)
-{
-    struct mailbox_node *next;
-    for (struct mailbox_node *node = mailbox_take(&front->snapshot_results); node; node = next) {
-        next = node->next;
-        /* The worker has done with the front too. */
-        while (sem_wait(&front->snapshot_returned) != 0)
-            ;
-        snapshot_came_back(LIST_ENTRY(node, struct snapshot_call, node));
-    }
-}
-
-void maintenance_snapshots_close(struct front *front)
-{
-    while (front->snapshots_at_worker > 0) {
-        while (sem_wait(&front->snapshot_returned) != 0)
-            ;
-        CHECK(sem_post(&front->snapshot_returned) == 0);
-        maintenance_snapshot_results(front);
-    }
-}
-
 void maintenance_snapshot(struct request *request, const ProtobufCMessage *message)
 {
     struct front *front = request->front;
-    if (front->snapshot_count >= SNAPSHOTS_MAX && !make_place(front)) {
+    struct snapshots *all = service_state(front, &snapshot_workers_service);
+    if (all->count >= SNAPSHOTS_MAX && !make_place(all)) {
         request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
         return;
     }
     struct snapshot_call *self = calloc(1, sizeof(*self));
     CHECK(self);
-    front->snapshot_count++;
+    all->count++;
+    self->all = all;
     self->front = front;
     self->request = request;
     self->begin_ns = clock_mono_ns();
@@ -316,3 +310,59 @@ void maintenance_snapshot(struct request *request, const ProtobufCMessage *messa
     snapshot_moved(self);
     snapshot_to_worker(self);
 }
+
+static void take_results(struct snapshots *all)
+{
+    struct mailbox_node *next;
+    for (struct mailbox_node *node = mailbox_take(&all->results); node; node = next) {
+        next = node->next;
+        /* Wait until the worker has left mailbox_post, so that the mailbox may be freed. */
+        while (sem_wait(&all->returned) != 0)
+            ;
+        front_guard_enter(all->front);
+        snapshot_came_back(LIST_ENTRY(node, struct snapshot_call, node));
+        front_guard_leave(all->front);
+    }
+}
+
+static bool run_results(void *ctx)
+{
+    struct snapshots *all = ctx;
+    mailbox_awake(&all->results);
+    take_results(all);
+    return !mailbox_sleep(&all->results);
+}
+
+static void *snapshots_open(struct front *front)
+{
+    struct snapshots *all = calloc(1, sizeof(*all));
+    CHECK(all);
+    all->front = front;
+    list_init(&all->served);
+    mailbox_init(&all->results, io_loop_wake_fn, front->config.loop);
+    CHECK(sem_init(&all->returned, 0, 0) == 0);
+    all->stage = (struct io_stage){.order = FRONT_STAGE_REPLIES, .run = run_results, .ctx = all};
+    io_loop_stage_add(front->config.loop, &all->stage);
+    return all;
+}
+
+/* Waits for the calls that are still with workers. */
+static void snapshots_close(void *state)
+{
+    struct snapshots *all = state;
+    while (all->at_worker > 0) {
+        while (sem_wait(&all->returned) != 0)
+            ;
+        CHECK(sem_post(&all->returned) == 0);
+        take_results(all);
+    }
+    io_loop_stage_remove(all->front->config.loop, &all->stage);
+    sem_destroy(&all->returned);
+    free(all);
+}
+
+const struct service snapshot_workers_service = {
+    .register_metrics = register_metrics,
+    .open = snapshots_open,
+    .close = snapshots_close,
+};

@@ -4,7 +4,7 @@
  * Thread: the front's.  Source: etcd's interface, limits "Storage", "Check order per request". */
 #pragma once
 
-#include "api/front_internal.h"
+#include "front/service.h"
 
 /* False: there is no room; the request is or will be answered so. */
 bool quota_admits(struct request *request, int64_t cost);

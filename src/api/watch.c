@@ -1,38 +1,24 @@
+/* The Watch service: clients' streams, at gRPC and at the gateway, and what a front needs to
+ * serve them.
+ *
+ *     WatchRequest ─> watch_serve ─> hub (mvcc/watch.h) ─ deliveries ─> WatchResponse
+ *
+ * A stream holds at most the bytes that a call may have unsent (256 KiB) and one response more;
+ * then its watchers wait in the hub without any. Requests of a stream that does not take its
+ * answers are not read. A stream ends only with Unavailable, which makes clients begin again.
+ *
+ * Thread: the front's.  Source: etcd's interface, "Watch". */
 #include "api/watch_internal.h"
 
 #include "api/kv.h"
+#include "api/services.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "wire/encode.h"
 
 #include <stdlib.h>
 
-/* Fields of WatchResponse behind its header. */
-enum {
-    FIELD_WATCH_ID = 2,
-    FIELD_CREATED = 3,
-    FIELD_CANCELED = 4,
-    FIELD_COMPACT_REVISION = 5,
-    FIELD_CANCEL_REASON = 6,
-    FIELD_FRAGMENT = 7,
-};
-
 /* ── Responses ──────────────────────────────────────────────────────────────────────────────── */
-
-size_t watch_head_put(const struct request *request, const struct watch_head *head,
-                      uint8_t out[WATCH_HEAD_BYTES_MAX])
-{
-    struct wire_header header = request_header(request, front_view(request->front), head->revision);
-    uint8_t *at = wire_put_header_field(out, &header);
-    at = wire_put_varint_field(at, FIELD_WATCH_ID, (uint64_t)head->watch_id);
-    at = wire_put_varint_field(at, FIELD_CREATED, head->created);
-    at = wire_put_varint_field(at, FIELD_CANCELED, head->canceled);
-    at = wire_put_varint_field(at, FIELD_COMPACT_REVISION, (uint64_t)head->compact_revision);
-    if (head->reason)
-        at = wire_put_bytes_field(at, FIELD_CANCEL_REASON, bytes_str(head->reason));
-    at = wire_put_varint_field(at, FIELD_FRAGMENT, head->fragment);
-    return (size_t)(at - out);
-}
 
 /* A client joins the parts of an event by taking them as they come: what came between would make it
  * drop what it has collected. */
@@ -98,9 +84,9 @@ static bool goes_in_parts(const struct watch_client *self, const struct watch_de
 
 static void work_begin(struct watch_client *self)
 {
-    struct watch_front *watch = self->request->front->watch;
-    list_remove(&self->busy_node);
-    list_push(&watch->busy, &self->busy_node);
+    struct watch_front *watch = self->owner.watch;
+    list_remove(&self->owner.busy_node);
+    list_push(&watch->busy, &self->owner.busy_node);
     watch_front_wake(watch);
 }
 
@@ -108,7 +94,7 @@ static bool client_deliver(void *owner, const struct watch_delivery *delivery)
 {
     struct watch_client *self = owner;
     struct request *request = self->request;
-    struct watch_front *watch = request->front->watch;
+    struct watch_front *watch = self->owner.watch;
     if (request->state != REQUEST_OPEN || self->parts || !request_writable(request))
         return false;
     if (goes_in_parts(self, delivery)) {
@@ -162,11 +148,12 @@ static void parts_done(struct watch_client *self)
     self->held_count = self->held_cap = 0;
     settle_reading(self);
     if (self->owner.stream)
-        watch_stream_ready(front->watch->hub, self->owner.stream);
+        watch_stream_ready(watch_front_of(front)->hub, self->owner.stream);
 }
 
-bool watch_client_work(struct watch_client *self, unsigned *budget)
+static bool client_work(struct watch_owner *owner, unsigned *budget)
 {
+    struct watch_client *self = LIST_ENTRY(owner, struct watch_client, owner);
     if (!self->owner.stream || self->request->state != REQUEST_OPEN)
         return true;
     if (self->parts) {
@@ -184,7 +171,7 @@ bool watch_client_work(struct watch_client *self, unsigned *budget)
         self->notifies = true; /* until on_writable */
         return true;
     }
-    self->notifies = !watch_stream_notify(self->request->front->watch->hub, self->owner.stream,
+    self->notifies = !watch_stream_notify(self->owner.watch->hub, self->owner.stream,
                                           &self->notify_place, budget);
     return !self->notifies;
 }
@@ -206,7 +193,7 @@ static void notify_arm(struct watch_client *self)
     if (self->notify_ms)
         return;
     uint64_t interval_ms = front->config.watch_progress_ms;
-    self->notify_ms = interval_ms + prng_below(&front->watch->prng, interval_ms / 10 + 1);
+    self->notify_ms = interval_ms + prng_below(&watch_front_of(front)->prng, interval_ms / 10 + 1);
     io_loop_timer_after(front->config.loop, &self->timer, self->notify_ms);
 }
 
@@ -216,10 +203,10 @@ static void client_release(struct request *request)
 {
     struct watch_client *self = request->data;
     io_loop_timer_stop(request->front->config.loop, &self->timer);
-    list_remove(&self->busy_node);
+    list_remove(&self->owner.busy_node);
     watch_parts_free(self->parts, request->front);
     free(self->held);
-    watch_owner_done(&self->owner, request->front->watch);
+    watch_owner_done(&self->owner, watch_front_of(request->front));
     free(self);
 }
 
@@ -238,10 +225,10 @@ static void client_writable(struct request *request)
     if (!self->owner.stream)
         return;
     if (!self->parts)
-        watch_stream_ready(request->front->watch->hub, self->owner.stream);
+        watch_stream_ready(watch_front_of(request->front)->hub, self->owner.stream);
     if (self->parts || self->notifies)
         work_begin(self);
-    watch_front_wake(request->front->watch);
+    watch_front_wake(watch_front_of(request->front));
 }
 
 static void client_half_closed(struct request *request)
@@ -256,9 +243,10 @@ static struct watch_client *client_new(struct request *request)
     self->request = request;
     self->owner.ops = &client_ops;
     self->owner.lost = client_lost;
-    list_init(&self->busy_node);
+    list_init(&self->owner.busy_node);
     io_timer_init(&self->timer, notify_timer, self);
-    watch_owner_init(&self->owner, request->front->watch);
+    self->owner.work = client_work;
+    watch_owner_init(&self->owner, watch_front_of(request->front));
     request->data = self;
     request->release = client_release;
     request->on_writable = client_writable;
@@ -294,8 +282,8 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
                               .id = create->watch_id,
                               .flags = flags_of(create)};
     struct watch_head head = {.revision = current_revision(self), .created = true};
-    err e = watch_create(front->watch->hub, self->owner.stream, &spec, front_view(front)->mvcc,
-                         &head.watch_id);
+    err e = watch_create(watch_front_of(front)->hub, self->owner.stream, &spec,
+                         front_view(front)->mvcc, &head.watch_id);
     if (e.code) {
         head.watch_id = WATCH_ID_ALL;
         head.canceled = true;
@@ -308,13 +296,13 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
 
 static void serve_cancel(struct watch_client *self, int64_t id)
 {
-    if (!watch_cancel(self->request->front->watch->hub, self->owner.stream, id))
+    if (!watch_cancel(self->owner.watch->hub, self->owner.stream, id))
         return;
     send_control(self, &(struct watch_head){
                            .revision = current_revision(self), .watch_id = id, .canceled = true});
 }
 
-void watch_serve(struct request *request, const ProtobufCMessage *message)
+static void watch_serve(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__WatchRequest *watch = (const void *)message;
     err e = request_rest(request);
@@ -333,14 +321,30 @@ void watch_serve(struct request *request, const ProtobufCMessage *message)
         serve_cancel(self, watch->cancel_request->watch_id);
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
-        watch_stream_ask_progress(request->front->watch->hub, self->owner.stream);
+        watch_stream_ask_progress(watch_front_of(request->front)->hub, self->owner.stream);
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION__NOT_SET:
     case _ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION__CASE_IS_INT_SIZE:
     default:
         break;
     }
-    watch_front_wake(request->front->watch);
+    watch_front_wake(watch_front_of(request->front));
     request_forget_message(request);
     settle_reading(self);
 }
+
+static const struct method methods[] = {
+    {.name = "Watch",
+     METHOD_TYPES(etcdserverpb__watch_request, etcdserverpb__watch_response),
+     .run = watch_serve,
+     .gateway = "/v3/watch",
+     .client_streams = true,
+     .server_streams = true,
+     .failure_label = "watch"},
+    {0},
+};
+
+const struct service watch_service = {
+    .name = "etcdserverpb.Watch",
+    .methods = methods,
+};

@@ -1,5 +1,6 @@
 #include "api/watch_internal.h"
 
+#include "api/services.h"
 #include "base/check.h"
 #include "base/clock.h"
 
@@ -36,17 +37,20 @@ static struct watch_hub *new_hub(struct watch_front *self)
     return watch_hub_new(&config);
 }
 
-void watch_front_want_views(struct watch_front *self)
+/* From now on the core wakes this front for new views, until no stream needs them any more. */
+static void want_views(void *state)
 {
+    struct watch_front *self = state;
     atomic_store(&self->wanted, true);
     atomic_thread_fence(memory_order_seq_cst); /* before the next look at the view: below */
 }
 
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch)
 {
+    self->watch = watch;
     self->stream = watch_stream_new(watch->hub, self);
     list_push(&watch->owners, &self->node);
-    watch_front_want_views(watch);
+    want_views(watch);
 }
 
 void watch_owner_done(struct watch_owner *self, struct watch_front *watch)
@@ -101,10 +105,10 @@ static bool run_busy(struct watch_front *self, uint64_t begin_ns)
     while (!list_empty(&self->busy)) {
         if (front_slice_over(self->front, begin_ns))
             return true;
-        struct watch_client *client = LIST_ENTRY(self->busy.next, struct watch_client, busy_node);
+        struct watch_owner *owner = LIST_ENTRY(self->busy.next, struct watch_owner, busy_node);
         unsigned budget = RUN_BUDGET;
-        if (watch_client_work(client, &budget))
-            list_remove(&client->busy_node);
+        if (owner->work(owner, &budget))
+            list_remove(&owner->busy_node);
     }
     return false;
 }
@@ -113,8 +117,8 @@ static bool run_busy(struct watch_front *self, uint64_t begin_ns)
 static void end_leaderless(struct watch_front *self)
 {
     struct front *front = self->front;
-    for (uint32_t i = 0; i < front->slot_cap; i++) {
-        struct request *request = front->slots[i];
+    for (uint32_t i = 0; i < front->requests.slot_cap; i++) {
+        struct request *request = front->requests.slots[i];
         if (request && request->wants_leader && request->state == REQUEST_OPEN)
             request_fail(request, ERR_NO_LEADER);
     }
@@ -172,12 +176,12 @@ static void timer_fired(void *ctx)
     (void)ctx;
 }
 
-void front_view_changed(struct front *front, const struct replica_view *view)
+static void view_changed(void *state, const struct replica_view *view)
 {
-    struct watch_front *self = front->watch;
+    struct watch_front *self = state;
     /* Behind the view's publication: either this sees the wish, or who wishes sees the view. */
     atomic_thread_fence(memory_order_seq_cst);
-    if (!self || !atomic_load_explicit(&self->wanted, memory_order_relaxed))
+    if (!atomic_load_explicit(&self->wanted, memory_order_relaxed))
         return;
     /* A compaction tells watchers nothing, but it waits for the hub's pin to move on. */
     if (self->told_revision == view->mvcc->revision && self->told_leader == view->leader_id &&
@@ -191,7 +195,7 @@ void front_view_changed(struct front *front, const struct replica_view *view)
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
 
-struct watch_front *watch_front_new(struct front *front)
+static void *watch_front_new(struct front *front)
 {
     struct watch_front *self = calloc(1, sizeof(*self));
     CHECK(self);
@@ -208,14 +212,26 @@ struct watch_front *watch_front_new(struct front *front)
     return self;
 }
 
-void watch_front_free(struct watch_front *self)
+static void watch_front_free(void *state)
 {
-    if (!self)
-        return;
+    struct watch_front *self = state;
     CHECK(list_empty(&self->owners));
     io_loop_timer_stop(self->front->config.loop, &self->timer);
     io_loop_stage_remove(self->front->config.loop, &self->stage);
     watch_hub_free(self->hub);
     self->hub = NULL;
     free(self);
+}
+
+const struct service watch_hub_service = {
+    .register_metrics = watch_metrics_init,
+    .open = watch_front_new,
+    .close = watch_front_free,
+    .view_changed = view_changed,
+    .leader_wanted = want_views,
+};
+
+struct watch_front *watch_front_of(const struct front *front)
+{
+    return service_state(front, &watch_hub_service);
 }

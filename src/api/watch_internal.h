@@ -2,13 +2,14 @@
  *
  *     watch_front.c    the hub of a front: when it runs, leader loss, faults, metrics
  *     watch.c          streams of clients
- *     watch_large.c  responses too large to be made in one piece
- *     watch_local.c     requests of the front that wait for something to happen */
+ *     watch_head.c     the fields of a response before its events
+ *     watch_large.c    responses too large to be made in one piece
+ *     watch_local.c    requests of the front that wait for something to happen */
 #pragma once
 
-#include "api/watch.h"
 #include "base/metrics.h"
 #include "base/prng.h"
+#include "front/call_metrics.h"
 #include "mvcc/watch.h"
 
 /* Whoever owns a stream of the hub begins with this. */
@@ -16,6 +17,10 @@ struct watch_owner {
     const struct watch_ops *ops;
     /* The hub stands still and goes, its streams with it. */
     void (*lost)(struct watch_owner *self, err why);
+    /* A slice of work, while it is in watch_front.busy. True: done, or waiting for its client. */
+    bool (*work)(struct watch_owner *self, unsigned *budget);
+    struct list busy_node;
+    struct watch_front *watch;
     struct watch_stream *stream; /* NULL: lost */
     struct list node;            /* watch_front.owners */
 };
@@ -36,6 +41,7 @@ struct watch_front {
     uint64_t told_leader;
 };
 
+struct watch_front *watch_front_of(const struct front *front);
 /* Makes the owner's stream. */
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch);
 void watch_owner_done(struct watch_owner *self, struct watch_front *watch);
@@ -54,8 +60,7 @@ struct watch_parts;
 
 /* A stream of a client. */
 struct watch_client {
-    struct watch_owner owner; /* first */
-    struct list busy_node;
+    struct watch_owner owner;  /* first */
     struct watch_parts *parts; /* until all of them are queued, nothing else goes out */
     struct watch_head *held;   /* what is to be said behind them */
     unsigned held_count, held_cap;
@@ -66,8 +71,6 @@ struct watch_client {
     bool notifies;
     bool paused; /* its requests are not read until it takes answers */
 };
-/* A slice of its work. True: done, or it waits for its client. */
-bool watch_client_work(struct watch_client *self, unsigned *budget);
 
 #define WATCH_HEAD_BYTES_MAX 512
 size_t watch_head_put(const struct request *request, const struct watch_head *head,
@@ -87,6 +90,7 @@ void watch_parts_free(struct watch_parts *self, struct front *front);
 
 /* metrics */
 enum watch_timing { WATCH_TIMING_CONTROL, WATCH_TIMING_PROGRESS };
+void watch_metrics_init(void);
 void watch_metrics_count(struct watch_front *self);
 void watch_metrics_took(enum watch_timing what, uint64_t took_ns);
 /* Of a run of the hub: responses with events, which cost too little to be timed one by one. Each

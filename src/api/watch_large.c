@@ -157,7 +157,7 @@ static void advance(void *ctx, size_t n)
 static void let_go(struct front *front, struct watch_keep *keep)
 {
     if (watch_keep_unref(keep))
-        watch_front_wake(front->watch); /* a compaction may wait for it */
+        watch_front_wake(watch_front_of(front)); /* a compaction may wait for it */
 }
 
 static void release(void *ctx)
@@ -225,7 +225,7 @@ struct watch_parts *watch_parts_new(struct request *request, const struct watch_
     keep_span(&self->ahead, self->span);
     self->left = delivery->bytes;
     self->limit = limit;
-    self->keep = watch_keep_from(request->front->watch->hub, delivery);
+    self->keep = watch_keep_from(watch_front_of(request->front)->hub, delivery);
     return self;
 }
 
@@ -333,7 +333,7 @@ void watch_send_large(struct request *request, const struct watch_delivery *deli
     struct watch_head head = {.revision = delivery->revision, .watch_id = delivery->watch_id};
     if (request->call)
         send_source(request, &delivery->reader, &head, delivery->bytes,
-                    watch_keep_from(request->front->watch->hub, delivery));
+                    watch_keep_from(watch_front_of(request->front)->hub, delivery));
     else
         send_gathered(request, delivery);
 }

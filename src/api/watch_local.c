@@ -9,27 +9,33 @@
 
 struct watch_local {
     struct watch_owner owner; /* first */
+    struct request_wait wait;
     struct request *request;
     watch_local_fn *told;
 };
 
-static void tale_free(struct watch_local *self)
+static void local_free(struct watch_local *self)
 {
     struct request *request = self->request;
-    request->local_watch = NULL;
-    watch_owner_done(&self->owner, request->front->watch);
+    request->wait = NULL;
+    watch_owner_done(&self->owner, watch_front_of(request->front));
     free(self);
 }
 
-static void tale_end(struct watch_local *self, err why)
+static void local_cancel(struct request_wait *wait)
+{
+    local_free(LIST_ENTRY(wait, struct watch_local, wait));
+}
+
+static void local_end(struct watch_local *self, err why)
 {
     struct request *request = self->request;
     watch_local_fn *told = self->told;
-    tale_free(self);
+    local_free(self);
     (void)told(request, NULL, why);
 }
 
-static bool tale_deliver(void *owner, const struct watch_delivery *delivery)
+static bool local_deliver(void *owner, const struct watch_delivery *delivery)
 {
     struct watch_local *self = owner;
     struct request *request = self->request;
@@ -41,52 +47,53 @@ static bool tale_deliver(void *owner, const struct watch_delivery *delivery)
         bool found;
         err e = watch_reader_next(&reader, view, &budget, &event, &found);
         if (e.code) {
-            tale_end(self, e);
+            local_end(self, e);
             return true;
         }
         if (found && !self->told(request, &event, OK)) {
-            tale_free(self);
+            local_free(self);
             return true;
         }
     }
     return true;
 }
 
-static bool tale_compacted(void *owner, int64_t watch_id, int64_t compact_revision)
+static bool local_compacted(void *owner, int64_t watch_id, int64_t compact_revision)
 {
     (void)watch_id;
     (void)compact_revision;
-    tale_end(owner, ERR_COMPACTED);
+    local_end(owner, ERR_COMPACTED);
     return true;
 }
 
-static void tale_progress(void *owner, int64_t watch_id, int64_t revision)
+static void local_progress(void *owner, int64_t watch_id, int64_t revision)
 {
     (void)owner;
     (void)watch_id;
     (void)revision;
 }
 
-static void tale_lost(struct watch_owner *owner, err why)
+static void local_lost(struct watch_owner *owner, err why)
 {
-    tale_end((struct watch_local *)owner, err_is(why, ERR_CORRUPT) ? why : ERR_UNHEALTHY);
+    local_end((struct watch_local *)owner, err_is(why, ERR_CORRUPT) ? why : ERR_UNHEALTHY);
 }
 
-static const struct watch_ops tale_ops = {tale_deliver, tale_compacted, tale_progress};
+static const struct watch_ops local_ops = {local_deliver, local_compacted, local_progress};
 
 err watch_local_start(struct request *request, const struct watch_local_spec *spec,
                       watch_local_fn *told)
 {
-    struct watch_front *watch = request->front->watch;
-    CHECK(!request->local_watch);
+    struct watch_front *watch = watch_front_of(request->front);
+    CHECK(!request->wait);
     struct watch_local *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->request = request;
     self->told = told;
-    self->owner.ops = &tale_ops;
-    self->owner.lost = tale_lost;
+    self->owner.ops = &local_ops;
+    self->owner.lost = local_lost;
     watch_owner_init(&self->owner, watch);
-    request->local_watch = self;
+    self->wait.cancel = local_cancel;
+    request->wait = &self->wait;
     const struct watch_spec watcher = {.key = spec->key,
                                        .range_end = spec->range_end,
                                        .start_revision = spec->revision,
@@ -95,13 +102,7 @@ err watch_local_start(struct request *request, const struct watch_local_spec *sp
     err e = watch_create(watch->hub, self->owner.stream, &watcher, front_view(request->front)->mvcc,
                          &id);
     if (e.code)
-        tale_free(self);
+        local_free(self);
     watch_front_wake(watch);
     return e;
-}
-
-void watch_local_stop(struct request *request)
-{
-    if (request->local_watch)
-        tale_free(request->local_watch);
 }

@@ -9,7 +9,7 @@
  * by itself. Thread: the front's.  Owns: a copy of the range. */
 #pragma once
 
-#include "api/front_internal.h"
+#include "front/service.h"
 #include "mvcc/watch.h"
 
 struct watch_local;
@@ -28,5 +28,3 @@ typedef bool watch_local_fn(struct request *request, const struct watch_event *e
 /* Fails: as watch_create. */
 MUST err watch_local_start(struct request *request, const struct watch_local_spec *spec,
                            watch_local_fn *told);
-/* Nothing more is told; legal where nothing was asked for, not from inside `told`. */
-void watch_local_stop(struct request *request);

@@ -8,7 +8,7 @@
  * Thread: the loop's.  Owns: its mailboxes. All else is borrowed and outlives it. */
 #pragma once
 
-#include "api/core_queue.h"
+#include "front/core_queue.h"
 #include "io/loop.h"
 #include "storage/log.h"
 #include "storage/store.h"

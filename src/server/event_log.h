@@ -2,7 +2,7 @@
  * Thread: the core's loop.  Source: etcd's interface, "Log lines". */
 #pragma once
 
-#include "api/front.h"
+#include "front/front.h"
 #include "peer/peers.h"
 #include "replica/view.h"
 #include "server/boot.h"

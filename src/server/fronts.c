@@ -80,7 +80,6 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
         .gateway = config->enable_gateway,
-        .enable_v2 = config->enable_v2,
         .cors = self->cors,
         .host_whitelist = self->hosts};
     TRY(front_new(&front, &self->items[index]));

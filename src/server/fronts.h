@@ -3,7 +3,7 @@
  * Thread: the core's, but for what a front's own thread runs. */
 #pragma once
 
-#include "api/front.h"
+#include "front/front.h"
 #include "server/config.h"
 
 #include <pthread.h>

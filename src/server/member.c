@@ -1,6 +1,5 @@
 #include "server/member.h"
 
-#include "api/front_internal.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"
@@ -19,6 +18,7 @@
 #include "server/member_changes.h"
 #include "server/member_metrics.h"
 #include "server/peer_bridge.h"
+#include "server/services.h"
 #include "server/supervisor.h"
 #include "state/auth.h"
 
@@ -661,20 +661,12 @@ static void start(struct member_run *self)
         io_loop_timer_at(self->loop, &self->removed_timer, self->leave_at_ms);
 }
 
-static void register_metrics(const struct config *config)
+static void register_metrics(void)
 {
-    call_metrics_init(strcmp(config->metrics, "extensive") == 0);
-    health_metrics_init();
-    pages_metrics_init();
-    watch_metrics_init();
-    maintenance_snapshot_metrics_init();
-    maintenance_metrics_init();
     storage_log_register_metrics();
     storage_store_register_metrics();
     replica_register_metrics();
     state_in_register_metrics();
-    if (config->enable_v2)
-        v2_metrics_init();
     defragment_register_metrics();
 }
 
@@ -722,7 +714,8 @@ int member_run(const struct config *config)
     struct supervisor supervisor;
     (void)signal(SIGPIPE, SIG_IGN);
     listeners_raise_limit();
-    register_metrics(config);
+    member_services_register(config);
+    register_metrics();
     supervisor_init(&supervisor, clock_mono_ms());
     bool again;
     int result;

@@ -1,6 +1,6 @@
 #include "server/member_metrics.h"
 
-#include "api/cluster.h"
+#include "api/maintenance.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"

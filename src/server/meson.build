@@ -1,5 +1,5 @@
 server_inc = declare_dependency(compile_args: '-I' + inc_root / 'server')
-server_deps = [api_dep, peer_dep, storage_dep, yaml_dep]
+server_deps = [api_dep, v2_dep, peer_dep, storage_dep, yaml_dep]
 server_src = files(
   'boot.c',
   'cluster_list.c',
@@ -22,6 +22,7 @@ server_src = files(
   'member_metrics.c',
   'opened_store.c',
   'peer_bridge.c',
+  'services.c',
   'staged_store.c',
   'state_in.c',
   'state_out.c',

@@ -4,7 +4,7 @@
 # (clang) makes libFuzzer programs of them; any other replays the seeds and
 # fuzz_mutations mutations of them, the same ones each time, as a test.
 fuzz_targets = {}
-fuzz_targets += {'api_v2': [files('api_v2.c'), [api_dep]]}
+fuzz_targets += {'v2_request': [files('v2_request.c'), [v2_dep]]}
 fuzz_targets += {'base_duration': [files('base_duration.c'), [base_dep]]}
 fuzz_targets += {'client_endpoint': [files('client_endpoint.c'), [client_dep]]}
 fuzz_targets += {'client_snapshot': [files('client_snapshot.c'), [etcdctl_dep]]}

@@ -1,0 +1,104 @@
+/* The pages /version, /metrics and /debug/vars. */
+#include "api/services.h"
+
+#include "base/check.h"
+#include "base/etcd_version.h"
+#include "base/metrics.h"
+#include "front/pages.h"
+
+/* Of a page of metrics, made at a time: it is ten times that, and others wait meanwhile. */
+#define METRICS_SLICE_BYTES ((size_t)16 << 10)
+
+static void serve_version(struct request *request, struct bytes request_body)
+{
+    const struct replica_view *view = front_view(request->front);
+    char cluster[CLUSTER_VERSION_TEXT_MAX], storage[CLUSTER_VERSION_TEXT_MAX];
+    struct buf body;
+    buf_init(&body, 4096);
+    err e = buf_printf(&body, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
+                       ETCD_VERSION, cluster_version_text(view->version, cluster),
+                       view->storage_version.major
+                           ? cluster_version_text(view->storage_version, storage)
+                           : "unknown");
+    pages_answer_buf(request, 200, "application/json", &body, e);
+}
+
+/* By what etcd's page counts of itself. */
+static struct metric pages_under_way = {.name = "promhttp_metric_handler_requests_in_flight",
+                                        .help = "Pages of metrics that are being made.",
+                                        .kind = METRIC_GAUGE};
+#define PAGES(code)                                                         \
+    {                                                                       \
+        .name = "promhttp_metric_handler_requests_total",                   \
+        .help = "Pages of metrics by HTTP status.", .kind = METRIC_COUNTER, \
+        .labels = "code=\"" code "\""                                       \
+    }
+static struct metric pages_made = PAGES("200");
+static struct metric pages_failed = PAGES("500");
+static struct metric pages_refused = PAGES("503");
+
+static void register_metrics(void)
+{
+    struct metric *all[] = {&pages_under_way, &pages_made, &pages_failed, &pages_refused};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        metric_register(all[i]);
+}
+
+static void metrics_release(struct request *request)
+{
+    metrics_page_done(request->data);
+    metric_add(&pages_under_way, -1);
+}
+
+/* No more than the client takes. */
+static bool metrics_slice(struct request *request)
+{
+    if (!http_exchange_writable(request->exchange)) {
+        list_remove(&request->node);
+        return true;
+    }
+    struct buf piece AUTO(buf_done);
+    bool more;
+    buf_init(&piece, 0);
+    CHECK(err_ok(metrics_page_put(request->data, &piece, METRICS_SLICE_BYTES, &more)));
+    http_response_body(request->exchange, buf_bytes(&piece));
+    if (more)
+        return true;
+    http_response_end(request->exchange);
+    request->state = REQUEST_ANSWERED;
+    metric_add(&pages_made, 1);
+    return false;
+}
+
+static void serve_metrics(struct request *request, struct bytes request_body)
+{
+    struct http_header type = {BYTES_LIT("Content-Type"),
+                               BYTES_LIT("text/plain; version=0.0.4; charset=utf-8")};
+    struct metrics_page *page = ARENA_NEW(&request->arena, struct metrics_page);
+    metric_add(&pages_under_way, 1);
+    metrics_page_begin(page);
+    request->data = page;
+    request->release = metrics_release;
+    http_response_begin(request->exchange, 200, &type, 1, HTTP_LENGTH_UNKNOWN);
+    front_add_job(request, metrics_slice);
+}
+
+static void serve_vars(struct request *request, struct bytes request_body)
+{
+    struct buf body;
+    buf_init(&body, 4096);
+    err e = buf_printf(&body, "{\n\"cmdline\": [\"etcd\"]\n}\n");
+    pages_answer_buf(request, 200, "application/json; charset=utf-8", &body, e);
+}
+
+static const struct page pages[] = {
+    {.path = "/version", .serve = serve_version, .allow = "GET"},
+    {.path = "/metrics", .serve = serve_metrics, .on_metrics = true},
+    {.path = "/debug/vars", .serve = serve_vars, .allow = "GET"},
+    {0},
+};
+
+const struct service info_pages_service = {
+    .pages = pages,
+    .register_metrics = register_metrics,
+};

@@ -1,0 +1,126 @@
+/* Admission: whether a request may be served, and the credit that bounds the front's memory.
+ *
+ * A request holds credit (CREDIT_TAKEN) from the arrival of its message until it is answered. A
+ * request that waits for its client holds none: a call whose message has not arrived, an idle
+ * stream, an answer that the client does not read. So credit always comes back without any client's
+ * help, and stalled clients cannot block the calls that wait for it. */
+#include "front/front_internal.h"
+
+#include <stdlib.h>
+
+/* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
+bool admission_has_credit(struct front *front)
+{
+    if (!front->admission.ready) {
+        front_guard_enter(front);
+        const struct replica_view *view = front_view(front);
+        front->admission.ready = replica_view_is_ready(view, io_loop_now_ms(front->config.loop));
+        front_guard_leave(front);
+    }
+    return front->admission.ready && front->admission.request_count < FRONT_REQUESTS_MAX &&
+           front->admission.request_bytes < FRONT_REQUEST_BYTES_MAX;
+}
+
+bool admission_may_read(struct client_conn *base)
+{
+    const struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
+    struct admission *admission = &conn->front->admission;
+    /* A connection without requests is always read, however much the others have sent. */
+    bool room = admission->waiting_bytes < FRONT_WAITING_BYTES_MAX || conn->request_bytes == 0;
+    admission->held_back |= !room;
+    return room && conn->request_count < CONN_REQUESTS_MAX &&
+           conn->request_bytes < CONN_REQUEST_BYTES_MAX;
+}
+
+static void count_of_conn(struct request *self, int sign)
+{
+    if (!self->conn)
+        return;
+    self->conn->request_count += (unsigned)sign;
+    self->conn->request_bytes += (size_t)sign * self->bytes;
+}
+
+/* In or out. */
+static void count(struct request *self, int sign)
+{
+    struct front *front = self->front;
+    size_t bytes = (size_t)sign * self->bytes;
+    switch (self->credit) {
+    case CREDIT_WAITS:
+        front->admission.waiting_bytes += bytes;
+        count_of_conn(self, sign);
+        return;
+    case CREDIT_TAKEN:
+        front->admission.request_count += (unsigned)sign;
+        front->admission.request_bytes += bytes;
+        count_of_conn(self, sign);
+        return;
+    case CREDIT_RESTS:
+        front->admission.resting_bytes += bytes;
+        return;
+    case CREDIT_UNREAD:
+        if (self->conn)
+            self->conn->unread_bytes += bytes;
+        return;
+    case CREDIT_NONE:
+        return;
+    }
+}
+
+void request_set_credit(struct request *self, enum request_credit credit)
+{
+    count(self, -1);
+    self->credit = credit;
+    count(self, 1);
+}
+
+void request_count_as(struct request *self, enum request_credit credit)
+{
+    count(self, -1);
+    self->credit = credit;
+    self->bytes = REQUEST_BYTES + self->arena.used_bytes + (self->kept ? self->message_bytes : 0);
+    count(self, 1);
+}
+
+err request_rest(struct request *self)
+{
+    if (self->credit == CREDIT_RESTS)
+        return OK;
+    if (self->front->admission.resting_bytes + self->bytes > FRONT_RESTING_BYTES_MAX)
+        return ERR_REQUEST_TOO_MANY_REQUESTS;
+    request_set_credit(self, CREDIT_RESTS);
+    return OK;
+}
+
+void request_forget_message(struct request *self)
+{
+    self->message = NULL;
+    self->raw = BYTES_NONE;
+    free(TAKE(self->kept));
+    arena_reset(&self->arena);
+    request_count_as(self, self->credit);
+}
+
+static bool utf8_plain(struct bytes text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (text.data[i] >= 0x80)
+            return false;
+    return true;
+}
+
+err request_admissible(struct request *self, const struct replica_view *view)
+{
+    if (view->auth_enabled)
+        return ERR_AUTH_NOT_CHECKED;
+    if (view->is_learner && !self->method->on_learner)
+        return ERR_NOT_SUPPORTED_FOR_LEARNER;
+    if (!self->call)
+        return OK;
+    if (!utf8_plain(rpc_call_metadata(self->call, RPC_METADATA_CLIENT_API_VERSION)))
+        return ERR_INVALID_CLIENT_API_VERSION;
+    if (bytes_equal(rpc_call_metadata(self->call, RPC_METADATA_HASLEADER), BYTES_LIT("true")) &&
+        view->leader_id == 0)
+        return ERR_NO_LEADER;
+    return OK;
+}

@@ -1,0 +1,441 @@
+#include "front/answer_internal.h"
+
+#include "base/budget.h"
+#include "base/check.h"
+#include "mvcc/store.h"
+
+#include <stdlib.h>
+
+/* Items shown to the output and not yet taken, at first; no more than fit one slice of output. */
+#define RING_ITEMS 64U
+/* Tag and length of a KeyValue. */
+#define FRAME_BYTES_MAX 16
+
+static void release(struct request *request)
+{
+    struct answer *self = request->data;
+    if (self->range_open)
+        mvcc_range_done(&self->range);
+    self->range_open = false;
+    free(self->ring);
+    answer_json_done(self->json);
+    for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
+        buf_done(&walk->seqs);
+    if (request->conn)
+        request->conn->base.held_bytes -= self->list_bytes;
+    mvcc_pin_drop(request->front->config.pins, &self->pin);
+}
+
+struct answer *answer_new(struct request *request)
+{
+    struct answer *self = ARENA_NEW(&request->arena, struct answer);
+    self->request = request;
+    request->data = self;
+    request->release = release;
+    return self;
+}
+
+struct answer *answer_new_of_write(struct request *request)
+{
+    struct answer *self = answer_new(request);
+    self->of_write = true;
+    return self;
+}
+
+struct answer_walk *answer_walk(struct answer *self, const struct mvcc_range_options *options,
+                                uint64_t seq, uint32_t field)
+{
+    struct answer_walk *walk = ARENA_NEW(&self->request->arena, struct answer_walk);
+    walk->options = *options;
+    walk->seq = seq;
+    walk->field = field;
+    buf_init(&walk->seqs, 0);
+    if (self->last_walk)
+        self->last_walk->next = walk;
+    else
+        self->walks = walk;
+    self->last_walk = walk;
+    return walk;
+}
+
+struct request *answer_request(const struct answer *self)
+{
+    return self->request;
+}
+
+/* ── Sending ────────────────────────────────────────────────────────────────────────────────── */
+
+/* As far as the slice can take it from offset on. Where a large one turns out to be damaged, that
+ * is before its last half is shown: the client never has it whole. */
+static err shown_blob(struct answer *self, const struct answer_walk *walk,
+                      const struct mvcc_view *view, struct answer_shown *shown, uint64_t offset,
+                      const struct rpc_slice *slice, struct bytes *ret_blob)
+{
+    const struct answer_item *item = &shown->item;
+    if (item->blob_bytes <= WHOLE_BYTES || item->plain.data || walk->options.keys_only)
+        return answer_item_blob(self, walk, view, item, ret_blob);
+    struct mvcc_record record;
+    size_t end = (size_t)offset + rpc_slice_room(slice);
+    TRY(mvcc_view_read_part(view, item->seq, 2 * end, &shown->check, &record, &self->range.fault));
+    *ret_blob = record.blob;
+    return OK;
+}
+
+/* Shows one item from offset on; *ret_took of it went in. */
+static err show_item(struct answer *self, const struct answer_walk *walk,
+                     const struct mvcc_view *view, struct answer_shown *shown, uint64_t offset,
+                     struct rpc_slice *slice, uint64_t *ret_took)
+{
+    struct bytes blob;
+    TRY(shown_blob(self, walk, view, shown, offset, slice, &blob));
+    uint8_t frame[2 * FRAME_BYTES_MAX];
+    uint8_t numbers[6 * (1 + WIRE_VARINT_BYTES_MAX)];
+    struct bytes runs[3] = {BYTES_NONE, blob, BYTES_NONE};
+    uint8_t *end;
+    if (walk->options.keys_only) {
+        struct mvcc_kv kv;
+        TRY(mvcc_kv_decode(blob, &kv));
+        struct wire_kv plain = answer_strip(walk, &kv), rest = plain;
+        rest.key = BYTES_NONE;
+        end = wire_put_prefix(frame, walk->field, wire_kv_size(&plain));
+        end = wire_put_prefix(end, 1, kv.key.len);
+        runs[1] = kv.key;
+        runs[2] = bytes_of(numbers, (size_t)(wire_put_kv(numbers, &rest) - numbers));
+    } else {
+        end = wire_put_prefix(frame, walk->field, blob.len);
+    }
+    runs[0] = bytes_of(frame, (size_t)(end - frame));
+    uint64_t took = 0;
+    for (int i = 0; i < 3; i++) {
+        if (offset >= runs[i].len) {
+            offset -= runs[i].len;
+            continue;
+        }
+        struct bytes run = bytes_skip(runs[i], (size_t)offset);
+        size_t went = rpc_slice_put(slice, run);
+        took += went;
+        offset = 0;
+        if (went < run.len)
+            break;
+    }
+    *ret_took = took;
+    return OK;
+}
+
+static struct answer_shown *ring_at(struct answer *self, unsigned i)
+{
+    return &self->ring[(self->ring_first + i) & (self->ring_cap - 1)];
+}
+
+/* As many as one slice of output can show. */
+static void ring_push(struct answer *self, const struct answer_item *item)
+{
+    if (self->ring_count == self->ring_cap) {
+        unsigned cap = self->ring_cap ? self->ring_cap * 2 : RING_ITEMS;
+        struct answer_shown *grown = malloc(cap * sizeof(*grown));
+        CHECK(grown);
+        for (unsigned i = 0; i < self->ring_count; i++)
+            grown[i] = *ring_at(self, i);
+        free(self->ring);
+        self->ring = grown;
+        self->ring_cap = cap;
+        self->ring_first = 0;
+    }
+    self->ring_count++;
+    *ring_at(self, self->ring_count - 1) = (struct answer_shown){.item = *item};
+}
+
+/* Shows on from the next item of the walk; *ret_room false: the slice is full. */
+static err show_walk(struct answer *self, const struct mvcc_view *view, struct rpc_slice *slice,
+                     bool *ret_room)
+{
+    struct answer_place *at = &self->shown;
+    while (at->items < at->part->walk->items) {
+        while (self->ring_shown == self->ring_count) {
+            /* A sparse walk may look at many keys for its next item: that much must be shown. */
+            unsigned budget = ANSWER_BUDGET;
+            struct answer_item item;
+            bool found;
+            TRY(answer_next_item(self, at->part, view, &budget, &item, &found));
+            if (found)
+                ring_push(self, &item);
+        }
+        struct answer_shown *shown = ring_at(self, self->ring_shown);
+        uint64_t took;
+        TRY(show_item(self, at->part->walk, view, shown, at->offset, slice, &took));
+        at->offset += took;
+        if (at->offset < shown->item.len) {
+            *ret_room = false;
+            return OK;
+        }
+        at->offset = 0;
+        at->items++;
+        self->ring_shown++;
+    }
+    return OK;
+}
+
+static err show_literal(struct answer *self, struct rpc_slice *slice, bool *ret_room)
+{
+    struct answer_place *at = &self->shown;
+    struct bytes rest = bytes_skip(at->part->literal, (size_t)at->offset);
+    size_t took = rpc_slice_put(slice, rest);
+    at->offset += took;
+    *ret_room = took == rest.len;
+    return OK;
+}
+
+static err produce(void *ctx, struct rpc_slice *slice)
+{
+    struct answer *self = ctx;
+    struct front *front = self->request->front;
+    front_guard_enter(front);
+    const struct mvcc_view *view = front_view(front)->mvcc;
+    err e = OK;
+    if (self->walks)
+        e = mvcc_pin_touch(&self->pin, io_loop_now_ms(front->config.loop));
+    bool room = true;
+    while (self->shown.part && room && err_ok(e)) {
+        e = self->shown.part->walk ? show_walk(self, view, slice, &room)
+                                   : show_literal(self, slice, &room);
+        if (room && err_ok(e))
+            self->shown = (struct answer_place){.part = self->shown.part->next};
+    }
+    if (self->range_open)
+        mvcc_range_pause(&self->range);
+    if (err_is(e, ERR_CORRUPT))
+        front_note_damage(front, &self->range.fault);
+    front_guard_leave(front);
+    return e;
+}
+
+/* Moves the taken place within its part by at most n bytes; returns how many. */
+static uint64_t take_from_part(struct answer *self, uint64_t n)
+{
+    struct answer_place *at = &self->taken;
+    uint64_t took = 0;
+    if (!at->part->walk) {
+        uint64_t left = at->part->literal.len - at->offset;
+        took = n < left ? n : left;
+        at->offset += took;
+        return took;
+    }
+    while (took < n && at->items < at->part->walk->items) {
+        CHECK(self->ring_count > 0); /* what was taken was shown */
+        uint64_t left = ring_at(self, 0)->item.len - at->offset;
+        uint64_t step = n - took < left ? n - took : left;
+        took += step;
+        at->offset += step;
+        if (step < left)
+            break;
+        at->offset = 0;
+        at->items++;
+        self->ring_first = (self->ring_first + 1) & (self->ring_cap - 1);
+        self->ring_count--;
+    }
+    return took;
+}
+
+static bool part_is_taken(const struct answer_place *at)
+{
+    return at->part->walk ? at->items == at->part->walk->items
+                          : at->offset == at->part->literal.len;
+}
+
+static void advance(void *ctx, size_t n)
+{
+    struct answer *self = ctx;
+    while (self->taken.part) {
+        n -= (size_t)take_from_part(self, n);
+        if (!part_is_taken(&self->taken))
+            break;
+        self->taken = (struct answer_place){.part = self->taken.part->next};
+    }
+    CHECK(n == 0);
+    self->shown = self->taken;
+    self->ring_shown = 0;
+}
+
+static void source_release(void *ctx)
+{
+    struct answer *self = ctx;
+    mvcc_pin_drop(self->request->front->config.pins, &self->pin);
+    request_source_released(self->request);
+}
+
+static const struct rpc_data_source_ops source_ops = {produce, advance, source_release};
+
+static err gather_item(struct answer *self, const struct answer_walk *walk,
+                       const struct mvcc_view *view, const struct answer_item *item,
+                       struct buf *out)
+{
+    struct bytes blob;
+    TRY(answer_item_blob(self, walk, view, item, &blob));
+    TRY(buf_reserve(out, item->len));
+    uint8_t *at = out->data + out->len;
+    if (walk->options.keys_only) {
+        struct mvcc_kv kv;
+        TRY(mvcc_kv_decode(blob, &kv));
+        struct wire_kv plain = answer_strip(walk, &kv);
+        at = wire_put_kv(wire_put_prefix(at, walk->field, wire_kv_size(&plain)), &plain);
+    } else {
+        at = wire_put_message_field(at, walk->field, blob);
+    }
+    out->len = (size_t)(at - out->data);
+    return OK;
+}
+
+/* All in one buffer: for small answers, and at the gateway for those without walks. */
+static err gather(struct answer *self, const struct mvcc_view *view, struct buf *out)
+{
+    buf_clear(out);
+    for (struct answer_part *part = self->parts; part; part = part->next) {
+        if (!part->walk) {
+            TRY(buf_append(out, part->literal));
+            continue;
+        }
+        uint64_t items = 0;
+        while (items < part->walk->items) {
+            unsigned budget = ANSWER_BUDGET;
+            struct answer_item item;
+            bool found;
+            TRY(answer_next_item(self, part, view, &budget, &item, &found));
+            if (!found)
+                continue;
+            TRY(gather_item(self, part->walk, view, &item, out));
+            items++;
+        }
+    }
+    CHECK(out->len == self->len);
+    return OK;
+}
+
+static void send_gathered(struct answer *self, const struct mvcc_view *view)
+{
+    struct buf own, *out = &self->request->front->scratch;
+    buf_init(&own, 0);
+    if (self->len > ANSWER_SMALL_BYTES)
+        out = &own;
+    err e = gather(self, view, out);
+    struct bytes all = buf_bytes(out);
+    if (e.code)
+        answer_fail(self, e);
+    else
+        request_answer(self->request, &all, 1);
+    buf_done(&own);
+}
+
+/* What the answer reads must stay while it takes more than this slice. */
+static void answer_pin(struct answer *self)
+{
+    struct front *front = self->request->front;
+    uint64_t oldest = UINT64_MAX;
+    for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
+        oldest = walk->seq < oldest ? walk->seq : oldest;
+    if (!self->pin.slot && oldest != UINT64_MAX)
+        mvcc_pin_take(front->config.pins, oldest, io_loop_now_ms(front->config.loop), &self->pin);
+}
+
+static void count_lists(struct answer *self)
+{
+    for (const struct answer_walk *walk = self->walks; walk; walk = walk->next)
+        self->list_bytes += walk->seqs.cap;
+    if (self->request->conn)
+        self->request->conn->base.held_bytes += self->list_bytes;
+}
+
+/* True: there is more to do. */
+static bool answer_send(struct answer *self, const struct mvcc_view *view)
+{
+    struct request *request = self->request;
+    count_lists(self);
+    if (request->exchange && self->walk_bytes > ANSWER_SMALL_BYTES)
+        answer_json_begin(self);
+    self->compose(self, self->ctx);
+    if (self->json) {
+        answer_pin(self);
+        front_add_job(request, answer_json_run);
+        return true;
+    }
+    if (self->len <= ANSWER_SMALL_BYTES || request->exchange) {
+        send_gathered(self, view);
+        return false;
+    }
+    answer_pin(self);
+    self->taken = self->shown = (struct answer_place){.part = self->parts};
+    struct rpc_data_source source = {.len = self->len, .ops = &source_ops, .ctx = self};
+    request_answer_source(request, &source);
+    return false;
+}
+
+/* A slice of measuring. */
+static bool answer_job(struct request *request)
+{
+    struct answer *self = request->data;
+    const struct mvcc_view *view = front_view(request->front)->mvcc;
+    unsigned budget = ANSWER_BUDGET;
+    err e = mvcc_pin_touch(&self->pin, io_loop_now_ms(request->front->config.loop));
+    while (self->measuring && err_ok(e)) {
+        bool done;
+        e = answer_walk_measure(self, self->measuring, view, &budget, &done);
+        if (!err_ok(e) || !done)
+            break;
+        self->walk_bytes += self->measuring->bytes;
+        self->measuring = self->measuring->next;
+    }
+    if (self->range_open)
+        mvcc_range_pause(&self->range);
+    if (e.code) {
+        answer_fail(self, e);
+        return false;
+    }
+    return self->measuring || answer_send(self, view);
+}
+
+static bool has_ranges(const struct answer *self)
+{
+    const struct answer_walk *walk = self->walks;
+    while (walk && walk->options.span.kind == MVCC_SPAN_KEY)
+        walk = walk->next;
+    return walk != NULL;
+}
+
+void answer_start(struct answer *self, void (*compose)(struct answer *self, void *ctx), void *ctx)
+{
+    struct request *request = self->request;
+    self->compose = compose;
+    self->ctx = ctx;
+    self->measuring = self->walks;
+    bool waits = has_ranges(self) && front_is_late(request->front);
+    if (!waits && (!answer_job(request) || request->job))
+        return;
+    answer_pin(self);
+    front_add_job(request, answer_job);
+}
+
+static struct answer_part *part_add(struct answer *self)
+{
+    struct answer_part *part = ARENA_NEW(&self->request->arena, struct answer_part);
+    if (self->last_part)
+        self->last_part->next = part;
+    else
+        self->parts = part;
+    self->last_part = part;
+    return part;
+}
+
+uint8_t *answer_literal(struct answer *self, size_t n)
+{
+    uint8_t *at = arena_alloc_bytes(&self->request->arena, n);
+    part_add(self)->literal = bytes_of(at, n);
+    self->len += n;
+    return at;
+}
+
+void answer_splice(struct answer *self, struct answer_walk *walk)
+{
+    if (walk->bytes == 0)
+        return;
+    part_add(self)->walk = walk;
+    self->len += walk->bytes;
+}

@@ -1,0 +1,101 @@
+/* What answers are made of inside: for the answer*.c files only. */
+#pragma once
+
+#include "front/answer.h"
+#include "front/front_internal.h"
+
+/* Keys looked at in one slice. */
+#define ANSWER_BUDGET 2000
+/* Values up to this size are checked as a whole whenever they are shown, larger ones piece by
+ * piece. */
+#define WHOLE_BYTES ((size_t)64 << 10)
+/* So many bytes that are read count as one key. */
+#define READ_COST_BYTES 4096
+
+struct answer_item {
+    uint64_t seq;
+    uint32_t blob_bytes;
+    uint64_t len;       /* framed */
+    struct bytes plain; /* shown instead of the stored KeyValue, where that is damaged */
+};
+
+/* What measuring has found out about an item of a walk, for sending. */
+struct answer_note {
+    uint64_t item;
+    struct bytes bytes;
+    struct answer_note *next;
+};
+
+/* One that is being sent, and how far its value has been checked. */
+struct answer_shown {
+    struct answer_item item;
+    struct mvcc_check check;
+};
+
+/* Where sending stands: in a part, and of a walk so many items and so many bytes of the next. */
+struct answer_place {
+    struct answer_part *part;
+    uint64_t items;  /* of a walk: through */
+    uint64_t offset; /* of the literal, or of the next item */
+};
+
+struct answer_part {
+    struct bytes literal;
+    struct answer_walk *walk; /* or this */
+    struct answer_part *next;
+};
+
+struct answer {
+    struct request *request;
+    bool of_write; /* what it answers has been applied */
+    struct answer_walk *walks, *last_walk;
+    struct answer_walk *measuring; /* being measured */
+    struct mvcc_range range;       /* its walk, then the walk of the part being sent */
+    bool range_open;
+    bool item_open;          /* the range has given it, and it is being looked at */
+    struct answer_item item; /* this one */
+    struct mvcc_check check; /* of it */
+    size_t looked_at;        /* keys since the last item */
+    struct mvcc_pin pin;
+    void (*compose)(struct answer *self, void *ctx);
+    void *ctx;
+    struct answer_part *parts, *last_part;
+    size_t walk_bytes; /* of all walks */
+    size_t list_bytes; /* kept for them, and counted by the connection */
+    size_t len;
+    /* Sending. Shown items wait in the ring until they are taken; then they are dropped. */
+    struct answer_place taken, shown;
+    struct answer_shown *ring;
+    unsigned ring_cap, ring_first, ring_count; /* cap: a power of two */
+    unsigned ring_shown;                       /* of ring_count */
+    struct answer_part *filling;               /* the walk that the ring is filled from */
+    uint64_t given;                            /* its items that were given out */
+    const struct answer_note *gap, *lost;      /* its next ones */
+    struct answer_json *json;                  /* NULL: not as JSON, or small */
+};
+
+/* ── answer_walk.c ── */
+
+/* Sums up the walk's items. *ret_done false: the budget is used up; call again. */
+MUST err answer_walk_measure(struct answer *self, struct answer_walk *walk,
+                             const struct mvcc_view *view, unsigned *budget, bool *ret_done);
+/* The next item of a part's walk. *ret_found false: the budget is used up. */
+MUST err answer_next_item(struct answer *self, struct answer_part *part,
+                          const struct mvcc_view *view, unsigned *budget,
+                          struct answer_item *ret_item, bool *ret_found);
+/* The KeyValue that stands for an item; whole, but for its value where keys alone are shown. */
+MUST err answer_item_blob(struct answer *self, const struct answer_walk *walk,
+                          const struct mvcc_view *view, const struct answer_item *item,
+                          struct bytes *ret_blob);
+/* Ends the request with an error, which never says that an applied write was refused. */
+void answer_fail(struct answer *self, err e);
+/* The number fields of a KeyValue that is given without its value. */
+struct wire_kv answer_strip(const struct answer_walk *walk, const struct mvcc_kv *kv);
+
+/* ── answer_json.c: a large answer of the gateway, made as its client reads ── */
+
+/* Walks are to be composed as marks. Before compose. */
+void answer_json_begin(struct answer *self);
+/* After compose: its job, until all is sent. */
+bool answer_json_run(struct request *request);
+void answer_json_done(struct answer_json *self);

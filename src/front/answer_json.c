@@ -1,0 +1,182 @@
+/* A large answer at the gateway, of any size: JSON that is made as the client reads it.
+ *
+ * The message is composed with one mark in place of each walk's KeyValues, and written as JSON:
+ *
+ *     {"header":{…},"responses":[{"response_range":{…,"kvs":[{"key":"/w=="}],"count":"5"}}]}
+ *
+ * Then this text goes out piece by piece, with the walks' items where the marks are. It holds no
+ * other bytes of users, so nothing in it can be taken for a mark. */
+#include "front/answer_internal.h"
+
+#include "base/check.h"
+#include "etcdserverpb.pb-c.h"
+#include "wire/json.h"
+
+#include <stdlib.h>
+
+#define SLICE_BYTES ((size_t)64 << 10)
+
+/* mvccpb.KeyValue{key: "\xff"}, and as JSON. */
+static const uint8_t mark_kv[] = {0x0a, 1, 0xff};
+#define MARK_TEXT "{\"key\":\"/w==\"}"
+
+struct answer_json {
+    struct buf text;          /* with marks */
+    size_t at;                /* through, of it */
+    struct buf out;           /* not sent yet */
+    struct answer_part *part; /* the walk that is being written, or the last one that was */
+    uint64_t items;           /* of it */
+    bool in_walk;
+    bool begun; /* the response's head is out */
+};
+
+void answer_json_begin(struct answer *self)
+{
+    self->json = calloc(1, sizeof(*self->json));
+    CHECK(self->json);
+    buf_init(&self->json->text, 0);
+    buf_init(&self->json->out, 0);
+    for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
+        if (walk->items)
+            walk->bytes = wire_message_field_size(walk->field, sizeof(mark_kv));
+}
+
+void answer_json_done(struct answer_json *self)
+{
+    if (!self)
+        return;
+    buf_done(&self->text);
+    buf_done(&self->out);
+    free(self);
+}
+
+static err write_text(struct answer *self)
+{
+    struct buf message;
+    buf_init(&message, 0);
+    err e = buf_reserve(&message, self->len);
+    for (const struct answer_part *part = self->parts; part && err_ok(e); part = part->next) {
+        uint8_t *at = message.data + message.len;
+        if (!part->walk) {
+            e = buf_append(&message, part->literal);
+            continue;
+        }
+        wire_put_message_field(at, part->walk->field, bytes_of(mark_kv, sizeof(mark_kv)));
+        message.len += part->walk->bytes;
+    }
+    struct bytes whole = buf_bytes(&message);
+    if (err_ok(e))
+        e = request_write_json(self->request, &whole, 1, &self->json->text);
+    buf_done(&message);
+    return e;
+}
+
+/* Up to the next mark, or to the end. */
+static err take_text(struct answer_json *self, struct answer_part *parts, bool *ret_end)
+{
+    struct bytes rest = bytes_skip(buf_bytes(&self->text), self->at);
+    const uint8_t *mark = memmem(rest.data, rest.len, MARK_TEXT, strlen(MARK_TEXT));
+    *ret_end = !mark;
+    size_t len = mark ? (size_t)(mark - rest.data) : rest.len;
+    TRY(buf_append(&self->out, bytes_of(rest.data, len)));
+    self->at += len;
+    if (!mark)
+        return OK;
+    self->at += strlen(MARK_TEXT);
+    self->part = self->part ? self->part->next : parts;
+    while (self->part && !self->part->walk)
+        self->part = self->part->next;
+    CHECK(self->part); /* as many as there are marks */
+    self->items = 0;
+    self->in_walk = true;
+    return OK;
+}
+
+static ProtobufCBinaryData pb_bytes(struct bytes bytes)
+{
+    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
+}
+
+static err write_item(struct answer *self, const struct mvcc_view *view,
+                      const struct answer_item *item)
+{
+    struct answer_json *json = self->json;
+    const struct answer_walk *walk = json->part->walk;
+    struct bytes blob;
+    struct mvcc_kv stored;
+    TRY(answer_item_blob(self, walk, view, item, &blob));
+    TRY(mvcc_kv_decode(blob, &stored));
+    struct wire_kv shown = answer_strip(walk, &stored);
+    Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
+    kv.key = pb_bytes(shown.key);
+    kv.create_revision = shown.create_revision;
+    kv.mod_revision = shown.mod_revision;
+    kv.version = shown.version;
+    kv.lease = shown.lease;
+    if (!walk->options.keys_only) {
+        kv.value = pb_bytes(stored.value);
+        kv.lease = stored.lease;
+    }
+    if (json->items++)
+        TRY(buf_append(&json->out, BYTES_LIT(",")));
+    return wire_json_write(&kv.base, WIRE_JSON_GATEWAY, &json->out);
+}
+
+static err fill(struct answer *self, const struct mvcc_view *view, bool *ret_end)
+{
+    struct answer_json *json = self->json;
+    unsigned budget = ANSWER_BUDGET;
+    *ret_end = false;
+    if (json->text.len == 0)
+        TRY(write_text(self));
+    while (!*ret_end && budget > 0 && json->out.len < SLICE_BYTES) {
+        if (!json->in_walk) {
+            TRY(take_text(json, self->parts, ret_end));
+            continue;
+        }
+        struct answer_item item;
+        bool found;
+        TRY(answer_next_item(self, json->part, view, &budget, &item, &found));
+        if (found)
+            TRY(write_item(self, view, &item));
+        json->in_walk = json->items < json->part->walk->items;
+    }
+    return OK;
+}
+
+bool answer_json_run(struct request *request)
+{
+    struct answer *self = request->data;
+    struct answer_json *json = self->json;
+    struct front *front = request->front;
+    if (!request_writable(request)) {
+        list_remove(&request->node); /* until it is again */
+        return true;
+    }
+    bool end = false;
+    err e = mvcc_pin_touch(&self->pin, io_loop_now_ms(front->config.loop));
+    if (err_ok(e))
+        e = fill(self, front_view(front)->mvcc, &end);
+    if (self->range_open)
+        mvcc_range_pause(&self->range);
+    if (e.code && !json->begun) {
+        answer_fail(self, e);
+        return false;
+    }
+    if (e.code) {
+        if (err_is(e, ERR_CORRUPT))
+            front_note_damage(front, &self->range.fault);
+        request_break_json(request, e);
+        return false;
+    }
+    if (json->out.len < SLICE_BYTES && !end)
+        return true;
+    if (!json->begun)
+        request_begin_json(request, end ? json->out.len : HTTP_LENGTH_UNKNOWN);
+    json->begun = true;
+    http_response_body(request->exchange, buf_bytes(&json->out));
+    buf_clear(&json->out);
+    if (end)
+        request_end_json(request);
+    return !end;
+}

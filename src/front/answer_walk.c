@@ -1,0 +1,324 @@
+/* The walks of an answer: measuring their items, and finding the items again for sending. */
+#include "front/answer_internal.h"
+
+#include "base/budget.h"
+#include "base/check.h"
+#include "mvcc/store.h"
+
+/* Items that a walk keeps from measuring to sending. */
+#define KEPT_MAX 64
+/* Keys without an item that sending does not look at again. */
+#define GAP_KEYS 500
+
+/* Fields 1 to 4, the lease too where the answer was sorted by value (as etcd 3.7 does). */
+struct wire_kv answer_strip(const struct answer_walk *walk, const struct mvcc_kv *kv)
+{
+    return (struct wire_kv){.key = kv->key,
+                            .create_revision = kv->create,
+                            .mod_revision = kv->mod,
+                            .version = kv->version,
+                            .lease = walk->options.target == MVCC_TARGET_VALUE ? kv->lease : 0};
+}
+
+static void note(struct answer *self, struct answer_notes *notes, uint64_t item, struct bytes bytes)
+{
+    struct answer_note *one = ARENA_NEW(&self->request->arena, struct answer_note);
+    *one = (struct answer_note){.item = item, .bytes = bytes};
+    if (notes->last)
+        notes->last->next = one;
+    else
+        notes->first = one;
+    notes->last = one;
+}
+
+/* What a write replaced is read before its answer begins. Where the stored bytes are damaged the
+ * write holds all the same: its answer then names the key and its revision, without a value. */
+static err item_check_replaced(struct answer *self, struct answer_walk *walk,
+                               const struct mvcc_view *view, unsigned *budget)
+{
+    struct answer_item *item = &self->item;
+    struct mvcc_record record;
+    err e = OK;
+    while (*budget > 0 && err_ok(e) && self->check.bytes < item->blob_bytes) {
+        size_t before = self->check.bytes;
+        e = mvcc_view_read_part(view, item->seq, before + WHOLE_BYTES, &self->check, &record,
+                                &self->range.fault);
+        budget_spend(budget, (self->check.bytes - before) / READ_COST_BYTES);
+    }
+    if (!err_is(e, ERR_CORRUPT))
+        return e;
+    struct arena *arena = &self->request->arena;
+    front_note_damage(self->request->front, &self->range.fault);
+    struct wire_kv kv = {.key = walk->options.span.kind == MVCC_SPAN_KEY
+                                    ? walk->options.span.key
+                                    : mvcc_range_key(&self->range),
+                         .mod_revision = self->range.item.main};
+    item->plain = bytes_of(arena_alloc_bytes(arena, wire_kv_size(&kv)), wire_kv_size(&kv));
+    wire_put_kv((uint8_t *)(uintptr_t)item->plain.data, &kv);
+    note(self, &walk->lost, walk->items, item->plain);
+    return OK;
+}
+
+/* A KeyValue without its value. */
+static err plain_bytes(const struct answer_walk *walk, struct bytes blob, uint64_t *ret_bytes)
+{
+    struct mvcc_kv kv;
+    TRY(mvcc_kv_decode(blob, &kv));
+    struct wire_kv plain = answer_strip(walk, &kv);
+    *ret_bytes = wire_kv_size(&plain);
+    return OK;
+}
+
+/* *ret_done false: the budget is used up; it goes on there. */
+static err item_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
+                        unsigned *budget, bool *ret_done)
+{
+    struct answer_item *item = &self->item;
+    struct mvcc_record record;
+    uint64_t inner = item->blob_bytes;
+    *ret_done = true;
+    if (walk->is_replaced) {
+        TRY(item_check_replaced(self, walk, view, budget));
+        *ret_done = item->plain.data || self->check.bytes == item->blob_bytes;
+        if (item->plain.data)
+            inner = item->plain.len;
+    } else if (walk->options.keys_only) {
+        budget_spend(budget, item->blob_bytes / READ_COST_BYTES);
+        TRY(mvcc_view_read(view, item->seq, &record, &self->range.fault));
+        TRY(plain_bytes(walk, record.blob, &inner));
+    }
+    item->len = wire_message_field_size(walk->field, inner);
+    return OK;
+}
+
+/* The same once more, for sending: no value is read again for it. */
+static err item_measure_again(struct answer *self, const struct answer_walk *walk,
+                              const struct mvcc_view *view, struct answer_item *item)
+{
+    struct bytes blob;
+    uint64_t inner = item->blob_bytes;
+    if (self->lost && self->lost->item == self->given) {
+        item->plain = self->lost->bytes;
+        inner = item->plain.len;
+        self->lost = self->lost->next;
+    } else if (walk->options.keys_only) {
+        TRY(answer_item_blob(self, walk, view, item, &blob));
+        TRY(plain_bytes(walk, blob, &inner));
+    }
+    item->len = wire_message_field_size(walk->field, inner);
+    return OK;
+}
+
+static struct answer_item item_of(const struct mvcc_state *state)
+{
+    return (struct answer_item){.seq = state->seq, .blob_bytes = state->blob_bytes};
+}
+
+/* The walk's next item, measured. */
+static err walk_next(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
+                     unsigned *budget, struct answer_item *ret_item, enum mvcc_range_step *ret_step)
+{
+    if (!self->item_open) {
+        TRY(mvcc_range_run(&self->range, view, budget, ret_step));
+        if (*ret_step != MVCC_RANGE_ITEM)
+            return OK;
+        self->item = item_of(&self->range.item);
+        self->check = (struct mvcc_check){0};
+        self->item_open = true;
+    }
+    bool done;
+    TRY(item_measure(self, walk, view, budget, &done));
+    *ret_step = done ? MVCC_RANGE_ITEM : MVCC_RANGE_MORE;
+    self->item_open = !done;
+    *ret_item = self->item;
+    return OK;
+}
+
+static void walk_close(struct answer *self)
+{
+    if (self->range_open)
+        mvcc_range_done(&self->range);
+    self->range_open = self->item_open = false;
+}
+
+static bool walk_is_picked(const struct answer_walk *walk)
+{
+    const struct mvcc_range_options *options = &walk->options;
+    return options->target != MVCC_TARGET_KEY || options->min_mod_revision ||
+           options->max_mod_revision || options->min_create_revision ||
+           options->max_create_revision;
+}
+
+static void keep_seq(struct answer_walk *walk, uint64_t seq)
+{
+    CHECK(err_ok(buf_append(&walk->seqs, bytes_of(&seq, sizeof(seq)))));
+}
+
+/* The key has a zero behind it, which makes it the end of a range that includes it. */
+static void keep_gap(struct answer *self, struct answer_walk *walk)
+{
+    struct bytes key = mvcc_range_key(&self->range);
+    uint8_t *copy = arena_alloc_bytes(&self->request->arena, key.len + 1);
+    memcpy(copy, key.data, key.len);
+    copy[key.len] = 0;
+    note(self, &walk->gaps, walk->items, bytes_of(copy, key.len));
+}
+
+/* Before walk->items counts it; the array grows by doubling. */
+static void walk_keep(struct answer *self, struct answer_walk *walk, const struct answer_item *item)
+{
+    size_t count = walk->items;
+    bool picked = walk_is_picked(walk);
+    if (!picked && self->looked_at > GAP_KEYS)
+        keep_gap(self, walk);
+    if (count >= KEPT_MAX) {
+        for (size_t i = 0; picked && walk->kept && i < count; i++)
+            keep_seq(walk, walk->kept[i].seq);
+        if (picked)
+            keep_seq(walk, item->seq);
+        walk->kept = NULL;
+        return;
+    }
+    if ((count & (count - 1)) == 0) {
+        struct answer_item *grown =
+            ARENA_ARRAY(&self->request->arena, struct answer_item, count ? count * 2 : 1);
+        if (count)
+            memcpy(grown, walk->kept, count * sizeof(*grown));
+        walk->kept = grown;
+    }
+    CHECK(walk->kept);
+    walk->kept[count] = *item;
+}
+
+/* *ret_done: the walk is measured. */
+err answer_walk_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
+                        unsigned *budget, bool *ret_done)
+{
+    if (!self->range_open) {
+        mvcc_range_init(&self->range, &walk->options, walk->seq);
+        self->range_open = true;
+    }
+    *ret_done = false;
+    while (true) {
+        enum mvcc_range_step step = MVCC_RANGE_MORE;
+        struct answer_item item = {0};
+        unsigned before = *budget;
+        TRY(walk_next(self, walk, view, budget, &item, &step));
+        self->looked_at += before - *budget;
+        if (step == MVCC_RANGE_MORE)
+            return OK;
+        if (step == MVCC_RANGE_END)
+            break;
+        walk_keep(self, walk, &item);
+        self->looked_at = 0;
+        walk->items++;
+        walk->bytes += item.len;
+        walk->last_seq = item.seq;
+        if (*budget == 0)
+            return OK;
+    }
+    walk->count = self->range.count;
+    walk->more = self->range.more;
+    walk_close(self);
+    *ret_done = true;
+    return OK;
+}
+
+err answer_item_blob(struct answer *self, const struct answer_walk *walk,
+                     const struct mvcc_view *view, const struct answer_item *item,
+                     struct bytes *ret_blob)
+{
+    struct mvcc_record record = {.blob = item->plain};
+    struct mvcc_check none = {0};
+    if (walk->options.keys_only) /* measuring has checked it, and its value is not shown */
+        TRY(mvcc_view_read_part(view, item->seq, 0, &none, &record, &self->range.fault));
+    else if (!item->plain.data)
+        TRY(mvcc_view_read(view, item->seq, &record, &self->range.fault));
+    *ret_blob = record.blob;
+    return OK;
+}
+
+/* The range of a walk that is sent, from the beginning or from behind a gap. */
+static void walk_open(struct answer *self, const struct answer_walk *walk)
+{
+    struct mvcc_range_options options = walk->options;
+    options.skip_count = true;
+    if (self->gap && self->gap->item == self->given) {
+        struct bytes key = self->gap->bytes;
+        if (options.order == MVCC_ORDER_DESCEND) {
+            options.span.kind = MVCC_SPAN_RANGE;
+            options.span.end = bytes_of(key.data, key.len + 1);
+        } else {
+            options.span.key = key;
+        }
+        self->gap = self->gap->next;
+    }
+    mvcc_range_init(&self->range, &options, walk->seq);
+    self->range_open = true;
+}
+
+static err next_by_seq(struct answer *self, const struct answer_walk *walk,
+                       const struct mvcc_view *view, struct answer_item *ret_item)
+{
+    uint64_t seq;
+    struct mvcc_state state;
+    memcpy(&seq, walk->seqs.data + self->given * sizeof(seq), sizeof(seq));
+    TRY(mvcc_view_state_of(view, seq, &state, &self->range.fault));
+    *ret_item = item_of(&state);
+    return item_measure_again(self, walk, view, ret_item);
+}
+
+static err next_by_range(struct answer *self, const struct answer_walk *walk,
+                         const struct mvcc_view *view, unsigned *budget,
+                         struct answer_item *ret_item, bool *ret_found)
+{
+    if (self->gap && self->gap->item == self->given)
+        walk_close(self);
+    if (!self->range_open)
+        walk_open(self, walk);
+    enum mvcc_range_step step;
+    TRY(mvcc_range_run(&self->range, view, budget, &step));
+    *ret_found = step == MVCC_RANGE_ITEM;
+    if (step == MVCC_RANGE_END)
+        return ERR_CORRUPT; /* fewer than were measured at this seq */
+    if (step == MVCC_RANGE_MORE)
+        return OK;
+    *ret_item = item_of(&self->range.item);
+    return item_measure_again(self, walk, view, ret_item);
+}
+
+err answer_next_item(struct answer *self, struct answer_part *part, const struct mvcc_view *view,
+                     unsigned *budget, struct answer_item *ret_item, bool *ret_found)
+{
+    const struct answer_walk *walk = part->walk;
+    if (self->filling != part) {
+        walk_close(self);
+        self->filling = part;
+        self->given = 0;
+        self->gap = walk->gaps.first;
+        self->lost = walk->lost.first;
+    }
+    *ret_found = true;
+    if (walk->kept)
+        *ret_item = walk->kept[self->given];
+    else if (walk->seqs.len)
+        TRY(next_by_seq(self, walk, view, ret_item));
+    else
+        TRY(next_by_range(self, walk, view, budget, ret_item, ret_found));
+    self->given += *ret_found;
+    return OK;
+}
+
+void answer_fail(struct answer *self, err e)
+{
+    if (err_is(e, ERR_CORRUPT))
+        front_note_damage(self->request->front, &self->range.fault);
+    if (self->of_write)
+        request_fail_text(self->request, (enum grpc_status)err_grpc_code(e),
+                          bytes_str(arena_printf(&self->request->arena,
+                                                 "etcdserver: the request was applied, but what it "
+                                                 "asked to read cannot be: %s",
+                                                 err_text(e))));
+    else
+        request_fail(self->request, e);
+}

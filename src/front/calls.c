@@ -1,0 +1,247 @@
+/* Turns the events of rpc into requests, and hands their messages to the methods' handlers. */
+#include "front/front_internal.h"
+
+#include "base/clock.h"
+
+/* Clients ask the same again and again: the last method is looked at first. */
+static const struct method *conn_method(struct front_conn *self, const struct rpc_call *call,
+                                        bool *ret_service_known)
+{
+    const struct method *last = self->last_method;
+    if (self->kind != FRONT_CLIENTS)
+        return NULL;
+    if (!last || !bytes_equal(rpc_call_method(call), bytes_str(last->name)) ||
+        !bytes_equal(rpc_call_service(call), bytes_str(last->service)))
+        self->last_method =
+            method_find(rpc_call_service(call), rpc_call_method(call), ret_service_known);
+    return self->last_method;
+}
+
+static void note_leader_wish(struct request *request)
+{
+    struct bytes wish = rpc_call_metadata(request->call, RPC_METADATA_HASLEADER);
+    if (!bytes_equal(wish, BYTES_LIT("true")))
+        return;
+    request->wants_leader = true;
+    request->front->leader_wishes++;
+    services_leader_wanted(request->front);
+}
+
+static bool call_room(void *ctx)
+{
+    const struct front_conn *conn = ctx;
+    return conn->unread_bytes <= CONN_UNREAD_BYTES_MAX;
+}
+
+static void call_begin(void *ctx, struct rpc_call *call)
+{
+    struct front_conn *conn = ctx;
+    bool known = false;
+    const struct method *method = conn_method(conn, call, &known);
+    if (!method) {
+        rpc_call_finish_unknown(call, known);
+        return;
+    }
+    struct request *request = request_new(conn->front, conn);
+    request->call = call;
+    request->method = method;
+    rpc_call_set_data(call, request);
+    call_metrics_started(method);
+    call_metrics_client(method, rpc_call_metadata(call, RPC_METADATA_CLIENT_API_VERSION));
+    if (!method->run) {
+        request_fail_text(request, GRPC_UNIMPLEMENTED,
+                          BYTES_LIT("not supported by this server yet"));
+        return;
+    }
+    if (!method->client_streams)
+        rpc_call_set_unary(call);
+    if (method->server_streams)
+        note_leader_wish(request);
+}
+
+/* What the Go library says of such a message. */
+static struct bytes unmarshalling_text(err e)
+{
+    if (err_is(e, ERR_NOT_UTF8))
+        return BYTES_LIT("grpc: error unmarshalling request: string field contains invalid UTF-8");
+    if (err_is(e, ERR_LIMIT))
+        return BYTES_LIT(
+            "grpc: error unmarshalling request: proto: exceeded maximum recursion "
+            "depth");
+    return BYTES_LIT(
+        "grpc: error unmarshalling request: proto: cannot parse invalid wire-format "
+        "data");
+}
+
+static void serve_message(struct request *request, struct bytes raw)
+{
+    struct front *front = request->front;
+    const struct method *method = request->method;
+    if (method->keeps && !request->kept)
+        raw = arena_copy(&request->arena, raw);
+    request->raw = raw;
+    ProtobufCMessage *message;
+    err e = wire_decode(method->input, raw, &request->arena, NULL, &message, &request->canonical);
+    request_count_as(request, request->credit == CREDIT_RESTS ? CREDIT_RESTS : CREDIT_TAKEN);
+    if (e.code) {
+        call_metrics_stream_failed(method, false);
+        request_fail_text(request, GRPC_INTERNAL, unmarshalling_text(e));
+        return;
+    }
+    request->message = message;
+    if (!request->data) /* of a stream the first message alone is asked */
+        e = request_admissible(request, front_view(front));
+    if (e.code)
+        request_fail(request, e);
+    else
+        method->run(request, message);
+}
+
+/* Keeps the message until there is credit for it. */
+static void wait_for_credit(struct request *request)
+{
+    request->kept = rpc_call_take_message(request->call, &request->raw);
+    large_messages_release(&request->large);
+    request->state = REQUEST_WAITING;
+    request_count_as(request, CREDIT_WAITS);
+    list_push(&request->front->admission.waiting, &request->node);
+    rpc_call_pause(request->call);
+}
+
+static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
+{
+    struct request *request = rpc_call_data(call);
+    if (!request || request->state != REQUEST_OPEN)
+        return;
+    call_metrics_message(request->method, false);
+    request->message_bytes = raw.len;
+    if (request->credit == CREDIT_NONE && !admission_has_credit(request->front)) {
+        wait_for_credit(request);
+        return;
+    }
+    serve_message(request, raw);
+}
+
+static bool reserve(void *ctx, struct rpc_call *call, size_t len)
+{
+    struct request *request = rpc_call_data(call);
+    return !request || large_messages_reserve(&request->large, ctx, call, len);
+}
+
+static void unreserve(void *ctx, struct rpc_call *call, size_t len)
+{
+    struct request *request = rpc_call_data(call);
+    if (request)
+        large_messages_release(&request->large);
+}
+
+static void call_half_closed(void *ctx, struct rpc_call *call)
+{
+    struct request *request = rpc_call_data(call);
+    if (request && request->on_half_closed)
+        request->on_half_closed(request);
+    else if (request && request->method->ends_if_empty)
+        request_finish(request); /* it never said anything */
+}
+
+static void request_is_writable(struct request *self)
+{
+    if (self->job && list_empty(&self->node))
+        list_push(&self->front->jobs, &self->node);
+    if (self->on_writable)
+        self->on_writable(self);
+}
+
+static void call_writable(void *ctx, struct rpc_call *call)
+{
+    if (rpc_call_data(call))
+        request_is_writable(rpc_call_data(call));
+}
+
+static void http_writable(void *ctx, struct http_exchange *exchange)
+{
+    if (http_exchange_data(exchange))
+        request_is_writable(http_exchange_data(exchange));
+}
+
+static void call_cancelled(void *ctx, struct rpc_call *call, enum rpc_cancel why)
+{
+    const struct request *request = rpc_call_data(call);
+    if (request && request->method && why == RPC_CANCEL_REFUSED)
+        call_metrics_stream_failed(request->method, false);
+}
+
+static void call_closed(void *ctx, struct rpc_call *call)
+{
+    struct request *request = rpc_call_data(call);
+    if (request) {
+        rpc_call_set_data(call, NULL);
+        request_lost(request);
+    }
+}
+
+static void http_request(void *ctx, struct http_exchange *exchange, struct bytes body)
+{
+    struct front_conn *conn = ctx;
+    struct request *request = request_new(conn->front, conn);
+    request->exchange = exchange;
+    /* Pages are few and small: they do not wait for the credit of calls. */
+    request_set_credit(request, CREDIT_TAKEN);
+    http_exchange_set_data(exchange, request);
+    pages_serve(request, body);
+}
+
+/* A client that has given up waiting for a lock must not get it. */
+static void http_half_closed(void *ctx, struct http_exchange *exchange)
+{
+    const struct request *request = http_exchange_data(exchange);
+    const struct method *method = request ? request->method : NULL;
+    if (request &&
+        (request->credit == CREDIT_RESTS || (method && (method->server_streams || method->blocks))))
+        http_exchange_abort(exchange);
+}
+
+static void http_closed(void *ctx, struct http_exchange *exchange, bool complete)
+{
+    struct request *request = http_exchange_data(exchange);
+    if (request) {
+        http_exchange_set_data(exchange, NULL);
+        request_lost(request);
+    }
+}
+
+const struct rpc_handler calls_handler = {
+    .call_room = call_room,
+    .call_begin = call_begin,
+    .call_message = call_message,
+    .call_half_closed = call_half_closed,
+    .reserve = reserve,
+    .unreserve = unreserve,
+    .call_writable = call_writable,
+    .call_cancelled = call_cancelled,
+    .call_closed = call_closed,
+    .http_request = http_request,
+    .http_writable = http_writable,
+    .http_half_closed = http_half_closed,
+    .http_closed = http_closed,
+};
+
+/* Calls that waited for credit, oldest first. A change of leader lets thousands go at once. */
+void calls_admit_waiting(struct front *self)
+{
+    self->stage_begin_ns = clock_mono_ns();
+    while (!list_empty(&self->admission.waiting) && !front_is_late(self) &&
+           admission_has_credit(self)) {
+        struct request *request =
+            LIST_ENTRY(list_pop(&self->admission.waiting), struct request, node);
+        struct front_conn *conn = request->conn;
+        request->state = REQUEST_OPEN;
+        rpc_call_resume(request->call);
+        serve_message(request, request->raw);
+        client_conn_has_output(&conn->base);
+    }
+    if (!self->admission.held_back || self->admission.waiting_bytes > FRONT_WAITING_BYTES_MAX / 2)
+        return;
+    self->admission.held_back = false;
+    client_conns_resume(&self->conns);
+}

@@ -1,0 +1,89 @@
+#include "front/client_conn.h"
+
+#include "front/client_conns.h"
+
+void client_conn_has_output(struct client_conn *self)
+{
+    if (self->closing || !list_empty(&self->output_node))
+        return;
+    list_push(&self->set->output, &self->output_node);
+}
+
+void client_conn_update_want(struct client_conn *self)
+{
+    const struct client_conns_config *config = &self->set->config;
+    bool read = (!config->may_read || config->may_read(self)) && !self->read_ended &&
+                rpc_conn_wants_read(self->rpc);
+    unsigned want = (self->socket.want & ~(unsigned)IO_READY_READ) | (read ? IO_READY_READ : 0U);
+    if (want != self->socket.want)
+        io_socket_want(&self->socket, want);
+}
+
+static void count_bytes(const struct client_conn *self, bool sent, size_t bytes)
+{
+    if (self->set->config.count_bytes)
+        self->set->config.count_bytes(sent, bytes);
+}
+
+void client_conn_read(struct client_conn *self)
+{
+    struct client_conns *set = self->set;
+    size_t len;
+    err e = io_socket_read(&self->socket, set->read_buffer, sizeof(set->read_buffer), &len);
+    if (err_is(e, ERR_AGAIN))
+        return;
+    /* Deadlines of what came count from now: if the process stood still since the pass began, they
+     * would end too early, and clients would send again what is still carried out. */
+    io_loop_refresh(set->config.loop);
+    uint64_t now_ms = io_loop_now_ms(set->config.loop);
+    if (e.code) {
+        self->read_ended = true;
+        client_conn_update_want(self);
+        if (err_is(e, ERR_CLOSED))
+            rpc_conn_read_end(self->rpc, now_ms);
+        else
+            self->closing = true;
+        return;
+    }
+    count_bytes(self, false, len);
+    self->read_bytes += len;
+    set->read_count++;
+    rpc_conn_read(self->rpc, bytes_of(set->read_buffer, len), now_ms);
+    client_conn_update_want(self);
+}
+
+bool client_conn_write(struct client_conn *self)
+{
+    struct iovec iov[1000];
+    unsigned count;
+    size_t bytes = rpc_conn_output(self->rpc, iov, sizeof(iov) / sizeof(iov[0]), &count);
+    if (bytes == 0)
+        return false;
+    size_t wrote = 0;
+    err e = io_socket_write(&self->socket, iov, count, &wrote);
+    rpc_conn_wrote(self->rpc, wrote);
+    count_bytes(self, true, wrote);
+    if (e.code && !err_is(e, ERR_AGAIN)) {
+        self->closing = true;
+        return false;
+    }
+    self->writable = wrote == bytes;
+    return self->writable && rpc_conn_wants_write(self->rpc);
+}
+
+void client_conn_close(struct client_conn *self)
+{
+    /* If the client may still be sending, a plain close would reset the connection and could take
+     * the last answer away from it. */
+    bool linger = !self->closing && !self->read_ended;
+    self->closing = true;
+    rpc_conn_free(self->rpc); /* closes its calls, with their events */
+    if (linger)
+        io_socket_part(&self->socket);
+    else
+        io_socket_close(&self->socket);
+    list_remove(&self->node);
+    list_remove(&self->output_node);
+    atomic_fetch_sub(&self->set->count, 1);
+    self->set->config.closed(self);
+}

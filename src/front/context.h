@@ -1,0 +1,82 @@
+/* What a handler finds behind request->front: settings, the newest view, and time on the loop.
+ * Thread: the front's. */
+#pragma once
+
+#include "front/client_conns.h"
+#include "front/front.h"
+#include "front/to_core.h"
+#include "mvcc/range.h"
+#include "mvcc/view.h"
+#include "mvcc/view_pin.h"
+
+#define SERVICES_MAX 32
+
+/* A client's connection, with the front's accounts of it. */
+struct front_conn {
+    struct client_conn base; /* first */
+    struct front *front;
+    enum front_kind kind;
+    struct list requests; /* by conn_node */
+    const struct method *last_method;
+    unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
+    size_t request_bytes;
+    size_t unread_bytes; /* CREDIT_UNREAD */
+};
+
+/* Finds a request by the token in the core's reply (request.c). */
+struct request_table {
+    struct request **slots;
+    uint32_t slot_cap;
+    uint32_t *free_slots;
+    uint32_t free_count;
+    uint32_t *generations;          /* one a slot; grows with each use */
+    struct request *spare_requests; /* linked by data */
+    unsigned spare_request_count;
+};
+
+/* The credit in use (admission.c). */
+struct admission {
+    struct list waiting;    /* requests with CREDIT_WAITS, oldest first */
+    unsigned request_count; /* CREDIT_TAKEN */
+    size_t request_bytes;
+    size_t waiting_bytes, resting_bytes;
+    bool held_back; /* some connections are not read, because of waiting_bytes */
+    bool ready;     /* replica_view_is_ready has been true */
+};
+
+struct front {
+    struct front_config config;
+    struct request_table requests;
+    struct admission admission;
+    struct to_core to_core;
+    struct list jobs;
+    struct io_stage replies_stage, clients_stage, output_stage;
+    struct io_timer ready_timer;
+    uint64_t stage_begin_ns; /* when the running stage began */
+    unsigned guard_depth;
+    unsigned leader_wishes; /* requests with wants_leader */
+    struct mvcc_range_room sort_room;
+    struct buf scratch;                 /* for small answers */
+    void *service_states[SERVICES_MAX]; /* in the order of registration */
+    struct client_conns conns;
+};
+
+/* A guard keeps views from being freed. Guards nest. Handlers, replies and jobs run inside one; a
+ * service's own timers and stages enter one themselves. */
+void front_guard_enter(struct front *self);
+void front_guard_leave(struct front *self);
+/* The newest view. Valid until the outermost guard is left. */
+const struct replica_view *front_view(struct front *self);
+
+/* True if more than FRONT_SLICE_NS have passed since begin_ns. */
+bool front_slice_over(struct front *self, uint64_t begin_ns);
+/* True if the running stage has used its slice. Work that may take long must then become a job. */
+bool front_is_late(struct front *self);
+/* Calls job, in turn with other requests' jobs, for as long as it returns true. If the request's
+ * running job calls this, the new job replaces it, whatever the running job returns. */
+void front_add_job(struct request *request, bool (*job)(struct request *));
+
+/* Logs and remembers that a read found damaged bytes in the store. */
+void front_note_damage(struct front *self, const struct revlog_fault *fault);
+/* Fails: ERR_CORRUPT if damage that a read has found is still in the view. */
+MUST err front_damage(const struct mvcc_view *view);

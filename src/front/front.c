@@ -1,0 +1,187 @@
+/* Puts a front together, and runs its stages on the loop. */
+#include "front/front_internal.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+
+#include <stdlib.h>
+
+/* How often the loop wakes while calls wait for the member to become ready. */
+#define READY_POLL_MS 50
+
+static bool run_clients(void *ctx)
+{
+    struct front *self = ctx;
+    self->stage_begin_ns = clock_mono_ns();
+    front_guard_enter(self);
+    bool more_input = client_conns_read(&self->conns, self->stage_begin_ns);
+    calls_admit_waiting(self);
+    bool admits = !list_empty(&self->admission.waiting) && admission_has_credit(self);
+    front_run_jobs(self);
+    front_guard_leave(self);
+    return admits || more_input || !list_empty(&self->jobs);
+}
+
+static bool run_output(void *ctx)
+{
+    struct front *self = ctx;
+    front_guard_enter(self);
+    bool more = client_conns_write(&self->conns);
+    front_guard_leave(self);
+    to_core_flush(self);
+    if (!self->admission.ready && !list_empty(&self->admission.waiting))
+        io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
+    return more;
+}
+
+static void poll_ready(void *ctx)
+{
+    /* The timer only causes a pass, in which run_clients looks at the view. */
+}
+
+static void enter_guard(void *ctx)
+{
+    front_guard_enter(ctx);
+}
+
+static void leave_guard(void *ctx)
+{
+    front_guard_leave(ctx);
+}
+
+static void fail_call(struct rpc_call *call, enum grpc_status status, struct bytes text)
+{
+    struct request *request = rpc_call_data(call);
+    struct front *front = request->front;
+    front_guard_enter(front);
+    request_fail_text(request, status, text);
+    front_guard_leave(front);
+}
+
+static void conn_closed(struct client_conn *base)
+{
+    struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
+    while (!list_empty(&conn->requests))
+        LIST_ENTRY(list_pop(&conn->requests), struct request, conn_node)->conn = NULL;
+    free(conn);
+}
+
+void front_accept(struct front *self, int fd, enum front_kind kind)
+{
+    struct front_conn *conn = calloc(1, sizeof(*conn));
+    CHECK(conn);
+    conn->front = self;
+    conn->kind = kind;
+    list_init(&conn->requests);
+    if (client_conns_adopt(&self->conns, &conn->base, fd).code)
+        free(conn);
+}
+
+static struct rpc_limits front_limits(const struct front_config *config)
+{
+    struct rpc_limits limits = rpc_limits_default();
+    limits.receive_bytes_max = config->max_request_bytes + (512 << 10);
+    limits.streams_announced = config->max_concurrent_streams;
+    limits.ping_interval_ms = config->keepalive_interval_ms;
+    limits.ping_timeout_ms = config->keepalive_timeout_ms;
+    limits.ping_policing = true;
+    limits.ping_min_ms = config->keepalive_min_ms;
+    limits.body_bytes_max = config->max_request_bytes * 2 + (512 << 10);
+    return limits;
+}
+
+static void add_stage(struct front *self, struct io_stage *stage, int order, bool (*run)(void *))
+{
+    *stage = (struct io_stage){.order = order, .run = run, .ctx = self};
+    list_init(&stage->node);
+    io_loop_stage_add(self->config.loop, stage);
+}
+
+err front_new(const struct front_config *config, struct front **ret_front)
+{
+    struct front *self = calloc(1, sizeof(*self));
+    if (!self)
+        return ERR_LIMIT;
+    self->config = *config;
+    self->sort_room.max_bytes = FRONT_SORT_BYTES_MAX;
+    const struct client_conns_config conns = {
+        .loop = config->loop,
+        .limits = front_limits(config),
+        .handler = calls_handler,
+        .closed = conn_closed,
+        .may_read = admission_may_read,
+        .count_bytes = call_metrics_bytes,
+        .fail_call = fail_call,
+        .before_deadlines = enter_guard,
+        .after_deadlines = leave_guard,
+        .ctx = self,
+    };
+    client_conns_init(&self->conns, &conns);
+    to_core_init(self);
+    list_init(&self->admission.waiting);
+    list_init(&self->jobs);
+    buf_init(&self->scratch, 0);
+    io_timer_init(&self->ready_timer, poll_ready, self);
+    add_stage(self, &self->replies_stage, FRONT_STAGE_REPLIES, to_core_take_replies);
+    add_stage(self, &self->clients_stage, FRONT_STAGE_CLIENTS, run_clients);
+    add_stage(self, &self->output_stage, FRONT_STAGE_OUTPUT, run_output);
+    services_open(self);
+    *ret_front = self;
+    return OK;
+}
+
+void front_close(struct front *self)
+{
+    if (!self)
+        return;
+    front_guard_enter(self);
+    client_conns_close(&self->conns);
+    requests_done(self);
+    services_close(self);
+    front_guard_leave(self);
+    (void)to_core_take_replies(self); /* what is the core's goes back to it */
+    to_core_flush(self);
+    io_loop_timer_stop(self->config.loop, &self->ready_timer);
+    io_loop_stage_remove(self->config.loop, &self->replies_stage);
+    io_loop_stage_remove(self->config.loop, &self->clients_stage);
+    io_loop_stage_remove(self->config.loop, &self->output_stage);
+}
+
+void front_free(struct front *self)
+{
+    if (!self)
+        return;
+    buf_done(&self->scratch);
+    to_core_done(self);
+    client_conns_done(&self->conns);
+    free(self);
+}
+
+struct front_inbox *front_inbox(struct front *self)
+{
+    return &self->to_core.inbox;
+}
+
+unsigned front_conn_count(const struct front *self)
+{
+    return atomic_load(&self->conns.count);
+}
+
+void front_shutdown(struct front *self)
+{
+    client_conns_shutdown(&self->conns);
+}
+
+void front_end_streams(struct front *self)
+{
+    front_guard_enter(self);
+    err why = front_view(self)->auth_enabled ? ERR_AUTH_NOT_CHECKED : ERR_STOPPED;
+    front_guard_leave(self);
+    for (uint32_t i = 0; i < self->requests.slot_cap; i++) {
+        struct request *request = self->requests.slots[i];
+        if (request && (request->call || request->streaming) && request->method &&
+            request->method->server_streams && request->state == REQUEST_OPEN)
+            request_fail(request, why);
+    }
+    (void)run_output(self);
+}

@@ -1,0 +1,68 @@
+/* What the front's files offer each other. Each file calls only those listed before it. */
+#pragma once
+
+#include "front/call_metrics.h"
+#include "front/service.h"
+
+/* ── context.c ── */
+/* Runs jobs in turn for one slice. */
+void front_run_jobs(struct front *self);
+
+/* ── service.c. The lookups return NULL if nothing is registered under the name. ── */
+const struct method *method_find(struct bytes service, struct bytes name, bool *ret_service_known);
+const struct method *method_find_gateway(struct bytes path);
+const struct page *page_find(struct bytes path);
+void services_open(struct front *front);
+void services_close(struct front *front);
+void services_leader_wanted(struct front *front);
+
+/* ── admission.c ── */
+/* What a request costs beside its message. */
+#define REQUEST_BYTES 1024
+/* True if the member is ready and there is credit for another request. */
+bool admission_has_credit(struct front *front);
+/* For client_conns_config.may_read. */
+bool admission_may_read(struct client_conn *base);
+/* Counts the request against another limit. */
+void request_set_credit(struct request *self, enum request_credit credit);
+/* The same, after measuring again how much memory the request holds. */
+void request_count_as(struct request *self, enum request_credit credit);
+
+/* ── request.c ── */
+struct request *request_new(struct front *front, struct front_conn *conn);
+void request_free(struct request *self);
+/* The call or exchange is gone. Frees the request as soon as neither core nor rpc refers to it. */
+void request_lost(struct request *self);
+/* rpc has released the data source of request_answer_source. */
+void request_source_released(struct request *self);
+uint64_t request_token(const struct request *self);
+struct request *request_of_token(struct front *front, uint64_t token);
+/* Frees all requests. */
+void requests_done(struct front *front);
+
+/* ── response.c ── */
+/* Like request_answer, but the bytes are made when the socket takes them. For gRPC calls only. */
+void request_answer_source(struct request *self, const struct rpc_data_source *source);
+/* Appends an encoded response as the gateway's JSON. Fails: ERR_LIMIT of out. */
+MUST err request_write_json(struct request *self, const struct bytes *parts, unsigned part_count,
+                            struct buf *out);
+/* Begin, end and abort a JSON answer whose pieces are sent with http_response_body. */
+void request_begin_json(struct request *self, uint64_t length);
+void request_end_json(struct request *self);
+void request_break_json(struct request *self, err why);
+
+/* ── to_core.c ── */
+void to_core_init(struct front *self);
+void to_core_done(struct front *self);
+/* Sends the batch that is being filled, if there is one. */
+void to_core_flush(struct front *self);
+/* The stage that takes the core's replies; ctx is the front. */
+bool to_core_take_replies(void *ctx);
+
+/* ── pages.c ── */
+void pages_serve(struct request *request, struct bytes body);
+
+/* ── calls.c ── */
+extern const struct rpc_handler calls_handler;
+/* Serves calls that waited for credit, oldest first, for one slice. */
+void calls_admit_waiting(struct front *self);

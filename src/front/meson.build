@@ -1,0 +1,25 @@
+front_inc = declare_dependency(compile_args: '-I' + inc_root / 'front')
+front_deps = [rpc_dep, io_dep, replica_dep]
+front_src = files(
+  'admission.c',
+  'answer.c',
+  'answer_json.c',
+  'answer_walk.c',
+  'call_metrics.c',
+  'calls.c',
+  'client_conn.c',
+  'client_conns.c',
+  'context.c',
+  'front.c',
+  'gateway.c',
+  'heap.c',
+  'large_messages.c',
+  'pages.c',
+  'request.c',
+  'response.c',
+  'service.c',
+  'slow_clients.c',
+  'to_core.c',
+)
+front_lib = static_library('front', front_src, dependencies: front_deps + [front_inc])
+front_dep = declare_dependency(link_with: front_lib, dependencies: front_deps + [front_inc])

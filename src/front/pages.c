@@ -1,0 +1,103 @@
+/* Routes an HTTP request to a registered page or to the JSON gateway. */
+#include "front/pages.h"
+
+#include "front/front_internal.h"
+#include "front/gateway.h"
+
+void pages_answer(struct request *request, unsigned status, const char *type, struct bytes body)
+{
+    http_response(request->exchange, status, type, body);
+    request->state = REQUEST_ANSWERED;
+}
+
+void pages_answer_buf(struct request *request, unsigned status, const char *type, struct buf *body,
+                      err built)
+{
+    if (built.code)
+        pages_answer(request, 500, PAGE_TEXT_PLAIN, bytes_str(err_text(built)));
+    else
+        pages_answer(request, status, type, buf_bytes(body));
+    buf_done(body);
+}
+
+void pages_refuse_method(struct request *request, const char *allow)
+{
+    struct http_header headers[] = {{BYTES_LIT("Allow"), bytes_str(allow)},
+                                    {BYTES_LIT("Content-Type"), bytes_str(PAGE_TEXT_PLAIN)}};
+    struct bytes body = BYTES_LIT("Method Not Allowed\n");
+    http_response_begin(request->exchange, 405, headers, 2, body.len);
+    http_response_body(request->exchange, body);
+    http_response_end(request->exchange);
+    request->state = REQUEST_ANSWERED;
+}
+
+static bool method_allowed(struct bytes method, const char *methods_allowed)
+{
+    if (!methods_allowed || bytes_equal(method, BYTES_LIT("HEAD")))
+        return true;
+    return bytes_equal(method, BYTES_LIT("GET"));
+}
+
+static bool list_has(const char *const *list, struct bytes text)
+{
+    for (; *list; list++)
+        if (strcmp(*list, "*") == 0 || bytes_equal(bytes_str(*list), text))
+            return true;
+    return false;
+}
+
+/* Without port and brackets. */
+static struct bytes host_name(struct bytes host)
+{
+    if (host.len && host.data[0] == '[') {
+        const uint8_t *end = memchr(host.data, ']', host.len);
+        return end ? bytes_of(host.data + 1, (size_t)(end - host.data) - 1) : host;
+    }
+    const uint8_t *colon = host.len ? memrchr(host.data, ':', host.len) : NULL;
+    return colon ? bytes_of(host.data, (size_t)(colon - host.data)) : host;
+}
+
+static bool refuse_host(struct request *request)
+{
+    struct bytes host = host_name(http_exchange_host(request->exchange));
+    if (list_has(request->front->config.host_whitelist, host))
+        return false;
+    struct buf body;
+    buf_init(&body, 8192);
+    err e = buf_printf(&body,
+                       "etcd received your request, but the Host header %.*s is not one that it "
+                       "serves.\nName it with --host-whitelist, or ask by an address that is "
+                       "listed there.\n",
+                       host.len > 255 ? 255 : (int)host.len, (const char *)host.data);
+    pages_answer_buf(request, 421, PAGE_TEXT_PLAIN, &body, e);
+    return true;
+}
+
+void pages_serve(struct request *request, struct bytes body)
+{
+    struct bytes target = http_exchange_target(request->exchange);
+    const uint8_t *query = target.len ? memchr(target.data, '?', target.len) : NULL;
+    request->path = query ? bytes_of(target.data, (size_t)(query - target.data)) : target;
+    struct bytes method = http_exchange_method(request->exchange);
+    if (refuse_host(request))
+        return;
+    if (bytes_equal(method, BYTES_LIT("OPTIONS"))) {
+        gateway_preflight(request);
+        return;
+    }
+    bool metrics_only = request->conn->kind == FRONT_METRICS;
+    const struct page *page = page_find(request->path);
+    if (page && metrics_only && !page->on_metrics)
+        page = NULL;
+    if ((!page || page->subtree) && !metrics_only && front_view(request->front)->auth_enabled)
+        request_fail(request, ERR_AUTH_NOT_CHECKED);
+    else if (page && !method_allowed(method, page->allow))
+        pages_refuse_method(request, page->allow);
+    else if (page)
+        page->serve(request, body);
+    else if (!metrics_only && request->front->config.gateway &&
+             bytes_has_prefix(request->path, BYTES_LIT("/v3")))
+        gateway_serve(request, body);
+    else
+        pages_answer(request, 404, PAGE_TEXT_PLAIN, BYTES_LIT("404 page not found\n"));
+}

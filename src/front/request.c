@@ -1,0 +1,138 @@
+/* A request's life: its slot, its token and its end.
+ *
+ *     FREE ─new─> OPEN ─message, no credit─> WAITING ─credit─> OPEN ─┬─> AT_CORE ─reply─> OPEN
+ *                                                                    └─> ANSWERED
+ *
+ * When its call or exchange is over, a request is freed at once, except if the core still owes a
+ * reply or rpc still holds its data source. */
+#include "front/front_internal.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+
+#include <stdlib.h>
+
+static void slot_take(struct request *self)
+{
+    struct front *front = self->front;
+    if (front->requests.free_count == 0) {
+        uint32_t cap = front->requests.slot_cap ? front->requests.slot_cap * 2 : 256;
+        front->requests.slots = realloc(front->requests.slots, cap * sizeof(void *));
+        front->requests.free_slots =
+            realloc(front->requests.free_slots, cap * sizeof(front->requests.free_slots[0]));
+        front->requests.generations =
+            realloc(front->requests.generations, cap * sizeof(front->requests.generations[0]));
+        CHECK(front->requests.slots && front->requests.free_slots && front->requests.generations);
+        for (uint32_t i = cap; i-- > front->requests.slot_cap;) {
+            front->requests.slots[i] = NULL;
+            front->requests.generations[i] = 1;
+            front->requests.free_slots[front->requests.free_count++] = i;
+        }
+        front->requests.slot_cap = cap;
+    }
+    self->slot = front->requests.free_slots[--front->requests.free_count];
+    self->generation = front->requests.generations[self->slot];
+    front->requests.slots[self->slot] = self;
+}
+
+uint64_t request_token(const struct request *self)
+{
+    return token_make(self->front->config.index, self->slot, self->generation);
+}
+
+struct request *request_of_token(struct front *front, uint64_t token)
+{
+    uint32_t slot = (uint32_t)(token >> 32) & 0xffffffU;
+    if (slot >= front->requests.slot_cap)
+        return NULL;
+    struct request *request = front->requests.slots[slot];
+    return request && request->generation == (uint32_t)token ? request : NULL;
+}
+
+struct request *request_new(struct front *front, struct front_conn *conn)
+{
+    struct request *self = front->requests.spare_requests;
+    if (self) {
+        front->requests.spare_requests = self->data;
+        front->requests.spare_request_count--;
+    } else {
+        self = calloc(1, sizeof(*self));
+        CHECK(self);
+        arena_init(&self->arena, REQUEST_BYTES);
+        list_init(&self->node);
+    }
+    self->data = NULL;
+    list_push(&conn->requests, &self->conn_node);
+    self->front = front;
+    self->conn = conn;
+    self->begin_ns = clock_mono_ns();
+    self->bytes = REQUEST_BYTES;
+    self->state = REQUEST_OPEN;
+    slot_take(self);
+    return self;
+}
+
+void request_free(struct request *self)
+{
+    struct front *front = self->front;
+    CHECK(self->state != REQUEST_FREE);
+    if (self->wait)
+        self->wait->cancel(self->wait);
+    front->leader_wishes -= self->wants_leader;
+    if (self->release)
+        self->release(self);
+    list_remove(&self->node);
+    list_remove(&self->conn_node);
+    request_set_credit(self, CREDIT_NONE);
+    free(self->kept);
+    front->requests.slots[self->slot] = NULL;
+    front->requests.generations[self->slot]++;
+    front->requests.free_slots[front->requests.free_count++] = self->slot;
+    struct arena arena = self->arena;
+    arena_reset(&arena);
+    memset(self, 0, sizeof(*self));
+    list_init(&self->node);
+    self->arena = arena;
+    if (front->requests.spare_request_count < REQUEST_SPARES_MAX) {
+        self->data = front->requests.spare_requests;
+        front->requests.spare_requests = self;
+        front->requests.spare_request_count++;
+    } else {
+        arena_done(&self->arena);
+        free(self);
+    }
+}
+
+void request_lost(struct request *self)
+{
+    large_messages_release(&self->large);
+    self->call = NULL;
+    self->exchange = NULL;
+    self->job = NULL;
+    list_remove(&self->node);
+    if (self->state != REQUEST_AT_CORE && !self->source_pending)
+        request_free(self); /* else with the reply, or with the data source */
+}
+
+void request_source_released(struct request *self)
+{
+    self->source_pending = false;
+    if (!self->call)
+        request_free(self);
+}
+
+void requests_done(struct front *front)
+{
+    for (uint32_t i = 0; i < front->requests.slot_cap; i++)
+        if (front->requests.slots[i])
+            request_free(front->requests.slots[i]);
+    while (front->requests.spare_requests) {
+        struct request *request = front->requests.spare_requests;
+        front->requests.spare_requests = request->data;
+        arena_done(&request->arena);
+        free(request);
+    }
+    free(front->requests.slots);
+    free(front->requests.free_slots);
+    free(front->requests.generations);
+}

@@ -1,0 +1,118 @@
+/* A request: one gRPC call or HTTP exchange, from its first byte to its last.
+ * Thread: the front's.  Owns: its arena. The front frees it; a handler only answers or fails it. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "etcdserverpb.pb-c.h"
+#include "front/large_messages.h"
+#include "replica/effects.h"
+#include "replica/view.h"
+#include "wire/splice.h"
+
+struct request;
+
+enum request_state {
+    REQUEST_FREE,
+    REQUEST_WAITING,  /* its message has arrived and waits for credit */
+    REQUEST_OPEN,     /* its message is still arriving, or the front works on it */
+    REQUEST_AT_CORE,  /* the core owes a reply with its token */
+    REQUEST_ANSWERED, /* only its output is left */
+};
+
+/* Which limit of bounds.h a request counts against. */
+enum request_credit {
+    CREDIT_NONE,   /* its message has not arrived */
+    CREDIT_WAITS,  /* it waits until other requests are answered */
+    CREDIT_TAKEN,  /* it is being worked on */
+    CREDIT_RESTS,  /* a stream or a lock waiter, which may stay for ever */
+    CREDIT_UNREAD, /* answered, but the client has not read the answer */
+};
+
+/* Takes the core's reply, which is valid during the call. Runs inside a guard. */
+typedef void request_reply_fn(struct request *request, const struct replica_reply *reply);
+
+/* Something that a request waits for and that must be cancelled if the request ends first. */
+struct request_wait {
+    void (*cancel)(struct request_wait *self);
+};
+
+struct request {
+    struct list node; /* in front.admission.waiting, in front.jobs, or in no list */
+    struct list conn_node;
+    struct large_message large;
+    struct front *front;
+    struct front_conn *conn; /* NULL once the connection is gone */
+    struct rpc_call *call;   /* NULL once the call is over, and for exchanges */
+    struct http_exchange *exchange;
+    const struct method *method; /* NULL for pages */
+    uint32_t slot, generation;
+    enum request_state state;
+    enum request_credit credit;
+    bool source_pending; /* rpc holds the answer's data source, which may outlive the call */
+    bool wants_leader;   /* a stream that ends if there is no leader for long */
+    bool streaming;      /* an exchange whose response has begun */
+    bool until_swept;    /* a physical compaction: answered when it has finished */
+    bool hides_codes;    /* errors keep their texts but have the code Unknown */
+    bool asked;          /* it has been at the core at least once */
+    bool only_reads;     /* a transaction that writes nothing */
+    bool canonical;      /* raw is exactly as our encoder would write it */
+    uint64_t begin_ns;
+    uint64_t range_ns; /* when a range began to read; 0: not yet, or not a range */
+    size_t bytes;      /* counted against the limits: the arena and `kept` */
+    size_t message_bytes;
+    struct bytes raw;  /* the encoded message */
+    void *kept;        /* owns raw if the message had to wait; else NULL */
+    struct bytes path; /* of an exchange, without the query */
+    const ProtobufCMessage *message;
+    struct arena arena;
+    request_reply_fn *on_reply;
+    bool (*job)(struct request *request); /* see front_add_job */
+    bool job_is_new;                      /* added since its last slice began */
+
+    /* The handler sets the remaining fields. Each may be NULL. */
+
+    /* The client of a stream sends no more. */
+    void (*on_half_closed)(struct request *request);
+    /* Replaces request_fail's answer, for a page with an error format of its own. */
+    void (*fail)(struct request *request, err e);
+    /* request_writable has become true again. */
+    void (*on_writable)(struct request *request);
+    struct request_wait *wait;
+    /* Frees whatever the handler holds outside of the arena. */
+    void (*release)(struct request *request);
+    void *data;
+};
+
+/* ── Answering. At the gateway, messages are written as JSON. ── */
+
+/* Ends the request with an error of err_table.h, or with any status and text. */
+void request_fail(struct request *self, err e);
+void request_fail_text(struct request *self, enum grpc_status status, struct bytes text);
+/* Ends the request with one message: the parts, concatenated. */
+void request_answer(struct request *self, const struct bytes *parts, unsigned part_count);
+void request_answer_message(struct request *self, const ProtobufCMessage *message);
+/* Sends one message of a stream. An exchange gets a line of JSON: {"result":…}. */
+void request_send(struct request *self, const struct bytes *parts, unsigned part_count);
+/* Ends a stream without an error. */
+void request_finish(struct request *self);
+/* False if too much output waits for the client. Once the client has read it, the request's job is
+ * scheduled again and on_writable is called. */
+bool request_writable(const struct request *self);
+/* This member's response header, for answers that are spliced together from bytes. */
+struct wire_header request_header(const struct request *self, const struct replica_view *view,
+                                  int64_t revision);
+/* The same for answers that are built as structs. Inside a guard. */
+void request_set_header(struct request *request, Etcdserverpb__ResponseHeader *header,
+                        int64_t revision);
+
+/* ── Admission ── */
+
+/* The checks that come before every call: learner, client's version, required leader.
+ * Fails: with the error for the client. */
+MUST err request_admissible(struct request *self, const struct replica_view *view);
+/* Moves a request that may stay for ever to CREDIT_RESTS, so that it holds up no others.
+ * Idempotent. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above FRONT_RESTING_BYTES_MAX. */
+MUST err request_rest(struct request *self);
+/* A stream has handled its message: frees the message and resets the arena. */
+void request_forget_message(struct request *self);

@@ -1,0 +1,67 @@
+/* How services plug into the front. A service is a table of gRPC methods, HTTP pages and hooks;
+ * the front calls a service only through that table. This header also brings in what handlers use.
+ * Thread: the front's, except where noted. */
+#pragma once
+
+#include "front/context.h"
+#include "front/request.h"
+#include "front/to_core.h"
+#include "wire/decode.h"
+
+struct method {
+    const char *name;
+    const ProtobufCMessageDescriptor *input, *output;
+    /* Called for each message, which lies in the request's arena. NULL: answers Unimplemented. */
+    void (*run)(struct request *request, const ProtobufCMessage *message);
+    const char *gateway;       /* path at the JSON gateway; NULL: none */
+    const char *gateway_alias; /* an older path that is also served */
+    bool client_streams, server_streams;
+    bool keeps;         /* the handler uses the message's bytes after it has returned */
+    bool on_learner;    /* a learner serves it too (the handler may still refuse) */
+    bool blocks;        /* unary, but may wait for ever: aborted if an HTTP client half-closes */
+    bool ends_if_empty; /* the stream ends if the client half-closes before its first message */
+    const char *duration_label; /* `type` in etcd_server_request_duration_seconds; NULL: none */
+    const char *failure_label;  /* `API` in etcd_network_server_stream_failures_total */
+
+    /* Filled in by services_register. */
+    const char *service;
+    struct method_metrics *metrics;
+};
+
+/* Fills in a method's input and output. */
+#define METHOD_TYPES(in, out) .input = &in##__descriptor, .output = &out##__descriptor
+
+struct page {
+    const char *path;
+    /* body is valid during the call. */
+    void (*serve)(struct request *request, struct bytes body);
+    /* If set, only GET and HEAD are served, and this is the Allow header of the refusal. */
+    const char *allow;
+    bool subtree;    /* also serves every path below path + "/" */
+    bool on_metrics; /* also served on --listen-metrics-urls */
+};
+
+/* Every field may be NULL. */
+struct service {
+    const char *name;             /* as in gRPC paths: "etcdserverpb.KV" */
+    const struct method *methods; /* ends with a zeroed row */
+    const struct page *pages;     /* ends with a zeroed row */
+    /* Called once, by services_register. */
+    void (*register_metrics)(void);
+
+    /* Makes the service's state for one front, before the front's loop runs. The hooks below are
+     * called only if there is such a state. */
+    void *(*open)(struct front *front);
+    /* Frees the state, after all requests of the front are gone. */
+    void (*close)(void *state);
+    /* The core has published a view. Thread: the core's. */
+    void (*view_changed)(void *state, const struct replica_view *view);
+    /* A stream with wants_leader has begun. */
+    void (*leader_wanted)(void *state);
+};
+
+/* Adds a service to all fronts of the process. Call it after call_metrics_init and before the first
+ * front_new. The table is borrowed for ever. Registering it again does nothing. */
+void services_register(const struct service *service);
+/* What the registered service's `open` returned for this front. */
+void *service_state(const struct front *front, const struct service *service);

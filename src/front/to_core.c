@@ -1,0 +1,224 @@
+#include "front/front_internal.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "state/ids.h"
+
+#include <stdlib.h>
+
+/* ── To the core ────────────────────────────────────────────────────────────────────────────── */
+
+static void blob_release(struct raft_blob *blob)
+{
+    struct front_blob *self = LIST_ENTRY(blob, struct front_blob, blob);
+    mailbox_post(&self->home->blobs, &self->node);
+}
+
+/* The pass's proposals move into a buffer of just their size: log entries keep it for long. */
+static void batch_close_blob(struct front *self, struct front_batch *batch)
+{
+    if (batch->proposal_count == 0)
+        return;
+    struct front_blob *blob = malloc(sizeof(*blob) + self->to_core.entries.len);
+    CHECK(blob);
+    blob->blob = (struct raft_blob){.refs = 1, .release = blob_release};
+    blob->home = &self->to_core.inbox;
+    memcpy(blob->data, self->to_core.entries.data, self->to_core.entries.len);
+    size_t at = 0;
+    for (unsigned i = 0; i < batch->proposal_count; i++) {
+        batch->proposals[i].data.data = blob->data + at;
+        batch->proposals[i].blob = &blob->blob;
+        at += batch->proposals[i].data.len;
+    }
+    CHECK(at == self->to_core.entries.len);
+    batch->blob = &blob->blob;
+    buf_clear(&self->to_core.entries);
+}
+
+void to_core_flush(struct front *self)
+{
+    struct front_batch *batch = self->to_core.batch;
+    if (!batch)
+        return;
+    self->to_core.batch = NULL;
+    batch_close_blob(self, batch);
+    mailbox_post(&self->config.core->batches, &batch->node);
+}
+
+static struct front_batch *batch_get(struct front *self)
+{
+    struct front_batch *batch = self->to_core.batch;
+    if (batch && batch->proposal_count < FRONT_BATCH_MAX && batch->read_count < FRONT_BATCH_MAX &&
+        batch->member_count < FRONT_BATCH_MEMBERS_MAX &&
+        batch->lease_count < FRONT_BATCH_LEASES_MAX &&
+        batch->defragment_count < FRONT_BATCH_TASKS_MAX &&
+        self->to_core.entries.len < FRONT_BATCH_BYTES)
+        return batch;
+    to_core_flush(self);
+    batch = self->to_core.spare_batches;
+    if (batch) {
+        self->to_core.spare_batches = (struct front_batch *)(void *)batch->node.next;
+    } else {
+        batch = malloc(sizeof(*batch));
+        CHECK(batch);
+    }
+    batch->front = self->config.index;
+    batch->proposal_count = batch->read_count = batch->member_count = batch->lease_count = 0;
+    batch->defragment_count = 0;
+    batch->blob = NULL;
+    self->to_core.batch = batch;
+    return batch;
+}
+
+uint64_t front_next_id(struct front *self)
+{
+    if (self->to_core.ids_left == 0) {
+        self->to_core.ids_left = 256;
+        self->to_core.next_id = request_ids_take(self->config.ids, self->to_core.ids_left);
+    }
+    uint64_t id = self->to_core.next_id;
+    self->to_core.next_id = request_id_next(id);
+    self->to_core.ids_left--;
+    return id;
+}
+
+static uint8_t *propose(struct front *self, const struct replica_proposal *proposal)
+{
+    struct front_batch *batch = batch_get(self);
+    CHECK(err_ok(buf_reserve(&self->to_core.entries, proposal->data.len)));
+    uint8_t *at = self->to_core.entries.data + self->to_core.entries.len;
+    self->to_core.entries.len += proposal->data.len;
+    /* Where data lies is settled when the batch is closed. */
+    batch->proposals[batch->proposal_count++] = *proposal;
+    return at;
+}
+
+uint8_t *front_propose_unasked(struct front *self, uint64_t request_id, size_t len)
+{
+    return propose(self, &(struct replica_proposal){.token = TOKEN_NONE,
+                                                    .request_id = request_id,
+                                                    .data = bytes_of(NULL, len)});
+}
+
+static void wait_for_core(struct request *request, request_reply_fn *on_reply)
+{
+    request->on_reply = on_reply;
+    request->state = REQUEST_AT_CORE;
+    request->asked = true;
+}
+
+uint8_t *front_propose(struct front *self, struct request *request, uint64_t request_id, size_t len,
+                       request_reply_fn *on_reply)
+{
+    const struct replica_proposal proposal = {.token = request_token(request),
+                                              .request_id = request_id,
+                                              .data = bytes_of(NULL, len),
+                                              .until_swept = request->until_swept};
+    uint8_t *at = propose(self, &proposal);
+    wait_for_core(request, on_reply);
+    return at;
+}
+
+void front_read_barrier(struct front *self, struct request *request, request_reply_fn *on_reply)
+{
+    struct front_batch *batch = batch_get(self);
+    batch->reads[batch->read_count++] = request_token(request);
+    wait_for_core(request, on_reply);
+}
+
+void front_member_request(struct front *self, struct request *request,
+                          const struct front_member_request *what, request_reply_fn *on_reply)
+{
+    struct front_batch *batch = batch_get(self);
+    struct front_member_request *item = &batch->members[batch->member_count++];
+    *item = *what;
+    item->token = request_token(request);
+    wait_for_core(request, on_reply);
+}
+
+void front_ask_lease(struct front *self, struct request *request, enum replica_lease_kind kind,
+                     int64_t lease_id, request_reply_fn *on_reply)
+{
+    struct front_batch *batch = batch_get(self);
+    batch->leases[batch->lease_count++] = (struct replica_lease_ask){
+        .token = request_token(request), .kind = kind, .lease_id = lease_id};
+    wait_for_core(request, on_reply);
+}
+
+void front_defragment(struct front *self, struct request *request, request_reply_fn *on_reply)
+{
+    struct front_batch *batch = batch_get(self);
+    batch->defragments[batch->defragment_count++] = request_token(request);
+    wait_for_core(request, on_reply);
+}
+
+/* ── From the core ──────────────────────────────────────────────────────────────────────────── */
+
+static void take_replies(struct front *self, struct replica_replies *replies)
+{
+    for (size_t i = 0; i < replies->count; i++) {
+        const struct replica_reply *reply = &replies->items[i];
+        struct request *request = request_of_token(self, reply->token);
+        if (!request || request->state != REQUEST_AT_CORE)
+            continue;
+        request->state = REQUEST_OPEN;
+        if (!request->call && !request->exchange)
+            request_free(request); /* its client had left */
+        else
+            request->on_reply(request, reply);
+    }
+    mailbox_post(&self->config.core->replies_back, &replies->node);
+}
+
+bool to_core_take_replies(void *ctx)
+{
+    struct front *self = ctx;
+    mailbox_awake(&self->to_core.inbox.replies);
+    mailbox_awake(&self->to_core.inbox.batches);
+    mailbox_awake(&self->to_core.inbox.blobs);
+    struct mailbox_node *next;
+    self->stage_begin_ns = clock_mono_ns();
+    front_guard_enter(self);
+    for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.replies); node;
+         node = next) {
+        next = node->next;
+        take_replies(self, LIST_ENTRY(node, struct replica_replies, node));
+    }
+    front_guard_leave(self);
+    for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.batches); node;
+         node = next) {
+        next = node->next;
+        struct front_batch *batch = LIST_ENTRY(node, struct front_batch, node);
+        batch->node.next = (struct mailbox_node *)(void *)self->to_core.spare_batches;
+        self->to_core.spare_batches = batch;
+    }
+    for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.blobs); node; node = next) {
+        next = node->next;
+        struct front_blob *blob = LIST_ENTRY(node, struct front_blob, node);
+        free(blob);
+    }
+    bool quiet = mailbox_sleep(&self->to_core.inbox.replies);
+    quiet = mailbox_sleep(&self->to_core.inbox.batches) && quiet;
+    quiet = mailbox_sleep(&self->to_core.inbox.blobs) && quiet;
+    return !quiet;
+}
+
+void to_core_init(struct front *self)
+{
+    buf_init(&self->to_core.entries, 0);
+    mailbox_init(&self->to_core.inbox.replies, io_loop_wake_fn, self->config.loop);
+    mailbox_init(&self->to_core.inbox.batches, io_loop_wake_fn, self->config.loop);
+    mailbox_init(&self->to_core.inbox.blobs, io_loop_wake_fn, self->config.loop);
+}
+
+void to_core_done(struct front *self)
+{
+    (void)to_core_take_replies(self); /* batches and blobs that the core gave back last */
+    while (self->to_core.spare_batches) {
+        struct front_batch *next =
+            (struct front_batch *)(void *)self->to_core.spare_batches->node.next;
+        free(self->to_core.spare_batches);
+        self->to_core.spare_batches = next;
+    }
+    buf_done(&self->to_core.entries);
+}

@@ -1,0 +1,28 @@
+#include "server/services.h"
+
+#include "api/services.h"
+#include "front/call_metrics.h"
+#include "v2/v2.h"
+
+void member_services_register(const struct config *config)
+{
+    call_metrics_init(strcmp(config->metrics, "extensive") == 0);
+    services_register(&kv_service);
+    services_register(&watch_service);
+    services_register(&lease_service);
+    services_register(&cluster_service);
+    services_register(&maintenance_service);
+    services_register(&auth_service);
+    services_register(&lock_service);
+    services_register(&election_service);
+    services_register(&health_service);
+    services_register(&info_pages_service);
+    services_register(&watch_hub_service);
+    services_register(&snapshot_workers_service);
+    services_register(&v2_members_service);
+    services_register(&v2_stats_service);
+    if (config->enable_v2) {
+        services_register(&v2_keys_service);
+        services_register(&v2_upkeep_service);
+    }
+}

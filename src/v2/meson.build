@@ -1,0 +1,17 @@
+v2_inc = declare_dependency(compile_args: '-I' + inc_root / 'v2')
+v2_deps = [api_dep]
+v2_src = files(
+  'json.c',
+  'keys.c',
+  'members.c',
+  'node.c',
+  'params.c',
+  'plan.c',
+  'read.c',
+  'stats.c',
+  'upkeep.c',
+  'watch.c',
+  'write.c',
+)
+v2_lib = static_library('v2', v2_src, dependencies: v2_deps + [v2_inc])
+v2_dep = declare_dependency(link_with: v2_lib, dependencies: v2_deps + [v2_inc])

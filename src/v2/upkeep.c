@@ -1,0 +1,236 @@
+#include "v2/upkeep.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "etcdserverpb.pb-c.h"
+#include "mvcc/range.h"
+#include "state/request.h"
+#include "v2/plan.h"
+#include "wire/encode.h"
+
+#include <stdlib.h>
+
+/* Fields of InternalRaftRequest. */
+enum { FIELD_TXN = 6, FIELD_COMPACTION = 7, FIELD_LEASE_REVOKE = 9 };
+
+/* A look is short, as each node that it ends takes the core some microseconds. */
+#define LOOK_MS       100
+#define LOOK_KEYS     200
+#define KEPT_CHANGES  1000
+#define QUOTA_DEFAULT (INT64_C(2) << 30)
+/* So much more in use is a step, too: a thousand changes of a megabyte would be half of it. */
+#define QUOTA_STEPS 16
+
+/* Where the history stood at a moment. */
+struct mark {
+    int64_t revision; /* 0: none */
+    int64_t changes;  /* of the API */
+    int64_t in_use;
+};
+
+struct v2_upkeep {
+    struct front *front;
+    struct io_timer timer;
+    struct mark older, newer;
+    int64_t led_from; /* the revision at which this member came to lead; 0: it does not */
+    struct mvcc_span nodes;
+    struct mvcc_range range; /* of the walk */
+    bool walks;
+    struct buf dir; /* whose nodes it is among */
+    bool dir_is_gone;
+    struct arena kept, arena; /* arena: of a look */
+};
+
+static void propose(struct v2_upkeep *self, unsigned field, struct bytes body)
+{
+    uint64_t id = front_next_id(self->front);
+    size_t size = state_request_size(field, body.len, id, BYTES_NONE, 0);
+    uint8_t *at = front_propose_unasked(self->front, id, size);
+    state_request_write(at, field, body, id, BYTES_NONE, 0);
+}
+
+/* ── The history ────────────────────────────────────────────────────────────────────────────── */
+
+static void compact(struct v2_upkeep *self, int64_t revision)
+{
+    Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    if (revision <= front_view(self->front)->mvcc->compact_revision)
+        return;
+    request.revision = revision;
+    arena_reset(&self->arena);
+    propose(self, FIELD_COMPACTION, wire_encode_arena(&request.base, &self->arena));
+}
+
+/* Each change of the API puts the key of the last one, so its version counts them. */
+static struct mark mark_now(struct v2_upkeep *self)
+{
+    const struct replica_view *view = front_view(self->front);
+    struct mvcc_state state;
+    bool found;
+    struct mark mark = {.revision = view->mvcc->revision,
+                        .in_use = view->size_in_use_bytes + view->unwritten_bytes};
+    struct bytes log = v2_key(&self->arena, BYTES_LIT("/"));
+    if (err_ok(mvcc_view_find(view->mvcc, log, view->mvcc->seq, &state, &found, NULL)) && found &&
+        err_ok(mvcc_view_fill(view->mvcc, &state, NULL)))
+        mark.changes = state.version;
+    return mark;
+}
+
+void v2_upkeep_written(struct front *front, bool refused)
+{
+    struct v2_upkeep *self = service_state(front, &v2_upkeep_service);
+    int64_t quota = self->front->config.quota_bytes;
+    quota = quota > 0 ? quota : QUOTA_DEFAULT;
+    arena_reset(&self->arena);
+    struct mark now = mark_now(self);
+    if (now.changes < self->newer.changes)
+        self->newer = (struct mark){0}; /* somebody deleted the key */
+    if (now.in_use < self->newer.in_use)
+        self->newer.in_use = now.in_use;
+    int64_t changes = now.changes - self->newer.changes;
+    int64_t all = now.revision - self->newer.revision;
+    if (refused && changes >= all / 4)
+        compact(self, now.revision);
+    if (changes < KEPT_CHANGES && now.in_use - self->newer.in_use < quota / QUOTA_STEPS)
+        return;
+    self->older = self->newer;
+    self->newer = now;
+    if (now.in_use >= quota / 2 && changes >= all / 4)
+        compact(self, self->older.revision);
+}
+
+/* ── Times and leftovers ────────────────────────────────────────────────────────────────────── */
+
+static bool is_full(const struct replica_view *view)
+{
+    for (size_t i = 0; i < view->alarms->count; i++)
+        if (view->alarms->items[i].type == ALARM_NOSPACE)
+            return true;
+    return false;
+}
+
+/* Looks at a directory once for all of its nodes. */
+static err enter_dir(struct v2_upkeep *self, const struct mvcc_view *view, struct bytes dir)
+{
+    struct mvcc_state state;
+    bool found;
+    if (self->dir.len && bytes_equal(buf_bytes(&self->dir), dir))
+        return OK;
+    TRY(mvcc_view_find(view, dir, view->seq, &state, &found, NULL));
+    buf_clear(&self->dir);
+    TRY(buf_append(&self->dir, dir));
+    self->dir_is_gone = !found;
+    if (!found)
+        propose(self, FIELD_TXN,
+                v2_plan_leftovers(&self->arena, dir, is_full(front_view(self->front))));
+    return OK;
+}
+
+static err look_at(struct v2_upkeep *self, const struct mvcc_view *view, struct bytes key,
+                   const struct mvcc_state *state, int64_t now_ns)
+{
+    size_t prefix = v2_key(&self->arena, BYTES_LIT("/")).len, at = key.len;
+    while (at > prefix && key.data[at - 1] != '\0')
+        at--;
+    if (at > prefix) {
+        TRY(enter_dir(self, view, bytes_of(key.data, at - 1)));
+        if (self->dir_is_gone)
+            return OK;
+    }
+    struct mvcc_record record;
+    struct v2_node node;
+    if (state->main > self->led_from)
+        return OK; /* its lease is right */
+    TRY(mvcc_view_read(view, state->seq, &record, NULL));
+    TRY(v2_node_of_kv(record.blob, &node));
+    if (!node.lease || node.expiration_ns <= 0 || node.expiration_ns > now_ns)
+        return OK;
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    revoke.id = node.lease;
+    propose(self, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena));
+    return OK;
+}
+
+/* The next so many nodes, as they are now; behind the last one it begins anew. */
+static err walk(struct v2_upkeep *self, const struct mvcc_view *view)
+{
+    struct mvcc_range_options options = {.span = self->nodes, .skip_count = true};
+    if (!self->walks)
+        mvcc_range_init(&self->range, &options, view->seq);
+    self->walks = true;
+    self->range.seq = view->seq;
+    unsigned budget = LOOK_KEYS;
+    int64_t now_ns = (int64_t)clock_wall_ns();
+    enum mvcc_range_step step = MVCC_RANGE_ITEM;
+    while (budget && step != MVCC_RANGE_END) {
+        TRY(mvcc_range_run(&self->range, view, &budget, &step));
+        /* A node that cannot be read is for those who ask for it to be told of. */
+        if (step == MVCC_RANGE_ITEM)
+            (void)look_at(self, view, mvcc_range_key(&self->range), &self->range.item, now_ns).code;
+    }
+    mvcc_range_pause(&self->range);
+    return step == MVCC_RANGE_END ? ERR_NOT_FOUND : OK;
+}
+
+static void end_walk(struct v2_upkeep *self)
+{
+    if (self->walks)
+        mvcc_range_done(&self->range);
+    self->walks = false;
+}
+
+static void look(void *ctx)
+{
+    struct v2_upkeep *self = ctx;
+    struct front *front = self->front;
+    io_loop_timer_after(front->config.loop, &self->timer, LOOK_MS);
+    front_guard_enter(front);
+    const struct replica_view *view = front_view(front);
+    if (view->leader_id != view->member_id ||
+        !replica_view_is_ready(view, io_loop_now_ms(front->config.loop)))
+        self->led_from = 0;
+    else if (!self->led_from)
+        self->led_from = view->mvcc->revision;
+    arena_reset(&self->arena);
+    buf_clear(&self->dir);
+    if (!self->led_from || walk(self, view->mvcc).code)
+        end_walk(self);
+    front_guard_leave(front);
+}
+
+/* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
+
+static void *upkeep_new(struct front *front)
+{
+    struct v2_upkeep *self = calloc(1, sizeof(*self));
+    CHECK(self);
+    self->front = front;
+    arena_init(&self->arena, 1024);
+    arena_init(&self->kept, 64);
+    buf_init(&self->dir, 0);
+    struct bytes log = v2_key(&self->kept, BYTES_LIT("/"));
+    uint8_t *first = arena_alloc_bytes(&self->kept, log.len + 1);
+    memcpy(first, log.data, log.len);
+    first[log.len] = 1; /* the log's own key is no node */
+    self->nodes = mvcc_span_of(bytes_of(first, log.len + 1), v2_key_end(&self->kept, log));
+    io_timer_init(&self->timer, look, self);
+    if (front->config.index == 0)
+        io_loop_timer_after(front->config.loop, &self->timer, LOOK_MS);
+    return self;
+}
+
+static void upkeep_free(void *state)
+{
+    struct v2_upkeep *self = state;
+    io_loop_timer_stop(self->front->config.loop, &self->timer);
+    end_walk(self);
+    arena_done(&self->arena);
+    arena_done(&self->kept);
+    buf_done(&self->dir);
+    free(self);
+}
+
+const struct service v2_upkeep_service = {
+    .open = upkeep_new,
+    .close = upkeep_free,
+};

@@ -1,0 +1,18 @@
+/* What the v2 API does without being asked, so that its nodes are as those of etcd 2:
+ *
+ *  1. Its history is bounded. Once half of the quota is in use, and a quarter of the newest changes
+ *     or more are the API's own, all but the last thousand or two of them are compacted. Without it
+ *     a key that is refreshed would fill the quota, after which nothing can be written.
+ *  2. Times to live hold over a new leader. A leader gives each lease its whole time again; nodes
+ *     from before it led go when their own time is up.
+ *  3. What an expired directory leaves is removed. Its nodes have no lease of their own.
+ *
+ * 2 and 3 are a slow walk over all nodes, on the leader alone.
+ *
+ * Thread: the front's.  Owns: its timer. */
+#pragma once
+
+#include "front/service.h"
+
+/* The API has changed something; refused: it could not, for want of room. Under a guard. */
+void v2_upkeep_written(struct front *front, bool refused);

@@ -1,0 +1,27 @@
+/* The HTTP API of etcd 2 as a facade over the store of etcd 3: no entry of its own in the log, no
+ * store of its own. A node is a key below the reserved prefix `\0v2/`; indices are revisions, times
+ * to live are leases; each write is one transaction that holds only where the nodes are still as
+ * they were read, and is planned anew where they are not.
+ *
+ *     \0v2/                  the last change, as its watchers are told of it: its history is the
+ *                            history of the API
+ *     \0v2/a\0b\0c           the node /a/b/c: NUL for /, so that a directory's nodes follow it
+ *
+ *     pages ─> v2_params ─┬─ GET ──────────> v2_read     node or listing, slice by slice
+ *                         ├─ GET wait ─────> v2_watch    the history of `\0v2/` and deletions
+ *                         └─ PUT POST DELETE v2_write    plan ─> lease ─> transaction ─> answer
+ *
+ * A directory whose time is up goes by its lease; what lies below and has no lease of its own is
+ * not seen any more, and removed by v2_upkeep, or when the directory is made again.
+ *
+ * Thread: the front's.  Source: etcd's interface, v2 table. */
+#pragma once
+
+#include "front/service.h"
+
+/* /v2/keys and the work in its background: registered with --enable-v2. */
+extern const struct service v2_keys_service;
+extern const struct service v2_upkeep_service;
+/* /v2/members, /v2/machines and /v2/stats: always registered. */
+extern const struct service v2_members_service;
+extern const struct service v2_stats_service;
