@@ -78,12 +78,12 @@ static void on_message(void *ctx, struct rpc_client_call *rpc, struct bytes mess
         self->request.piece(self->request.ctx, decoded);
 }
 
-static bool may_repeat(const struct client_call *self, enum grpc_status status)
+static bool may_repeat(const struct client_call *self, enum grpc_status status, bool token_refused)
 {
     if (self->answered || self->request.opened || self->client->closing ||
         self->attempts >= ATTEMPTS_MAX)
         return false;
-    if (rpc_client_call_unprocessed(self->rpc))
+    if (token_refused || rpc_client_call_unprocessed(self->rpc))
         return true;
     return status == GRPC_UNAVAILABLE && self->read;
 }
@@ -94,11 +94,13 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
     struct client_call *self = ctx;
     struct client *client = self->client;
     uint64_t now_ms = io_loop_now_ms(client->hub.loop);
+    bool token_refused =
+        status != GRPC_OK && login_note_refusal(&client->login, self->token_number, text);
     if (client->closing || self->cancelled) {
         call_end(self, GRPC_CANCELLED, true, BYTES_LIT("context canceled"));
     } else if (status == GRPC_DEADLINE_EXCEEDED && now_ms >= self->deadline_ms) {
         end_by_deadline(self);
-    } else if (status != GRPC_OK && may_repeat(self, status)) {
+    } else if (status != GRPC_OK && may_repeat(self, status, token_refused)) {
         self->not_before_ms =
             now_ms + RETRY_MS - RETRY_JITTER_MS / 2 + prng_below(&client->prng, RETRY_JITTER_MS);
         move_to(self, &client->waiting);
@@ -120,14 +122,18 @@ static const struct rpc_client_call_handler handler = {.message = on_message, .c
 
 static bool attempt(struct client_call *self, struct endpoint_conn *conn, uint64_t now_ms)
 {
-    const struct http_header metadata[] = {
-        {BYTES_LIT("client-api-version"), bytes_str(api_version)},
-        {BYTES_LIT("hasleader"), BYTES_LIT("true")},
-    };
+    const struct login *login = &self->client->login;
+    struct http_header metadata[3] = {{BYTES_LIT("client-api-version"), bytes_str(api_version)}};
+    unsigned count = 1;
+    if (self->request.has_leader)
+        metadata[count++] = (struct http_header){BYTES_LIT("hasleader"), BYTES_LIT("true")};
+    if (login->token && !login->needed)
+        metadata[count++] = (struct http_header){BYTES_LIT("token"), bytes_str(login->token)};
+    self->token_number = login->number;
     const struct rpc_client_start start = {
         .path = bytes_str(self->request.method->path),
         .metadata = metadata,
-        .metadata_count = self->request.has_leader ? 2 : 1,
+        .metadata_count = count,
         .timeout_ms = self->deadline_ms == UINT64_MAX ? UINT64_MAX : self->deadline_ms - now_ms,
     };
     if (!err_ok(rpc_client_call_start(conn->rpc, &start, &handler, self, &self->rpc)))
@@ -159,6 +165,8 @@ bool call_serve(struct client_call *self, uint64_t now_ms)
         hub_wake_at(hub, self->not_before_ms);
         return true;
     }
+    if (login_holds_back(&self->client->login, self))
+        return true;
     struct endpoint_conn *conn = client_pick(self->client, self->request.endpoint);
     return conn && attempt(self, conn, now_ms);
 }

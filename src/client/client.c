@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define LOGIN_TIMEOUT_MS     60000
+#define LOGIN_RETRY_MS       500
 #define DIAL_STAGGER_MS      250
 #define DIAL_TIMEOUT_MS      2000
 #define KEEPALIVE_TIMEOUT_MS 6000
@@ -20,6 +22,74 @@
         .path = (path_), .response = &response_##__descriptor, .read = (read_)};
 #include "client/method_table.h"
 #undef X
+
+/* ---- logging in ------------------------------------------------------------------------- */
+
+static struct client_request login_request(const struct login *login,
+                                           Etcdserverpb__AuthenticateRequest *message)
+{
+    etcdserverpb__authenticate_request__init(message);
+    message->name = login->user;
+    message->password = login->password;
+    return (struct client_request){.method = &client_auth_authenticate,
+                                   .message = &message->base,
+                                   .endpoint = CLIENT_ANY_ENDPOINT};
+}
+
+static void on_login(void *ctx, const struct client_result *result);
+
+/* Does nothing unless a call waits for the login. */
+static void login_start(struct client *self, uint64_t delay_ms)
+{
+    bool awaited = false;
+    LIST_FOREACH (node, &self->waiting)
+        awaited |= login_holds_back(&self->login, LIST_ENTRY(node, struct client_call, node));
+    if (!awaited)
+        return;
+    Etcdserverpb__AuthenticateRequest message;
+    struct client_request request = login_request(&self->login, &message);
+    request.timeout_ms = LOGIN_TIMEOUT_MS;
+    request.delay_ms = delay_ms;
+    request.arena = &self->login.arena;
+    request.done = on_login;
+    request.ctx = self;
+    arena_reset(request.arena);
+    self->login.call = client_call_start(self, &request);
+}
+
+static void on_login(void *ctx, const struct client_result *result)
+{
+    struct client *self = ctx;
+    self->login.call = NULL;
+    hub_touch(&self->hub);
+    if (self->closing || login_take_result(&self->login, result))
+        return;
+    /* A busy or unreachable cluster must not end watches. Each call has its own deadline. */
+    if (result->status == GRPC_DEADLINE_EXCEEDED ||
+        bytes_equal(result->text, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS)))) {
+        login_start(self, LOGIN_RETRY_MS);
+        return;
+    }
+    LIST_FOREACH_SAFE (node, after, &self->waiting) {
+        struct client_call *call = LIST_ENTRY(node, struct client_call, node);
+        if (login_holds_back(&self->login, call))
+            call_end(call, result->status, result->local, result->text);
+    }
+}
+
+struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,
+                                       struct arena *arena)
+{
+    const struct client_result success = {.status = GRPC_OK};
+    if (!self->login.needed)
+        return success;
+    Etcdserverpb__AuthenticateRequest message;
+    struct client_request request = login_request(&self->login, &message);
+    request.timeout_ms = timeout_ms;
+    request.arena = arena;
+    struct client_result result = client_call_wait(self, &request);
+    return login_take_result(&self->login, &result) ? success : result;
+}
 
 /* ---- which endpoint --------------------------------------------------------------------- */
 
@@ -87,6 +157,8 @@ static void service(void *ctx)
     struct client *self = ctx;
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     bool any = false;
+    if (self->login.needed && !self->login.call)
+        login_start(self, 0);
     LIST_FOREACH_SAFE (node, after, &self->waiting) {
         struct client_call *call = LIST_ENTRY(node, struct client_call, node);
         if (call_serve(call, now_ms))
@@ -143,6 +215,7 @@ static void client_begin(struct client *self, struct io_loop *loop,
     const struct rpc_limits limits = limits_of(config);
     io_loop_refresh(loop);
     hub_init(&self->hub, loop, &limits, service, self);
+    login_init(&self->login, config);
     list_init(&self->waiting);
     list_init(&self->sent);
     list_init(&self->ended);
@@ -207,6 +280,7 @@ void client_free(struct client *self)
     for (struct list *node; (node = list_pop(&self->ended));)
         call_done(LIST_ENTRY(node, struct client_call, node));
     hub_done(&self->hub);
+    login_done(&self->login);
     free(self->conns);
     free(self->user_agent);
     free(self);

@@ -14,11 +14,15 @@
  * - Everything, while there is no connection: such a call waits for one.
  * - Everything that its server has surely not looked at (refused streams, GOAWAY).
  * - Reads that end Unavailable. Never writes: they might happen twice.
+ * - Everything that was refused because its token had ended, after a new login.
+ *
+ * A client with a user and a password logs in before its first call. If authentication is off it
+ * goes on without a token. If a login fails, the calls that wait for it end with its error.
  *
  * Errors keep the server's status and text as they came. `local` marks what was found here: the
  * deadline has passed, or a message is too long.
  *
- * Not there yet: TLS, users.
+ * Not there yet: TLS.
  *
  * Thread: that of its loop.  Owns: its connections and calls; the loop is the caller's.
  * Source: etcd's interface, what its own client retries (contract: grpc). */
@@ -41,10 +45,12 @@ struct client_call;
 struct client_config {
     const char *const *endpoints;
     unsigned endpoint_count;
-    const char *user_agent;        /* NULL: none */
-    uint64_t dial_timeout_ms;      /* for lookup, connecting and the server's first frame; 0: 2 s */
-    uint64_t keepalive_time_ms;    /* PING after so long without input while calls are open, 10 s at
-                                      least; 0: never */
+    const char *user, *password; /* if either is NULL or empty, the client does not log in */
+    const char *token;           /* unless NULL or empty: sent with each call in place of a login */
+    const char *user_agent;      /* NULL: none */
+    uint64_t dial_timeout_ms;    /* for lookup, connecting and the server's first frame; 0: 2 s */
+    uint64_t keepalive_time_ms;  /* PING after so long without input while calls are open, 10 s at
+                                    least; 0: never */
     uint64_t keepalive_timeout_ms; /* then the connection is given up; 0: 6 s */
     size_t send_bytes_max;         /* 0: 2 MiB */
     size_t receive_bytes_max;      /* 0: 2^31 - 1 */
@@ -118,6 +124,11 @@ void client_call_resume(struct client_call *self);
 void client_call_cancel(struct client_call *self);
 /* Runs the loop until the call is done; done may be NULL here. Not from inside a callback. */
 struct client_result client_call_wait(struct client *self, const struct client_request *request);
+
+/* Logs in now, unless there is no need, and runs the loop until that is done. This lets a program
+ * tell wrong credentials from a failed call. Not from inside a callback. */
+struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,
+                                       struct arena *arena);
 
 /* Whether etcd's clients know the text as a named error: such are shown without their code. */
 bool client_error_known(struct bytes text);

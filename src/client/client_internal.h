@@ -11,9 +11,11 @@
 #include "base/prng.h"
 #include "client/client.h"
 #include "client/endpoint_conn.h"
+#include "client/login.h"
 
 struct client {
     struct hub hub;
+    struct login login;
     struct endpoint_conn_config conn_config;
     struct endpoint_conn *conns;
     unsigned conn_count;
@@ -36,6 +38,7 @@ struct client_call {
     struct arena piece; /* of a stream: the message that is being told */
     uint64_t deadline_ms;
     uint64_t not_before_ms;
+    uint64_t token_number; /* of the token that the last attempt carried */
     unsigned attempts;
     unsigned endpoint; /* where it was sent to */
     struct rpc_client_call *rpc;

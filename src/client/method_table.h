@@ -34,6 +34,7 @@ X(maintenance_downgrade, "/etcdserverpb.Maintenance/Downgrade", etcdserverpb__do
 X(auth_enable, "/etcdserverpb.Auth/AuthEnable", etcdserverpb__auth_enable_response, false)
 X(auth_disable, "/etcdserverpb.Auth/AuthDisable", etcdserverpb__auth_disable_response, false)
 X(auth_status, "/etcdserverpb.Auth/AuthStatus", etcdserverpb__auth_status_response, true)
+X(auth_authenticate, "/etcdserverpb.Auth/Authenticate", etcdserverpb__authenticate_response, true)
 X(auth_user_add, "/etcdserverpb.Auth/UserAdd", etcdserverpb__auth_user_add_response, false)
 X(auth_user_get, "/etcdserverpb.Auth/UserGet", etcdserverpb__auth_user_get_response, true)
 X(auth_user_list, "/etcdserverpb.Auth/UserList", etcdserverpb__auth_user_list_response, true)

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "client/client_internal.h"
 
 #include <stdlib.h>
 
@@ -32,6 +33,7 @@ struct client_watch_stream {
     bool has_leader;
     bool progress; /* wanted when it opens */
     bool closing;
+    bool reopening; /* the call was cancelled to get one with a new token */
     struct list waiting, creating, live;
     struct map by_id; /* live; the key is id + 1, since ids begin at 0 */
     uint64_t retry_ms;
@@ -167,10 +169,22 @@ static void tell(struct client_watch *self, const Etcdserverpb__WatchResponse *r
     self->request.told(self->request.ctx, response);
 }
 
+/* A stream keeps the token with which it was opened, and the server checks it for each new watch.
+ */
+static bool token_refused(struct client_watch_stream *self, struct bytes reason)
+{
+    return login_note_refusal(&self->client->login, self->call->token_number, reason);
+}
+
 static void on_response(void *ctx, const ProtobufCMessage *message)
 {
     struct client_watch_stream *self = ctx;
     const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)message;
+    if (response->canceled && token_refused(self, bytes_str(response->cancel_reason))) {
+        self->reopening = true;
+        client_call_cancel(self->call);
+        return;
+    }
     self->retry_ms = 0;
     if (response->created) {
         on_created(self, response);
@@ -227,16 +241,18 @@ static void stream_open(struct client_watch_stream *self);
 static void on_done(void *ctx, const struct client_result *result)
 {
     struct client_watch_stream *self = ctx;
-    self->call = NULL;
-    self->open = false;
     if (self->closing) {
         arena_done(&self->arena);
         map_done(&self->by_id);
         free(self);
         return;
     }
+    bool needs_token = self->reopening || token_refused(self, result->text);
+    self->call = NULL;
+    self->open = false;
+    self->reopening = false;
     all_wait(self);
-    if (worth_another(self, result)) {
+    if ((needs_token && !self->client->closing) || worth_another(self, result)) {
         self->retry_ms = self->retry_ms ? self->retry_ms * 2 : RETRY_MS_MIN;
         if (self->retry_ms > RETRY_MS_MAX)
             self->retry_ms = RETRY_MS_MAX;

@@ -15,6 +15,8 @@
  *    read), or a stream that ended with what another member would say too. What ends Unavailable,
  *    Internal, or by the server's own will is begun anew, 25 ms later and then ever more slowly to
  *    1 s, for as long as it takes.
+ * 4. If the server refuses a watch because the stream's token has ended, the client logs in again
+ *    and moves all watches to a new stream.
  *
  * Thread: the client's loop.  Owns: its watches. Freed before its client.
  * Source: etcd's interface (contract: grpc, services), what its own client takes up again. */

@@ -8,6 +8,7 @@ etcdctl_deps = [client_dep, offline_dep, jsonc_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
+  'etcdctl/cmd_auth_check.c',
   'etcdctl/cmd_check_datascale.c',
   'etcdctl/cmd_check_perf.c',
   'etcdctl/cmd_cluster_health.c',
@@ -50,6 +51,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/print.c',
   'etcdctl/print_kv.c',
   'etcdctl/print_watch.c',
+  'etcdctl/prompt.c',
   'etcdctl/session.c',
   'etcdctl/snapshot_digest.c',
   'etcdctl/snapshot_output.c',

@@ -49,7 +49,7 @@ help nosuch | 0 | Unknown help topic [`nosuch`]
 --endpoints= get a | 2 | Error: etcdclient: no available endpoints
 --endpoints=https://127.0.0.1:1 get a | 2 | Error: https endpoints are not supported yet
 --cert=x get a | 128 | Error: --cert is not supported yet
---user=root get a | 128 | Error: --user is not supported yet
+auth check u watch a | 128 | Error: invalid operation: watch (use get, put or del)
 --password=x get a | 128 | Error: --password is not supported yet
 --discovery-srv=x get a | 128 | Error: --discovery-srv is not supported yet
 watch a b --prefix | 128 | Error: `range_end` and `--prefix` are mutually exclusive
@@ -91,7 +91,6 @@ SETTINGS = [
     ({"ETCDCTL_WRITE_OUT": "xml"}, "get a", 4, "unsupported output format"),
     ({"ETCDCTL_WRITE_OUT": "xml"}, "version", 0, ""),
     ({"ETCDCTL_NOSUCH": "1"}, "get", 128, "unrecognized environment variable"),
-    ({"ETCDCTL_USER": "root"}, "get a", 128, "--user is not supported yet"),
     ({"ETCDCTL_API": "2"}, "nosuch", 3, "No help topic for 'nosuch'"),
     ({"ETCDCTL_API": "2"}, "user list", 1, "user of the v2 API is not supported yet"),
     ({"ETCDCTL_API": "2"}, "--nosuch member list", 1, "flag provided but not defined: -nosuch"),

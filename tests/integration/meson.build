@@ -1,6 +1,7 @@
 # Programs against programs, on loopback. Each exits 77 (skipped) where what it compares with is
 # not installed. Debian's python3 has the client libraries.
 debian_python = find_program('/usr/bin/python3')
+subdir('login')
 integration_tests = [
   ['kv-history-1', 'kv_history.py', [etcd_exe, '--seed', '1', '--calls', '4000'], 120],
   ['lease-history', 'lease_history.py', [etcd_exe, '--seed', '1', '--calls', '3000'], 120],

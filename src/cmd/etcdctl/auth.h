@@ -34,6 +34,7 @@ int command_run_role_get(struct ctl *ctl, const void *options, struct strings ar
 int command_run_role_list(struct ctl *ctl, const void *options, struct strings args);
 int command_run_role_grant(struct ctl *ctl, const void *options, struct strings args);
 int command_run_role_revoke(struct ctl *ctl, const void *options, struct strings args);
+int command_run_auth_check(struct ctl *ctl, const void *options, struct strings args);
 int command_run_auth_enable(struct ctl *ctl, const void *options, struct strings args);
 int command_run_auth_disable(struct ctl *ctl, const void *options, struct strings args);
 int command_run_auth_status(struct ctl *ctl, const void *options, struct strings args);
@@ -41,6 +42,10 @@ int command_run_auth_status(struct ctl *ctl, const void *options, struct strings
 /* A call of those that wait without limit. */
 int auth_ask(struct ctl *ctl, const struct client_method *method, const ProtobufCMessage *message,
              const ProtobufCMessage **ret_response);
+/* The range that `key [endkey]` and the options name. Returns an exit code. */
+int permission_range(struct ctl *ctl, const struct role_permission_options *options,
+                     struct strings args, ProtobufCBinaryData *ret_key,
+                     ProtobufCBinaryData *ret_end);
 /* Asks for the role and prints it. */
 int role_show(struct ctl *ctl, const char *name);
 /* Prompts twice, without echo where stdin is a terminal. Returns an exit code. */

@@ -42,6 +42,8 @@ int command_run_defrag(struct ctl *ctl, const void *opaque, struct strings args)
     int code = endpoint_list(ctl, options, &endpoints);
     if (!code)
         code = ctl_connect(ctl, endpoints);
+    if (!code)
+        code = ctl_log_in(ctl);
     if (code)
         return code;
     for (unsigned i = 0; i < endpoints.count; i++)

@@ -59,6 +59,8 @@ int command_run_endpoint_hashkv(struct ctl *ctl, const void *opaque, struct stri
     const struct endpoint_answer *failed = NULL;
     struct endpoint_round round;
     int code = endpoint_round_begin(ctl, options, &round);
+    if (!code)
+        code = ctl_log_in(ctl);
     if (code)
         return code;
     request.revision = options->revision;

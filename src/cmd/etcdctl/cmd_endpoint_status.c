@@ -142,6 +142,8 @@ int command_run_endpoint_status(struct ctl *ctl, const void *options, struct str
     static const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     struct endpoint_round round;
     int code = endpoint_round_begin(ctl, options, &round);
+    if (!code)
+        code = ctl_log_in(ctl);
     if (code)
         return code;
     endpoint_ask_all(&round, &client_maintenance_status, &request.base);

@@ -27,8 +27,8 @@ const struct flag mirror_flags[] = {
     STRING_FLAG(O, cacert, "dest-cacert", "", "authorities to trust there (not supported yet)"),
     {"dest-insecure-transport", 0, FLAG_BOOL, "true", offsetof(O, insecure_transport),
      "accepted: connections are plain"},
-    STRING_FLAG(O, user, "dest-user", "", "name[:password] there (not supported yet)"),
-    STRING_FLAG(O, password, "dest-password", "", "password there (not supported yet)"),
+    STRING_FLAG(O, user, "dest-user", "", "name[:password] to log in to the destination with"),
+    STRING_FLAG(O, password, "dest-password", "", "password for the destination"),
     {0},
 };
 #undef O
@@ -273,8 +273,9 @@ static int check(const struct mirror_options *o)
     const struct {
         const char *name, *value;
     } later[] = {
-        {"dest-cert", o->cert}, {"dest-key", o->key},           {"dest-cacert", o->cacert},
-        {"dest-user", o->user}, {"dest-password", o->password},
+        {"dest-cert", o->cert},
+        {"dest-key", o->key},
+        {"dest-cacert", o->cacert},
     };
     if (o->no_dest_prefix && o->dest_prefix[0])
         return ctl_fail(CTL_BAD_ARGS,
@@ -302,6 +303,12 @@ int command_run_mirror(struct ctl *ctl, const void *opaque, struct strings args)
     self.dest = (struct ctl){.options = ctl->options, .loop = ctl->loop};
     arena_init(&self.dest.arena, ARENA_BYTES);
     arena_init(&self.arena, ARENA_BYTES);
+    self.dest.options.user = options->user;
+    self.dest.options.password = options->password;
+    self.dest.options.auth_jwt_token =
+        ""; /* the source's credentials never go to the destination */
+    self.dest.options.user_taken = false;
+    ctl_user_take(&self.dest, "Destination Password: ");
     code = ctl_connect(&self.dest, strings_split(args.items[0], &ctl->arena));
     io_timer_init(&self.timer, on_period, &self);
     io_loop_timer_after(ctl->loop, &self.timer, TELL_PERIOD_MS);

@@ -168,17 +168,21 @@ int command_run_role_delete(struct ctl *ctl, const void *options, struct strings
 
 /* ---- permissions ------------------------------------------------------------------------ */
 
-/* args: key [endkey]. */
-static int range_take(struct ctl *ctl, const struct role_permission_options *options,
-                      struct strings args, ProtobufCBinaryData *ret_key,
-                      ProtobufCBinaryData *ret_end)
+int permission_range(struct ctl *ctl, const struct role_permission_options *options,
+                     struct strings args, ProtobufCBinaryData *ret_key,
+                     ProtobufCBinaryData *ret_end)
 {
     const char *flag = options->prefix ? "prefix" : "from-key";
+    if (!args.items[0][0]) /* etcdctl ignores the endkey of an empty key */
+        args.count = 1;
     if (options->prefix && options->from_key && args.count == 1)
         return ctl_fail(CTL_BAD_ARGS, "--from-key and --prefix flags are mutually exclusive");
     if (args.count > 1 && (options->prefix || options->from_key))
         return ctl_fail(CTL_BAD_ARGS, "unexpected endkey argument with --%s flag", flag);
-    return key_range(ctl, args, options->prefix, options->from_key, ret_key, ret_end);
+    int code = key_range(ctl, args, options->prefix, options->from_key, ret_key, ret_end);
+    if (!code && ret_key->len == 0)
+        *ret_key = field_of_bytes(BYTES_LIT("\0"));
+    return code;
 }
 
 static int type_take(const char *name, Authpb__Permission__Type *ret_type)
@@ -208,8 +212,8 @@ int command_run_role_grant(struct ctl *ctl, const void *options, struct strings 
                         "as its argument");
     int code = type_take(args.items[1], &permission.permtype);
     if (!code)
-        code = range_take(ctl, options, (struct strings){args.items + 2, args.count - 2},
-                          &permission.key, &permission.range_end);
+        code = permission_range(ctl, options, (struct strings){args.items + 2, args.count - 2},
+                                &permission.key, &permission.range_end);
     request.name = text(ctl, args.items[0]);
     request.perm = &permission;
     if (!code)
@@ -230,8 +234,8 @@ int command_run_role_revoke(struct ctl *ctl, const void *options, struct strings
         return ctl_fail(CTL_BAD_ARGS,
                         "role revoke-permission command requires role name and key [endkey] as "
                         "its argument");
-    int code = range_take(ctl, options, (struct strings){args.items + 1, args.count - 1},
-                          &request.key, &request.range_end);
+    int code = permission_range(ctl, options, (struct strings){args.items + 1, args.count - 1},
+                                &request.key, &request.range_end);
     request.role = text(ctl, args.items[0]);
     if (!code)
         code = auth_ask(ctl, &client_auth_role_revoke_permission, &request.base, &response);
@@ -241,6 +245,8 @@ int command_run_role_revoke(struct ctl *ctl, const void *options, struct strings
         return print_done(
             ctl, response,
             ((const Etcdserverpb__AuthRoleRevokePermissionResponse *)response)->header, "");
+    request.key =
+        field_of_bytes(bytes_str(args.items[1])); /* an empty key is shown as it was typed */
     (void)fputs(request.range_end.len ? "Permission of range " : "Permission of key ", stdout);
     if (request.range_end.len)
         print_interval(request.key, request.range_end);

@@ -55,7 +55,9 @@ static const char *receive(struct saving *self)
         .pieces_pass = true,
         .ctx = self,
     };
-    int code = ctl_try(ctl, &request, &response, &error);
+    int code = ctl_connect(ctl, ctl->options.endpoints);
+    if (!code)
+        code = ctl_try(ctl, &request, &response, &error);
     if (code)
         return error ? error : "no connection";
     return self->error.code

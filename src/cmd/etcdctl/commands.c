@@ -102,6 +102,14 @@ static const struct command lease_commands[] = {
 };
 
 static const struct command auth_commands[] = {
+    {.name = "check",
+     .use = "auth check <user name> get|put|del <key> [endkey] [flags]",
+     .brief = "Says whether a user may do something, and through which roles",
+     .more = "The exit code is 0 only if the user may. The roles are judged as if authentication "
+             "were on. A watch needs the same permission as get.",
+     .flags = role_permission_flags,
+     .options_bytes = sizeof(struct role_permission_options),
+     .run = command_run_auth_check},
     {.name = "disable",
      .use = "auth disable [flags]",
      .brief = "Lets everyone do everything again",

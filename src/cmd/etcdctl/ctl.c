@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/log.h"
+#include "etcdctl/prompt.h"
 #include "version.h"
 
 #include <ctype.h>
@@ -42,9 +43,11 @@ const struct flag ctl_flags[] = {
     STRING_FLAG(O, key, "key", "", "key of the client certificate (not supported yet)"),
     STRING_FLAG(O, cacert, "cacert", "", "authorities to trust (not supported yet)"),
     STRING_FLAG(O, auth_jwt_token, "auth-jwt-token", "",
-                "token to sign in with (not supported yet)"),
-    STRING_FLAG(O, user, "user", "", "name[:password] to sign in with (not supported yet)"),
-    STRING_FLAG(O, password, "password", "", "password to sign in with (not supported yet)"),
+                "token to send in place of a user and a password"),
+    STRING_FLAG(O, user, "user", "",
+                "name[:password] to log in with; prompts for a missing password"),
+    STRING_FLAG(O, password, "password", "",
+                "password to log in with; --user is then the whole name"),
     {"discovery-srv", 'd', FLAG_STRING, "", offsetof(O, discovery_srv),
      "domain whose SRV records name the endpoints (not supported yet)"},
     STRING_FLAG(O, discovery_srv_name, "discovery-srv-name", "",
@@ -209,9 +212,6 @@ int ctl_check(struct ctl *self)
         {"cert", o->cert},
         {"key", o->key},
         {"cacert", o->cacert},
-        {"auth-jwt-token", o->auth_jwt_token},
-        {"user", o->user},
-        {"password", o->password},
         {"discovery-srv", o->discovery_srv},
         {"discovery-srv-name", o->discovery_srv_name},
     };
@@ -245,12 +245,27 @@ static int connect_fail(err e, struct strings endpoints)
     return ctl_fail(CTL_BAD_CONNECTION, "%s", err_text(e));
 }
 
+void ctl_user_take(struct ctl *self, const char *prompt)
+{
+    struct ctl_options *o = &self->options;
+    if (o->user_taken || !o->user[0] || o->password[0] || o->auth_jwt_token[0])
+        return;
+    const char *colon = strchr(o->user, ':');
+    o->password = colon ? colon + 1 : prompt_secret(&self->arena, prompt);
+    o->user = arena_copy_str(&self->arena, bytes_of(o->user, strcspn(o->user, ":")));
+    o->user_taken = true;
+}
+
 int ctl_connect(struct ctl *self, struct strings endpoints)
 {
+    ctl_user_take(self, "Password: ");
     const struct ctl_options *o = &self->options;
     const struct client_config config = {
         .endpoints = endpoints.items,
         .endpoint_count = endpoints.count,
+        .user = o->user,
+        .password = o->password,
+        .token = o->auth_jwt_token,
         .user_agent = "etcdctl/" ETCD_VERSION " coracle/" CORACLE_VERSION,
         .dial_timeout_ms = ms_of(o->dial_timeout_ns),
         .keepalive_time_ms = o->keepalive_time_ns > 0 ? ms_of(o->keepalive_time_ns) : 0,
@@ -277,9 +292,22 @@ void ctl_done(struct ctl *self)
     arena_done(&self->arena);
 }
 
+int ctl_log_in(struct ctl *self)
+{
+    uint64_t timeout_ms = ms_of(self->options.dial_timeout_ns) + ctl_timeout_ms(self);
+    struct client_result login = client_login_wait(self->client, timeout_ms, &self->arena);
+    if (login.status == GRPC_OK)
+        return CTL_OK;
+    ctl_log_failure(self, client_auth_authenticate.path, &login);
+    return ctl_fail(CTL_BAD_CONNECTION, "%s", ctl_error_text(self, &login));
+}
+
 int ctl_client(struct ctl *self)
 {
-    return self->client ? CTL_OK : ctl_connect(self, self->options.endpoints);
+    if (self->client)
+        return CTL_OK;
+    int code = ctl_connect(self, self->options.endpoints);
+    return code ? code : ctl_log_in(self);
 }
 
 int ctl_try(struct ctl *self, const struct client_request *request,

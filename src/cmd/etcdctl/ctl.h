@@ -35,6 +35,7 @@ struct ctl_options {
     int64_t request_bytes_max, receive_bytes_max;
     bool insecure_transport, insecure_discovery, insecure_skip_tls_verify;
     const char *cert, *key, *cacert, *auth_jwt_token, *user, *password;
+    bool user_taken; /* see ctl_user_take */
     const char *discovery_srv, *discovery_srv_name;
 };
 
@@ -59,6 +60,8 @@ int ctl_environment(struct ctl *self);
 int ctl_check(struct ctl *self);
 /* The format alone: for what asks no server. */
 int ctl_format_take(struct ctl *self);
+/* Splits --user NAME:PASSWORD, or asks for the password if there is none. Acts only once. */
+void ctl_user_take(struct ctl *self, const char *prompt);
 /* Makes the client, of these endpoints. Connects nothing yet. */
 int ctl_connect(struct ctl *self, struct strings endpoints);
 /* What the process ends with need not wait for a name server: then nothing is given back. */
@@ -80,7 +83,9 @@ int ctl_request(struct ctl *self, const struct client_request *request,
  * Returns CTL_OK, CTL_ERROR, or what a client that cannot be made ends with (has said it). */
 int ctl_try(struct ctl *self, const struct client_request *request,
             const ProtobufCMessage **ret_response, const char **ret_error);
-/* Makes the client where there is none yet. */
+/* Logs in now. Otherwise the first call does, and a wrong password is that call's error. */
+int ctl_log_in(struct ctl *self);
+/* Makes the client and logs in, unless there is a client already. */
 int ctl_client(struct ctl *self);
 /* What etcdctl says of a failed call. */
 const char *ctl_error_text(struct ctl *self, const struct client_result *result);
