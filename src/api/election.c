@@ -153,7 +153,7 @@ static unsigned leader_parts(const struct request *request, int64_t revision, st
     ret_parts[1] = kv;
     return 2;
 }
-#define LEADER_HEAD_BYTES (WIRE_HEADER_FIELD_BYTES_MAX + 1 + WIRE_VARINT_BYTES_MAX)
+#define LEADER_HEAD_BYTES (WIRE_HEADER_FIELD_BYTES_MAX + 1 + VARINT_BYTES_MAX)
 
 static void leader_found(struct request *request, uint64_t seq)
 {

@@ -36,7 +36,7 @@ static size_t put_header(const struct request *request, int64_t revision,
 /* GrantResponse and the like: header, id, time. */
 static void answer_lease(struct request *request, int64_t revision, int64_t id, int64_t ttl_s)
 {
-    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 2 * (1 + WIRE_VARINT_BYTES_MAX)];
+    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 2 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = bytes + put_header(request, revision, bytes);
     at = wire_put_varint_field(at, 2, (uint64_t)id);
     at = wire_put_varint_field(at, 3, (uint64_t)ttl_s);
@@ -125,7 +125,7 @@ static void keep_alive_done(struct request *request, const struct replica_reply 
         request_fail(request, reply->result.error);
         return;
     }
-    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 2 * (1 + WIRE_VARINT_BYTES_MAX)];
+    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 2 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = bytes + put_header(request, self->revision, bytes);
     at = wire_put_varint_field(at, 2, (uint64_t)self->lease_id);
     at = wire_put_varint_field(at, 3, (uint64_t)reply->lease.ttl_s);
@@ -226,11 +226,11 @@ static void list_send(struct request *request)
 static void put_key(struct buf *out, const struct lease_keys *at)
 {
     size_t len = lease_keys_bytes(at);
-    err e = buf_reserve(out, 2 * WIRE_VARINT_BYTES_MAX + LEASE_KEY_BYTES + len);
+    err e = buf_reserve(out, 2 * VARINT_BYTES_MAX + LEASE_KEY_BYTES + len);
     CHECK(err_ok(e));
     /* The key is written behind its lease: to where only the key will count. */
     uint8_t *begin = out->data + out->len;
-    uint8_t *room = begin + 2 * WIRE_VARINT_BYTES_MAX;
+    uint8_t *room = begin + 2 * VARINT_BYTES_MAX;
     struct bytes key = lease_keys_key(at, room);
     uint8_t *end = wire_put_prefix(begin, 5, len);
     memmove(end, key.data, key.len);
@@ -273,7 +273,7 @@ static void keys_begin(struct request *request, const struct replica_reply *repl
 
 static void put_times(struct lease_list *self)
 {
-    err e = buf_reserve(&self->body, 3 * (1 + WIRE_VARINT_BYTES_MAX));
+    err e = buf_reserve(&self->body, 3 * (1 + VARINT_BYTES_MAX));
     CHECK(err_ok(e));
     uint8_t *at = self->body.data;
     at = wire_put_varint_field(at, 2, (uint64_t)self->lease_id);
@@ -309,7 +309,7 @@ static void lease_time_to_live(struct request *request, const ProtobufCMessage *
 
 static void put_status(struct buf *out, int64_t id)
 {
-    err e = buf_reserve(out, 2 + 1 + WIRE_VARINT_BYTES_MAX);
+    err e = buf_reserve(out, 2 + 1 + VARINT_BYTES_MAX);
     CHECK(err_ok(e));
     uint8_t *at = out->data + out->len;
     at = wire_put_prefix(at, 2, wire_varint_field_size(1, (uint64_t)id));

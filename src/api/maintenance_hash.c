@@ -42,7 +42,7 @@ static void hash_answer(struct request *request)
     const struct mvcc_hash *hash = &self->job.hash;
     struct wire_header header =
         request_header(request, front_view(request->front), self->job.revision);
-    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 3 * (1 + WIRE_VARINT_BYTES_MAX)];
+    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 3 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = wire_put_header_field(bytes, &header);
     at = wire_put_varint_field(at, 2, hash->hash);
     if (self->is_kv) {

@@ -213,7 +213,7 @@ static bool make_place(struct snapshots *all)
 
 static void send_message(struct snapshot_call *self, struct bytes blob)
 {
-    uint8_t head[1 + WIRE_VARINT_BYTES_MAX + 16], tail[16];
+    uint8_t head[1 + VARINT_BYTES_MAX + 16], tail[16];
     struct bytes version = bytes_str(snapshot_source_version(self->source));
     uint8_t *at = wire_put_varint_field(head, 2, self->remaining);
     at = wire_put_prefix(at, 3, blob.len);

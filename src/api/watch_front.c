@@ -129,7 +129,7 @@ static uint64_t watch_leader(struct watch_front *self, const struct replica_view
     uint64_t limit_ms = LEADERLESS_TIMEOUTS * self->front->config.election_timeout_ms;
     uint64_t now_ms = io_loop_now_ms(self->front->config.loop);
     if (view->leader_id || !view->leaderless_since_ms)
-        return IO_WHEEL_NEVER;
+        return WHEEL_NEVER;
     if (now_ms < view->leaderless_since_ms + limit_ms)
         return view->leaderless_since_ms + limit_ms;
     end_leaderless(self);

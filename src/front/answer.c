@@ -89,7 +89,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
     struct bytes blob;
     TRY(shown_blob(self, walk, view, shown, offset, slice, &blob));
     uint8_t frame[2 * FRAME_BYTES_MAX];
-    uint8_t numbers[6 * (1 + WIRE_VARINT_BYTES_MAX)];
+    uint8_t numbers[6 * (1 + VARINT_BYTES_MAX)];
     struct bytes runs[3] = {BYTES_NONE, blob, BYTES_NONE};
     uint8_t *end;
     if (walk->options.keys_only) {

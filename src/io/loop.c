@@ -36,7 +36,7 @@ struct io_loop {
     int wake_fd;      /* an eventfd */
     struct mailbox tasks;
     struct list stages;
-    struct io_wheel wheel;
+    struct wheel wheel;
     struct signal_watch *signals;
     uint64_t now_ns;
     uint64_t timer_at_ms; /* what `timer` is set to */
@@ -113,8 +113,8 @@ err io_loop_new(struct io_loop **ret_loop)
     atomic_init(&self->state, AWAKE);
     atomic_init(&self->stopping, false);
     io_loop_refresh(self);
-    io_wheel_init(&self->wheel, io_loop_now_ms(self));
-    self->timer_at_ms = IO_WHEEL_NEVER;
+    wheel_init(&self->wheel, io_loop_now_ms(self));
+    self->timer_at_ms = WHEEL_NEVER;
     *ret_loop = self;
     return OK;
 }
@@ -147,7 +147,7 @@ static void deadlines_fire(struct io_loop *self)
 {
     uint64_t now_ms = io_loop_now_ms(self);
     for (unsigned i = 0; i < FIRE_MAX; i++) {
-        struct io_deadline *deadline = io_wheel_take(&self->wheel, now_ms);
+        struct wheel_deadline *deadline = wheel_take(&self->wheel, now_ms);
         if (!deadline)
             return;
         struct io_timer *timer = LIST_ENTRY(deadline, struct io_timer, deadline);
@@ -184,8 +184,8 @@ static void wait_arrange(struct io_loop *self)
         return;
     }
     CHECK(uv_idle_stop(&self->idle) == 0);
-    uint64_t at_ms = io_wheel_next_ms(&self->wheel);
-    if (at_ms == IO_WHEEL_NEVER) {
+    uint64_t at_ms = wheel_next_ms(&self->wheel);
+    if (at_ms == WHEEL_NEVER) {
         CHECK(uv_timer_stop(&self->timer) == 0);
         return;
     }
@@ -292,24 +292,24 @@ void io_loop_stage_remove(struct io_loop *self, struct io_stage *stage)
 
 void io_timer_init(struct io_timer *self, void (*fire)(void *ctx), void *ctx)
 {
-    io_deadline_init(&self->deadline);
+    wheel_deadline_init(&self->deadline);
     self->fire = fire;
     self->ctx = ctx;
 }
 
 void io_loop_timer_at(struct io_loop *self, struct io_timer *timer, uint64_t at_ms)
 {
-    io_wheel_set(&self->wheel, &timer->deadline, at_ms);
+    wheel_set(&self->wheel, &timer->deadline, at_ms);
 }
 
 void io_loop_timer_after(struct io_loop *self, struct io_timer *timer, uint64_t delay_ms)
 {
-    io_wheel_set(&self->wheel, &timer->deadline, io_loop_now_ms(self) + delay_ms);
+    wheel_set(&self->wheel, &timer->deadline, io_loop_now_ms(self) + delay_ms);
 }
 
 void io_loop_timer_stop(struct io_loop *self, struct io_timer *timer)
 {
-    io_wheel_cancel(&self->wheel, &timer->deadline);
+    wheel_cancel(&self->wheel, &timer->deadline);
 }
 
 void io_loop_post(struct io_loop *self, struct io_task *task)

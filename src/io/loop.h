@@ -19,7 +19,7 @@
 #include "base/err.h"
 #include "base/list.h"
 #include "base/mailbox.h"
-#include "io/wheel.h"
+#include "base/wheel.h"
 
 #include <stdint.h>
 
@@ -60,7 +60,7 @@ void io_loop_stage_remove(struct io_loop *self, struct io_stage *stage);
 
 /* Called in a pass when its time has come; it may arm itself again, or free its object. */
 struct io_timer {
-    struct io_deadline deadline;
+    struct wheel_deadline deadline;
     void (*fire)(void *ctx);
     void *ctx;
 };

@@ -1,8 +1,8 @@
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/varint.h"
 #include "mvcc/checkpoint.h"
 #include "mvcc/checkpoint_format.h"
-#include "mvcc/varint.h"
 
 #include <stdlib.h>
 

@@ -1,9 +1,9 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/varint.h"
 #include "mvcc/checkpoint.h"
 #include "mvcc/checkpoint_format.h"
-#include "mvcc/varint.h"
 
 static void put(struct buf *out, struct bytes what)
 {
@@ -13,7 +13,7 @@ static void put(struct buf *out, struct bytes what)
 static void put_varint(struct buf *out, uint64_t v)
 {
     uint8_t bytes[VARINT_BYTES_MAX];
-    put(out, bytes_of(bytes, varint_put(bytes, v)));
+    put(out, bytes_of(bytes, (size_t)(varint_put(bytes, v) - bytes)));
 }
 
 static void put_le64(struct buf *out, uint64_t v)

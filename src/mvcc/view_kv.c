@@ -1,46 +1,20 @@
 /* mvccpb.KeyValue, by hand: the one message that is made for each put and looked at for each old
  * revision. Field numbers: etcd's interface, table of messages. */
 #include "base/check.h"
+#include "base/varint.h"
 #include "mvcc/view.h"
 
 enum kv_field { KV_KEY = 1, KV_CREATE, KV_MOD, KV_VERSION, KV_VALUE, KV_LEASE };
 enum kv_wire { KV_VARINT = 0, KV_FIXED64 = 1, KV_LENGTH = 2, KV_FIXED32 = 5 };
 
-static size_t varint_bytes(uint64_t v)
-{
-    return (size_t)(63 - __builtin_clzll(v | 1)) / 7 + 1;
-}
-
-static uint8_t *varint_put(uint8_t *out, uint64_t v)
-{
-    for (; v >= 0x80; v >>= 7)
-        *out++ = (uint8_t)(v | 0x80);
-    *out++ = (uint8_t)v;
-    return out;
-}
-
-static bool varint_get(struct bytes *at, uint64_t *ret_v)
-{
-    uint64_t v = 0;
-    for (unsigned i = 0; i < at->len && i < 10; i++) {
-        v |= (uint64_t)(at->data[i] & 0x7f) << (7 * i);
-        if (at->data[i] < 0x80) {
-            *at = bytes_skip(*at, i + 1);
-            *ret_v = v;
-            return true;
-        }
-    }
-    return false;
-}
-
 static size_t bytes_field_bytes(struct bytes value)
 {
-    return value.len ? 1 + varint_bytes(value.len) + value.len : 0;
+    return value.len ? 1 + varint_size(value.len) + value.len : 0;
 }
 
 static size_t int_field_bytes(int64_t value)
 {
-    return value ? 1 + varint_bytes((uint64_t)value) : 0;
+    return value ? 1 + varint_size((uint64_t)value) : 0;
 }
 
 size_t mvcc_kv_bytes(const struct mvcc_kv *self)
@@ -84,11 +58,11 @@ static bool kv_field_get(struct mvcc_kv *kv, uint64_t tag, struct bytes *at)
     uint64_t v = 0;
     switch ((enum kv_wire)(tag & 7)) {
     case KV_VARINT:
-        if (!varint_get(at, &v))
+        if (!varint_take_wrapping(at, &v))
             return false;
         break;
     case KV_LENGTH:
-        if (!varint_get(at, &v) || v > at->len)
+        if (!varint_take_wrapping(at, &v) || v > at->len)
             return false;
         if (tag >> 3 == KV_KEY)
             kv->key = bytes_of(at->data, v);
@@ -130,7 +104,7 @@ err mvcc_kv_decode(struct bytes blob, struct mvcc_kv *ret_kv)
     struct mvcc_kv kv = {0};
     while (blob.len > 0) {
         uint64_t tag;
-        if (!varint_get(&blob, &tag) || tag >> 3 == 0 || !kv_field_get(&kv, tag, &blob))
+        if (!varint_take_wrapping(&blob, &tag) || tag >> 3 == 0 || !kv_field_get(&kv, tag, &blob))
             return ERR_CORRUPT;
     }
     *ret_kv = kv;

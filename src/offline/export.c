@@ -164,9 +164,9 @@ static err snap_bytes(struct exporting *self, struct buf *out)
                                            .conf_state = self->boot.start.conf,
                                            .data = buf_bytes(&members)};
     TRY(raft_codec_snapshot_encode(&snapshot, &data));
-    uint8_t head[2 * (1 + WIRE_VARINT_BYTES_MAX)];
+    uint8_t head[2 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = wire_put_tag(head, 1, WIRE_VARINT);
-    at = wire_put_varint(at, crc32c(0, buf_bytes(&data)));
+    at = varint_put(at, crc32c(0, buf_bytes(&data)));
     at = wire_put_prefix(at, 2, data.len);
     TRY(buf_append(out, bytes_of(head, (size_t)(at - head))));
     return buf_append(out, buf_bytes(&data));

@@ -105,7 +105,7 @@ static void send_question(struct line *self)
     struct peers *peers = self->leases->peers;
     const struct replica_lease_forward *what = &self->question->what;
     struct http_header headers[REQUEST_HEADERS_MAX];
-    uint8_t ask[1 + WIRE_VARINT_BYTES_MAX];
+    uint8_t ask[1 + VARINT_BYTES_MAX];
     uint8_t wrapped[sizeof(ask) + 2];
     bool alive = what->kind == LEASE_KEEP_ALIVE;
     struct bytes body =
@@ -414,7 +414,7 @@ static void serve_time_left(struct peers *peers, const struct lease_served *self
 static void serve_alive(struct peers *peers, const struct lease_served *self,
                         const struct replica_lease_answer *answer)
 {
-    uint8_t body[2 * (1 + WIRE_VARINT_BYTES_MAX)];
+    uint8_t body[2 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = wire_put_varint_field(body, 2, (uint64_t)self->lease_id);
     at = wire_put_varint_field(at, 3, (uint64_t)answer->ttl_s);
     peer_serve_body(peers, self->served.exchange, 200, PROTOBUF,

@@ -4,6 +4,8 @@
  * Varint fields are always written, zero or not; empty contexts are left out. */
 #include "raft/conf_codec.h"
 
+#include "base/varint.h"
+
 enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 
 struct field {
@@ -15,17 +17,7 @@ struct field {
 
 static err take_varint(struct bytes *at, uint64_t *ret_value)
 {
-    uint64_t value = 0;
-    for (unsigned i = 0; i < 10 && i < at->len; i++) {
-        uint8_t b = at->data[i];
-        value |= (uint64_t)(b & 0x7f) << (7 * i);
-        if (b < 0x80) {
-            *at = bytes_skip(*at, i + 1);
-            *ret_value = value;
-            return OK;
-        }
-    }
-    return ERR_SYNTAX;
+    return varint_take_wrapping(at, ret_value) ? OK : ERR_SYNTAX;
 }
 
 static err take_run(struct bytes *at, uint64_t n, struct bytes *ret_run)
@@ -149,13 +141,8 @@ err raft_conf_change_decode(enum raft_entry_type type, struct bytes data,
 
 static err put_varint(struct buf *buf, uint64_t value)
 {
-    uint8_t raw[10];
-    size_t n = 0;
-    while (value >= 0x80) {
-        raw[n++] = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    raw[n++] = (uint8_t)value;
+    uint8_t raw[VARINT_BYTES_MAX];
+    size_t n = (size_t)(varint_put(raw, value) - raw);
     return buf_append(buf, bytes_of(raw, n));
 }
 

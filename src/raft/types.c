@@ -1,5 +1,7 @@
 #include "raft/types.h"
 
+#include "base/varint.h"
+
 #include <stdlib.h>
 
 struct heap_blob {
@@ -26,20 +28,12 @@ struct raft_blob *raft_blob_copy(struct bytes data, struct bytes *ret_copy)
     return &self->blob;
 }
 
-static uint64_t varint_bytes(uint64_t value)
-{
-    uint64_t n = 1;
-    while (value >>= 7)
-        n++;
-    return n;
-}
-
 uint64_t raft_entry_bytes(const struct raft_entry *self)
 {
-    uint64_t n = 3 + varint_bytes((uint64_t)self->type) + varint_bytes(self->term) +
-                 varint_bytes(self->index);
+    uint64_t n =
+        3 + varint_size((uint64_t)self->type) + varint_size(self->term) + varint_size(self->index);
     if (self->data.len > 0)
-        n += 1 + varint_bytes(self->data.len) + self->data.len;
+        n += 1 + varint_size(self->data.len) + self->data.len;
     return n;
 }
 

@@ -143,7 +143,7 @@ static void end_local(struct rpc_call *self)
     self->stream.awaits_message = false;
     if (self->stream.inbox.data) /* it goes with the next delivery */
         h2_stream_work(&self->stream);
-    wheel_clear(&self->conn->pool->wheel, &self->deadline);
+    pool_timer_clear(self->conn->pool, &self->deadline);
 }
 
 static void finish_trailers_only(struct rpc_call *self, struct bytes http_status, bool accepts)
@@ -386,7 +386,7 @@ void *rpc_call_take_message(struct rpc_call *self, struct bytes *ret_message)
 
 /* ---- the head --------------------------------------------------------------------------- */
 
-static void deadline_fire(struct wheel_timer *timer)
+static void deadline_fire(struct pool_timer *timer)
 {
     struct rpc_call *self = LIST_ENTRY(timer, struct rpc_call, deadline);
     if (self->over)
@@ -423,8 +423,8 @@ static bool judge_timeout(struct rpc_call *self)
     /* The clock shows whole milliseconds, rounded down: without the one more, the call would end
      * before its client's own time is over, which takes that for somebody's wish to cancel it. */
     self->deadline_ms = pool_now_ms(self->conn->pool) + timeout_ms + 1;
-    wheel_timer_init(&self->deadline, deadline_fire);
-    wheel_set(&self->conn->pool->wheel, &self->deadline, self->deadline_ms);
+    pool_timer_init(&self->deadline, deadline_fire);
+    pool_timer_set(self->conn->pool, &self->deadline, self->deadline_ms);
     return true;
 }
 
@@ -522,7 +522,7 @@ void call_free(struct rpc_call *self)
                                                    NULL);
     call_unreserve(self, false);
     list_remove(&self->held);
-    wheel_clear(&pool->wheel, &self->deadline);
+    pool_timer_clear(pool, &self->deadline);
     for (unsigned i = 0; i < HEAD_COUNT; i++) {
         if (self->head[i])
             nghttp2_rcbuf_decref(self->head[i]);

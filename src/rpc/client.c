@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 
-static void timer_fire(struct wheel_timer *timer);
+static void timer_fire(struct pool_timer *timer);
 
 static struct bytes keep(struct rpc_pool *pool, struct bytes what)
 {
@@ -28,7 +28,7 @@ struct rpc_client *rpc_client_new(struct rpc_pool *pool, const struct rpc_client
     self->last_read_ms = pool_now_ms(pool);
     out_init(&self->out, pool);
     h2_link_init(&self->link, pool, &self->out, NULL);
-    wheel_timer_init(&self->timer, timer_fire);
+    pool_timer_init(&self->timer, timer_fire);
     pool->connection_count++;
     if (self->protocol == RPC_CLIENT_HTTP2)
         h2_client_new(self);
@@ -50,7 +50,7 @@ void rpc_client_free(struct rpc_client *self)
     else
         h1_client_free(self);
     CHECK(self->open_count == 0);
-    wheel_clear(&pool->wheel, &self->timer);
+    pool_timer_clear(pool, &self->timer);
     out_done(&self->out);
     pool_release(pool, (void *)(uintptr_t)self->authority.data);
     pool_release(pool, (void *)(uintptr_t)self->user_agent.data);
@@ -78,9 +78,9 @@ void client_timer_by(struct rpc_client *self, uint64_t due_ms)
 {
     if (due_ms == UINT64_MAX)
         return;
-    if (wheel_timer_armed(&self->timer) && self->timer.due_ms <= due_ms)
+    if (self->timer.deadline.armed && self->timer.deadline.at_ms <= due_ms)
         return;
-    wheel_set(&self->link.pool->wheel, &self->timer, due_ms);
+    pool_timer_set(self->link.pool, &self->timer, due_ms);
 }
 
 static uint64_t due_ms(const struct rpc_client *self)
@@ -94,7 +94,7 @@ static uint64_t due_ms(const struct rpc_client *self)
     return self->ping_interval_ms ? self->last_read_ms + self->ping_interval_ms : UINT64_MAX;
 }
 
-static void timer_fire(struct wheel_timer *timer)
+static void timer_fire(struct pool_timer *timer)
 {
     struct rpc_client *self = LIST_ENTRY(timer, struct rpc_client, timer);
     uint64_t now_ms = pool_now_ms(self->link.pool);

@@ -16,7 +16,7 @@ struct rpc_client {
     bool tls;
     struct bytes authority, user_agent; /* pool memory */
     uint64_t ping_interval_ms, ping_timeout_ms, read_timeout_ms;
-    struct wheel_timer timer;
+    struct pool_timer timer;
     uint64_t last_read_ms;
     uint64_t ping_sent_ms; /* 0: none */
     struct h1_client *h1;

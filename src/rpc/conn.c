@@ -15,7 +15,7 @@ static uint64_t closing_due_ms(const struct rpc_conn *self)
                                          : CLOSING_TIMEOUT_MS);
 }
 
-static void timer_fire(struct wheel_timer *timer);
+static void timer_fire(struct pool_timer *timer);
 
 struct rpc_conn *rpc_conn_new(struct rpc_pool *pool, enum rpc_transport transport,
                               const struct rpc_handler *handler, void *ctx)
@@ -27,7 +27,7 @@ struct rpc_conn *rpc_conn_new(struct rpc_pool *pool, enum rpc_transport transpor
     self->transport = transport;
     self->born_ms = self->last_read_ms = pool_now_ms(pool);
     out_init(&self->out, pool);
-    wheel_timer_init(&self->timer, timer_fire);
+    pool_timer_init(&self->timer, timer_fire);
     conn_timer_by(self, self->born_ms + pool->limits.preface_timeout_ms);
     pool->connection_count++;
     return self;
@@ -45,7 +45,7 @@ void rpc_conn_free(struct rpc_conn *self)
     if (self->h1)
         h1_server_free(self->h1);
     CHECK(self->open_count == 0);
-    wheel_clear(&self->pool->wheel, &self->timer);
+    pool_timer_clear(self->pool, &self->timer);
     out_done(&self->out);
     self->pool->connection_count--;
     pool_release(self->pool, self);
@@ -81,9 +81,9 @@ void conn_timer_by(struct rpc_conn *self, uint64_t due_ms)
 {
     if (due_ms == UINT64_MAX)
         return;
-    if (wheel_timer_armed(&self->timer) && self->timer.due_ms <= due_ms)
+    if (self->timer.deadline.armed && self->timer.deadline.at_ms <= due_ms)
         return;
-    wheel_set(&self->pool->wheel, &self->timer, due_ms);
+    pool_timer_set(self->pool, &self->timer, due_ms);
 }
 
 static uint64_t due_ms(const struct rpc_conn *self)
@@ -101,7 +101,7 @@ static uint64_t due_ms(const struct rpc_conn *self)
     }
 }
 
-static void timer_fire(struct wheel_timer *timer)
+static void timer_fire(struct pool_timer *timer)
 {
     struct rpc_conn *self = LIST_ENTRY(timer, struct rpc_conn, timer);
     uint64_t now_ms = pool_now_ms(self->pool);

@@ -26,7 +26,7 @@ struct rpc_conn {
     enum rpc_transport transport;
     enum conn_protocol protocol;
     struct out out;
-    struct wheel_timer timer;
+    struct pool_timer timer;
     uint64_t born_ms;
     uint64_t last_read_ms;
     uint64_t closing_since_ms;
@@ -85,7 +85,7 @@ struct rpc_call {
     unsigned field_count, field_cap;
     size_t head_list_bytes; /* as limits count them */
     struct bytes service, method;
-    struct wheel_timer deadline;
+    struct pool_timer deadline;
     uint64_t deadline_ms;
     void *data;
     enum rpc_cancel cancel_why;

@@ -15,7 +15,7 @@ struct http_fetch {
     struct rpc_client *client;
     const struct http_fetch_handler *handler;
     void *ctx;
-    struct wheel_timer deadline;
+    struct pool_timer deadline;
     struct buf body;             /* collected */
     uint64_t length, length_put; /* of the request's body */
     unsigned status;
@@ -45,13 +45,13 @@ static void end(struct http_fetch *self, err result, bool keep)
         return;
     self->over = true;
     self->result = result;
-    wheel_clear(&self->client->link.pool->wheel, &self->deadline);
+    pool_timer_clear(self->client->link.pool, &self->deadline);
     if (!keep)
         self->client->closing = self->client->failed = true;
     client_touch(self->client);
 }
 
-static void deadline_fire(struct wheel_timer *timer)
+static void deadline_fire(struct pool_timer *timer)
 {
     end(LIST_ENTRY(timer, struct http_fetch, deadline), ERR_TIMED_OUT, false);
 }
@@ -64,7 +64,7 @@ static void say_closed(struct h1_client *self)
         return;
     self->fetch = NULL;
     client->open_count--;
-    wheel_clear(&client->link.pool->wheel, &fetch->deadline);
+    pool_timer_clear(client->link.pool, &fetch->deadline);
     if (err_ok(fetch->result) && fetch->collect && fetch->handler->body)
         fetch->handler->body(fetch->ctx, fetch, buf_bytes(&fetch->body));
     if (fetch->handler->closed)
@@ -290,9 +290,9 @@ err http_fetch_start(struct rpc_client *client, const struct http_fetch_start *s
     self->length = start->body_length ? start->body_length : start->body.len;
     self->chunked = self->length == HTTP_LENGTH_UNKNOWN;
     self->head_request = bytes_equal(start->method, BYTES_LIT("HEAD"));
-    wheel_timer_init(&self->deadline, deadline_fire);
+    pool_timer_init(&self->deadline, deadline_fire);
     if (start->timeout_ms != UINT64_MAX)
-        wheel_set(&pool->wheel, &self->deadline, pool_now_ms(pool) + start->timeout_ms);
+        pool_timer_set(pool, &self->deadline, pool_now_ms(pool) + start->timeout_ms);
     client->h1->fetch = self;
     client->open_count++;
     client->last_read_ms = pool_now_ms(pool);

@@ -14,7 +14,7 @@ struct rpc_client_call {
     struct rpc_client *client;
     const struct rpc_client_call_handler *handler;
     void *ctx;
-    struct wheel_timer deadline;
+    struct pool_timer deadline;
     size_t head_bytes;
     unsigned http_status;
     nghttp2_rcbuf *text; /* grpc-message, encoded */
@@ -40,7 +40,7 @@ static void end(struct rpc_client_call *self, enum grpc_status status, const cha
     self->status = status;
     self->reason = reason;
     self->stream.discard = true;
-    wheel_clear(&self->stream.link->pool->wheel, &self->deadline);
+    pool_timer_clear(self->stream.link->pool, &self->deadline);
     h2_stream_work(&self->stream);
     client_touch(self->client);
 }
@@ -53,7 +53,7 @@ static void end_and_reset(struct rpc_client_call *self, enum grpc_status status,
         h2_stream_reset(&self->stream, NGHTTP2_CANCEL);
 }
 
-static void deadline_fire(struct wheel_timer *timer)
+static void deadline_fire(struct pool_timer *timer)
 {
     struct rpc_client_call *self = LIST_ENTRY(timer, struct rpc_client_call, deadline);
     end_and_reset(self, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
@@ -90,7 +90,7 @@ static void call_free(struct rpc_client_call *self)
     struct rpc_client *client = self->client;
     if (!self->stream.closed)
         (void)nghttp2_session_set_stream_user_data(client->link.session, self->stream.id, NULL);
-    wheel_clear(&client->link.pool->wheel, &self->deadline);
+    pool_timer_clear(client->link.pool, &self->deadline);
     if (self->text)
         nghttp2_rcbuf_decref(self->text);
     h2_stream_done(&self->stream);
@@ -402,9 +402,9 @@ err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_sta
     self->client = client;
     self->handler = handler;
     self->ctx = ctx;
-    wheel_timer_init(&self->deadline, deadline_fire);
+    pool_timer_init(&self->deadline, deadline_fire);
     if (start->timeout_ms != UINT64_MAX)
-        wheel_set(&pool->wheel, &self->deadline, pool_now_ms(pool) + start->timeout_ms);
+        pool_timer_set(pool, &self->deadline, pool_now_ms(pool) + start->timeout_ms);
     client->open_count++;
     if (client->open_count == 1)
         client->last_read_ms = pool_now_ms(pool);

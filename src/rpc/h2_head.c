@@ -125,7 +125,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     call->kind = H2_CALL;
     call->conn = conn;
     call->deadline_ms = UINT64_MAX;
-    list_init(&call->deadline.node);
+    pool_timer_init(&call->deadline, NULL);
     list_init(&call->held);
     call->stream.awaits_message = true;
     h2_stream_count_arriving(&call->stream);

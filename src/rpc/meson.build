@@ -18,7 +18,6 @@ rpc_src = files(
   'out.c',
   'outbox.c',
   'pool.c',
-  'wheel.c',
 )
 rpc_lib = static_library('rpc', rpc_src, dependencies: rpc_deps + [rpc_inc])
 rpc_dep = declare_dependency(link_with: rpc_lib, dependencies: rpc_deps + [rpc_inc])

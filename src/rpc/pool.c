@@ -194,10 +194,32 @@ void rpc_pool_set_now(struct rpc_pool *self, uint64_t now_ms)
     pool_set_now(self, now_ms);
 }
 
+void pool_timer_init(struct pool_timer *timer, void (*fire)(struct pool_timer *self))
+{
+    wheel_deadline_init(&timer->deadline);
+    timer->fire = fire;
+}
+
+void pool_timer_set(struct rpc_pool *self, struct pool_timer *timer, uint64_t due_ms)
+{
+    /* Always in the wheel's future, or a timer that sets itself again could make a tick endless. */
+    uint64_t earliest_ms = self->wheel.now_ms + 1;
+    wheel_set(&self->wheel, &timer->deadline, due_ms > earliest_ms ? due_ms : earliest_ms);
+}
+
+void pool_timer_clear(struct rpc_pool *self, struct pool_timer *timer)
+{
+    wheel_cancel(&self->wheel, &timer->deadline);
+}
+
 void rpc_pool_tick(struct rpc_pool *self, uint64_t now_ms)
 {
     pool_set_now(self, now_ms);
-    wheel_advance(&self->wheel, self->now_ms);
+    struct wheel_deadline *deadline;
+    while ((deadline = wheel_take(&self->wheel, self->now_ms))) {
+        struct pool_timer *timer = LIST_ENTRY(deadline, struct pool_timer, deadline);
+        timer->fire(timer);
+    }
 }
 
 uint64_t rpc_pool_next_ms(const struct rpc_pool *self)

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "base/list.h"
+#include "base/wheel.h"
 #include "rpc/pool.h"
-#include "rpc/wheel.h"
 
 #include <libdeflate.h>
 #include <nghttp2/nghttp2.h>
@@ -70,3 +70,15 @@ uint8_t *pool_scratch(struct rpc_pool *self);
 /* Fills in a session's callbacks (h2_server.c, h2_client.c). */
 void h2_server_callbacks(nghttp2_session_callbacks *callbacks);
 void h2_client_callbacks(nghttp2_session_callbacks *callbacks);
+
+/* A deadline of a connection or call. rpc_pool_tick fires it. */
+struct pool_timer {
+    struct wheel_deadline deadline;
+    void (*fire)(struct pool_timer *self); /* may set or clear any timer */
+};
+
+void pool_timer_init(struct pool_timer *timer, void (*fire)(struct pool_timer *self));
+/* Arms the timer, or moves it to another time. */
+void pool_timer_set(struct rpc_pool *self, struct pool_timer *timer, uint64_t due_ms);
+/* Harmless if the timer is not armed. */
+void pool_timer_clear(struct rpc_pool *self, struct pool_timer *timer);

@@ -60,8 +60,8 @@ err founding_entries(const struct membership *members, struct arena *arena,
 /* Both fields always there. */
 struct bytes founding_metadata(uint64_t member_id, uint64_t cluster_id, struct arena *arena)
 {
-    uint8_t *bytes = arena_alloc_bytes(arena, (size_t)2 * (1 + WIRE_VARINT_BYTES_MAX));
-    uint8_t *at = wire_put_varint(wire_put_tag(bytes, 1, WIRE_VARINT), member_id);
-    at = wire_put_varint(wire_put_tag(at, 2, WIRE_VARINT), cluster_id);
+    uint8_t *bytes = arena_alloc_bytes(arena, (size_t)2 * (1 + VARINT_BYTES_MAX));
+    uint8_t *at = varint_put(wire_put_tag(bytes, 1, WIRE_VARINT), member_id);
+    at = varint_put(wire_put_tag(at, 2, WIRE_VARINT), cluster_id);
     return bytes_of(bytes, (size_t)(at - bytes));
 }

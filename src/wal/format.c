@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
-#include "wal/varint.h"
+#include "base/varint.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/varint.h"
 #include "wal/raft_codec.h"
-#include "wal/varint.h"
 
 #include <stdlib.h>
 
@@ -179,7 +179,7 @@ void wal_plan_state(struct wal_plan *self, const struct raft_hard_state *state)
 
 err wal_plan_snapshot(struct wal_plan *self, const struct wal_snapshot *snapshot)
 {
-    uint8_t head[3 + 3 * WAL_VARINT_BYTES_MAX];
+    uint8_t head[3 + 3 * VARINT_BYTES_MAX];
     uint8_t *p = head;
     if (snapshot->conf_state.len > WAL_RECORD_BYTES_MAX - sizeof(head) - WAL_HEAD_BYTES_MAX - 8)
         return ERR_LIMIT;

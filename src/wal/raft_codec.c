@@ -1,6 +1,6 @@
 #include "wal/raft_codec.h"
 
-#include "wal/varint.h"
+#include "base/varint.h"
 
 enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 

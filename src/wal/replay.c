@@ -3,8 +3,8 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/varint.h"
 #include "wal/raft_codec.h"
-#include "wal/varint.h"
 
 #include <stdlib.h>
 

@@ -30,8 +30,8 @@ static size_t value_size(const ProtobufCFieldDescriptor *field, const void *valu
     else if (field->type == PROTOBUF_C_TYPE_MESSAGE)
         len = message_size(*(const ProtobufCMessage *const *)value);
     else
-        return wire_varint_size(field_get_scalar(field, value));
-    return wire_varint_size(len) + len;
+        return varint_size(field_get_scalar(field, value));
+    return varint_size(len) + len;
 }
 
 static size_t repeated_size(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *field)
@@ -64,8 +64,8 @@ static size_t message_size(const ProtobufCMessage *msg)
 
 static uint8_t *put_back_varint(uint8_t *end, uint64_t v)
 {
-    end -= wire_varint_size(v);
-    wire_put_varint(end, v);
+    end -= varint_size(v);
+    varint_put(end, v);
     return end;
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "base/varint.h"
 
 enum wire_type {
     WIRE_VARINT = 0,
@@ -27,58 +28,41 @@ enum wire_type {
 
 enum {
     WIRE_FIELD_NUMBER_MAX = (1 << 29) - 1,
-    WIRE_VARINT_BYTES_MAX = 10,
     WIRE_GROUP_DEPTH_MAX = 100,
 };
 
 /* ---- sizes and writers ---- */
 
-static inline size_t wire_varint_size(uint64_t v)
-{
-    unsigned bits = 64U - (unsigned)__builtin_clzll(v | 1);
-    return (bits * 9 + 64) / 64;
-}
-
-static inline uint8_t *wire_put_varint(uint8_t *at, uint64_t v)
-{
-    while (v >= 0x80) {
-        *at++ = (uint8_t)(v | 0x80);
-        v >>= 7;
-    }
-    *at++ = (uint8_t)v;
-    return at;
-}
-
 static inline size_t wire_tag_size(uint32_t number)
 {
-    return wire_varint_size((uint64_t)number << 3);
+    return varint_size((uint64_t)number << 3);
 }
 
 static inline uint8_t *wire_put_tag(uint8_t *at, uint32_t number, enum wire_type type)
 {
-    return wire_put_varint(at, (uint64_t)number << 3 | type);
+    return varint_put(at, (uint64_t)number << 3 | type);
 }
 
 /* A scalar of proto3; int64, int32 and enums are passed sign-extended, bool as 0 or 1. */
 static inline size_t wire_varint_field_size(uint32_t number, uint64_t v)
 {
-    return v ? wire_tag_size(number) + wire_varint_size(v) : 0;
+    return v ? wire_tag_size(number) + varint_size(v) : 0;
 }
 
 static inline uint8_t *wire_put_varint_field(uint8_t *at, uint32_t number, uint64_t v)
 {
-    return v ? wire_put_varint(wire_put_tag(at, number, WIRE_VARINT), v) : at;
+    return v ? varint_put(wire_put_tag(at, number, WIRE_VARINT), v) : at;
 }
 
 /* Tag and length of a nested message, string or bytes of len; what follows is the caller's. */
 static inline size_t wire_prefix_size(uint32_t number, size_t len)
 {
-    return wire_tag_size(number) + wire_varint_size(len);
+    return wire_tag_size(number) + varint_size(len);
 }
 
 static inline uint8_t *wire_put_prefix(uint8_t *at, uint32_t number, size_t len)
 {
-    return wire_put_varint(wire_put_tag(at, number, WIRE_BYTES), len);
+    return varint_put(wire_put_tag(at, number, WIRE_BYTES), len);
 }
 
 /* A whole nested message or repeated element: written even if empty. */
@@ -115,7 +99,7 @@ struct wire_header {
     uint64_t raft_term;
 };
 
-enum { WIRE_HEADER_FIELD_BYTES_MAX = 2 + 4 * (1 + WIRE_VARINT_BYTES_MAX) };
+enum { WIRE_HEADER_FIELD_BYTES_MAX = 2 + 4 * (1 + VARINT_BYTES_MAX) };
 
 /* With the field's own tag and length. */
 size_t wire_header_field_size(const struct wire_header *header);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/prng.h"
 #include "base/seed.h"
+#include "base/varint.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/print.h"
 #include "etcdctl/text.h"
@@ -101,9 +102,7 @@ static void slot_start(struct slot *slot)
     uint64_t number = prng_next(&self->prng) >> 1;
     arena_reset(&slot->arena);
     /* As Go's PutVarint of a positive number. */
-    number <<= 1;
-    for (size_t at = self->prefix_len; number > 0; at++, number >>= 7)
-        self->key[at] = (uint8_t)(number & 0x7f) | (number >> 7 ? 0x80 : 0);
+    varint_put(self->key + self->prefix_len, number << 1);
     put.key = field_of_bytes(bytes_of(self->key, self->prefix_len + self->load->key_bytes));
     put.value = field_of_bytes(bytes_of(self->value, self->load->value_bytes));
     const struct client_request request = {

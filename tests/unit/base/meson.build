@@ -2,6 +2,7 @@
 foreach name, suites : {
     'containers': ['unit'],
     'values': ['unit'],
+    'wheel': ['unit'],
     'metrics': ['unit'],
     'threads': ['unit', 'threads'],
     'log': ['unit', 'threads'],

@@ -5,7 +5,6 @@
 #include <stdint.h>
 
 #include "rpc/grpc.h"
-#include "rpc/wheel.h"
 
 #include "base/prng.h"
 #include <cmocka.h>
@@ -91,67 +90,12 @@ static void test_path(void **state)
     assert_false(grpc_content_type_ok(BYTES_LIT("application/json")));
 }
 
-#define TIMERS 2000
-
-struct clocked {
-    struct wheel_timer timer;
-    uint64_t fired_ms;
-};
-static struct wheel wheel;
-static struct clocked clocked[TIMERS];
-static unsigned fired;
-
-static void fire(struct wheel_timer *timer)
-{
-    struct clocked *self = LIST_ENTRY(timer, struct clocked, timer);
-    self->fired_ms = wheel.now_ms;
-    fired++;
-    /* One that is due in the same moment may be taken out by another. */
-    if (self == &clocked[7])
-        wheel_clear(&wheel, &clocked[8].timer);
-}
-
-static void test_wheel(void **state)
-{
-    struct prng prng;
-    prng_init(&prng, 42);
-    for (unsigned round = 0; round < 5; round++) {
-        fired = 0;
-        uint64_t start = 1000 + prng_below(&prng, 1u << 30);
-        wheel_init(&wheel, start);
-        assert_int_equal(wheel_next_ms(&wheel), UINT64_MAX);
-        for (unsigned i = 0; i < TIMERS; i++) {
-            wheel_timer_init(&clocked[i].timer, fire);
-            clocked[i].fired_ms = 0;
-            wheel_set(&wheel, &clocked[i].timer, start + 1 + prng_below(&prng, 1ULL << (i % 26)));
-        }
-        wheel_set(&wheel, &clocked[7].timer, start + 500);
-        wheel_set(&wheel, &clocked[8].timer, start + 500);
-        for (unsigned i = 100; i < 200; i++)
-            wheel_clear(&wheel, &clocked[i].timer);
-        while (wheel_next_ms(&wheel) != UINT64_MAX) {
-            uint64_t next = wheel_next_ms(&wheel);
-            for (unsigned i = 0; i < TIMERS; i += 97)
-                assert_true(!wheel_timer_armed(&clocked[i].timer) ||
-                            clocked[i].timer.due_ms >= next || next <= wheel.now_ms + 1);
-            wheel_advance(&wheel, next + prng_below(&prng, 3));
-        }
-        assert_int_equal(fired, TIMERS - 101);
-        for (unsigned i = 0; i < TIMERS; i++) {
-            if (clocked[i].fired_ms)
-                assert_in_range(clocked[i].fired_ms, clocked[i].timer.due_ms,
-                                clocked[i].timer.due_ms + 1);
-        }
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_timeout),
         cmocka_unit_test(test_message),
         cmocka_unit_test(test_path),
-        cmocka_unit_test(test_wheel),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,9 +33,9 @@ static void test_varint(void **state)
     for (unsigned bits = 0; bits <= 64; bits++) {
         for (unsigned less = 0; less < 2; less++) {
             uint64_t v = (bits == 64 ? 0 : (uint64_t)1 << bits) - less;
-            uint8_t at[WIRE_VARINT_BYTES_MAX];
-            const uint8_t *end = wire_put_varint(at, v);
-            assert_int_equal(end - at, wire_varint_size(v));
+            uint8_t at[VARINT_BYTES_MAX];
+            const uint8_t *end = varint_put(at, v);
+            assert_int_equal(end - at, varint_size(v));
             const uint8_t *p = at;
             uint64_t back;
             assert_true(err_ok(wire_get_varint(&p, end, &back)));

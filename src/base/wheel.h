@@ -12,36 +12,36 @@
 
 #include <stdint.h>
 
-#define IO_WHEEL_LEVELS 11
-#define IO_WHEEL_SLOTS  64
-#define IO_WHEEL_NEVER  UINT64_MAX
+#define WHEEL_LEVELS 11
+#define WHEEL_SLOTS  64
+#define WHEEL_NEVER  UINT64_MAX
 
-struct io_deadline {
+struct wheel_deadline {
     struct list node;
     uint64_t at_ms;
-    uint8_t level; /* IO_WHEEL_LEVELS: among the due */
+    uint8_t level; /* WHEEL_LEVELS: among the due */
     uint8_t slot;
     bool armed;
 };
 
-struct io_wheel {
+struct wheel {
     uint64_t now_ms;
-    struct list slots[IO_WHEEL_LEVELS][IO_WHEEL_SLOTS];
-    uint64_t used[IO_WHEEL_LEVELS];
+    struct list slots[WHEEL_LEVELS][WHEEL_SLOTS];
+    uint64_t used[WHEEL_LEVELS];
     struct list due;
     uint64_t count;
 };
 
-void io_wheel_init(struct io_wheel *self, uint64_t now_ms);
-void io_deadline_init(struct io_deadline *self);
+void wheel_init(struct wheel *self, uint64_t now_ms);
+void wheel_deadline_init(struct wheel_deadline *self);
 /* Arms, or moves what is armed. A time that has passed is due at once. */
-void io_wheel_set(struct io_wheel *self, struct io_deadline *deadline, uint64_t at_ms);
+void wheel_set(struct wheel *self, struct wheel_deadline *deadline, uint64_t at_ms);
 /* Disarms; harmless where it is not armed. */
-void io_wheel_cancel(struct io_wheel *self, struct io_deadline *deadline);
+void wheel_cancel(struct wheel *self, struct wheel_deadline *deadline);
 /* Disarms and returns one deadline that has passed at now_ms (never earlier than the now before),
  * in order of time up to the millisecond's slot; NULL where none has. Callers bound how many they
  * take in one slice. */
-struct io_deadline *io_wheel_take(struct io_wheel *self, uint64_t now_ms);
+struct wheel_deadline *wheel_take(struct wheel *self, uint64_t now_ms);
 /* When to look again: no armed deadline is earlier, though there may be none at it.
- * IO_WHEEL_NEVER where none is armed. */
-uint64_t io_wheel_next_ms(const struct io_wheel *self);
+ * WHEEL_NEVER where none is armed. */
+uint64_t wheel_next_ms(const struct wheel *self);
