@@ -60,17 +60,6 @@ static const char *conf_change_refused(const struct raft *self,
     return NULL;
 }
 
-/* The bug of that name. */
-static void count_at_once(struct raft *self, const struct raft_entry *entries, size_t count)
-{
-    struct raft_conf_change change;
-    struct raft_conf_state conf;
-    for (size_t i = 0; i < count; i++)
-        if (entries[i].type != RAFT_ENTRY_NORMAL &&
-            err_ok(raft_conf_change_decode(entries[i].type, entries[i].data, &change)))
-            (void)raft_apply_conf_change(self, &change, &conf).code;
-}
-
 /* Turns membership changes that may not be made now into empty entries.
  * Fails: ERR_MISMATCH  one does not decode. */
 static err gate_conf_changes(struct raft *self, struct raft_entry *entries, size_t count)
@@ -127,8 +116,14 @@ err raft_recv_proposal(struct raft *self, const struct raft_message *m)
         self->pending_conf_index = pending_before;
         return e;
     }
-    if (BUG(change_before_commit))
-        count_at_once(self, entries, m->entry_count);
+    if (BUG(change_before_commit)) {
+        struct raft_conf_change change;
+        struct raft_conf_state conf;
+        for (size_t i = 0; i < m->entry_count; i++)
+            if (entries[i].type != RAFT_ENTRY_NORMAL &&
+                err_ok(raft_conf_change_decode(entries[i].type, entries[i].data, &change)))
+                (void)raft_apply_conf_change(self, &change, &conf).code;
+    }
     raft_broadcast_append(self);
     return OK;
 }

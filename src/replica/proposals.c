@@ -337,18 +337,6 @@ static void fail_first(struct replica *self, err error)
     pending_free(self, p);
 }
 
-/* The bug of that name: what is slow is sent once more. */
-static void send_slow_again(struct replica *self)
-{
-    LIST_FOREACH (node, &self->aging) {
-        struct pending *p = LIST_ENTRY(node, struct pending, by_age);
-        if (!p->sent || p->kind != PENDING_ENTRY || self->now_ms < p->start_ms + 1000)
-            continue;
-        p->sent = false;
-        list_push(&self->unsent, &p->unsent);
-    }
-}
-
 void replica_told_removed(struct replica *self, uint64_t now_ms)
 {
     const struct state_result done = {.op.kind = STATE_MEMBERS};
@@ -366,8 +354,15 @@ void replica_told_removed(struct replica *self, uint64_t now_ms)
 
 void proposals_expire(struct replica *self)
 {
-    if (BUG(proposal_sent_twice))
-        send_slow_again(self);
+    if (BUG(proposal_sent_twice)) {
+        LIST_FOREACH (node, &self->aging) {
+            struct pending *p = LIST_ENTRY(node, struct pending, by_age);
+            if (!p->sent || p->kind != PENDING_ENTRY || self->now_ms < p->start_ms + 1000)
+                continue;
+            p->sent = false;
+            list_push(&self->unsent, &p->unsent);
+        }
+    }
     while (!list_empty(&self->aging)) {
         struct pending *p = LIST_ENTRY(self->aging.next, struct pending, by_age);
         if (self->now_ms < p->start_ms + request_timeout_ms(self))
