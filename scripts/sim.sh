@@ -21,6 +21,10 @@ build=build-sim
 options=""
 for argument; do
     case $argument in
+    -h | --help)
+        sed -n '2,/^[^#]/s/^# \{0,1\}//p' scripts/sim.sh
+        exit 0
+        ;;
     --bug | --bug=*)
         build=build-bugs
         options=-Dbugs=true

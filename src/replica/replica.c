@@ -176,6 +176,12 @@ void replica_free(struct replica *self)
     free(self);
 }
 
+void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows_max)
+{
+    self->apply_ops_max = apply_ops_max;
+    self->sweep_rows_max = sweep_rows_max;
+}
+
 /* --- events ------------------------------------------------------------------------------ */
 
 static bool has_joint_change(const struct raft_message *message)

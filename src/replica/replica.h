@@ -284,3 +284,7 @@ void replica_status_get(const struct replica *self, struct replica_status *ret_s
 bool replica_progress_get(const struct replica *self, uint64_t id, uint64_t *ret_match);
 /* Whether a quorum of voters has been connected since now − window_ms (itself included). */
 bool replica_quorum_connected(const struct replica *self, uint64_t window_ms, uint64_t now_ms);
+
+/* Changes how many operations a pass applies, and how many rows a slice of a sweep takes. The
+ * simulator uses it to interrupt both at every possible point. */
+void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows_max);

@@ -510,3 +510,9 @@ void storage_log_write_now(struct storage_log *self, struct storage_log_batch *b
         }
     }
 }
+
+struct storage_log_activity storage_log_activity(const struct storage_log *self)
+{
+    return (struct storage_log_activity){
+        .waiting = self->waiting != NULL, .synced = self->plan.synced, .state = self->plan.state};
+}

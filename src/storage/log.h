@@ -203,3 +203,11 @@ void storage_log_write_now(struct storage_log *self, struct storage_log_batch *b
 /* Registers etcd_disk_wal_fsync_duration_seconds, etcd_disk_wal_write_duration_seconds and
  * etcd_disk_wal_write_bytes_total. Once, before threads start. */
 void storage_log_register_metrics(void);
+
+/* What the log is doing, for a caller that runs its steps. Thread: the log's. */
+struct storage_log_activity {
+    bool waiting; /* batches were taken but are not written yet, as on a full disk */
+    bool synced;  /* everything that was written is durable */
+    struct raft_hard_state state; /* the newest that was written */
+};
+struct storage_log_activity storage_log_activity(const struct storage_log *self);

@@ -469,3 +469,18 @@ void storage_store_free(struct storage_store *self)
     sem_destroy(&self->wake);
     free(self);
 }
+
+struct storage_store_activity storage_store_activity(const struct storage_store *self)
+{
+    return (struct storage_store_activity){
+        .frame_index = self->frame.index,
+        .synced_seq = self->synced_seq,
+        .floor = self->floor,
+        .checkpoint_seq = self->checkpoint_seqs[0],
+        .older_checkpoint_seq = self->checkpoint_seqs[1],
+        .wants_write = store_wants_write(self),
+        .checkpointing = self->checkpoint.step != CHECKPOINT_IDLE,
+        .cleaning = self->clean.step != CLEAN_IDLE,
+        .copying = self->clean.step == CLEAN_COPY,
+    };
+}

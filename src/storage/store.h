@@ -179,3 +179,15 @@ MUST err storage_store_remove(const struct io_fs *fs, const char *parent, uint64
 /* Removes all stores in parent but the one with this index and those aside, what was staged and
  * what was being built or received (*.tmp): none may be in progress. Fails: ERR_IO. */
 MUST err storage_store_remove_others(const struct io_fs *fs, const char *parent, uint64_t index);
+
+/* What the store is doing, for a caller that runs its steps. Thread: the store's. */
+struct storage_store_activity {
+    uint64_t frame_index; /* raft index of the newest frame written */
+    uint64_t synced_seq, floor;
+    uint64_t checkpoint_seq, older_checkpoint_seq;
+    bool wants_write; /* storage_store_begin has work */
+    bool checkpointing;
+    bool cleaning;
+    bool copying; /* the cleaning is copying live records */
+};
+struct storage_store_activity storage_store_activity(const struct storage_store *self);

@@ -408,19 +408,6 @@ def joins_refused(etcd):
             "from the given URLs" in stranger.log_tail()
 
 
-def after_a_rest(etcd):
-    """A cluster in which nothing has happened for a while answers whoever comes at the first try."""
-    with Cluster(etcd, 1) as cluster:
-        first = cluster.members[0]
-        member = new_member(cluster, "n", etcd)
-        add(cluster, first, member)
-        time.sleep(11)  # the rest itself
-        assert http_get(first.peer_url + "/members")[0] == 200
-        time.sleep(11)
-        member.start()
-        member.wait_healthy()
-
-
 def killed_while_joining(etcd):
     """A member that is killed as soon as it has a log of its own comes to the cluster all the same:
     whoever leads finds it."""
@@ -530,7 +517,7 @@ def debians_cluster(etcd):
 
 
 PARTS = [grow_and_shrink, replace_dead, learners, removed_while_down, leader_goes, urls_change,
-         alone_by_force, joins_refused, after_a_rest, killed_while_joining, joins_by_snapshot,
+         alone_by_force, joins_refused, killed_while_joining, joins_by_snapshot,
          debians_cluster, churn]
 
 

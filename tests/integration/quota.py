@@ -63,8 +63,9 @@ def life(clients, say):
     for client in clients:
         wait_for(client.alarms, "every member lists the alarm", 10)
         say("alarms", client.alarms())
-    say("status names it", any("NOSPACE" in e for e in last.status().errors)
-        if hasattr(last.status(), "errors") else True)
+    # The library's StatusResponse is older than the field `errors`, so look at the bytes.
+    status = last.channel.unary_unary("/etcdserverpb.Maintenance/Status")(b"", timeout=20)
+    assert b"alarm:NOSPACE" in status, status
     health = http_get("http://%s/health" % last.member.client)
     say("health", health[0])
     excluded = http_get("http://%s/health?exclude=NOSPACE" % last.member.client)

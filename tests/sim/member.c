@@ -13,9 +13,6 @@
 
 #include "base/check.h"
 #include "member_internal.h"
-#include "replica/replica_internal.h"
-#include "storage/log_internal.h"
-#include "storage/store_internal.h"
 
 #include <stdlib.h>
 
@@ -417,16 +414,16 @@ static void log_begin(struct node *self)
 
 static void note_durable(struct node *self)
 {
-    const struct wal_plan *plan = &self->life->boot.log->plan;
-    if (plan->synced)
-        self->durable = plan->state;
+    struct storage_log_activity log = storage_log_activity(self->life->boot.log);
+    if (log.synced)
+        self->durable = log.state;
 }
 
 /* Who was removed stops soon: where it was one of two the other one could not elect itself if it
  * forgot that. What waits for room on a full disk is not there yet. */
 static void check_change_durable(struct node *self)
 {
-    bool rests = !self->log_flies && !self->life->boot.log->waiting;
+    bool rests = !self->log_flies && !storage_log_activity(self->life->boot.log).waiting;
     if (rests && self->durable.commit < self->changed_index)
         sim_fail(self->sim,
                  "m%u has applied the change of members at %llu, its log rests, durable is that "
@@ -474,10 +471,10 @@ static void log_tick(struct node *self)
 
 void member_check_stored(struct node *self)
 {
-    const struct storage_store *store = self->life->boot.store.storage;
-    if (store->frame.index > storage_log_last_index(self->life->boot.log))
+    uint64_t index = storage_store_activity(self->life->boot.store.storage).frame_index;
+    if (index > storage_log_last_index(self->life->boot.log))
         sim_fail(self->sim, "m%u: the store's frame %llu is ahead of the durable log, %llu",
-                 self->at, (unsigned long long)store->frame.index,
+                 self->at, (unsigned long long)index,
                  (unsigned long long)storage_log_last_index(self->life->boot.log));
 }
 
@@ -492,9 +489,9 @@ static void store_begin(struct node *self)
 }
 
 /* There are never that many segments: it rewrites the same ones. */
-static void cleaning_begun(struct node *self, const struct storage_store *store)
+static void cleaning_begun(struct node *self, const struct storage_store_activity *store)
 {
-    uint64_t news = store->synced_seq + store->floor + store->checkpoint_seqs[1];
+    uint64_t news = store->synced_seq + store->floor + store->older_checkpoint_seq;
     self->sim->counts->cleanings++;
     self->cleanings = news == self->cleaned_at ? self->cleanings + 1 : 0;
     self->cleaned_at = news;
@@ -516,31 +513,29 @@ static void store_done(struct node *self)
         member_wake(self);
         return;
     }
-    uint64_t checkpoint = store->checkpoint_seqs[0];
-    bool rests = store->checkpoint.step == CHECKPOINT_IDLE;
-    enum store_clean_step step = store->clean.step;
-    if (!store_wants_write(store) && storage_store_work(store)) {
+    struct storage_store_activity before = storage_store_activity(store);
+    if (!before.wants_write && storage_store_work(store)) {
         storage_store_finish(store);
         self->store_flies = self->sliced = true; /* the next slice after a while */
         sim_at(self->sim, sim->now_us + disk_time(self, sim->plan.slice_us), EVENT_STORE_DONE,
                self->at, self->life_number, NULL);
     }
-    if (store->checkpoint_seqs[0] != checkpoint) {
+    struct storage_store_activity after = storage_store_activity(store);
+    if (after.checkpoint_seq != before.checkpoint_seq) {
         self->sim->counts->checkpoints++;
         nemesis_checkpointed(self->sim, self);
     }
-    if (rests && store->checkpoint.step != CHECKPOINT_IDLE && store->clean.step == CLEAN_COPY) {
+    if (!before.checkpointing && after.checkpointing && after.copying) {
         self->sim->counts->overlaps++;
         self->overlaps = true;
     }
-    if (self->overlaps && store->clean.step != CLEAN_COPY &&
-        store->checkpoint.step == CHECKPOINT_IDLE) {
+    if (self->overlaps && !after.copying && !after.checkpointing) {
         self->overlaps = false;
         nemesis_cleaned(self->sim, self);
     }
-    if (step != CLEAN_COPY && store->clean.step == CLEAN_COPY)
-        cleaning_begun(self, store);
-    self->cleaned |= step != CLEAN_IDLE && store->clean.step == CLEAN_IDLE;
+    if (!before.copying && after.copying)
+        cleaning_begun(self, &after);
+    self->cleaned |= before.cleaning && !after.cleaning;
     member_wake(self);
 }
 
@@ -574,8 +569,9 @@ static void pass(struct node *self)
     struct life *life = self->life;
     self->pass_at_us = UINT64_MAX;
     if (sim->plan.pass_steps_max) {
-        life->replica->apply_ops_max = 1 + (unsigned)sim_below(sim, sim->plan.pass_steps_max);
-        life->replica->sweep_rows_max = 1 + (unsigned)sim_below(sim, sim->plan.pass_steps_max);
+        unsigned apply_ops = 1 + (unsigned)sim_below(sim, sim->plan.pass_steps_max);
+        unsigned sweep_rows = 1 + (unsigned)sim_below(sim, sim->plan.pass_steps_max);
+        replica_set_slices(life->replica, apply_ops, sweep_rows);
     }
     uint64_t deadline_ms;
     bool more = core_pass(life->core, member_ms(self), &deadline_ms);

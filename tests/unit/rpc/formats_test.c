@@ -1,4 +1,4 @@
-/* gRPC's small formats, and the timers of a pool. */
+/* gRPC's small formats. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

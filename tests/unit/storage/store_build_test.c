@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "mvcc/hash.h"
 #include "storage/store_build.h"
-#include "storage/store_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
