@@ -7,14 +7,14 @@
 
 bool appends_are_many(const struct replica *self)
 {
-    return self->append_bytes > APPEND_BYTES_MAX || self->append_count > APPENDS_MAX;
+    return self->appends.bytes > APPEND_BYTES_MAX || self->appends.count > APPENDS_MAX;
 }
 
 void appends_send(struct replica *self, const struct raft_message *message)
 {
-    self->send_out =
-        array_grow(self->send_out, self->send_count, &self->send_cap, sizeof(*self->send_out));
-    struct raft_message *out = &self->send_out[self->send_count++];
+    self->sends.items = array_grow(self->sends.items, self->sends.count, &self->sends.cap,
+                                   sizeof(*self->sends.items));
+    struct raft_message *out = &self->sends.items[self->sends.count++];
     *out = *message;
     if (message->type == RAFT_MSG_PROP)
         out->reject_hint = proposals_time_left_ms(self);
@@ -25,7 +25,7 @@ static struct append *append_new(struct replica *self, const struct raft_entry *
 {
     struct append *a = calloc(1, sizeof(*a) + entry_count * sizeof(a->entries[0]));
     CHECK(a);
-    a->out.batch = self->next_batch++;
+    a->out.batch = self->appends.next_batch++;
     a->out.entries = a->entries;
     a->out.entry_count = entry_count;
     a->issued_ms = self->now_ms;
@@ -33,13 +33,13 @@ static struct append *append_new(struct replica *self, const struct raft_entry *
         memcpy(a->entries, entries, entry_count * sizeof(a->entries[0]));
     raft_entries_ref(a->entries, entry_count);
     a->bytes = (size_t)raft_entries_bytes(entries, entry_count);
-    self->append_bytes += a->bytes;
-    self->append_count++;
-    *self->appends_end = a;
-    self->appends_end = &a->next;
-    self->append_out = array_grow(self->append_out, self->append_out_count, &self->append_out_cap,
-                                  sizeof(const struct replica_append *));
-    self->append_out[self->append_out_count++] = &a->out;
+    self->appends.bytes += a->bytes;
+    self->appends.count++;
+    *self->appends.end = a;
+    self->appends.end = &a->next;
+    self->appends.out = array_grow(self->appends.out, self->appends.out_count,
+                                   &self->appends.out_cap, sizeof(const struct replica_append *));
+    self->appends.out[self->appends.out_count++] = &a->out;
     return a;
 }
 
@@ -80,21 +80,21 @@ void appends_sync_state(struct replica *self)
 bool appends_record_due(const struct replica *self, uint64_t index)
 {
     uint64_t part = cluster_is_full(self) ? KEPT_PART_FULL : 2;
-    return index >= self->snapshot_recorded + self->snapshot_entries ||
-           (index > self->snapshot_recorded &&
-            log_cache_first_within(&self->log, self->kept_bytes_max / part) >
-                self->snapshot_recorded);
+    return index >= self->appends.snapshot_recorded + self->settings.snapshot_entries ||
+           (index > self->appends.snapshot_recorded &&
+            log_cache_first_within(&self->log, self->settings.kept_bytes_max / part) >
+                self->appends.snapshot_recorded);
 }
 
 /* What no member may still ask for: all but the newest, for those that are heard of what they lack,
  * for nobody more than the bound in bytes (they are given a snapshot). */
 static uint64_t releasable(const struct replica *self, uint64_t recorded)
 {
-    uint64_t kept = cluster_is_full(self) ? 0 : self->kept_entries;
+    uint64_t kept = cluster_is_full(self) ? 0 : self->settings.kept_entries;
     uint64_t index = recorded > kept ? recorded - kept : 0;
     if (self->leading && raft_active_match_min(self->raft) < index)
         index = raft_active_match_min(self->raft);
-    uint64_t within = log_cache_first_within(&self->log, self->kept_bytes_max);
+    uint64_t within = log_cache_first_within(&self->log, self->settings.kept_bytes_max);
     if (within > index + 1)
         index = within - 1;
     return index < recorded ? index : recorded;
@@ -104,22 +104,23 @@ static uint64_t releasable(const struct replica *self, uint64_t recorded)
  * releasable. */
 void appends_note_frame(struct replica *self)
 {
-    uint64_t index = self->synced.index;
-    if (self->installing || !appends_record_due(self, index) || index > self->log.hard_state.commit)
+    uint64_t index = self->flush.synced.index;
+    if (self->snapshots.installing || !appends_record_due(self, index) ||
+        index > self->log.hard_state.commit)
         return;
     struct append *a = append_new(self, NULL, 0);
-    a->snapshot_conf = self->synced.conf;
+    a->snapshot_conf = self->flush.synced.conf;
     a->out.has_snapshot = true;
     a->out.snapshot_index = index;
-    a->out.snapshot_term = self->synced.term;
+    a->out.snapshot_term = self->flush.synced.term;
     a->out.snapshot_conf = &a->snapshot_conf;
     a->out.must_sync = true;
-    self->snapshot_recorded = index;
-    uint64_t old = self->release_log ? releasable(self, index) : 0;
+    self->appends.snapshot_recorded = index;
+    uint64_t old = self->settings.release_log ? releasable(self, index) : 0;
     if (BUG(log_released_early))
         old = self->applied_index;
-    if (old > self->released)
-        a->out.release_index = self->released = old;
+    if (old > self->appends.released)
+        a->out.release_index = self->appends.released = old;
 }
 
 static void append_finish(struct replica *self, struct append *a)
@@ -135,46 +136,46 @@ static void append_finish(struct replica *self, struct append *a)
             continue;
         }
         appends_send(self, m);
-        self->spent = array_grow(self->spent, self->spent_count, &self->spent_cap,
-                                 sizeof(struct raft_message *));
-        self->spent[self->spent_count++] = m;
+        self->sends.spent = array_grow(self->sends.spent, self->sends.spent_count,
+                                       &self->sends.spent_cap, sizeof(struct raft_message *));
+        self->sends.spent[self->sends.spent_count++] = m;
     }
-    self->append_bytes -= a->bytes;
-    self->append_count--;
+    self->appends.bytes -= a->bytes;
+    self->appends.count--;
     free(a->responses);
     free(a);
 }
 
 void appends_done(struct replica *self, uint64_t batch)
 {
-    while (self->appends && self->appends->out.batch <= batch) {
-        struct append *a = self->appends;
+    while (self->appends.first && self->appends.first->out.batch <= batch) {
+        struct append *a = self->appends.first;
         if (a->out.installs) {
-            self->installed = true; /* what vouches for it is said in the next life */
+            self->snapshots.installed = true; /* what vouches for it is said in the next life */
             return;
         }
-        self->appends = a->next;
-        if (!self->appends)
-            self->appends_end = &self->appends;
+        self->appends.first = a->next;
+        if (!self->appends.first)
+            self->appends.end = &self->appends.first;
         append_finish(self, a);
     }
 }
 
 void appends_free(struct replica *self)
 {
-    while (self->appends) {
-        struct append *a = self->appends;
-        self->appends = a->next;
+    while (self->appends.first) {
+        struct append *a = self->appends.first;
+        self->appends.first = a->next;
         raft_entries_unref(a->entries, a->out.entry_count);
         for (size_t i = 0; i < a->response_count; i++)
             raft_message_free(a->responses[i]);
         free(a->responses);
         free(a);
     }
-    self->appends_end = &self->appends;
-    for (size_t i = 0; i < self->spent_count; i++)
-        raft_message_free(self->spent[i]);
-    free(self->spent);
-    free(self->send_out);
-    free(self->append_out);
+    self->appends.end = &self->appends.first;
+    for (size_t i = 0; i < self->sends.spent_count; i++)
+        raft_message_free(self->sends.spent[i]);
+    free(self->sends.spent);
+    free(self->sends.items);
+    free(self->appends.out);
 }

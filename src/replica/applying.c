@@ -46,42 +46,45 @@ static void observe_ms(struct metric *metric, uint64_t took_ns)
 
 static uint64_t clock_now_ns(const struct replica *self)
 {
-    return self->clock_ns ? self->clock_ns() : 0;
+    return self->settings.clock_ns ? self->settings.clock_ns() : 0;
 }
 
 /* What went by since the last look goes to the entry at hand. */
 static uint64_t entry_time_ns(struct replica *self)
 {
     uint64_t now_ns = clock_now_ns(self);
-    uint64_t took_ns = now_ns - self->clock_seen_ns;
-    self->clock_seen_ns = now_ns;
+    uint64_t took_ns = now_ns - self->applying.clock_seen_ns;
+    self->applying.clock_seen_ns = now_ns;
     return took_ns;
 }
 
 void applying_queue(struct replica *self, const struct raft_entry *entries, size_t count)
 {
-    if (self->committed_at == self->committed_count)
-        self->committed_at = self->committed_count = 0;
+    if (self->applying.committed_at == self->applying.committed_count)
+        self->applying.committed_at = self->applying.committed_count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (self->committed_count == self->committed_cap && self->committed_at > 0) {
-            size_t left = self->committed_count - self->committed_at;
-            memmove(self->committed, self->committed + self->committed_at,
-                    left * sizeof(self->committed[0]));
-            self->committed_at = 0;
-            self->committed_count = left;
+        if (self->applying.committed_count == self->applying.committed_cap &&
+            self->applying.committed_at > 0) {
+            size_t left = self->applying.committed_count - self->applying.committed_at;
+            memmove(self->applying.committed,
+                    self->applying.committed + self->applying.committed_at,
+                    left * sizeof(self->applying.committed[0]));
+            self->applying.committed_at = 0;
+            self->applying.committed_count = left;
         }
-        self->committed = array_grow(self->committed, self->committed_count, &self->committed_cap,
-                                     sizeof(self->committed[0]));
-        self->committed[self->committed_count++] = entries[i];
+        self->applying.committed =
+            array_grow(self->applying.committed, self->applying.committed_count,
+                       &self->applying.committed_cap, sizeof(self->applying.committed[0]));
+        self->applying.committed[self->applying.committed_count++] = entries[i];
     }
     raft_entries_ref(entries, count);
 }
 
 void applying_free(struct replica *self)
 {
-    raft_entries_unref(self->committed + self->committed_at,
-                       self->committed_count - self->committed_at);
-    free(self->committed);
+    raft_entries_unref(self->applying.committed + self->applying.committed_at,
+                       self->applying.committed_count - self->applying.committed_at);
+    free(self->applying.committed);
 }
 
 /* --- conf changes ------------------------------------------------------------------------ */
@@ -114,7 +117,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
         return e;
     }
     if (!BUG(change_unflushed))
-        self->flushable.conf = conf;
+        self->flush.next.conf = conf;
     if (type == STATE_CONF_REMOVE)
         cluster_forget(self, single->node_id);
     /* What is given to it now is lost: it waits for the next leader. */
@@ -129,7 +132,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
 static void conf_entry_apply(struct replica *self, const struct raft_entry *entry)
 {
     struct raft_conf_change change;
-    self->conf_applied = true;
+    self->applying.conf_applied = true;
     err e = raft_conf_change_decode(entry->type, entry->data, &change);
     if (!err_ok(e) || entry->type != RAFT_ENTRY_CONF_CHANGE || change.count != 1)
         return;
@@ -148,29 +151,29 @@ static void entry_finish(struct replica *self, const struct raft_entry *entry)
     uint64_t seq = mvcc_store_seq(store);
     self->applied_index = entry->index;
     self->applied_term = entry->term;
-    self->unpublished = true;
-    if (!self->dirty_since_ms)
-        self->dirty_since_ms = self->now_ms ? self->now_ms : 1;
-    self->flushable.seq = BUG(frame_index_ahead) ? self->flushable.open_seq : seq;
-    self->flushable.open_seq = seq;
-    self->flushable.index = entry->index - BUG(frame_index_behind);
-    self->flushable.term = entry->term;
-    self->flushable.revision = mvcc_store_revision(store);
-    self->flushable.compact_revision = mvcc_store_compact_revision(store);
-    if (self->entry_begun && self->entry_passes) {
+    self->published.stale = true;
+    if (!self->flush.dirty_since_ms)
+        self->flush.dirty_since_ms = self->now_ms ? self->now_ms : 1;
+    self->flush.next.seq = BUG(frame_index_ahead) ? self->flush.next.open_seq : seq;
+    self->flush.next.open_seq = seq;
+    self->flush.next.index = entry->index - BUG(frame_index_behind);
+    self->flush.next.term = entry->term;
+    self->flush.next.revision = mvcc_store_revision(store);
+    self->flush.next.compact_revision = mvcc_store_compact_revision(store);
+    if (self->applying.entry_begun && self->applying.entry_passes) {
         self->effects.long_entry_index = entry->index;
-        self->effects.long_entry_begin_ms = self->entry_begin_ms;
+        self->effects.long_entry_begin_ms = self->applying.entry_begin_ms;
     }
     raft_entries_unref(entry, 1);
-    self->committed_at++;
-    self->entry_begun = false;
+    self->applying.committed_at++;
+    self->applying.entry_begun = false;
 }
 
 static void note_took(struct replica *self, const struct state_result *result)
 {
-    if (!self->clock_ns)
+    if (!self->settings.clock_ns)
         return;
-    uint64_t took_ns = self->entry_took_ns + entry_time_ns(self);
+    uint64_t took_ns = self->applying.entry_took_ns + entry_time_ns(self);
     state_metrics_applied(self->state, took_ns);
     if (result->op.kind == STATE_COMPACTION && err_ok(result->error))
         observe_ms(&compaction_entry_ms, took_ns);
@@ -181,17 +184,17 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
     const struct state_result *result = state_result_of(self->state);
     note_took(self, result);
     if (result->op.kind == STATE_COMPACTION && err_ok(result->error)) {
-        self->sweep_more = true;
-        if (!self->compaction_begin_ms)
-            self->compaction_begin_ms = self->now_ms ? self->now_ms : 1;
+        self->sweep.more = true;
+        if (!self->sweep.compaction_begin_ms)
+            self->sweep.compaction_begin_ms = self->now_ms ? self->now_ms : 1;
     }
     if (result->op.kind == STATE_ALARM)
-        cluster_alarm_applied(self, self->entry_id);
+        cluster_alarm_applied(self, self->applying.entry_id);
     leases_applied(self, result);
     if (entry->data.len == 0)
-        self->empty_applied = true;
-    if (self->entry_id) {
-        struct pending *pending = proposals_take(self, self->entry_id);
+        self->applying.empty_applied = true;
+    if (self->applying.entry_id) {
+        struct pending *pending = proposals_take(self, self->applying.entry_id);
         if (pending)
             proposals_answer(self, pending, result);
     }
@@ -201,13 +204,13 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
 /* False: the pass is to end here. */
 static bool normal_entry_run(struct replica *self, const struct raft_entry *entry, unsigned *budget)
 {
-    if (!self->entry_begun) {
-        self->entry_id = state_begin(self->state, entry->data);
-        self->entry_begun = true;
-        self->entry_begin_ms = self->now_ms;
-        self->entry_passes = 0;
-        self->entry_took_ns = 0;
-        if (self->unpublished && state_is_long(self->state))
+    if (!self->applying.entry_begun) {
+        self->applying.entry_id = state_begin(self->state, entry->data);
+        self->applying.entry_begun = true;
+        self->applying.entry_begin_ms = self->now_ms;
+        self->applying.entry_passes = 0;
+        self->applying.entry_took_ns = 0;
+        if (self->published.stale && state_is_long(self->state))
             return false;
     }
     bool done = false;
@@ -217,9 +220,9 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
         return false;
     }
     if (!done) {
-        self->entry_passes++;
-        self->entry_took_ns += entry_time_ns(self);
-        self->flushable.open_seq = mvcc_store_seq(state_store(self->state));
+        self->applying.entry_passes++;
+        self->applying.entry_took_ns += entry_time_ns(self);
+        self->flush.next.open_seq = mvcc_store_seq(state_store(self->state));
         return false;
     }
     normal_entry_finish(self, entry);
@@ -230,22 +233,22 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
  * author's permissions, which this version cannot. */
 static bool may_apply(const struct replica *self)
 {
-    return err_ok(self->failure) && self->committed_at < self->committed_count &&
+    return err_ok(self->failure) && self->applying.committed_at < self->applying.committed_count &&
            !tail_is_full(self->tail) && !state_auth_is_enabled(self->state);
 }
 
 bool applying_run(struct replica *self)
 {
-    unsigned budget = self->apply_ops_max;
+    unsigned budget = self->settings.apply_ops_max;
     uint64_t before = self->applied_index;
     (void)entry_time_ns(self);
     while (budget && may_apply(self)) {
-        const struct raft_entry *entry = &self->committed[self->committed_at];
+        const struct raft_entry *entry = &self->applying.committed[self->applying.committed_at];
         CHECK(entry->index == self->applied_index + 1);
-        if (entry->index <= self->skip_until) {
+        if (entry->index <= self->applying.skip_until) {
             self->applied_index = entry->index;
             raft_entries_unref(entry, 1);
-            self->committed_at++;
+            self->applying.committed_at++;
         } else if (entry->type == RAFT_ENTRY_NORMAL) {
             if (!normal_entry_run(self, entry, &budget))
                 break;
@@ -265,36 +268,36 @@ bool applying_run(struct replica *self)
 
 static void note_compaction(struct replica *self)
 {
-    if (!self->compaction_begin_ms)
+    if (!self->sweep.compaction_begin_ms)
         return;
-    metric_observe_ns(&compaction_ms, (self->now_ms - self->compaction_begin_ms) * NS_PER_S);
-    self->compaction_done_ms = self->now_ms;
-    self->compaction_begin_ms = 0;
+    metric_observe_ns(&compaction_ms, (self->now_ms - self->sweep.compaction_begin_ms) * NS_PER_S);
+    self->sweep.compaction_done_ms = self->now_ms;
+    self->sweep.compaction_begin_ms = 0;
 }
 
 void applying_sweep(struct replica *self)
 {
     struct mvcc_store *store = state_store(self->state);
-    if (self->now_ms >= self->sweep_retry_ms) {
+    if (self->now_ms >= self->sweep.retry_ms) {
         (void)mvcc_pins_expire(mvcc_store_pins(store), self->now_ms);
-        self->sweep_retry_ms = self->now_ms + PIN_CHECK_MS;
-        self->sweep_more |= !mvcc_store_is_swept(store);
+        self->sweep.retry_ms = self->now_ms + PIN_CHECK_MS;
+        self->sweep.more |= !mvcc_store_is_swept(store);
     }
-    if (!self->sweep_more || state_is_busy(self->state) || self->swept_ms == self->now_ms)
+    if (!self->sweep.more || state_is_busy(self->state) || self->sweep.slice_ms == self->now_ms)
         return;
-    self->swept_ms = self->now_ms;
-    unsigned budget = self->sweep_rows_max;
+    self->sweep.slice_ms = self->now_ms;
+    unsigned budget = self->settings.sweep_rows_max;
     uint64_t seq = mvcc_store_seq(store);
     uint64_t begin_ns = clock_now_ns(self);
-    err e = mvcc_store_sweep(store, &budget, &self->sweep_more, NULL);
-    if (self->clock_ns && budget < self->sweep_rows_max)
+    err e = mvcc_store_sweep(store, &budget, &self->sweep.more, NULL);
+    if (self->settings.clock_ns && budget < self->settings.sweep_rows_max)
         observe_ms(&sweep_ms, clock_now_ns(self) - begin_ns);
     if (!err_ok(e)) {
         self->failure = e;
         return;
     }
-    if (budget < self->sweep_rows_max || mvcc_store_seq(store) != seq)
-        self->unpublished = true;
+    if (budget < self->settings.sweep_rows_max || mvcc_store_seq(store) != seq)
+        self->published.stale = true;
     if (mvcc_store_is_swept(store)) {
         proposals_sweep_done(self);
         note_compaction(self);
@@ -303,5 +306,5 @@ void applying_sweep(struct replica *self)
 
 uint64_t applying_deadline_ms(const struct replica *self)
 {
-    return self->sweep_more && !state_is_busy(self->state) ? self->swept_ms + 1 : UINT64_MAX;
+    return self->sweep.more && !state_is_busy(self->state) ? self->sweep.slice_ms + 1 : UINT64_MAX;
 }

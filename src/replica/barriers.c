@@ -25,17 +25,17 @@ static void barrier_answer(struct replica *self, const struct barrier *barrier, 
         publish_error(self, barrier->token, REPLY_READ, error);
 }
 
-static void barriers_answer(struct replica *self, const struct barriers *list, err error)
+static void barriers_answer(struct replica *self, const struct barrier_list *list, err error)
 {
     for (size_t i = 0; i < list->count; i++)
         barrier_answer(self, &list->items[i], error);
     if (!err_ok(error))
-        self->reads_failed += (unsigned)list->count;
+        self->barriers.reads_failed += (unsigned)list->count;
 }
 
 static void collect(struct replica *self, uint64_t token)
 {
-    struct barriers *to = &self->collecting;
+    struct barrier_list *to = &self->barriers.collecting;
     to->items = array_grow(to->items, to->count, &to->cap, sizeof(to->items[0]));
     to->items[to->count++] = (struct barrier){token, self->now_ms};
 }
@@ -55,39 +55,40 @@ void replica_read(struct replica *self, const uint64_t *tokens, size_t count, ui
 void barriers_confirm_leases(struct replica *self)
 {
     collect(self, TOKEN_LEASES);
-    self->lease_collected = true;
+    self->barriers.lease_collected = true;
 }
 
 static void ask(struct replica *self)
 {
     uint8_t context[8];
-    self->round_id = BUG(read_round_reused) ? 1 : request_ids_take(self->ids, 1);
-    if (!self->round_first_id)
-        self->round_first_id = self->round_id;
-    self->round_sent_ms = self->now_ms;
-    bytes_put_be64(context, self->round_id);
+    self->barriers.round_id = BUG(read_round_reused) ? 1 : request_ids_take(self->ids, 1);
+    if (!self->barriers.round_first_id)
+        self->barriers.round_first_id = self->barriers.round_id;
+    self->barriers.round_sent_ms = self->now_ms;
+    bytes_put_be64(context, self->barriers.round_id);
     /* Without a leader there is nobody to ask: asked again later. */
     (void)raft_read_index(self->raft, bytes_of(context, sizeof(context))).code;
 }
 
 void barriers_start_round(struct replica *self)
 {
-    if (self->round_flies) {
-        if (self->empty_applied || self->now_ms >= self->round_sent_ms + READ_RETRY_MS)
+    if (self->barriers.round_flies) {
+        if (self->applying.empty_applied ||
+            self->now_ms >= self->barriers.round_sent_ms + READ_RETRY_MS)
             ask(self);
         return;
     }
-    if (self->collecting.count == 0)
+    if (self->barriers.collecting.count == 0)
         return;
-    struct barriers empty = self->flying;
+    struct barrier_list empty = self->barriers.flying;
     empty.count = 0;
-    self->flying = self->collecting;
-    self->collecting = empty;
-    self->round_flies = true;
-    self->round_first_id = 0;
-    if (self->lease_collected)
-        self->lease_asked_ms = self->now_ms;
-    self->lease_collected = false;
+    self->barriers.flying = self->barriers.collecting;
+    self->barriers.collecting = empty;
+    self->barriers.round_flies = true;
+    self->barriers.round_first_id = 0;
+    if (self->barriers.lease_collected)
+        self->leases.asked_ms = self->now_ms;
+    self->barriers.lease_collected = false;
     ask(self);
 }
 
@@ -96,19 +97,20 @@ void barriers_confirmed(struct replica *self, struct bytes context, uint64_t ind
     if (context.len != 8)
         return;
     uint64_t id = bytes_get_be64(context.data);
-    uint64_t first_id = BUG(late_answer_ignored) ? self->round_id : self->round_first_id;
-    if (!self->round_flies || id < first_id || id > self->round_id) {
-        self->reads_slow++; /* answered already, or given up */
+    uint64_t first_id =
+        BUG(late_answer_ignored) ? self->barriers.round_id : self->barriers.round_first_id;
+    if (!self->barriers.round_flies || id < first_id || id > self->barriers.round_id) {
+        self->barriers.reads_slow++; /* answered already, or given up */
         return;
     }
-    self->round_flies = false;
+    self->barriers.round_flies = false;
     struct read_group *group = calloc(1, sizeof(*group));
     CHECK(group);
     group->index = index;
-    group->waiting = self->flying;
-    self->flying = (struct barriers){0};
-    *self->groups_end = group;
-    self->groups_end = &group->next;
+    group->waiting = self->barriers.flying;
+    self->barriers.flying = (struct barrier_list){0};
+    *self->barriers.groups_end = group;
+    self->barriers.groups_end = &group->next;
 }
 
 static void group_free(struct read_group *group)
@@ -119,10 +121,10 @@ static void group_free(struct read_group *group)
 
 void barriers_release(struct replica *self)
 {
-    struct read_group **at = &self->groups;
+    struct read_group **at = &self->barriers.groups;
     while (*at) {
         struct read_group *group = *at;
-        if (group->index > self->published_index) {
+        if (group->index > self->published.index) {
             at = &group->next;
             continue;
         }
@@ -130,24 +132,24 @@ void barriers_release(struct replica *self)
         barriers_answer(self, &group->waiting, OK);
         group_free(group);
     }
-    self->groups_end = at;
+    self->barriers.groups_end = at;
 }
 
 void barriers_leader_changed(struct replica *self)
 {
-    if (!self->round_flies)
+    if (!self->barriers.round_flies)
         return;
-    self->round_flies = false;
-    barriers_answer(self, &self->flying, ERR_LEADER_CHANGED);
-    self->flying.count = 0;
+    self->barriers.round_flies = false;
+    barriers_answer(self, &self->barriers.flying, ERR_LEADER_CHANGED);
+    self->barriers.flying.count = 0;
 }
 
-static void expire_list(struct replica *self, struct barriers *list)
+static void expire_list(struct replica *self, struct barrier_list *list)
 {
     size_t n = 0;
     while (n < list->count && self->now_ms >= list->items[n].start_ms + request_timeout_ms(self)) {
         barrier_answer(self, &list->items[n], ERR_TIMEOUT);
-        self->reads_failed++;
+        self->barriers.reads_failed++;
         n++;
     }
     if (n == 0)
@@ -158,38 +160,38 @@ static void expire_list(struct replica *self, struct barriers *list)
 
 void barriers_expire(struct replica *self)
 {
-    expire_list(self, &self->collecting);
-    expire_list(self, &self->flying);
-    if (self->flying.count == 0 && self->round_flies) {
-        self->reads_slow++;
-        self->round_flies = false;
+    expire_list(self, &self->barriers.collecting);
+    expire_list(self, &self->barriers.flying);
+    if (self->barriers.flying.count == 0 && self->barriers.round_flies) {
+        self->barriers.reads_slow++;
+        self->barriers.round_flies = false;
     }
-    for (struct read_group *group = self->groups; group; group = group->next)
+    for (struct read_group *group = self->barriers.groups; group; group = group->next)
         expire_list(self, &group->waiting);
 }
 
 void barriers_fail_all(struct replica *self, err error)
 {
-    barriers_answer(self, &self->collecting, error);
-    barriers_answer(self, &self->flying, error);
-    self->collecting.count = self->flying.count = 0;
-    self->round_flies = false;
-    while (self->groups) {
-        struct read_group *group = self->groups;
-        self->groups = group->next;
+    barriers_answer(self, &self->barriers.collecting, error);
+    barriers_answer(self, &self->barriers.flying, error);
+    self->barriers.collecting.count = self->barriers.flying.count = 0;
+    self->barriers.round_flies = false;
+    while (self->barriers.groups) {
+        struct read_group *group = self->barriers.groups;
+        self->barriers.groups = group->next;
         barriers_answer(self, &group->waiting, error);
         group_free(group);
     }
-    self->groups_end = &self->groups;
+    self->barriers.groups_end = &self->barriers.groups;
 }
 
 void barriers_free(struct replica *self)
 {
-    while (self->groups) {
-        struct read_group *group = self->groups;
-        self->groups = group->next;
+    while (self->barriers.groups) {
+        struct read_group *group = self->barriers.groups;
+        self->barriers.groups = group->next;
         group_free(group);
     }
-    free(self->collecting.items);
-    free(self->flying.items);
+    free(self->barriers.collecting.items);
+    free(self->barriers.flying.items);
 }

@@ -10,16 +10,16 @@ const struct membership *cluster_members(const struct replica *self)
     const struct membership *applied = state_members(self->state);
     bool joined = membership_find(applied, self->member_id) || self->is_removed ||
                   membership_was_removed(applied, self->member_id);
-    return joined || !self->boot ? applied : self->boot;
+    return joined || !self->settings.boot ? applied : self->settings.boot;
 }
 
 /* --- peers ------------------------------------------------------------------------------- */
 
-static struct peer *peer_find(struct replica *self, uint64_t id)
+static struct replica_peer *peer_find(struct replica *self, uint64_t id)
 {
-    for (size_t i = 0; i < self->peer_count; i++) {
-        if (self->peers[i].id == id)
-            return &self->peers[i];
+    for (size_t i = 0; i < self->cluster.peer_count; i++) {
+        if (self->cluster.peers[i].id == id)
+            return &self->cluster.peers[i];
     }
     return NULL;
 }
@@ -30,30 +30,30 @@ static void forget_strangers(struct replica *self)
 {
     const struct membership *members = cluster_members(self);
     size_t kept = 0;
-    for (size_t i = 0; i < self->peer_count; i++) {
-        if (membership_find(members, self->peers[i].id))
-            self->peers[kept++] = self->peers[i];
+    for (size_t i = 0; i < self->cluster.peer_count; i++) {
+        if (membership_find(members, self->cluster.peers[i].id))
+            self->cluster.peers[kept++] = self->cluster.peers[i];
     }
-    self->peer_count = kept < MEMBERS_MAX ? kept : 0;
+    self->cluster.peer_count = kept < MEMBERS_MAX ? kept : 0;
 }
 
-static struct peer *peer_of(struct replica *self, uint64_t id)
+static struct replica_peer *peer_of(struct replica *self, uint64_t id)
 {
-    struct peer *p = peer_find(self, id);
+    struct replica_peer *p = peer_find(self, id);
     if (p)
         return p;
-    if (self->peer_count == MEMBERS_MAX)
+    if (self->cluster.peer_count == MEMBERS_MAX)
         forget_strangers(self);
-    p = &self->peers[self->peer_count++];
-    *p = (struct peer){.id = id};
+    p = &self->cluster.peers[self->cluster.peer_count++];
+    *p = (struct replica_peer){.id = id};
     return p;
 }
 
 void cluster_forget(struct replica *self, uint64_t id)
 {
-    struct peer *p = peer_find(self, id);
+    struct replica_peer *p = peer_find(self, id);
     if (p)
-        *p = self->peers[--self->peer_count];
+        *p = self->cluster.peers[--self->cluster.peer_count];
 }
 
 /* Members of etcd count by entries alone how far they are: one that starts with a state refuses all
@@ -70,7 +70,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
                          struct cluster_version version, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    struct peer *p = peer_of(self, id);
+    struct replica_peer *p = peer_of(self, id);
     switch (event) {
     case PEER_ACTIVE:
         if (p->active_since_ms == 0)
@@ -86,7 +86,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
     case PEER_SNAPSHOT_SENT:
     case PEER_SNAPSHOT_FAILED:
     case PEER_STATE_UNREADABLE:
-        self->unreadable |= event == PEER_STATE_UNREADABLE;
+        self->cluster.unreadable |= event == PEER_STATE_UNREADABLE;
         raft_report_snapshot(self->raft, id, event == PEER_SNAPSHOT_SENT);
         if (event == PEER_SNAPSHOT_SENT)
             follow_snapshot(self);
@@ -99,8 +99,8 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
 
 bool cluster_connected_since(const struct replica *self, uint64_t id, uint64_t since_ms)
 {
-    for (size_t i = 0; i < self->peer_count; i++) {
-        const struct peer *p = &self->peers[i];
+    for (size_t i = 0; i < self->cluster.peer_count; i++) {
+        const struct replica_peer *p = &self->cluster.peers[i];
         if (p->id == id)
             return p->active_since_ms != 0 && p->active_since_ms <= since_ms;
     }
@@ -131,9 +131,9 @@ static size_t versions_heard(struct replica *self, struct cluster_version *heard
     const struct membership *members = cluster_members(self);
     for (size_t i = 0; i < members->count; i++) {
         uint64_t id = members->members[i].id;
-        struct peer *p = id == self->member_id ? NULL : peer_find(self, id);
+        struct replica_peer *p = id == self->member_id ? NULL : peer_find(self, id);
         if (id == self->member_id) /* who was told to stay below it speaks as those do */
-            heard[i] = self->version_max;
+            heard[i] = self->settings.version_max;
         else
             heard[i] = p ? p->version : (struct cluster_version){0, 0};
     }
@@ -149,7 +149,7 @@ static enum request_form own_form(struct replica *self)
     bool patient = !self->leader_since_ms || self->now_ms < self->leader_since_ms + UNHEARD_MS;
     for (size_t i = 0; i < n && !patient; i++) {
         if (heard[i].major == 0)
-            heard[i] = self->version_max;
+            heard[i] = self->settings.version_max;
     }
     return request_form_of(state_members(self->state)->version, heard, n);
 }
@@ -157,10 +157,11 @@ static enum request_form own_form(struct replica *self)
 bool cluster_is_published(const struct replica *self)
 {
     const struct member *m = membership_find(state_members(self->state), self->member_id);
-    if (!m || strcmp(m->name, self->name) != 0 || m->client_urls.count != self->client_urls.count)
+    if (!m || strcmp(m->name, self->settings.name) != 0 ||
+        m->client_urls.count != self->settings.client_urls.count)
         return false;
     for (size_t i = 0; i < m->client_urls.count; i++) {
-        if (strcmp(m->client_urls.items[i], self->client_urls.items[i]) != 0)
+        if (strcmp(m->client_urls.items[i], self->settings.client_urls.items[i]) != 0)
             return false;
     }
     return true;
@@ -184,7 +185,7 @@ static void propose_own(struct replica *self, struct bytes data)
 /* Name and client URLs, until the applied membership shows them. A follower's go to the leader. */
 static void publish_attributes(struct replica *self)
 {
-    if (self->leader == RAFT_NONE || self->now_ms < self->publish_retry_ms ||
+    if (self->leader == RAFT_NONE || self->now_ms < self->cluster.publish_retry_ms ||
         cluster_is_published(self) || !membership_find(state_members(self->state), self->member_id))
         return;
     enum request_form form = own_form(self);
@@ -192,10 +193,11 @@ static void publish_attributes(struct replica *self)
         return;
     struct arena arena;
     arena_init(&arena, 1024);
-    propose_own(self, request_attributes(&arena, request_ids_take(self->ids, 1), form,
-                                         self->member_id, self->name, self->client_urls));
+    propose_own(self,
+                request_attributes(&arena, request_ids_take(self->ids, 1), form, self->member_id,
+                                   self->settings.name, self->settings.client_urls));
     arena_done(&arena);
-    self->publish_retry_ms = self->now_ms + PUBLISH_RETRY_MS;
+    self->cluster.publish_retry_ms = self->now_ms + PUBLISH_RETRY_MS;
 }
 
 /* --- full disks --------------------------------------------------------------------------- */
@@ -226,18 +228,18 @@ void cluster_alarm_applied(struct replica *self, uint64_t request_id)
     for (size_t i = 0; i < alarms->count && count < MEMBERS_MAX; i++) {
         uint64_t id = alarms->items[i].member_id;
         bool is = ((id ^ request_id) & DISK_ALARM_MASK) == 0;
-        for (size_t j = 0; j < self->disk_alarm_count; j++)
-            is |= self->disk_alarms[j] == id;
+        for (size_t j = 0; j < self->cluster.disk_alarm_count; j++)
+            is |= self->cluster.disk_alarms[j] == id;
         if (is && alarms->items[i].type == ALARM_NOSPACE)
             named[count++] = id;
     }
-    memcpy(self->disk_alarms, named, count * sizeof(named[0]));
-    self->disk_alarm_count = count;
+    memcpy(self->cluster.disk_alarms, named, count * sizeof(named[0]));
+    self->cluster.disk_alarm_count = count;
 }
 
 bool cluster_is_full(const struct replica *self)
 {
-    return self->log_full || self->store_full;
+    return self->cluster.log_full || self->cluster.store_full;
 }
 
 /* Its leader sends no entries then, so nothing that is asked of this member would ever be answered:
@@ -256,7 +258,7 @@ static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
         raise ? disk_alarm_request(self, member_id) : request_ids_take(self->ids, 1);
     propose_own(self, request_alarm(&arena, request_id, member_id, ALARM_NOSPACE, raise));
     arena_done(&arena);
-    self->alarm_retry_ms = self->now_ms + election_ms(self);
+    self->cluster.alarm_retry_ms = self->now_ms + election_ms(self);
 }
 
 /* A member without room for another file of its log or store steps back, and the others go on. Only
@@ -266,7 +268,7 @@ static void watch_room(struct replica *self)
 {
     raft_set_no_room(self->raft, cluster_is_full(self));
     if (!self->leading || !raft_committed_in_term(self->raft) ||
-        self->now_ms < self->alarm_retry_ms)
+        self->now_ms < self->cluster.alarm_retry_ms)
         return;
     bool enough = raft_quorum_has_room(self->raft, false);
     const struct membership *members = state_members(self->state);
@@ -277,9 +279,9 @@ static void watch_room(struct replica *self)
         if (full && !members->members[i].learner && !alarm_is_raised(self, id))
             propose_alarm(self, id, true);
     }
-    for (size_t i = 0; i < self->disk_alarm_count && enough; i++) {
-        if (alarm_is_raised(self, self->disk_alarms[i]))
-            propose_alarm(self, self->disk_alarms[i], false);
+    for (size_t i = 0; i < self->cluster.disk_alarm_count && enough; i++) {
+        if (alarm_is_raised(self, self->cluster.disk_alarms[i]))
+            propose_alarm(self, self->cluster.disk_alarms[i], false);
     }
 }
 
@@ -318,18 +320,18 @@ static struct cluster_version version_wanted(const struct replica *self,
 static void move_version(struct replica *self)
 {
     if (!self->leading || raft_role(self->raft) != RAFT_LEADER ||
-        !raft_committed_in_term(self->raft) || self->now_ms < self->version_check_ms)
+        !raft_committed_in_term(self->raft) || self->now_ms < self->cluster.version_check_ms)
         return;
     struct cluster_version heard[MEMBERS_MAX];
     size_t n = versions_heard(self, heard);
-    struct cluster_version lowest = self->version_max;
+    struct cluster_version lowest = self->settings.version_max;
     for (size_t i = 0; i < n; i++) {
         if (heard[i].major == 0)
             return; /* asked again at the next tick */
         if (cluster_version_compare(heard[i], lowest) < 0)
             lowest = heard[i];
     }
-    self->version_check_ms = self->now_ms + VERSION_PERIOD_MS;
+    self->cluster.version_check_ms = self->now_ms + VERSION_PERIOD_MS;
     struct cluster_version wanted = version_wanted(self, lowest);
     if (n == 0 || wanted.major == 0)
         return;
@@ -349,20 +351,21 @@ static void move_version(struct replica *self)
 static void watch_disk(struct replica *self)
 {
     uint64_t limit = election_ms(self);
-    self->stalled = self->appends && self->now_ms > self->appends->issued_ms + limit;
+    self->cluster.stalled =
+        self->appends.first && self->now_ms > self->appends.first->issued_ms + limit;
     bool cannot_apply = state_auth_is_enabled(self->state);
-    bool is_unfit = self->stalled || self->unreadable || cannot_apply;
-    raft_hold_elections(self->raft, self->stalled || self->stopping || cannot_apply);
+    bool is_unfit = self->cluster.stalled || self->cluster.unreadable || cannot_apply;
+    raft_hold_elections(self->raft, self->cluster.stalled || self->stopping || cannot_apply);
     if (!(is_unfit || cluster_is_full(self)) || !self->leading)
         return;
-    if (self->stall_transfer_ms &&
-        self->now_ms < self->stall_transfer_ms + STALL_PAUSE_ELECTIONS * limit)
+    if (self->cluster.stall_transfer_ms &&
+        self->now_ms < self->cluster.stall_transfer_ms + STALL_PAUSE_ELECTIONS * limit)
         return;
     uint64_t heir = raft_heir(self->raft);
     if (heir == RAFT_NONE || !raft_quorum_without_self(self->raft) ||
         (!is_unfit && !raft_quorum_has_room(self->raft, true)))
         return;
-    self->stall_transfer_ms = self->now_ms;
+    self->cluster.stall_transfer_ms = self->now_ms;
     raft_transfer_leader(self->raft, heir);
 }
 
@@ -381,11 +384,12 @@ void replica_transfer_leader(struct replica *self, uint64_t token, uint64_t targ
         publish_error(self, token, REPLY_MEMBER, refused);
         return;
     }
-    if (self->transfer_token)
-        publish_error(self, self->transfer_token, REPLY_MEMBER, ERR_TIMEOUT_LEADER_TRANSFER);
-    self->transfer_token = token;
-    self->transfer_target = target;
-    self->transfer_start_ms = now_ms;
+    if (self->cluster.transfer_token)
+        publish_error(self, self->cluster.transfer_token, REPLY_MEMBER,
+                      ERR_TIMEOUT_LEADER_TRANSFER);
+    self->cluster.transfer_token = token;
+    self->cluster.transfer_target = target;
+    self->cluster.transfer_start_ms = now_ms;
     raft_transfer_leader(self->raft, target);
 }
 
@@ -397,27 +401,27 @@ bool cluster_hands_over(struct replica *self)
         return true;
     uint64_t heir = raft_heir(self->raft);
     if (heir == RAFT_NONE ||
-        (self->handover_ms &&
-         self->now_ms < self->handover_ms + HANDOVER_PAUSE_ELECTIONS * election_ms(self)))
+        (self->cluster.handover_ms &&
+         self->now_ms < self->cluster.handover_ms + HANDOVER_PAUSE_ELECTIONS * election_ms(self)))
         return false;
-    self->handover_ms = self->now_ms;
+    self->cluster.handover_ms = self->now_ms;
     raft_transfer_leader(self->raft, heir);
     return true;
 }
 
 static void transfer_answer(struct replica *self, err error)
 {
-    publish_error(self, self->transfer_token, REPLY_MEMBER, error);
-    self->transfer_token = TOKEN_NONE;
+    publish_error(self, self->cluster.transfer_token, REPLY_MEMBER, error);
+    self->cluster.transfer_token = TOKEN_NONE;
 }
 
 static void watch_transfer(struct replica *self)
 {
-    if (!self->transfer_token)
+    if (!self->cluster.transfer_token)
         return;
-    if (self->leader == self->transfer_target)
+    if (self->leader == self->cluster.transfer_target)
         transfer_answer(self, OK);
-    else if (self->now_ms >= self->transfer_start_ms + request_timeout_ms(self))
+    else if (self->now_ms >= self->cluster.transfer_start_ms + request_timeout_ms(self))
         transfer_answer(self, ERR_TIMEOUT_LEADER_TRANSFER);
 }
 
@@ -427,15 +431,15 @@ void replica_stop(struct replica *self, uint64_t now_ms)
     if (self->stopping)
         return;
     self->stopping = true;
-    self->stop_ms = now_ms;
-    self->stop_led = self->leading;
+    self->cluster.stop_ms = now_ms;
+    self->cluster.stop_led = self->leading;
     barriers_fail_all(self, ERR_STOPPED);
 }
 
 static uint64_t stop_limit_ms(const struct replica *self)
 {
-    uint64_t slow_ms = (uint64_t)STOP_HEARTBEATS * self->heartbeat_ms;
-    return self->stop_ms + (slow_ms > STOP_MS ? slow_ms : STOP_MS);
+    uint64_t slow_ms = (uint64_t)STOP_HEARTBEATS * self->settings.heartbeat_ms;
+    return self->cluster.stop_ms + (slow_ms > STOP_MS ? slow_ms : STOP_MS);
 }
 
 /* What was given to raft may still be committed while leadership moves; it is waited for. And once
@@ -445,22 +449,22 @@ static void watch_stop(struct replica *self)
     if (!self->stopping || self->effects.stopped)
         return;
     uint64_t heir = self->leading ? raft_heir(self->raft) : RAFT_NONE;
-    bool moving = heir != RAFT_NONE || (self->stop_led && self->leader == RAFT_NONE);
+    bool moving = heir != RAFT_NONE || (self->cluster.stop_led && self->leader == RAFT_NONE);
     if (moving && self->now_ms < stop_limit_ms(self)) {
         if (heir != RAFT_NONE && raft_transferee(self->raft) == RAFT_NONE)
             raft_transfer_leader(self->raft, heir);
         return;
     }
     /* What others sent us before they heard of the new leader still goes on to it. */
-    if (self->stop_led && self->leader != RAFT_NONE && !self->leading) {
-        if (!self->stop_handed_ms)
-            self->stop_handed_ms = self->now_ms;
-        if (self->now_ms < self->stop_handed_ms + STOP_LINGER_MS)
+    if (self->cluster.stop_led && self->leader != RAFT_NONE && !self->leading) {
+        if (!self->cluster.stop_handed_ms)
+            self->cluster.stop_handed_ms = self->now_ms;
+        if (self->now_ms < self->cluster.stop_handed_ms + STOP_LINGER_MS)
             return;
     }
     proposals_fail_all(self, ERR_STOPPED);
     leases_fail_all(self, ERR_STOPPED);
-    if (self->transfer_token)
+    if (self->cluster.transfer_token)
         transfer_answer(self, self->leading ? ERR_STOPPED : OK);
     self->effects.stopped = true;
 }
@@ -471,25 +475,25 @@ static void watch_stop(struct replica *self)
  * and where a quorum is connected nobody leads that we would not have heard of within two ticks. */
 void cluster_hasten_election(struct replica *self)
 {
-    if (self->first_election_hastened || raft_leader(self->raft) != RAFT_NONE ||
+    if (self->cluster.first_election_hastened || raft_leader(self->raft) != RAFT_NONE ||
         self->applied_index < self->log.hard_state.commit)
         return;
     const struct raft_conf_state *conf = raft_conf(self->raft);
     if (!raft_id_set_has(&conf->voters, self->member_id))
         return;
     if (conf->voters.count == 1 && conf->voters_outgoing.count == 0) {
-        self->first_election_hastened = true;
+        self->cluster.first_election_hastened = true;
         raft_campaign(self->raft);
         return;
     }
     if (self->now_ms > self->start_ms + FAST_START_MS) {
-        self->first_election_hastened = true;
+        self->cluster.first_election_hastened = true;
         return;
     }
     if (!cluster_quorum_connected_since(self, self->now_ms))
         return;
-    self->first_election_hastened = true;
-    for (unsigned i = 0; i + 2 < self->election_ticks; i++)
+    self->cluster.first_election_hastened = true;
+    for (unsigned i = 0; i + 2 < self->settings.election_ticks; i++)
         raft_tick(self->raft);
 }
 

@@ -18,45 +18,46 @@
 
 static uint64_t compaction_interval_ms(const struct replica *self)
 {
-    return self->compaction.period_ms < HOUR_MS ? self->compaction.period_ms : HOUR_MS;
+    return self->settings.compaction.period_ms < HOUR_MS ? self->settings.compaction.period_ms
+                                                         : HOUR_MS;
 }
 
 void compactor_init(struct replica *self)
 {
-    self->compactor_interval_ms = self->compaction.period_ms
+    self->compactor.interval_ms = self->settings.compaction.period_ms
                                       ? compaction_interval_ms(self) / SAMPLES_AN_INTERVAL
                                       : REVISION_INTERVAL_MS;
-    if (self->compactor_interval_ms == 0)
-        self->compactor_interval_ms = 1;
-    self->compactor_success_ms = self->compactor_next_ms = self->now_ms;
-    if (!self->compaction.period_ms)
-        self->compactor_next_ms += self->compactor_interval_ms;
+    if (self->compactor.interval_ms == 0)
+        self->compactor.interval_ms = 1;
+    self->compactor.success_ms = self->compactor.next_ms = self->now_ms;
+    if (!self->settings.compaction.period_ms)
+        self->compactor.next_ms += self->compactor.interval_ms;
 }
 
 void compactor_free(struct replica *self)
 {
-    free(self->compactor_samples);
+    free(self->compactor.samples);
 }
 
 static void sample(struct replica *self)
 {
-    size_t kept = (size_t)(self->compaction.period_ms / self->compactor_interval_ms) + 1;
-    if (self->compactor_count == kept)
-        memmove(self->compactor_samples, self->compactor_samples + 1,
-                --self->compactor_count * sizeof(self->compactor_samples[0]));
-    self->compactor_samples = array_grow(self->compactor_samples, self->compactor_count,
-                                         &self->compactor_cap, sizeof(int64_t));
-    self->compactor_samples[self->compactor_count++] =
+    size_t kept = (size_t)(self->settings.compaction.period_ms / self->compactor.interval_ms) + 1;
+    if (self->compactor.count == kept)
+        memmove(self->compactor.samples, self->compactor.samples + 1,
+                --self->compactor.count * sizeof(self->compactor.samples[0]));
+    self->compactor.samples = array_grow(self->compactor.samples, self->compactor.count,
+                                         &self->compactor.cap, sizeof(int64_t));
+    self->compactor.samples[self->compactor.count++] =
         mvcc_store_revision(state_store(self->state));
 }
 
 static void compact(struct replica *self, int64_t revision)
 {
-    if (revision <= 0 || revision == self->compactor_done || !leases_may_propose(self))
+    if (revision <= 0 || revision == self->compactor.done || !leases_may_propose(self))
         return;
     struct arena arena;
     arena_init(&arena, 256);
-    self->compactor_asked = revision;
+    self->compactor.asked = revision;
     if (revision > mvcc_store_compact_revision(state_store(self->state)))
         (void)cluster_propose_own(
             self, request_compaction(&arena, request_ids_take(self->ids, 1), revision))
@@ -66,38 +67,39 @@ static void compact(struct replica *self, int64_t revision)
 
 static void watch_outcome(struct replica *self)
 {
-    if (!self->compactor_asked ||
-        mvcc_store_compact_revision(state_store(self->state)) < self->compactor_asked)
+    if (!self->compactor.asked ||
+        mvcc_store_compact_revision(state_store(self->state)) < self->compactor.asked)
         return;
-    self->compactor_done = self->compactor_asked;
-    self->compactor_asked = 0;
-    self->compactor_success_ms = self->now_ms;
+    self->compactor.done = self->compactor.asked;
+    self->compactor.asked = 0;
+    self->compactor.success_ms = self->now_ms;
 }
 
 static void compact_by_time(struct replica *self)
 {
     uint64_t pause_ms =
-        self->compactor_began ? compaction_interval_ms(self) : self->compaction.period_ms;
-    if (self->compactor_count && self->leading &&
-        self->now_ms >= self->compactor_success_ms + pause_ms) {
-        self->compactor_began = true;
-        compact(self, self->compactor_samples[0]);
+        self->compactor.began ? compaction_interval_ms(self) : self->settings.compaction.period_ms;
+    if (self->compactor.count && self->leading &&
+        self->now_ms >= self->compactor.success_ms + pause_ms) {
+        self->compactor.began = true;
+        compact(self, self->compactor.samples[0]);
     }
     sample(self);
 }
 
 void compactor_tick(struct replica *self)
 {
-    if (!self->compaction.period_ms && !self->compaction.revisions)
+    if (!self->settings.compaction.period_ms && !self->settings.compaction.revisions)
         return;
     watch_outcome(self);
-    if (self->now_ms < self->compactor_next_ms)
+    if (self->now_ms < self->compactor.next_ms)
         return;
-    self->compactor_next_ms += self->compactor_interval_ms;
-    if (self->compactor_next_ms <= self->now_ms) /* time stood still */
-        self->compactor_next_ms = self->now_ms + self->compactor_interval_ms;
-    if (self->compaction.period_ms)
+    self->compactor.next_ms += self->compactor.interval_ms;
+    if (self->compactor.next_ms <= self->now_ms) /* time stood still */
+        self->compactor.next_ms = self->now_ms + self->compactor.interval_ms;
+    if (self->settings.compaction.period_ms)
         compact_by_time(self);
     else if (self->leading)
-        compact(self, mvcc_store_revision(state_store(self->state)) - self->compaction.revisions);
+        compact(self, mvcc_store_revision(state_store(self->state)) -
+                          self->settings.compaction.revisions);
 }

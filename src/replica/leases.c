@@ -26,6 +26,17 @@
 #define MS_PER_S UINT64_C(1000)
 #define NS_PER_S UINT64_C(1000000000)
 
+/* A question that could not be answered at once. */
+struct lease_ask {
+    struct list node; /* in leases.waiting or leases.away */
+    struct replica_lease_ask what;
+    uint64_t number; /* of a forward; 0: not away */
+    uint64_t start_ms;
+    uint64_t retry_ms;   /* not asked of a leader before */
+    uint64_t wait_index; /* answered from a state that has applied so much */
+    uint64_t note_ms;    /* when it was last proposed to forget what was noted; 0: never */
+};
+
 static struct metric ttl_total = {.name = "etcd_debugging_lease_ttl_total",
                                   .help = "Times to live that leases were granted.",
                                   .kind = METRIC_HISTOGRAM,
@@ -48,14 +59,14 @@ static bool is_before(const struct lease *a, const struct lease *b)
 
 static void queue_set(struct replica *self, size_t at, struct lease *lease)
 {
-    self->lease_queue[at] = lease;
+    self->leases.queue[at] = lease;
     lease->queue_at = at + 1;
 }
 
 static void queue_up(struct replica *self, size_t at, struct lease *lease)
 {
-    while (at > 0 && is_before(lease, self->lease_queue[(at - 1) / 2])) {
-        queue_set(self, at, self->lease_queue[(at - 1) / 2]);
+    while (at > 0 && is_before(lease, self->leases.queue[(at - 1) / 2])) {
+        queue_set(self, at, self->leases.queue[(at - 1) / 2]);
         at = (at - 1) / 2;
     }
     queue_set(self, at, lease);
@@ -65,14 +76,14 @@ static void queue_down(struct replica *self, size_t at, struct lease *lease)
 {
     for (;;) {
         size_t child = 2 * at + 1;
-        if (child >= self->lease_queue_count)
+        if (child >= self->leases.queue_count)
             break;
-        if (child + 1 < self->lease_queue_count &&
-            is_before(self->lease_queue[child + 1], self->lease_queue[child]))
+        if (child + 1 < self->leases.queue_count &&
+            is_before(self->leases.queue[child + 1], self->leases.queue[child]))
             child++;
-        if (!is_before(self->lease_queue[child], lease))
+        if (!is_before(self->leases.queue[child], lease))
             break;
-        queue_set(self, at, self->lease_queue[child]);
+        queue_set(self, at, self->leases.queue[child]);
         at = child;
     }
     queue_set(self, at, lease);
@@ -80,22 +91,22 @@ static void queue_down(struct replica *self, size_t at, struct lease *lease)
 
 static void queue_add(struct replica *self, struct lease *lease)
 {
-    CHECK(lease->queue_at == 0 && lease->term == self->lease_term);
+    CHECK(lease->queue_at == 0 && lease->term == self->leases.term);
     lease->scheduled_ms = lease->deadline_ms;
-    self->lease_queue = array_grow(self->lease_queue, self->lease_queue_count,
-                                   &self->lease_queue_cap, sizeof(struct lease *));
-    queue_up(self, self->lease_queue_count++, lease);
+    self->leases.queue = array_grow(self->leases.queue, self->leases.queue_count,
+                                    &self->leases.queue_cap, sizeof(struct lease *));
+    queue_up(self, self->leases.queue_count++, lease);
 }
 
 static void queue_remove(struct replica *self, struct lease *lease)
 {
     size_t at = lease->queue_at - 1;
-    CHECK(at < self->lease_queue_count && self->lease_queue[at] == lease);
-    struct lease *last = self->lease_queue[--self->lease_queue_count];
+    CHECK(at < self->leases.queue_count && self->leases.queue[at] == lease);
+    struct lease *last = self->leases.queue[--self->leases.queue_count];
     lease->queue_at = 0;
     if (last == lease)
         return;
-    if (at > 0 && is_before(last, self->lease_queue[(at - 1) / 2]))
+    if (at > 0 && is_before(last, self->leases.queue[(at - 1) / 2]))
         queue_up(self, at, last);
     else
         queue_down(self, at, last);
@@ -107,24 +118,24 @@ static void queue_remove(struct replica *self, struct lease *lease)
  * it: until then nobody is told that it lives on. */
 static bool knows_all_before(const struct replica *self)
 {
-    return self->applied_term == self->lease_term ||
+    return self->applied_term == self->leases.term ||
            (BUG(lease_kept_unapplied) && raft_committed_in_term(self->raft));
 }
 
 static bool is_primary(const struct replica *self)
 {
-    return self->lease_term != 0 && self->leading && raft_role(self->raft) == RAFT_LEADER &&
-           raft_term(self->raft) == self->lease_term && knows_all_before(self);
+    return self->leases.term != 0 && self->leading && raft_role(self->raft) == RAFT_LEADER &&
+           raft_term(self->raft) == self->leases.term && knows_all_before(self);
 }
 
 /* A deadline for a lease that this leadership has not seen yet. */
 static void take_up(struct replica *self, struct lease *lease)
 {
-    if (lease->term == self->lease_term)
+    if (lease->term == self->leases.term)
         return;
     int64_t left_s = lease->remaining_s > 0 ? lease->remaining_s : lease->ttl_s;
-    lease->term = self->lease_term;
-    lease->deadline_ms = self->lease_led_ms + (uint64_t)left_s * MS_PER_S + election_ms(self);
+    lease->term = self->leases.term;
+    lease->deadline_ms = self->leases.led_ms + (uint64_t)left_s * MS_PER_S + election_ms(self);
     if (BUG(lease_not_extended))
         lease->deadline_ms = self->now_ms + election_ms(self);
     lease->queue_at = 0;
@@ -135,64 +146,64 @@ static void watch_leadership(struct replica *self)
 {
     bool leads = self->leading && raft_role(self->raft) == RAFT_LEADER;
     uint64_t term = leads ? raft_term(self->raft) : 0;
-    if (term == self->lease_term || (BUG(lease_revoke_forwarded) && !leads))
+    if (term == self->leases.term || (BUG(lease_revoke_forwarded) && !leads))
         return;
-    self->lease_term = term;
-    self->lease_led_ms = self->now_ms;
-    self->lease_scan_from = 0;
-    self->lease_scanned = term == 0;
-    self->lease_queue_count = 0;
-    self->lease_revoke_count = 0;
-    self->lease_revoke_window = LEASE_REVOKES_MIN;
-    self->lease_unconfirmed = false;
-    self->paused_ms = 0;
-    self->lease_confirmed_ms = 0;
+    self->leases.term = term;
+    self->leases.led_ms = self->now_ms;
+    self->leases.scan_from = 0;
+    self->leases.scanned = term == 0;
+    self->leases.queue_count = 0;
+    self->leases.revoke_count = 0;
+    self->leases.revoke_window = LEASE_REVOKES_MIN;
+    self->leases.unconfirmed = false;
+    self->leases.paused_ms = 0;
+    self->leases.confirmed_ms = 0;
 }
 
 /* A million leases are not taken up in one pass. */
 static void scan(struct replica *self)
 {
-    if (self->lease_scanned)
+    if (self->leases.scanned)
         return;
     int64_t ids[LEASE_SCAN_COUNT];
     struct lease_table *leases = state_leases(self->state);
-    size_t n = lease_table_list(leases, self->lease_scan_from, LEASE_SCAN_COUNT, ids);
+    size_t n = lease_table_list(leases, self->leases.scan_from, LEASE_SCAN_COUNT, ids);
     for (size_t i = 0; i < n; i++)
         take_up(self, lease_table_find(leases, ids[i]));
-    self->lease_scanned = n < LEASE_SCAN_COUNT || (uint64_t)ids[n - 1] == UINT64_MAX;
-    if (!self->lease_scanned)
-        self->lease_scan_from = (uint64_t)ids[n - 1] + 1;
+    self->leases.scanned = n < LEASE_SCAN_COUNT || (uint64_t)ids[n - 1] == UINT64_MAX;
+    if (!self->leases.scanned)
+        self->leases.scan_from = (uint64_t)ids[n - 1] + 1;
 }
 
 /* After a pause, whatever its cause, another may lead whose clients were told other deadlines. */
 static void watch_time(struct replica *self)
 {
-    uint64_t gap_ms = (uint64_t)LEASE_GAP_HEARTBEATS * self->heartbeat_ms;
-    if (!self->pass_ms || self->now_ms <= self->pass_ms + gap_ms)
+    uint64_t gap_ms = (uint64_t)LEASE_GAP_HEARTBEATS * self->settings.heartbeat_ms;
+    if (!self->leases.pass_ms || self->now_ms <= self->leases.pass_ms + gap_ms)
         return;
-    if (self->lease_term && self->now_ms - self->pass_ms > self->paused_ms)
-        self->paused_ms = self->now_ms - self->pass_ms;
+    if (self->leases.term && self->now_ms - self->leases.pass_ms > self->leases.paused_ms)
+        self->leases.paused_ms = self->now_ms - self->leases.pass_ms;
     if (!BUG(lease_expires_in_pause))
-        self->lease_unconfirmed = true;
+        self->leases.unconfirmed = true;
 }
 
 static void ask_quorum(struct replica *self)
 {
-    if (!self->lease_unconfirmed || self->lease_confirming || !is_primary(self) || self->stopping)
+    if (!self->leases.unconfirmed || self->leases.confirming || !is_primary(self) || self->stopping)
         return;
-    self->lease_confirming = true;
+    self->leases.confirming = true;
     barriers_confirm_leases(self);
     barriers_start_round(self);
 }
 
 void leases_confirmed(struct replica *self, err error)
 {
-    self->lease_confirming = false;
+    self->leases.confirming = false;
     if (!err_ok(error) || !is_primary(self))
         return;
-    self->lease_unconfirmed = false;
-    self->paused_ms = 0;
-    self->lease_confirmed_ms = self->lease_asked_ms;
+    self->leases.unconfirmed = false;
+    self->leases.paused_ms = 0;
+    self->leases.confirmed_ms = self->leases.asked_ms;
 }
 
 /* --- their end --------------------------------------------------------------------------- */
@@ -200,19 +211,19 @@ void leases_confirmed(struct replica *self, err error)
 void leases_on_removed(void *ctx, struct lease *lease)
 {
     struct replica *self = ctx;
-    if (self->lease_term == 0 || lease->term != self->lease_term)
+    if (self->leases.term == 0 || lease->term != self->leases.term)
         return;
     if (lease->queue_at) {
         queue_remove(self, lease);
         return;
     }
-    for (size_t i = 0; i < self->lease_revoke_count; i++) {
-        if (self->lease_revokes[i].id != lease->id)
+    for (size_t i = 0; i < self->leases.revoke_count; i++) {
+        if (self->leases.revokes[i].id != lease->id)
             continue;
-        self->lease_revokes[i] = self->lease_revokes[--self->lease_revoke_count];
+        self->leases.revokes[i] = self->leases.revokes[--self->leases.revoke_count];
         /* One more for each that is done: a flood of them doubles its pace with each round. */
-        self->lease_revoke_window += self->lease_revoke_window < LEASE_REVOKES_MAX;
-        self->leases_expired++;
+        self->leases.revoke_window += self->leases.revoke_window < LEASE_REVOKES_MAX;
+        self->leases.expired++;
         return;
     }
 }
@@ -230,8 +241,8 @@ static err propose_revoke(struct replica *self, int64_t id)
 /* Refused (by an alarm) or lost: once more. */
 static void propose_again(struct replica *self)
 {
-    for (size_t i = 0; i < self->lease_revoke_count; i++) {
-        struct lease_revoke *revoke = &self->lease_revokes[i];
+    for (size_t i = 0; i < self->leases.revoke_count; i++) {
+        struct lease_revoke *revoke = &self->leases.revokes[i];
         if (self->now_ms < revoke->retry_ms)
             continue;
         revoke->retry_ms = self->now_ms + LEASE_REVOKE_RETRY_MS;
@@ -244,7 +255,7 @@ static void propose_again(struct replica *self)
  * thousands take part of a second of which writers notice nothing, a million take seconds. */
 static size_t revokes_a_ms(const struct replica *self)
 {
-    uint64_t due_ms = self->lease_queue_count ? self->lease_queue[0]->scheduled_ms : self->now_ms;
+    uint64_t due_ms = self->leases.queue_count ? self->leases.queue[0]->scheduled_ms : self->now_ms;
     uint64_t late_ms = self->now_ms > due_ms ? self->now_ms - due_ms : 0;
     uint64_t more = late_ms / LEASE_LATE_MS_A_REVOKE;
     return more < LEASE_REVOKES_A_MS - LEASE_REVOKES_A_MS_MIN
@@ -254,26 +265,26 @@ static size_t revokes_a_ms(const struct replica *self)
 
 static bool may_revoke(struct replica *self)
 {
-    if (self->lease_paced_ms != self->now_ms) {
-        self->lease_paced_ms = self->now_ms;
-        self->lease_paced = 0;
-        self->lease_pace = revokes_a_ms(self);
+    if (self->leases.paced_ms != self->now_ms) {
+        self->leases.paced_ms = self->now_ms;
+        self->leases.paced = 0;
+        self->leases.pace = revokes_a_ms(self);
     }
-    return self->lease_queue_count && self->lease_revoke_count < self->lease_revoke_window &&
-           self->lease_paced < self->lease_pace;
+    return self->leases.queue_count && self->leases.revoke_count < self->leases.revoke_window &&
+           self->leases.paced < self->leases.pace;
 }
 
 uint64_t leases_deadline_ms(const struct replica *self)
 {
-    bool paced = self->lease_pace && self->lease_paced_ms == self->now_ms &&
-                 self->lease_paced >= self->lease_pace;
+    bool paced = self->leases.pace && self->leases.paced_ms == self->now_ms &&
+                 self->leases.paced >= self->leases.pace;
     return paced ? self->now_ms + 1 : UINT64_MAX;
 }
 
 static void expire(struct replica *self)
 {
     while (may_revoke(self)) {
-        struct lease *lease = self->lease_queue[0];
+        struct lease *lease = self->leases.queue[0];
         if (lease->scheduled_ms > self->now_ms)
             return;
         if (lease->deadline_ms > self->now_ms) { /* it was kept alive */
@@ -284,17 +295,17 @@ static void expire(struct replica *self)
         if (!err_ok(propose_revoke(self, lease->id)))
             return; /* leadership is moving */
         queue_remove(self, lease);
-        self->lease_paced++;
-        self->lease_revokes[self->lease_revoke_count++] =
+        self->leases.paced++;
+        self->leases.revokes[self->leases.revoke_count++] =
             (struct lease_revoke){lease->id, self->now_ms + LEASE_REVOKE_RETRY_MS};
     }
 }
 
 bool leases_may_propose(const struct replica *self)
 {
-    bool leads = is_primary(self) || (BUG(lease_revoke_forwarded) && self->lease_term != 0);
-    return leads && !self->lease_unconfirmed && !self->stopping && !self->stalled &&
-           raft_commit(self->raft) - self->applied_index <= self->backlog_max / 2 &&
+    bool leads = is_primary(self) || (BUG(lease_revoke_forwarded) && self->leases.term != 0);
+    return leads && !self->leases.unconfirmed && !self->stopping && !self->cluster.stalled &&
+           raft_commit(self->raft) - self->applied_index <= self->settings.backlog_max / 2 &&
            !appends_are_many(self);
 }
 
@@ -304,8 +315,8 @@ static void run_expiry(struct replica *self)
         return;
     propose_again(self);
     expire(self);
-    if (self->lease_revoke_count == 0) /* the flood is over: the next one begins as slowly */
-        self->lease_revoke_window = LEASE_REVOKES_MIN;
+    if (self->leases.revoke_count == 0) /* the flood is over: the next one begins as slowly */
+        self->leases.revoke_window = LEASE_REVOKES_MIN;
 }
 
 void leases_applied(struct replica *self, const struct state_result *result)
@@ -313,20 +324,20 @@ void leases_applied(struct replica *self, const struct state_result *result)
     if (!err_ok(result->error) && !err_is(result->error, ERR_NO_SPACE))
         return;
     if (result->op.kind == STATE_LEASE_REVOKE)
-        self->leases_revoked++;
+        self->leases.revoked++;
     if (result->op.kind != STATE_LEASE_GRANT || result->lease_id == 0)
         return;
-    self->leases_granted++;
+    self->leases.granted++;
     metric_observe_ns(&ttl_total, (uint64_t)result->lease_ttl_s * NS_PER_S);
-    if (self->lease_term == 0)
+    if (self->leases.term == 0)
         return;
     struct lease *lease = lease_table_find(state_leases(self->state), result->lease_id);
     uint64_t ttl_ms = (uint64_t)lease->ttl_s * MS_PER_S;
-    uint64_t as_taken_up_ms = self->lease_led_ms + ttl_ms + election_ms(self);
-    lease->term = self->lease_term;
+    uint64_t as_taken_up_ms = self->leases.led_ms + ttl_ms + election_ms(self);
+    lease->term = self->leases.term;
     lease->deadline_ms = self->now_ms + ttl_ms;
     /* Granted by who led before, who may have kept it alive since. */
-    if (self->applied_term != self->lease_term && lease->deadline_ms < as_taken_up_ms)
+    if (self->applied_term != self->leases.term && lease->deadline_ms < as_taken_up_ms)
         lease->deadline_ms = as_taken_up_ms;
     queue_add(self, lease);
 }
@@ -337,7 +348,7 @@ void leases_applied(struct replica *self, const struct state_result *result)
 static bool has_lost_much(const struct replica *self, const struct lease *lease,
                           int64_t *ret_remaining_s)
 {
-    if (lease->term != self->lease_term || lease->deadline_ms <= self->now_ms)
+    if (lease->term != self->leases.term || lease->deadline_ms <= self->now_ms)
         return false;
     uint64_t left_ms = lease->deadline_ms - self->now_ms;
     int64_t noted_s = lease->remaining_s > 0 ? lease->remaining_s : lease->ttl_s;
@@ -359,24 +370,24 @@ static void propose_notes(struct replica *self, const struct lease_note *notes, 
 /* A part of the turn around all leases, a heartbeat's. */
 static void note_remaining(struct replica *self)
 {
-    if (!self->lease_checkpoints || !self->lease_scanned || self->now_ms < self->lease_note_ms ||
-        !leases_may_propose(self))
+    if (!self->settings.lease_checkpoints || !self->leases.scanned ||
+        self->now_ms < self->leases.note_ms || !leases_may_propose(self))
         return;
-    self->lease_note_ms = self->now_ms + self->heartbeat_ms;
+    self->leases.note_ms = self->now_ms + self->settings.heartbeat_ms;
     struct lease_table *table = state_leases(self->state);
-    size_t part = lease_table_count(table) * self->heartbeat_ms / LEASE_NOTE_TURN_MS + 1;
+    size_t part = lease_table_count(table) * self->settings.heartbeat_ms / LEASE_NOTE_TURN_MS + 1;
     size_t max = part < LEASE_SCAN_COUNT ? part : LEASE_SCAN_COUNT;
     int64_t ids[LEASE_SCAN_COUNT];
     struct lease_note notes[LEASE_SCAN_COUNT];
     size_t noted = 0;
-    size_t n = lease_table_list(table, self->lease_note_from, max, ids);
+    size_t n = lease_table_list(table, self->leases.note_from, max, ids);
     for (size_t i = 0; i < n; i++) {
         const struct lease *lease = lease_table_find(table, ids[i]);
         int64_t remaining_s;
         if (has_lost_much(self, lease, &remaining_s))
             notes[noted++] = (struct lease_note){lease->id, remaining_s};
     }
-    self->lease_note_from = n == max ? (uint64_t)ids[n - 1] + 1 : 0;
+    self->leases.note_from = n == max ? (uint64_t)ids[n - 1] + 1 : 0;
     if (noted)
         propose_notes(self, notes, noted);
 }
@@ -389,7 +400,7 @@ static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lea
 {
     lease->deadline_ms = self->now_ms + (uint64_t)lease->ttl_s * MS_PER_S;
     if (lease->remaining_s <= 0) {
-        self->leases_renewed++;
+        self->leases.renewed++;
         return true;
     }
     if (!ask->note_ms || self->now_ms >= ask->note_ms + LEASE_REVOKE_RETRY_MS) {
@@ -403,7 +414,7 @@ static bool answer_keep_alive(struct replica *self, struct lease_ask *ask)
 {
     struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
     struct replica_lease_answer answer = {0};
-    if (!lease && self->published_index < ask->wait_index)
+    if (!lease && self->published.index < ask->wait_index)
         return false; /* it may just have been granted */
     if (lease) {
         take_up(self, lease);
@@ -417,7 +428,7 @@ static bool answer_keep_alive(struct replica *self, struct lease_ask *ask)
 
 static bool answer_time_left(struct replica *self, const struct lease_ask *ask)
 {
-    if (self->published_index < ask->wait_index)
+    if (self->published.index < ask->wait_index)
         return false;
     struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
     struct replica_lease_answer answer = {.ttl_s = -1};
@@ -473,10 +484,10 @@ static bool fail(struct replica *self, const struct lease_ask *ask, err error)
 /* As the leader. False: it waits. */
 static bool answer_here(struct replica *self, struct lease_ask *ask)
 {
-    if (self->now_ms > self->lease_confirmed_ms + election_ms(self) &&
+    if (self->now_ms > self->leases.confirmed_ms + election_ms(self) &&
         !BUG(lease_expires_in_pause) && !BUG(lease_kept_unapplied))
-        self->lease_unconfirmed = true;
-    if (self->lease_unconfirmed)
+        self->leases.unconfirmed = true;
+    if (self->leases.unconfirmed)
         return false;
     switch (ask->what.kind) {
     case LEASE_KEEP_ALIVE:
@@ -501,10 +512,10 @@ static bool judge(struct replica *self, struct lease_ask *ask)
         return fail(self, ask, ERR_NOT_LEADER);
     if (!elsewhere || self->leader == RAFT_NONE || self->now_ms < ask->retry_ms)
         return false;
-    self->lease_forwards = array_grow(self->lease_forwards, self->lease_forward_count,
-                                      &self->lease_forward_cap, sizeof(self->lease_forwards[0]));
-    ask->number = ++self->lease_ask_number;
-    self->lease_forwards[self->lease_forward_count++] =
+    self->leases.forwards = array_grow(self->leases.forwards, self->leases.forward_count,
+                                       &self->leases.forward_cap, sizeof(self->leases.forwards[0]));
+    ask->number = ++self->leases.ask_number;
+    self->leases.forwards[self->leases.forward_count++] =
         (struct replica_lease_forward){.ask = ask->number,
                                        .leader_id = self->leader,
                                        .kind = ask->what.kind,
@@ -514,7 +525,7 @@ static bool judge(struct replica *self, struct lease_ask *ask)
 
 static void put_aside(struct replica *self, struct lease_ask *ask)
 {
-    list_push(ask->number ? &self->lease_away : &self->lease_waiting, &ask->node);
+    list_push(ask->number ? &self->leases.away : &self->leases.waiting, &ask->node);
 }
 
 void replica_ask_leases(struct replica *self, const struct replica_lease_ask *asks, size_t count,
@@ -544,7 +555,7 @@ void replica_lease_answered(struct replica *self, uint64_t number, err error,
                             const struct replica_lease_answer *answer, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    LIST_FOREACH (node, &self->lease_away) {
+    LIST_FOREACH (node, &self->leases.away) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
         if (ask->number != number)
             continue;
@@ -556,7 +567,7 @@ void replica_lease_answered(struct replica *self, uint64_t number, err error,
         list_remove(&ask->node);
         ask->number = 0;
         ask->retry_ms = now_ms + ASK_RETRY_MS;
-        list_push(&self->lease_waiting, &ask->node);
+        list_push(&self->leases.waiting, &ask->node);
         return;
     }
 }
@@ -564,11 +575,11 @@ void replica_lease_answered(struct replica *self, uint64_t number, err error,
 void leases_leader_changed(struct replica *self)
 {
     struct list *node;
-    while ((node = list_pop(&self->lease_away))) {
+    while ((node = list_pop(&self->leases.away))) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
         ask->number = 0; /* an answer that still comes finds nobody */
         ask->retry_ms = self->now_ms;
-        list_push(&self->lease_waiting, &ask->node);
+        list_push(&self->leases.waiting, &ask->node);
     }
 }
 
@@ -577,7 +588,7 @@ static bool ask_expired(struct replica *self, const struct lease_ask *ask)
 {
     if (self->now_ms >= ask->start_ms + request_timeout_ms(self))
         return fail(self, ask, self->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
-    if (is_primary(self) && self->published_index < ask->wait_index &&
+    if (is_primary(self) && self->published.index < ask->wait_index &&
         self->now_ms >= ask->start_ms + WAIT_APPLIED_MS)
         return fail(self, ask, ERR_TIMEOUT_WAIT_APPLIED_INDEX);
     return false;
@@ -587,8 +598,8 @@ static void run_asks(struct replica *self)
 {
     struct list again;
     list_init(&again);
-    while (!list_empty(&self->lease_waiting))
-        list_push(&again, list_pop(&self->lease_waiting));
+    while (!list_empty(&self->leases.waiting))
+        list_push(&again, list_pop(&self->leases.waiting));
     while (!list_empty(&again)) {
         struct lease_ask *ask = LIST_ENTRY(list_pop(&again), struct lease_ask, node);
         if (judge(self, ask) || ask_expired(self, ask))
@@ -596,7 +607,7 @@ static void run_asks(struct replica *self)
         else
             put_aside(self, ask);
     }
-    LIST_FOREACH_SAFE (node, after, &self->lease_away) {
+    LIST_FOREACH_SAFE (node, after, &self->leases.away) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
         if (self->now_ms < ask->start_ms + request_timeout_ms(self))
             break; /* the oldest is first, but for a few that were asked again */
@@ -607,7 +618,7 @@ static void run_asks(struct replica *self)
 
 void leases_fail_all(struct replica *self, err error)
 {
-    struct list *lists[] = {&self->lease_waiting, &self->lease_away};
+    struct list *lists[] = {&self->leases.waiting, &self->leases.away};
     for (size_t i = 0; i < 2; i++) {
         while (!list_empty(lists[i])) {
             struct lease_ask *ask = LIST_ENTRY(list_pop(lists[i]), struct lease_ask, node);
@@ -622,33 +633,33 @@ void leases_fail_all(struct replica *self, err error)
 bool leases_run(struct replica *self)
 {
     watch_time(self);
-    self->pass_ms = self->now_ms;
+    self->leases.pass_ms = self->now_ms;
     watch_leadership(self);
     scan(self);
     ask_quorum(self);
     run_expiry(self);
     note_remaining(self);
     run_asks(self);
-    return !self->lease_scanned;
+    return !self->leases.scanned;
 }
 
 void leases_init(struct replica *self)
 {
-    list_init(&self->lease_waiting);
-    list_init(&self->lease_away);
-    self->lease_scanned = true;
-    self->lease_revoke_window = LEASE_REVOKES_MIN;
+    list_init(&self->leases.waiting);
+    list_init(&self->leases.away);
+    self->leases.scanned = true;
+    self->leases.revoke_window = LEASE_REVOKES_MIN;
 }
 
 void leases_free(struct replica *self)
 {
-    struct list *lists[] = {&self->lease_waiting, &self->lease_away};
+    struct list *lists[] = {&self->leases.waiting, &self->leases.away};
     for (size_t i = 0; i < 2; i++) {
         LIST_FOREACH_SAFE (node, after, lists[i]) {
             free(LIST_ENTRY(node, struct lease_ask, node));
         }
         list_init(lists[i]);
     }
-    free(self->lease_queue);
-    free(self->lease_forwards);
+    free(self->leases.queue);
+    free(self->leases.forwards);
 }

@@ -75,7 +75,7 @@ static err may_promote(const struct replica *self, uint64_t id)
     if (match * 100 < own * LEARNER_READY_PERCENT && !BUG(learner_unready))
         return ERR_LEARNER_NOT_READY;
     const struct membership *members = state_members(self->state);
-    if (self->strict_reconfig &&
+    if (self->settings.strict_reconfig &&
         membership_started_count(members) + 1 < quorum(membership_voter_count(members) + 1))
         return ERR_MEMBER_NOT_ENOUGH_STARTED;
     return OK;
@@ -96,9 +96,10 @@ struct promotion {
 
 void members_promoted(struct replica *self, err error)
 {
-    self->promoted = array_grow(self->promoted, self->promoted_count, &self->promoted_cap,
-                                sizeof(self->promoted[0]));
-    self->promoted[self->promoted_count++] = error;
+    self->promotions.outcomes =
+        array_grow(self->promotions.outcomes, self->promotions.outcome_count,
+                   &self->promotions.outcome_cap, sizeof(self->promotions.outcomes[0]));
+    self->promotions.outcomes[self->promotions.outcome_count++] = error;
 }
 
 static void promotion_free(struct promotion *self)
@@ -117,7 +118,7 @@ static bool fail(struct replica *self, const struct promotion *p, err error)
 static bool judge_here(struct replica *self, const struct promotion *p)
 {
     err e = OK;
-    if (self->published_index < p->wait_index) {
+    if (self->published.index < p->wait_index) {
         if (self->now_ms < p->start_ms + WAIT_APPLIED_MS)
             return false;
         e = ERR_TIMEOUT_WAIT_APPLIED_INDEX;
@@ -135,11 +136,11 @@ static bool judge_here(struct replica *self, const struct promotion *p)
 
 static void forward(struct replica *self, struct promotion *p)
 {
-    p->number = ++self->promotion_number;
-    self->promote_forwards =
-        array_grow(self->promote_forwards, self->promote_forward_count, &self->promote_forward_cap,
-                   sizeof(self->promote_forwards[0]));
-    self->promote_forwards[self->promote_forward_count++] = (struct replica_promote_forward){
+    p->number = ++self->promotions.number;
+    self->promotions.forwards =
+        array_grow(self->promotions.forwards, self->promotions.forward_count,
+                   &self->promotions.forward_cap, sizeof(self->promotions.forwards[0]));
+    self->promotions.forwards[self->promotions.forward_count++] = (struct replica_promote_forward){
         .ask = p->number, .leader_id = self->leader, .member_id = p->id};
 }
 
@@ -165,7 +166,7 @@ static bool promotion_run(struct replica *self, struct promotion *p)
 void replica_promotion_answered(struct replica *self, uint64_t ask, err error, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    LIST_FOREACH (node, &self->promotions) {
+    LIST_FOREACH (node, &self->promotions.waiting) {
         struct promotion *p = LIST_ENTRY(node, struct promotion, node);
         if (p->number != ask)
             continue;
@@ -182,7 +183,7 @@ void replica_promotion_answered(struct replica *self, uint64_t ask, err error, u
 
 void members_run(struct replica *self)
 {
-    LIST_FOREACH_SAFE (node, after, &self->promotions) {
+    LIST_FOREACH_SAFE (node, after, &self->promotions.waiting) {
         struct promotion *p = LIST_ENTRY(node, struct promotion, node);
         if (promotion_run(self, p))
             promotion_free(p);
@@ -191,10 +192,10 @@ void members_run(struct replica *self)
 
 void members_free(struct replica *self)
 {
-    LIST_FOREACH_SAFE (node, after, &self->promotions)
+    LIST_FOREACH_SAFE (node, after, &self->promotions.waiting)
         promotion_free(LIST_ENTRY(node, struct promotion, node));
-    free(self->promoted);
-    free(self->promote_forwards);
+    free(self->promotions.outcomes);
+    free(self->promotions.forwards);
 }
 
 /* --- asking ------------------------------------------------------------------------------ */
@@ -211,13 +212,13 @@ void replica_change_members(struct replica *self, uint64_t token,
                                 .from_member = from_member,
                                 .start_ms = now_ms,
                                 .wait_index = raft_commit(self->raft)};
-        list_push(&self->promotions, &p->node);
+        list_push(&self->promotions.waiting, &p->node);
         return;
     }
     err refused = OK;
-    if (self->strict_reconfig && change->kind == MEMBER_ADD)
+    if (self->settings.strict_reconfig && change->kind == MEMBER_ADD)
         refused = may_add(self, &change->member);
-    else if (self->strict_reconfig && change->kind == MEMBER_REMOVE)
+    else if (self->settings.strict_reconfig && change->kind == MEMBER_REMOVE)
         refused = may_remove(self, change->member.id);
     if (err_ok(refused))
         proposals_change_members(self, token, change);

@@ -14,7 +14,7 @@ static void pending_free(struct replica *self, struct pending *p)
     list_remove(&p->by_age);
     list_remove(&p->unsent);
     raft_blob_unref(p->blob);
-    self->proposals_pending--;
+    self->proposals.pending_count--;
     free(p);
 }
 
@@ -25,9 +25,9 @@ static struct pending *pending_new(struct replica *self, uint64_t token, uint64_
     err refused = OK;
     if (self->stopping || cluster_stands_back(self))
         refused = ERR_STOPPED;
-    else if (raft_commit(self->raft) - self->applied_index > self->backlog_max)
+    else if (raft_commit(self->raft) - self->applied_index > self->settings.backlog_max)
         refused = ERR_REQUEST_TOO_MANY_REQUESTS;
-    else if (map_get(&self->pending, request_id))
+    else if (map_get(&self->proposals.pending, request_id))
         refused = ERR_EXISTS;
     if (!err_ok(refused)) {
         publish_error(self, token, kind, refused);
@@ -38,10 +38,10 @@ static struct pending *pending_new(struct replica *self, uint64_t token, uint64_
     p->token = token;
     p->request_id = request_id;
     p->start_ms = self->now_ms;
-    list_push(&self->aging, &p->by_age);
+    list_push(&self->proposals.aging, &p->by_age);
     list_push(unsent, &p->unsent);
-    (void)map_put(&self->pending, request_id, p);
-    self->proposals_pending++;
+    (void)map_put(&self->proposals.pending, request_id, p);
+    self->proposals.pending_count++;
     return p;
 }
 
@@ -52,7 +52,7 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
     for (size_t i = 0; i < count; i++) {
         const struct replica_proposal *from = &proposals[i];
         struct pending *p =
-            pending_new(self, from->token, from->request_id, REPLY_RESULT, &self->unsent);
+            pending_new(self, from->token, from->request_id, REPLY_RESULT, &self->proposals.unsent);
         if (!p)
             continue;
         p->kind = PENDING_ENTRY;
@@ -87,7 +87,7 @@ void proposals_change_members(struct replica *self, uint64_t token,
         [MEMBER_PROMOTE] = RAFT_ADD_NODE,
     };
     struct pending *p = pending_new(self, token, request_ids_take(self->ids, 1), REPLY_MEMBER,
-                                    &self->unsent_changes);
+                                    &self->proposals.unsent_changes);
     if (!p)
         return;
     bool learner = change->kind == MEMBER_ADD && change->member.learner;
@@ -121,7 +121,7 @@ static size_t send_entries(struct replica *self)
     struct raft_entry entries[FORWARD_ENTRIES_MAX];
     size_t n = 0;
     size_t bytes = 0;
-    LIST_FOREACH (node, &self->unsent) {
+    LIST_FOREACH (node, &self->proposals.unsent) {
         const struct pending *p = LIST_ENTRY(node, struct pending, unsent);
         if (p->kind != PENDING_ENTRY || n == FORWARD_ENTRIES_MAX ||
             (n && bytes + p->data.len > FORWARD_BYTES_MAX))
@@ -135,8 +135,8 @@ static size_t send_entries(struct replica *self)
 
 static void note_end(struct replica *self, uint64_t end_ms)
 {
-    if (!self->forward_end_ms || end_ms < self->forward_end_ms)
-        self->forward_end_ms = end_ms;
+    if (!self->proposals.forward_end_ms || end_ms < self->proposals.forward_end_ms)
+        self->proposals.forward_end_ms = end_ms;
 }
 
 /* What waits elsewhere ends a moment before its client is told that it failed: it would still have
@@ -150,16 +150,18 @@ static void mark_sent(struct replica *self, struct pending *p)
 
 uint64_t proposals_time_left_ms(const struct replica *self)
 {
-    if (!self->forward_end_ms)
+    if (!self->proposals.forward_end_ms)
         return 0;
-    return self->forward_end_ms > self->now_ms ? self->forward_end_ms - self->now_ms : 1;
+    return self->proposals.forward_end_ms > self->now_ms
+               ? self->proposals.forward_end_ms - self->now_ms
+               : 1;
 }
 
 /* Raft turns a change into nothing while the one before is not applied. */
 static void send_changes(struct replica *self)
 {
-    while (!list_empty(&self->unsent_changes) && !raft_conf_change_pending(self->raft)) {
-        struct pending *p = LIST_ENTRY(self->unsent_changes.next, struct pending, unsent);
+    while (!list_empty(&self->proposals.unsent_changes) && !raft_conf_change_pending(self->raft)) {
+        struct pending *p = LIST_ENTRY(self->proposals.unsent_changes.next, struct pending, unsent);
         bool removes_us = p->conf_type == RAFT_REMOVE_NODE && p->node_id == self->member_id;
         if (removes_us && cluster_hands_over(self))
             return;
@@ -174,12 +176,12 @@ void proposals_send(struct replica *self)
     if (raft_leader(self->raft) == RAFT_NONE || appends_are_many(self))
         return;
     send_changes(self);
-    while (!list_empty(&self->unsent) && !appends_are_many(self)) {
+    while (!list_empty(&self->proposals.unsent) && !appends_are_many(self)) {
         size_t n = send_entries(self);
         if (n == 0)
             return;
         for (; n; n--)
-            mark_sent(self, LIST_ENTRY(self->unsent.next, struct pending, unsent));
+            mark_sent(self, LIST_ENTRY(self->proposals.unsent.next, struct pending, unsent));
     }
 }
 
@@ -213,28 +215,31 @@ static bool must_wait(struct replica *self, const struct raft_message *message)
 bool proposals_are_late(const struct replica *self, const struct raft_message *message)
 {
     uint64_t left_ms = message->reject_hint ? message->reject_hint : request_timeout_ms(self);
-    uint64_t now_paused_ms = self->pass_ms ? self->now_ms - self->pass_ms : 0;
-    return self->paused_ms > left_ms || now_paused_ms > left_ms;
+    uint64_t now_paused_ms = self->leases.pass_ms ? self->now_ms - self->leases.pass_ms : 0;
+    return self->leases.paused_ms > left_ms || now_paused_ms > left_ms;
 }
 
 bool proposals_hold(struct replica *self, const struct raft_message *message)
 {
     size_t bytes = (size_t)raft_entries_bytes(message->entries, message->entry_count);
-    bool between = raft_leader(self->raft) == RAFT_NONE && (self->stopping || self->held_count);
+    bool between =
+        raft_leader(self->raft) == RAFT_NONE && (self->stopping || self->proposals.held_count);
     if (message->reject_hint) /* raft may forward it */
         note_end(self, self->now_ms + message->reject_hint);
-    if ((!must_wait(self, message) && !between) || self->held_bytes + bytes > HELD_BYTES_MAX ||
-        self->held_count >= HELD_MESSAGES_MAX)
+    if ((!must_wait(self, message) && !between) ||
+        self->proposals.held_bytes + bytes > HELD_BYTES_MAX ||
+        self->proposals.held_count >= HELD_MESSAGES_MAX)
         return false;
     /* Members of etcd do not say how long their clients wait: theirs are held for as long as a
      * handover may take. */
     uint64_t left_ms = message->reject_hint ? message->reject_hint : election_ms(self);
     if (left_ms > request_timeout_ms(self))
         left_ms = request_timeout_ms(self);
-    self->held = array_grow(self->held, self->held_count, &self->held_cap, sizeof(struct held));
-    self->held[self->held_count++] =
+    self->proposals.held = array_grow(self->proposals.held, self->proposals.held_count,
+                                      &self->proposals.held_cap, sizeof(struct held));
+    self->proposals.held[self->proposals.held_count++] =
         (struct held){raft_message_copy(message), self->now_ms + left_ms};
-    self->held_bytes += bytes;
+    self->proposals.held_bytes += bytes;
     return true;
 }
 
@@ -242,31 +247,32 @@ void proposals_unhold(struct replica *self)
 {
     size_t kept = 0;
     bool leaderless = raft_leader(self->raft) == RAFT_NONE;
-    for (size_t i = 0; i < self->held_count; i++) {
-        struct held held = self->held[i];
+    for (size_t i = 0; i < self->proposals.held_count; i++) {
+        struct held held = self->proposals.held[i];
         struct raft_message *message = held.message;
         bool ended = self->now_ms >= held.end_ms && !BUG(held_without_end);
         if (!ended && (leaderless || must_wait(self, message))) {
-            self->held[kept++] = held;
+            self->proposals.held[kept++] = held;
             continue;
         }
         if (!ended) {
             note_end(self, held.end_ms);
             (void)raft_step(self->raft, message).code; /* refused: as if it had been lost */
         }
-        self->held_bytes -= (size_t)raft_entries_bytes(message->entries, message->entry_count);
+        self->proposals.held_bytes -=
+            (size_t)raft_entries_bytes(message->entries, message->entry_count);
         raft_message_free(message);
     }
-    self->held_count = kept;
+    self->proposals.held_count = kept;
 }
 
 void proposals_free(struct replica *self)
 {
-    for (size_t i = 0; i < self->held_count; i++)
-        raft_message_free(self->held[i].message);
-    free(self->held);
-    self->held = NULL;
-    self->held_count = self->held_cap = self->held_bytes = 0;
+    for (size_t i = 0; i < self->proposals.held_count; i++)
+        raft_message_free(self->proposals.held[i].message);
+    free(self->proposals.held);
+    self->proposals.held = NULL;
+    self->proposals.held_count = self->proposals.held_cap = self->proposals.held_bytes = 0;
 }
 
 /* --- their end --------------------------------------------------------------------------- */
@@ -278,19 +284,19 @@ static enum replica_reply_kind reply_kind(const struct pending *p)
 
 struct pending *proposals_take(struct replica *self, uint64_t request_id)
 {
-    return map_remove(&self->pending, request_id);
+    return map_remove(&self->proposals.pending, request_id);
 }
 
 void proposals_answer(struct replica *self, struct pending *p, const struct state_result *result)
 {
-    self->proposals_committed++;
+    self->proposals.committed_count++;
     if (p->until_swept && err_ok(result->error) && !mvcc_store_is_swept(state_store(self->state))) {
         p->swept = *result;
         p->swept.op.children = NULL;
         p->swept.op.child_count = 0;
         list_remove(&p->by_age);
         list_remove(&p->unsent);
-        list_push(&self->sweeping, &p->by_age);
+        list_push(&self->proposals.sweeping, &p->by_age);
         return;
     }
     publish_reply(self, p->token, reply_kind(p), result);
@@ -302,7 +308,7 @@ void proposals_answer(struct replica *self, struct pending *p, const struct stat
 void proposals_sweep_done(struct replica *self)
 {
     struct list *node;
-    while ((node = list_pop(&self->sweeping))) {
+    while ((node = list_pop(&self->proposals.sweeping))) {
         struct pending *p = LIST_ENTRY(node, struct pending, by_age);
         publish_reply(self, p->token, reply_kind(p), &p->swept);
         pending_free(self, p);
@@ -328,12 +334,12 @@ static err cause_of(const struct replica *self, const struct pending *p)
 
 static void fail_first(struct replica *self, err error)
 {
-    struct pending *p = LIST_ENTRY(self->aging.next, struct pending, by_age);
-    (void)map_remove(&self->pending, p->request_id);
+    struct pending *p = LIST_ENTRY(self->proposals.aging.next, struct pending, by_age);
+    (void)map_remove(&self->proposals.pending, p->request_id);
     publish_error(self, p->token, reply_kind(p), error);
     if (p->is_promotion)
         members_promoted(self, error);
-    self->proposals_failed++;
+    self->proposals.failed_count++;
     pending_free(self, p);
 }
 
@@ -341,12 +347,12 @@ void replica_told_removed(struct replica *self, uint64_t now_ms)
 {
     const struct state_result done = {.op.kind = STATE_MEMBERS};
     self->now_ms = now_ms;
-    LIST_FOREACH_SAFE (node, after, &self->aging) {
+    LIST_FOREACH_SAFE (node, after, &self->proposals.aging) {
         struct pending *p = LIST_ENTRY(node, struct pending, by_age);
         if (p->kind != PENDING_CONF_CHANGE || p->conf_type != RAFT_REMOVE_NODE ||
             p->node_id != self->member_id)
             continue;
-        (void)map_remove(&self->pending, p->request_id);
+        (void)map_remove(&self->proposals.pending, p->request_id);
         publish_reply(self, p->token, REPLY_MEMBER, &done);
         pending_free(self, p);
     }
@@ -355,22 +361,22 @@ void replica_told_removed(struct replica *self, uint64_t now_ms)
 void proposals_expire(struct replica *self)
 {
     if (BUG(proposal_sent_twice)) {
-        LIST_FOREACH (node, &self->aging) {
+        LIST_FOREACH (node, &self->proposals.aging) {
             struct pending *p = LIST_ENTRY(node, struct pending, by_age);
             if (!p->sent || p->kind != PENDING_ENTRY || self->now_ms < p->start_ms + 1000)
                 continue;
             p->sent = false;
-            list_push(&self->unsent, &p->unsent);
+            list_push(&self->proposals.unsent, &p->unsent);
         }
     }
-    while (!list_empty(&self->aging)) {
-        struct pending *p = LIST_ENTRY(self->aging.next, struct pending, by_age);
+    while (!list_empty(&self->proposals.aging)) {
+        struct pending *p = LIST_ENTRY(self->proposals.aging.next, struct pending, by_age);
         if (self->now_ms < p->start_ms + request_timeout_ms(self))
             break;
         fail_first(self, cause_of(self, p));
     }
-    while (!list_empty(&self->sweeping)) {
-        struct pending *p = LIST_ENTRY(self->sweeping.next, struct pending, by_age);
+    while (!list_empty(&self->proposals.sweeping)) {
+        struct pending *p = LIST_ENTRY(self->proposals.sweeping.next, struct pending, by_age);
         if (self->now_ms < p->start_ms + request_timeout_ms(self))
             break;
         publish_reply(self, p->token, reply_kind(p), &p->swept); /* it holds; it is only slow */
@@ -380,13 +386,14 @@ void proposals_expire(struct replica *self)
 
 void proposals_fail_all(struct replica *self, err error)
 {
-    while (!list_empty(&self->aging))
+    while (!list_empty(&self->proposals.aging))
         fail_first(self, error);
     proposals_sweep_done(self);
 }
 
 void proposals_drop_first(struct replica *self)
 {
-    struct list *from = list_empty(&self->aging) ? &self->sweeping : &self->aging;
+    struct list *from =
+        list_empty(&self->proposals.aging) ? &self->proposals.sweeping : &self->proposals.aging;
     pending_free(self, LIST_ENTRY(from->next, struct pending, by_age));
 }

@@ -30,39 +30,39 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .alarms = old ? old->alarms : state_alarms(self->state),
         .lease_keys = old ? old->lease_keys : state_lease_keys(self->state),
         .lease_count = lease_table_count(state_leases(self->state)),
-        .cluster_id = self->cluster_id,
+        .cluster_id = self->settings.cluster_id,
         .member_id = self->member_id,
         .leader_id = self->leader,
         .term = raft_term(self->raft),
         .commit_index = raft_commit(self->raft),
-        .applied_index = self->published_index,
-        .applied_term = self->published_term,
+        .applied_index = self->published.index,
+        .applied_term = self->published.term,
         .version = members->version,
         .storage_version = storage_version(members->version),
-        .size_bytes = self->size_bytes,
-        .size_in_use_bytes = self->size_in_use_bytes,
+        .size_bytes = self->flush.size_bytes,
+        .size_in_use_bytes = self->flush.size_in_use_bytes,
         .unwritten_bytes = (int64_t)tail_unwritten_bytes(self->tail),
         .leader_since_ms = self->leader_since_ms,
         .leaderless_since_ms = self->leaderless_since_ms,
-        .proposals_pending = self->proposals_pending,
-        .proposals_failed = self->proposals_failed,
+        .proposals_pending = self->proposals.pending_count,
+        .proposals_failed = self->proposals.failed_count,
         .leader_changes = self->leader_changes,
-        .reads_failed = self->reads_failed,
-        .reads_slow = self->reads_slow,
+        .reads_failed = self->barriers.reads_failed,
+        .reads_slow = self->barriers.reads_slow,
         .heartbeats_late = self->heartbeats_late,
-        .leases_granted = self->leases_granted,
-        .leases_revoked = self->leases_revoked,
-        .leases_renewed = self->leases_renewed,
-        .leases_expired = self->leases_expired,
+        .leases_granted = self->leases.granted,
+        .leases_revoked = self->leases.revoked,
+        .leases_renewed = self->leases.renewed,
+        .leases_expired = self->leases.expired,
         .compacted_count = mvcc_store_swept_count(state_store(self->state)),
-        .compaction_done_ms = self->compaction_done_ms,
+        .compaction_done_ms = self->sweep.compaction_done_ms,
         .is_learner = own && own->learner,
         .is_member = old ? old->is_member
                          : membership_find(state_members(self->state), self->member_id) != NULL,
         .is_removed = self->is_removed,
         .is_published = cluster_is_published(self),
-        .disk_stalled = self->stalled,
-        .disk_full = self->log_full || self->store_full,
+        .disk_stalled = self->cluster.stalled,
+        .disk_full = self->cluster.log_full || self->cluster.store_full,
         .auth_enabled = state_auth_is_enabled(self->state),
     };
 }
@@ -83,27 +83,27 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
 
 void publish_view(struct replica *self)
 {
-    bool now = self->unpublished && !state_is_busy(self->state);
+    bool now = self->published.stale && !state_is_busy(self->state);
     const struct mvcc_view *mvcc;
     if (now) {
         mvcc = state_publish(self->state);
-        self->published_index = self->applied_index;
-        self->published_term = self->applied_term;
-        self->published_conf = self->flushable.conf;
-        self->unpublished = false;
+        self->published.index = self->applied_index;
+        self->published.term = self->applied_term;
+        self->published.conf = self->flush.next.conf;
+        self->published.stale = false;
     } else {
         mvcc = mvcc_store_view(state_store(self->state));
     }
-    struct replica_view *old = atomic_load_explicit(&self->view, memory_order_relaxed);
-    struct replica_view next = view_of(self, mvcc, self->unpublished ? old : NULL);
+    struct replica_view *old = atomic_load_explicit(&self->published.view, memory_order_relaxed);
+    struct replica_view next = view_of(self, mvcc, self->published.stale ? old : NULL);
     if (!old || !view_equal(old, &next)) {
         struct replica_view *view = malloc(sizeof(*view));
         CHECK(view);
         *view = next;
-        atomic_store_explicit(&self->view, view, memory_order_release);
+        atomic_store_explicit(&self->published.view, view, memory_order_release);
         /* Said with the view that shows them. The entry may have been applied passes ago, if a
          * long one behind it kept this view back. */
-        bool told = !BUG(member_never_called) || self->conf_applied;
+        bool told = !BUG(member_never_called) || self->applying.conf_applied;
         self->effects.members_changed |= !old || (old->members != next.members && told);
         if (old)
             epoch_retire(self->epoch, &old->retired, view_free);
@@ -115,19 +115,19 @@ void publish_view(struct replica *self)
 
 const struct replica_view *replica_view_get(const struct replica *self)
 {
-    return atomic_load_explicit(&self->view, memory_order_acquire);
+    return atomic_load_explicit(&self->published.view, memory_order_acquire);
 }
 
 /* --- replies ----------------------------------------------------------------------------- */
 
 static struct replica_replies *replies_for(struct replica *self, unsigned front)
 {
-    struct replica_replies *r = self->open_replies[front];
+    struct replica_replies *r = self->published.open_replies[front];
     if (r)
         return r;
-    r = self->spare_replies;
+    r = self->published.spare_replies;
     if (r) {
-        self->spare_replies = r->next;
+        self->published.spare_replies = r->next;
     } else {
         r = calloc(1, sizeof(*r));
         CHECK(r);
@@ -136,7 +136,7 @@ static struct replica_replies *replies_for(struct replica *self, unsigned front)
     r->front = front;
     r->count = 0;
     r->next = NULL;
-    self->open_replies[front] = r;
+    self->published.open_replies[front] = r;
     return r;
 }
 
@@ -174,7 +174,7 @@ void publish_reply(struct replica *self, uint64_t token, enum replica_reply_kind
     if (token == TOKEN_NONE)
         return;
     unsigned front = token_front(token);
-    CHECK(front < self->front_count);
+    CHECK(front < self->settings.front_count);
     struct replica_replies *r = replies_for(self, front);
     r->items = array_grow(r->items, r->count, &r->cap, sizeof(r->items[0]));
     struct replica_reply *reply = &r->items[r->count++];
@@ -194,7 +194,7 @@ void publish_lease(struct replica *self, uint64_t token, err error,
 {
     const struct state_result result = {.error = error};
     publish_reply(self, token, REPLY_LEASE, &result);
-    struct replica_replies *r = self->open_replies[token_front(token)];
+    struct replica_replies *r = self->published.open_replies[token_front(token)];
     struct replica_reply *reply = &r->items[r->count - 1];
     reply->lease = *answer;
     if (answer->id_count == 0)
@@ -212,13 +212,13 @@ void publish_error(struct replica *self, uint64_t token, enum replica_reply_kind
 
 void publish_hand_out(struct replica *self)
 {
-    if (self->unpublished)
+    if (self->published.stale)
         return;
-    for (unsigned front = self->front_count; front-- > 0;) {
-        struct replica_replies *r = self->open_replies[front];
+    for (unsigned front = self->settings.front_count; front-- > 0;) {
+        struct replica_replies *r = self->published.open_replies[front];
         if (!r)
             continue;
-        self->open_replies[front] = NULL;
+        self->published.open_replies[front] = NULL;
         struct mvcc_pins *pins = mvcc_store_pins(state_store(self->state));
         /* No sweep runs between apply and here, so what is promised is still there. Without a
          * free pin it stays readable until the next compaction. */
@@ -235,21 +235,23 @@ void replica_replies_give_back(struct replica *self, struct replica_replies *rep
     arena_reset(&replies->arena);
     replies->seq_min = 0;
     replies->count = 0;
-    replies->next = self->spare_replies;
-    self->spare_replies = replies;
+    replies->next = self->published.spare_replies;
+    self->published.spare_replies = replies;
 }
 
 /* --- flushes ----------------------------------------------------------------------------- */
 
 static void note_frame(struct replica *self)
 {
-    if (self->frame_count == FRAMES_MAX)
-        self->frame_count--; /* the newest note gives way: the log is let go of a little later */
-    struct frame_note *note = &self->frames[(self->frame_first + self->frame_count) % FRAMES_MAX];
-    self->frame_count++;
-    note->index = self->flushable.index;
-    note->term = self->flushable.term;
-    note->conf = self->flushable.conf;
+    if (self->flush.frame_count == FRAMES_MAX)
+        self->flush
+            .frame_count--; /* the newest note gives way: the log is let go of a little later */
+    struct frame_note *note =
+        &self->flush.frames[(self->flush.frame_first + self->flush.frame_count) % FRAMES_MAX];
+    self->flush.frame_count++;
+    note->index = self->flush.next.index;
+    note->term = self->flush.next.term;
+    note->conf = self->flush.next.conf;
 }
 
 /* What is written should also be synced: the log waits for it to let go, or a compaction to
@@ -257,32 +259,33 @@ static void note_frame(struct replica *self)
  * none yet, and a sync asked for their sake would change nothing. */
 static bool sync_is_wanted(const struct replica *self)
 {
-    if (self->written_index <= self->synced_index)
+    if (self->flush.written_index <= self->flush.synced_index)
         return false;
-    bool sweep_waits =
-        self->written_seq > self->synced_seq && !mvcc_store_is_swept(state_store(self->state));
-    return sweep_waits || appends_record_due(self, self->written_index);
+    bool sweep_waits = self->flush.written_seq > self->flush.synced_seq &&
+                       !mvcc_store_is_swept(state_store(self->state));
+    return sweep_waits || appends_record_due(self, self->flush.written_index);
 }
 
 /* At a megabyte or a tenth of a second, whichever comes first, one at a time; and whatever there
  * is where the tail is full, in the middle of an entry too. */
 void publish_flush(struct replica *self)
 {
-    bool moved = self->flushable.open_seq > self->flush.open_seq ||
-                 self->flushable.index > self->flush.index;
-    bool due = tail_unwritten_bytes(self->tail) >= self->flush_bytes ||
-               (self->dirty_since_ms && self->now_ms >= self->dirty_since_ms + self->flush_ms) ||
-               tail_is_full(self->tail) || !list_empty(&self->sweeping) || self->stopping;
-    if (moved && due && !self->flush_pending) {
-        if (self->flushable.index > self->flush.index)
+    bool moved = self->flush.next.open_seq > self->flush.asked.open_seq ||
+                 self->flush.next.index > self->flush.asked.index;
+    bool due = tail_unwritten_bytes(self->tail) >= self->settings.flush_bytes ||
+               (self->flush.dirty_since_ms &&
+                self->now_ms >= self->flush.dirty_since_ms + self->settings.flush_ms) ||
+               tail_is_full(self->tail) || !list_empty(&self->proposals.sweeping) || self->stopping;
+    if (moved && due && !self->flush.pending) {
+        if (self->flush.next.index > self->flush.asked.index)
             note_frame(self);
-        self->flush = self->flushable;
-        self->flush_pending = true;
-        self->dirty_since_ms = 0;
-        self->effects.flush = &self->flush;
+        self->flush.asked = self->flush.next;
+        self->flush.pending = true;
+        self->flush.dirty_since_ms = 0;
+        self->effects.flush = &self->flush.asked;
     }
-    if (self->sync_asked_index <= self->synced_index && sync_is_wanted(self)) {
-        self->sync_asked_index = self->written_index;
+    if (self->flush.sync_asked_index <= self->flush.synced_index && sync_is_wanted(self)) {
+        self->flush.sync_asked_index = self->flush.written_index;
         self->effects.sync_store = true;
     }
 }
@@ -291,25 +294,27 @@ void replica_flush_done(struct replica *self, const struct replica_flushed *flus
                         uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    self->written_seq = flushed->written_seq;
-    self->written_index = flushed->written_index;
-    if (self->written_seq >= self->flush.open_seq && self->written_index >= self->flush.index)
-        self->flush_pending = false;
+    self->flush.written_seq = flushed->written_seq;
+    self->flush.written_index = flushed->written_index;
+    if (self->flush.written_seq >= self->flush.asked.open_seq &&
+        self->flush.written_index >= self->flush.asked.index)
+        self->flush.pending = false;
     tail_trim(self->tail, flushed->written_seq);
-    while (self->frame_count && self->frames[self->frame_first].index <= flushed->synced_index) {
-        self->synced = self->frames[self->frame_first];
-        self->frame_first = (self->frame_first + 1) % FRAMES_MAX;
-        self->frame_count--;
+    while (self->flush.frame_count &&
+           self->flush.frames[self->flush.frame_first].index <= flushed->synced_index) {
+        self->flush.synced = self->flush.frames[self->flush.frame_first];
+        self->flush.frame_first = (self->flush.frame_first + 1) % FRAMES_MAX;
+        self->flush.frame_count--;
     }
-    self->synced_index = flushed->synced_index;
-    if (flushed->synced_seq > self->synced_seq) {
-        self->synced_seq = flushed->synced_seq;
+    self->flush.synced_index = flushed->synced_index;
+    if (flushed->synced_seq > self->flush.synced_seq) {
+        self->flush.synced_seq = flushed->synced_seq;
         mvcc_store_synced(state_store(self->state), flushed->synced_seq);
-        self->sweep_more = true;
+        self->sweep.more = true;
     }
-    self->size_bytes = flushed->size_bytes;
-    self->size_in_use_bytes = flushed->size_in_use_bytes;
-    self->store_full = flushed->disk_full;
+    self->flush.size_bytes = flushed->size_bytes;
+    self->flush.size_in_use_bytes = flushed->size_in_use_bytes;
+    self->cluster.store_full = flushed->disk_full;
     state_set_size(self->state, flushed->size_in_use_bytes);
 }
 
@@ -325,15 +330,15 @@ static void replies_free(struct replica *self, struct replica_replies *r)
 
 void publish_free(struct replica *self)
 {
-    for (unsigned front = 0; front < self->front_count; front++) {
-        if (self->open_replies[front])
-            replies_free(self, self->open_replies[front]);
+    for (unsigned front = 0; front < self->settings.front_count; front++) {
+        if (self->published.open_replies[front])
+            replies_free(self, self->published.open_replies[front]);
     }
-    while (self->spare_replies) {
-        struct replica_replies *r = self->spare_replies;
-        self->spare_replies = r->next;
+    while (self->published.spare_replies) {
+        struct replica_replies *r = self->published.spare_replies;
+        self->published.spare_replies = r->next;
         replies_free(self, r);
     }
-    free(self->open_replies);
-    free(atomic_load_explicit(&self->view, memory_order_relaxed));
+    free(self->published.open_replies);
+    free(atomic_load_explicit(&self->published.view, memory_order_relaxed));
 }

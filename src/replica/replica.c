@@ -12,7 +12,7 @@ static void trace_line(void *ctx, enum raft_trace_level level, const char *text)
 {
     struct replica *self = ctx;
     if (level != RAFT_TRACE_DEBUG)
-        self->trace(self->trace_ctx, text);
+        self->settings.trace(self->settings.trace_ctx, text);
 }
 
 static err raft_start(struct replica *self, const struct replica_config *config)
@@ -47,36 +47,40 @@ static err raft_start(struct replica *self, const struct replica_config *config)
 static void take_config(struct replica *self, const struct replica_config *config)
 {
     self->member_id = config->member_id;
-    self->cluster_id = config->cluster_id;
-    arena_init(&self->config_arena, 1024);
-    self->name = arena_copy_str(&self->config_arena, bytes_str(config->name ? config->name : ""));
-    const char **urls = ARENA_ARRAY(&self->config_arena, const char *, config->client_urls.count);
+    self->settings.cluster_id = config->cluster_id;
+    arena_init(&self->settings.arena, 1024);
+    self->settings.name =
+        arena_copy_str(&self->settings.arena, bytes_str(config->name ? config->name : ""));
+    const char **urls = ARENA_ARRAY(&self->settings.arena, const char *, config->client_urls.count);
     for (size_t i = 0; i < config->client_urls.count; i++)
-        urls[i] = arena_copy_str(&self->config_arena, bytes_str(config->client_urls.items[i]));
-    self->client_urls = (struct text_list){urls, config->client_urls.count};
+        urls[i] = arena_copy_str(&self->settings.arena, bytes_str(config->client_urls.items[i]));
+    self->settings.client_urls = (struct text_list){urls, config->client_urls.count};
     if (config->boot)
-        self->boot = membership_versioned(config->boot, config->boot->version);
-    self->version_max = config->version_max.major ? config->version_max : config->server_version;
-    self->heartbeat_ms = config->heartbeat_ms;
-    self->election_ticks = config->election_ticks;
-    self->apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
-    self->sweep_rows_max = SWEEP_ROWS;
-    self->backlog_max = config->backlog_max ? config->backlog_max : 5000;
-    self->front_count = config->front_count;
-    self->flush_bytes = config->flush_bytes ? config->flush_bytes : (size_t)1 << 20;
-    self->flush_ms = config->flush_ms ? config->flush_ms : 100;
-    self->snapshot_entries = config->snapshot_entries ? config->snapshot_entries : SNAPSHOT_ENTRIES;
-    self->kept_entries = config->kept_entries ? config->kept_entries : KEPT_ENTRIES;
-    self->release_log = config->release_log;
-    self->strict_reconfig = config->strict_reconfig;
-    self->kept_bytes_max = config->kept_bytes_max ? config->kept_bytes_max : KEPT_BYTES_MAX;
-    self->lease_checkpoints = config->lease_checkpoints;
-    self->compaction = config->compaction;
-    self->clock_ns = config->clock_ns;
+        self->settings.boot = membership_versioned(config->boot, config->boot->version);
+    self->settings.version_max =
+        config->version_max.major ? config->version_max : config->server_version;
+    self->settings.heartbeat_ms = config->heartbeat_ms;
+    self->settings.election_ticks = config->election_ticks;
+    self->settings.apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
+    self->settings.sweep_rows_max = SWEEP_ROWS;
+    self->settings.backlog_max = config->backlog_max ? config->backlog_max : 5000;
+    self->settings.front_count = config->front_count;
+    self->settings.flush_bytes = config->flush_bytes ? config->flush_bytes : (size_t)1 << 20;
+    self->settings.flush_ms = config->flush_ms ? config->flush_ms : 100;
+    self->settings.snapshot_entries =
+        config->snapshot_entries ? config->snapshot_entries : SNAPSHOT_ENTRIES;
+    self->settings.kept_entries = config->kept_entries ? config->kept_entries : KEPT_ENTRIES;
+    self->settings.release_log = config->release_log;
+    self->settings.strict_reconfig = config->strict_reconfig;
+    self->settings.kept_bytes_max =
+        config->kept_bytes_max ? config->kept_bytes_max : KEPT_BYTES_MAX;
+    self->settings.lease_checkpoints = config->lease_checkpoints;
+    self->settings.compaction = config->compaction;
+    self->settings.clock_ns = config->clock_ns;
     self->ids = config->ids;
     self->epoch = config->epoch;
-    self->trace = config->trace;
-    self->trace_ctx = config->trace_ctx;
+    self->settings.trace = config->trace;
+    self->settings.trace_ctx = config->trace_ctx;
     self->tail = config->tail;
     self->state = config->state;
 }
@@ -88,12 +92,12 @@ static void take_start(struct replica *self, const struct replica_config *config
     self->now_ms = self->start_ms = config->now_ms;
     self->next_tick_ms = config->now_ms + config->heartbeat_ms;
     self->leaderless_since_ms = config->now_ms ? config->now_ms : 1;
-    self->applied_index = self->published_index = start->applied_index;
-    self->applied_term = self->published_term = start->applied_term;
-    self->skip_until = start->skip_until;
-    self->snapshot_recorded = start->recorded_index;
-    self->released = start->snapshot_index;
-    self->flushable = (struct replica_flush){
+    self->applied_index = self->published.index = start->applied_index;
+    self->applied_term = self->published.term = start->applied_term;
+    self->applying.skip_until = start->skip_until;
+    self->appends.snapshot_recorded = start->recorded_index;
+    self->appends.released = start->snapshot_index;
+    self->flush.next = (struct replica_flush){
         .seq = mvcc_store_seq(store),
         .open_seq = mvcc_store_seq(store),
         .index = start->applied_index,
@@ -102,13 +106,14 @@ static void take_start(struct replica *self, const struct replica_config *config
         .compact_revision = mvcc_store_compact_revision(store),
         .conf = start->conf,
     };
-    self->flush = self->flushable;
-    self->written_seq = self->synced_seq = self->flush.seq;
-    self->written_index = self->synced_index = start->applied_index;
-    self->synced = (struct frame_note){start->applied_index, start->applied_term, start->conf};
+    self->flush.asked = self->flush.next;
+    self->flush.written_seq = self->flush.synced_seq = self->flush.asked.seq;
+    self->flush.written_index = self->flush.synced_index = start->applied_index;
+    self->flush.synced =
+        (struct frame_note){start->applied_index, start->applied_term, start->conf};
     self->is_removed = membership_was_removed(state_members(config->state), config->member_id);
-    self->size_bytes = start->size_bytes;
-    self->size_in_use_bytes = start->size_in_use_bytes;
+    self->flush.size_bytes = start->size_bytes;
+    self->flush.size_in_use_bytes = start->size_in_use_bytes;
     state_set_size(config->state, start->size_in_use_bytes);
 }
 
@@ -118,21 +123,22 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     CHECK(config->front_count > 0 && config->front_count <= 1u << TOKEN_FRONT_BITS);
     struct replica *self = calloc(1, sizeof(*self));
     CHECK(self);
-    list_init(&self->aging);
-    list_init(&self->unsent);
-    list_init(&self->unsent_changes);
-    list_init(&self->promotions);
-    list_init(&self->sweeping);
-    map_init(&self->pending);
+    list_init(&self->proposals.aging);
+    list_init(&self->proposals.unsent);
+    list_init(&self->proposals.unsent_changes);
+    list_init(&self->promotions.waiting);
+    list_init(&self->proposals.sweeping);
+    map_init(&self->proposals.pending);
     leases_init(self);
-    self->appends_end = &self->appends;
-    self->groups_end = &self->groups;
-    self->next_batch = 1;
+    self->appends.end = &self->appends.first;
+    self->barriers.groups_end = &self->barriers.groups;
+    self->appends.next_batch = 1;
     take_config(self, config);
     take_start(self, config);
     compactor_init(self);
-    self->open_replies = calloc(self->front_count, sizeof(struct replica_replies *));
-    CHECK(self->open_replies);
+    self->published.open_replies =
+        calloc(self->settings.front_count, sizeof(struct replica_replies *));
+    CHECK(self->published.open_replies);
     size_t cache = config->log_cache_bytes_max ? config->log_cache_bytes_max : (size_t)16 << 20;
     err e = log_cache_init(&self->log, &config->log, &config->start, cache);
     if (err_ok(e))
@@ -143,7 +149,7 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
         return e;
     }
     state_watch_leases(self->state, leases_on_removed, self);
-    self->unpublished = true;
+    self->published.stale = true;
     publish_view(self);
     *ret_replica = self;
     return OK;
@@ -153,7 +159,7 @@ void replica_free(struct replica *self)
 {
     if (!self)
         return;
-    while (!list_empty(&self->aging) || !list_empty(&self->sweeping))
+    while (!list_empty(&self->proposals.aging) || !list_empty(&self->proposals.sweeping))
         proposals_drop_first(self);
     proposals_free(self);
     barriers_free(self);
@@ -166,20 +172,20 @@ void replica_free(struct replica *self)
     if (self->state)
         publish_free(self);
     else
-        free(self->open_replies);
+        free(self->published.open_replies);
     raft_free(self->raft);
     log_cache_done(&self->log);
     state_free(self->state);
-    map_done(&self->pending);
-    membership_free(self->boot);
-    arena_done(&self->config_arena);
+    map_done(&self->proposals.pending);
+    membership_free(self->settings.boot);
+    arena_done(&self->settings.arena);
     free(self);
 }
 
 void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows_max)
 {
-    self->apply_ops_max = apply_ops_max;
-    self->sweep_rows_max = sweep_rows_max;
+    self->settings.apply_ops_max = apply_ops_max;
+    self->settings.sweep_rows_max = sweep_rows_max;
 }
 
 /* --- events ------------------------------------------------------------------------------ */
@@ -200,7 +206,7 @@ void replica_step(struct replica *self, const struct raft_message *message, uint
     if (message->type == RAFT_MSG_APP && message->entry_count && appends_are_many(self))
         return;
     /* What it would refuse for now it can take once the state that is arriving is here. */
-    if (message->type == RAFT_MSG_APP && self->staging &&
+    if (message->type == RAFT_MSG_APP && self->snapshots.staging &&
         message->index > raft_last_index(self->raft))
         return;
     if (message->type == RAFT_MSG_SNAP ||
@@ -220,14 +226,14 @@ void replica_task_done(struct replica *self, uint64_t token, err error)
 void replica_log_done(struct replica *self, uint64_t batch, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    CHECK(batch < self->next_batch);
+    CHECK(batch < self->appends.next_batch);
     appends_done(self, batch);
 }
 
 void replica_log_full(struct replica *self, bool full, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    self->log_full = full;
+    self->cluster.log_full = full;
 }
 
 /* --- the pass ---------------------------------------------------------------------------- */
@@ -237,32 +243,32 @@ static void pass_begin(struct replica *self, uint64_t now_ms)
     self->now_ms = now_ms;
     bool stopped = self->effects.stopped;
     self->effects = (struct replica_effects){.stopped = stopped};
-    self->append_out_count = 0;
-    self->promoted_count = self->promote_forward_count = 0;
-    self->empty_applied = false;
-    self->conf_applied = false;
+    self->appends.out_count = 0;
+    self->promotions.outcome_count = self->promotions.forward_count = 0;
+    self->applying.empty_applied = false;
+    self->applying.conf_applied = false;
 }
 
 /* What the last pass lent out goes now; what came in since stays for this one. */
 static void pass_free_spent(struct replica *self)
 {
     snapshots_free_spent(self);
-    for (size_t i = 0; i < self->spent_given; i++)
-        raft_message_free(self->spent[i]);
-    self->spent_count -= self->spent_given;
-    if (self->spent_count)
-        memmove(self->spent, self->spent + self->spent_given,
-                self->spent_count * sizeof(struct raft_message *));
-    self->send_count -= self->send_given;
-    if (self->send_count)
-        memmove(self->send_out, self->send_out + self->send_given,
-                self->send_count * sizeof(self->send_out[0]));
-    self->spent_given = self->send_given = 0;
-    self->lease_forward_count -= self->lease_forward_given;
-    if (self->lease_forward_count)
-        memmove(self->lease_forwards, self->lease_forwards + self->lease_forward_given,
-                self->lease_forward_count * sizeof(self->lease_forwards[0]));
-    self->lease_forward_given = 0;
+    for (size_t i = 0; i < self->sends.spent_given; i++)
+        raft_message_free(self->sends.spent[i]);
+    self->sends.spent_count -= self->sends.spent_given;
+    if (self->sends.spent_count)
+        memmove(self->sends.spent, self->sends.spent + self->sends.spent_given,
+                self->sends.spent_count * sizeof(struct raft_message *));
+    self->sends.count -= self->sends.given;
+    if (self->sends.count)
+        memmove(self->sends.items, self->sends.items + self->sends.given,
+                self->sends.count * sizeof(self->sends.items[0]));
+    self->sends.spent_given = self->sends.given = 0;
+    self->leases.forward_count -= self->leases.forward_given;
+    if (self->leases.forward_count)
+        memmove(self->leases.forwards, self->leases.forwards + self->leases.forward_given,
+                self->leases.forward_count * sizeof(self->leases.forwards[0]));
+    self->leases.forward_given = 0;
 }
 
 /* One that leaves later than two intervals after the last comes too late to each of the others. */
@@ -273,7 +279,7 @@ static void note_late_heartbeat(struct replica *self)
         self->ticked_ms = 0;
         return;
     }
-    if (self->ticked_ms && self->now_ms - self->ticked_ms > 2 * self->heartbeat_ms)
+    if (self->ticked_ms && self->now_ms - self->ticked_ms > 2 * self->settings.heartbeat_ms)
         self->heartbeats_late += conf->voters.count + conf->learners.count - 1; /* not itself */
     self->ticked_ms = self->now_ms ? self->now_ms : 1;
 }
@@ -283,7 +289,7 @@ static void pass_tick(struct replica *self)
     if (self->now_ms < self->next_tick_ms)
         return;
     note_late_heartbeat(self);
-    self->next_tick_ms = self->now_ms + self->heartbeat_ms; /* missed ones are dropped */
+    self->next_tick_ms = self->now_ms + self->settings.heartbeat_ms; /* missed ones are dropped */
     raft_tick(self->raft);
     cluster_tick(self);
     compactor_tick(self);
@@ -307,8 +313,8 @@ static void pass_leadership(struct replica *self, const struct raft_soft_state *
     self->leaderless_since_ms = 0;
     self->leader_changes++;
     leases_leader_changed(self);
-    self->publish_retry_ms = 0;
-    self->version_check_ms = 0;
+    self->cluster.publish_retry_ms = 0;
+    self->cluster.version_check_ms = 0;
     barriers_leader_changed(self);
 }
 
@@ -351,7 +357,7 @@ static void pass_ready(struct replica *self)
         else if (m->type != RAFT_MSG_STORAGE_APPLY)
             appends_send(self, m);
     }
-    self->forward_end_ms = 0;
+    self->proposals.forward_end_ms = 0;
     if (sync)
         appends_sync_state(self);
     applying_queue(self, ready.committed, ready.committed_count);
@@ -363,41 +369,41 @@ static uint64_t pass_deadline(const struct replica *self)
 {
     uint64_t deadline = self->next_tick_ms;
     /* While one flush is under way the next waits for its end, which is an event. */
-    if (self->dirty_since_ms && !self->flush_pending &&
-        self->dirty_since_ms + self->flush_ms < deadline)
-        deadline = self->dirty_since_ms + self->flush_ms;
+    if (self->flush.dirty_since_ms && !self->flush.pending &&
+        self->flush.dirty_since_ms + self->settings.flush_ms < deadline)
+        deadline = self->flush.dirty_since_ms + self->settings.flush_ms;
     uint64_t sweep = applying_deadline_ms(self);
     if (sweep < deadline)
         deadline = sweep;
     uint64_t leases = leases_deadline_ms(self);
     if (leases < deadline)
         deadline = leases;
-    if (self->stop_handed_ms && self->stop_handed_ms + STOP_LINGER_MS < deadline)
-        deadline = self->stop_handed_ms + STOP_LINGER_MS;
+    if (self->cluster.stop_handed_ms && self->cluster.stop_handed_ms + STOP_LINGER_MS < deadline)
+        deadline = self->cluster.stop_handed_ms + STOP_LINGER_MS;
     return deadline > self->now_ms ? deadline : self->now_ms;
 }
 
 static void pass_end(struct replica *self, bool more)
 {
     struct replica_effects *e = &self->effects;
-    e->appends = self->append_out;
-    e->append_count = self->append_out_count;
-    e->sends = self->send_out;
-    e->send_count = self->send_given = self->send_count;
-    self->spent_given = self->spent_count;
+    e->appends = self->appends.out;
+    e->append_count = self->appends.out_count;
+    e->sends = self->sends.items;
+    e->send_count = self->sends.given = self->sends.count;
+    self->sends.spent_given = self->sends.spent_count;
     snapshots_hand_out(self);
-    e->installed = self->installed;
-    e->lease_forwards = self->lease_forwards;
-    e->lease_forward_count = self->lease_forward_given = self->lease_forward_count;
-    e->promoted = self->promoted;
-    e->promoted_count = self->promoted_count;
-    e->promote_forwards = self->promote_forwards;
-    e->promote_forward_count = self->promote_forward_count;
+    e->installed = self->snapshots.installed;
+    e->lease_forwards = self->leases.forwards;
+    e->lease_forward_count = self->leases.forward_given = self->leases.forward_count;
+    e->promoted = self->promotions.outcomes;
+    e->promoted_count = self->promotions.outcome_count;
+    e->promote_forwards = self->promotions.forwards;
+    e->promote_forward_count = self->promotions.forward_count;
     e->failure = self->failure;
     e->floor_seq = mvcc_store_marked_seq(state_store(self->state));
     /* The change that others waited for is done. */
-    bool next_change =
-        self->conf_applied && (self->held_count || !list_empty(&self->unsent_changes));
+    bool next_change = self->applying.conf_applied &&
+                       (self->proposals.held_count || !list_empty(&self->proposals.unsent_changes));
     e->more = err_ok(self->failure) && (more || next_change || raft_has_ready(self->raft));
     e->deadline_ms = pass_deadline(self);
 }
@@ -416,7 +422,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
         pass_ready(self);
     applying_sweep(self); /* before apply promises what a sweep could take */
     bool more = applying_run(self);
-    if (self->empty_applied)
+    if (self->applying.empty_applied)
         barriers_start_round(self);
     appends_note_frame(self);
     publish_view(self);
@@ -447,15 +453,15 @@ void replica_status_get(const struct replica *self, struct replica_status *ret_s
         .durable_index = self->log.last,
         .last_index = raft_last_index(self->raft),
         .is_leader = self->leading,
-        .proposals_pending = self->proposals_pending,
-        .proposals_failed = self->proposals_failed,
-        .proposals_committed = self->proposals_committed,
+        .proposals_pending = self->proposals.pending_count,
+        .proposals_failed = self->proposals.failed_count,
+        .proposals_committed = self->proposals.committed_count,
         .leader_changes = self->leader_changes,
-        .reads_failed = self->reads_failed,
-        .reads_slow = self->reads_slow,
+        .reads_failed = self->barriers.reads_failed,
+        .reads_slow = self->barriers.reads_slow,
         .heartbeats_late = self->heartbeats_late,
-        .appends_in_flight = self->append_count,
-        .oldest_append_ms = self->appends ? self->appends->issued_ms : 0,
+        .appends_in_flight = self->appends.count,
+        .oldest_append_ms = self->appends.first ? self->appends.first->issued_ms : 0,
         .conf = raft_conf(self->raft),
     };
 }

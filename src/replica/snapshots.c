@@ -15,59 +15,59 @@
 err snapshots_offer(void *ctx, struct raft_snapshot *ret_snapshot)
 {
     struct replica *self = ctx;
-    if (!self->release_log || !self->published_index)
+    if (!self->settings.release_log || !self->published.index)
         return ERR_AGAIN;
     *ret_snapshot = (struct raft_snapshot){
-        .index = self->published_index,
-        .term = self->published_term,
-        .conf_state = self->published_conf,
+        .index = self->published.index,
+        .term = self->published.term,
+        .conf_state = self->published.conf,
     };
     return OK;
 }
 
 void snapshots_take(struct replica *self, const struct raft_message *message)
 {
-    self->snapshots = array_grow(self->snapshots, self->snapshot_count, &self->snapshot_cap,
-                                 sizeof(struct raft_message *));
-    self->snapshots[self->snapshot_count++] = raft_message_copy(message);
+    self->snapshots.items = array_grow(self->snapshots.items, self->snapshots.count,
+                                       &self->snapshots.cap, sizeof(struct raft_message *));
+    self->snapshots.items[self->snapshots.count++] = raft_message_copy(message);
 }
 
 void snapshots_hand_out(struct replica *self)
 {
-    for (size_t i = 0; i < self->snapshot_count; i++) {
+    for (size_t i = 0; i < self->snapshots.count; i++) {
         /* Our own copy, freed by us. */
         struct raft_snapshot *snapshot =
-            (struct raft_snapshot *)(uintptr_t)self->snapshots[i]->snapshot;
-        CHECK(snapshot->index <= self->published_index);
-        snapshot->index = self->published_index;
-        snapshot->term = self->published_term;
-        snapshot->conf_state = self->published_conf;
+            (struct raft_snapshot *)(uintptr_t)self->snapshots.items[i]->snapshot;
+        CHECK(snapshot->index <= self->published.index);
+        snapshot->index = self->published.index;
+        snapshot->term = self->published.term;
+        snapshot->conf_state = self->published.conf;
     }
-    self->effects.snapshots = (const struct raft_message *const *)self->snapshots;
-    self->effects.snapshot_count = self->snapshots_given = self->snapshot_count;
+    self->effects.snapshots = (const struct raft_message *const *)self->snapshots.items;
+    self->effects.snapshot_count = self->snapshots.given = self->snapshots.count;
 }
 
 void snapshots_free_spent(struct replica *self)
 {
-    for (size_t i = 0; i < self->snapshots_given; i++)
-        raft_message_free(self->snapshots[i]);
-    self->snapshot_count -= self->snapshots_given;
-    CHECK(self->snapshot_count == 0); /* they are taken inside a pass alone */
-    self->snapshots_given = 0;
+    for (size_t i = 0; i < self->snapshots.given; i++)
+        raft_message_free(self->snapshots.items[i]);
+    self->snapshots.count -= self->snapshots.given;
+    CHECK(self->snapshots.count == 0); /* they are taken inside a pass alone */
+    self->snapshots.given = 0;
 }
 
 void snapshots_free(struct replica *self)
 {
-    self->snapshots_given = self->snapshot_count;
+    self->snapshots.given = self->snapshots.count;
     snapshots_free_spent(self);
-    free(self->snapshots);
+    free(self->snapshots.items);
 }
 
 /* --- towards us -------------------------------------------------------------------------- */
 
 void replica_set_staging(struct replica *self, bool staging)
 {
-    self->staging = staging;
+    self->snapshots.staging = staging;
 }
 
 bool replica_step_snapshot(struct replica *self, const struct raft_message *message,
@@ -75,11 +75,11 @@ bool replica_step_snapshot(struct replica *self, const struct raft_message *mess
 {
     CHECK(message->type == RAFT_MSG_SNAP);
     self->now_ms = now_ms;
-    if (self->installing || !message->snapshot || self->stopping)
+    if (self->snapshots.installing || !message->snapshot || self->stopping)
         return false;
     (void)raft_step(self->raft, message).code; /* refused: as if it had been lost */
     if (raft_pending_snapshot(self->raft) != message->snapshot->index)
         return false;
-    self->installing = message->snapshot->index;
+    self->snapshots.installing = message->snapshot->index;
     return true;
 }

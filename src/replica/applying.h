@@ -1,0 +1,38 @@
+/* Applies committed entries to the state, and sweeps after compactions.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+struct applying {
+    struct raft_entry *committed; /* a queue, [committed_at, committed_count); referenced */
+    size_t committed_at, committed_count, committed_cap;
+    uint64_t skip_until;    /* the store already holds the entries up to this index */
+    uint64_t clock_seen_ns; /* the last reading of the clock */
+    bool conf_applied;      /* this pass applied a change of members, successful or not */
+    bool empty_applied;     /* this pass applied an empty entry, such as the first of a term */
+
+    /* The first entry of the queue. */
+    bool entry_begun; /* state_begin has been called */
+    uint64_t entry_begin_ms;
+    uint64_t entry_took_ns; /* in earlier passes */
+    unsigned entry_passes;  /* that did not finish it */
+    uint64_t entry_id;      /* its request id */
+};
+
+struct sweep {
+    bool more;
+    uint64_t slice_ms; /* when the last slice ran */
+    uint64_t retry_ms;
+    uint64_t compaction_begin_ms; /* of the compaction under way; 0: none */
+    uint64_t compaction_done_ms;
+};
+
+void applying_register_metrics(void);
+void applying_queue(struct replica *self, const struct raft_entry *entries, size_t count);
+/* True: there is more that could be applied now. */
+bool applying_run(struct replica *self);
+/* One slice in a millisecond, so that requests find the core free for most of it. */
+void applying_sweep(struct replica *self);
+uint64_t applying_deadline_ms(const struct replica *self);
+void applying_free(struct replica *self);

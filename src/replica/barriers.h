@@ -1,0 +1,44 @@
+/* Read barriers: linearizable reads, confirmed by a quorum in rounds.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+struct barrier {
+    uint64_t token;
+    uint64_t start_ms;
+};
+
+struct barrier_list {
+    struct barrier *items;
+    size_t count, cap;
+};
+
+/* Barriers whose read index is known. They wait until it is applied and published. */
+struct read_group {
+    struct read_group *next;
+    uint64_t index;
+    struct barrier_list waiting;
+};
+
+struct barriers {
+    struct barrier_list collecting; /* for the next round */
+    struct barrier_list flying;     /* of the round that waits for its read index */
+    bool round_flies;
+    bool lease_collected; /* `collecting` holds the barrier of barriers_confirm_leases */
+    uint64_t round_first_id, round_id; /* of the round's first and newest request to raft */
+    uint64_t round_sent_ms;
+    struct read_group *groups; /* oldest first */
+    struct read_group **groups_end;
+    unsigned reads_failed, reads_slow;
+};
+
+void barriers_start_round(struct replica *self);
+void barriers_confirmed(struct replica *self, struct bytes context, uint64_t index);
+void barriers_leader_changed(struct replica *self);
+void barriers_release(struct replica *self);
+void barriers_expire(struct replica *self);
+void barriers_fail_all(struct replica *self, err error);
+void barriers_free(struct replica *self);
+/* A barrier of the core's own; ends in leases_confirmed. */
+void barriers_confirm_leases(struct replica *self);

@@ -1,0 +1,56 @@
+/* Reports about peers, this member's own proposals, disk stalls, handovers and stopping.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+struct replica_peer {
+    uint64_t id;
+    uint64_t active_since_ms; /* 0: not connected */
+    struct cluster_version version;
+};
+
+struct cluster {
+    struct replica_peer peers[MEMBERS_MAX];
+    size_t peer_count;
+    bool first_election_hastened;
+    uint64_t publish_retry_ms;
+    uint64_t version_check_ms;
+
+    /* Trouble with disks. */
+    uint64_t alarm_retry_ms;
+    uint64_t disk_alarms[MEMBERS_MAX]; /* members whose NOSPACE was raised for a full disk */
+    size_t disk_alarm_count;
+    bool log_full, store_full;
+    bool stalled;
+    bool unreadable; /* the store could not be read for a follower's snapshot */
+
+    /* Handing leadership over. A time of 0 means never. */
+    uint64_t transfer_token, transfer_target, transfer_start_ms; /* a client's MoveLeader */
+    uint64_t stall_transfer_ms; /* the last handover because of the disk */
+    uint64_t handover_ms;       /* the last handover because this member is being removed */
+    uint64_t stop_ms;
+    bool stop_led;
+    uint64_t stop_handed_ms; /* when another member was seen to lead */
+};
+
+const struct membership *cluster_members(const struct replica *self);
+void cluster_tick(struct replica *self);
+void cluster_run(struct replica *self);
+void cluster_hasten_election(struct replica *self);
+/* Only for what raft takes as it is now: a follower would forward it. */
+MUST err cluster_propose_own(struct replica *self, struct bytes data);
+/* This member is to be removed: where it leads another shall lead first, or nobody would until an
+ * election times out. True: that is under way; false: it cannot be helped, or we do not lead. */
+bool cluster_hands_over(struct replica *self);
+/* It was removed: the table has room for those who come. */
+void cluster_forget(struct replica *self, uint64_t id);
+/* Log or store find no room for another file. */
+bool cluster_is_full(const struct replica *self);
+/* And the others go on without this member. */
+bool cluster_stands_back(const struct replica *self);
+/* The entry of an alarm was applied. */
+void cluster_alarm_applied(struct replica *self, uint64_t request_id);
+bool cluster_is_published(const struct replica *self);
+bool cluster_connected_since(const struct replica *self, uint64_t id, uint64_t since_ms);
+bool cluster_quorum_connected_since(const struct replica *self, uint64_t since_ms);

@@ -1,0 +1,68 @@
+/* The leader's deadlines of leases, their expiry, and clients' questions about them.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "base/list.h"
+#include "replica/replica.h"
+#include "replica/tuning.h"
+#include "state/lease.h"
+
+/* A revoke of an expired lease that was proposed but is not applied yet. */
+struct lease_revoke {
+    int64_t id;
+    uint64_t retry_ms;
+};
+
+struct leases {
+    /* Deadlines. */
+    uint64_t term;   /* in which this member leads; 0: it does not */
+    uint64_t led_ms; /* since when */
+    uint64_t scan_from;
+    bool scanned;         /* every lease has a deadline in this term */
+    struct lease **queue; /* a heap by scheduled_ms, then id */
+    size_t queue_count, queue_cap;
+
+    /* Expiry. */
+    struct lease_revoke revokes[LEASE_REVOKES_MAX];
+    size_t revoke_count, revoke_window;
+    uint64_t paced_ms;
+    size_t paced, pace; /* revokes proposed, and allowed, in that millisecond */
+
+    /* Proof that this member still leads. */
+    bool unconfirmed; /* a quorum must confirm it: after a pause, or the last proof is old */
+    bool confirming;
+    uint64_t asked_ms;     /* when a quorum was last asked */
+    uint64_t confirmed_ms; /* asked_ms of the last successful round; 0: none */
+    uint64_t pass_ms;      /* time of the last pass */
+    uint64_t paused_ms;    /* the longest pause since the last confirmation */
+
+    /* Questions that could not be answered at once. */
+    struct list waiting;
+    struct list away; /* forwarded to the leader */
+    uint64_t ask_number;
+    struct replica_lease_forward *forwards;
+    size_t forward_count, forward_cap;
+    size_t forward_given; /* lent out by the last pass */
+
+    /* Checkpoints of the remaining time. */
+    uint64_t note_from; /* the next lease to look at */
+    uint64_t note_ms;
+
+    uint64_t granted, revoked, renewed, expired; /* for metrics */
+};
+
+void leases_init(struct replica *self);
+void leases_free(struct replica *self);
+void leases_on_removed(void *ctx, struct lease *lease);
+/* An entry of leases was applied. */
+void leases_applied(struct replica *self, const struct state_result *result);
+void leases_confirmed(struct replica *self, err error);
+/* True: call again soon. */
+bool leases_run(struct replica *self);
+/* When more may be ended than this pass did; UINT64_MAX: nothing waits for that. */
+uint64_t leases_deadline_ms(const struct replica *self);
+/* What the leader alone may propose now, and the members will take in their stride. */
+bool leases_may_propose(const struct replica *self);
+void leases_fail_all(struct replica *self, err error);
+/* Questions that are with the leader of before are asked anew: it may stand still. */
+void leases_leader_changed(struct replica *self);

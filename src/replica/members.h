@@ -1,0 +1,20 @@
+/* The checks before a change of members, and the promotion of learners.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "base/list.h"
+#include "replica/replica.h"
+
+struct promotions {
+    struct list waiting;
+    uint64_t number;
+    err *outcomes; /* for effects.promoted */
+    size_t outcome_count, outcome_cap;
+    struct replica_promote_forward *forwards;
+    size_t forward_count, forward_cap;
+};
+
+void members_run(struct replica *self);
+/* A promotion that was judged here has come to this end. */
+void members_promoted(struct replica *self, err error);
+void members_free(struct replica *self);

@@ -1,0 +1,48 @@
+/* What follows on apply: views for readers, replies for fronts, flushes for the store.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+#include "replica/tuning.h"
+
+struct published {
+    _Atomic(struct replica_view *) view;
+    bool stale;           /* something was applied that no view shows yet */
+    uint64_t index, term; /* of the last entry that the view shows */
+    struct raft_conf_state conf;
+    struct replica_replies **open_replies; /* one for each front, or NULL */
+    struct replica_replies *spare_replies;
+};
+
+/* A frame that the store was asked to write. */
+struct frame_note {
+    uint64_t index;
+    uint64_t term;
+    struct raft_conf_state conf;
+};
+
+struct flushing {
+    struct replica_flush next;  /* as of the entry applied last */
+    struct replica_flush asked; /* handed to the store last */
+    bool pending;
+    uint64_t written_seq, written_index;
+    uint64_t synced_seq, synced_index;    /* of the newest durable frame */
+    uint64_t sync_asked_index;            /* written_index when a sync was last asked for */
+    uint64_t dirty_since_ms;              /* of the first change that no flush covers; 0: none */
+    struct frame_note frames[FRAMES_MAX]; /* a ring of those that are not durable yet */
+    size_t frame_first, frame_count;
+    struct frame_note synced; /* the newest durable frame */
+    int64_t size_bytes, size_in_use_bytes;
+};
+
+void publish_view(struct replica *self);
+void publish_reply(struct replica *self, uint64_t token, enum replica_reply_kind kind,
+                   const struct state_result *result);
+void publish_error(struct replica *self, uint64_t token, enum replica_reply_kind kind, err error);
+/* ids lie wherever; they are copied. */
+void publish_lease(struct replica *self, uint64_t token, err error,
+                   const struct replica_lease_answer *answer);
+void publish_flush(struct replica *self);
+/* The pass's replies go out, unless something that they rest on is not published. */
+void publish_hand_out(struct replica *self);
+void publish_free(struct replica *self);

@@ -1,0 +1,21 @@
+/* Snapshots that are sent to members that lag, or received from the leader.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+struct snapshots {
+    struct raft_message **items; /* owned; for effects.snapshots */
+    size_t count, cap;
+    size_t given;        /* lent out by the last pass */
+    uint64_t installing; /* index of a received snapshot that raft has accepted; 0: none */
+    bool installed;      /* its record is durable: no later append is finished any more */
+    bool staging;        /* see replica_set_staging */
+};
+
+/* raft's storage call. */
+MUST err snapshots_offer(void *ctx, struct raft_snapshot *ret_snapshot);
+void snapshots_take(struct replica *self, const struct raft_message *message);
+void snapshots_hand_out(struct replica *self);
+void snapshots_free_spent(struct replica *self);
+void snapshots_free(struct replica *self);

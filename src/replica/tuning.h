@@ -1,0 +1,49 @@
+/* The replica's timeouts and bounds. Private to this folder. */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    REQUEST_TIMEOUT_MS = 5000, /* and two election timeouts */
+    READ_RETRY_MS = 500,
+    STOP_MS = 500,
+    STOP_HEARTBEATS = 3, /* on links that are slow: an heir gets the last entries, then the word */
+    STOP_LINGER_MS = 10, /* after leadership has moved */
+    PUBLISH_RETRY_MS = 1000, /* sooner than the timeout: a young cluster loses messages */
+    VERSION_PERIOD_MS = 4000,
+    UNHEARD_MS = 15000, /* a leader stands, and a member was never heard */
+    FAST_START_MS = 5000,
+    SNAPSHOT_ENTRIES = 10000,
+    KEPT_ENTRIES = 5000,
+    KEPT_PART_FULL = 8, /* of the bytes kept: a segment's size */
+    FRAMES_MAX = 16,
+    SWEEP_ROWS = 1000,
+    RECLAIM_MAX = 1024,
+    STALL_PAUSE_ELECTIONS = 10,
+    HANDOVER_PAUSE_ELECTIONS = 4,
+    PIN_CHECK_MS = 1000,
+    WAIT_APPLIED_MS = 1000,
+    ASK_RETRY_MS = 50, /* what only the leader answers */
+    HEALTH_MS = 5000,  /* connected for so long counts as healthy */
+    LEARNER_READY_PERCENT = 90,
+    LEASE_REVOKE_RETRY_MS = 3000,
+    LEASE_REVOKES_MIN = 16, /* in flight, at first */
+    LEASE_REVOKES_MAX = 256,
+    LEASE_REVOKES_A_MS_MIN = 5, /* where they are due just now */
+    LEASE_LATE_MS_A_REVOKE = 20,
+    LEASE_REVOKES_A_MS = 200, /* writers find the core and the log free for the rest of it */
+    LEASE_SCAN_COUNT = 1000,  /* leases that a pass takes up after a change of leader */
+    LEASE_GAP_HEARTBEATS = 3,
+    LEASE_NOTE_TURN_MS = 60000, /* all leases are looked at once in such a time */
+    LEASE_NOTE_LOST_S = 300,    /* so much must be gone since it was noted last */
+};
+#define APPEND_BYTES_MAX      ((size_t)64 << 20)
+#define APPENDS_MAX           2048 /* that wait for the log, however small */
+#define KEPT_BYTES_MAX        (UINT64_C(512) << 20)
+#define FORWARD_BYTES_MAX     ((size_t)1 << 20)
+#define FORWARD_ENTRIES_MAX   512u
+#define MESSAGE_BYTES_MAX     (UINT64_C(1) << 20)
+#define INFLIGHT_MESSAGES_MAX 512u
+/* Unacknowledged by one member: memory of its queue. Far more than a round trip takes. */
+#define INFLIGHT_BYTES_MAX (UINT64_C(16) << 20)
