@@ -82,6 +82,17 @@ for side in a b; do
     gcc -c tests/gates/symbols_$side.c -o $samples/$side.o && ar rc $samples/lib$side.a $samples/$side.o
 done
 refuses "symbols: a bad sample" "request_headers is defined in lib" scripts/symbols.sh $samples
+holds "calls: the tree" scripts/calls.sh build-clang
+samples=$(mktemp -d)
+mkdir -p "$samples/up/src/front" "$samples/up/src/api" "$samples/circle/src/api"
+gcc -c tests/gates/calls.c -DSELF=ping -DOTHER=pong -o "$samples/ping.o"
+gcc -c tests/gates/calls.c -DSELF=pong -DOTHER=ping -o "$samples/pong.o"
+ar rc "$samples/up/src/front/libfront.a" "$samples/ping.o"
+ar rc "$samples/up/src/api/libapi.a" "$samples/pong.o"
+ar rc "$samples/circle/src/api/libapi.a" "$samples/ping.o" "$samples/pong.o"
+refuses "calls: an upward call" "front/ping calls upwards: pong" scripts/calls.sh "$samples/up"
+refuses "calls: a circle" "in a circle" scripts/calls.sh "$samples/circle"
+rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
     clang-14 -fsyntax-only -Ibuild-clang/inc/base tests/gates/upward/src/base/up.c
 

@@ -8,11 +8,11 @@
 set -eu
 cd "${1:-$(dirname "$0")/..}"
 
-order=$(sed -n "s/^subdir('\([a-z]*\)').*/\1/p" src/meson.build)
+order=$(sed -n "s/^subdir('\([a-z0-9_]*\)').*/\1/p" src/meson.build)
 named() { # folder, its meson.build
     # Only folders count, not the libraries of others.
     sed -n "s/^${1}_deps *= *\[\(.*\)\].*/\1/p" "$2" |
-        tr ', ' '\n\n' | sed -n "s/^\([a-z]*\)_dep$/\1/p" | sed "s/^/dep $1 /"
+        tr ', ' '\n\n' | sed -n "s/^\([a-z0-9_]*\)_dep$/\1/p" | sed "s/^/dep $1 /"
 }
 programs=""
 for folder in $order; do
