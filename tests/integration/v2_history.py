@@ -7,6 +7,7 @@ order. Waits are answered alike, those for the past and those for what comes.
 """
 import argparse
 import concurrent.futures
+import datetime
 import http.client
 import json
 import random
@@ -120,13 +121,22 @@ def compare_nodes(indices, theirs, ours, where):
         compare(indices, strip_names(a), strip_names(b), where + "." + a["key"])
 
 
+def ttl_from_expiration(node):
+    """In a past event etcd counts the ttl from the event and we count it from now, so that only the
+    time at which the node expires can be compared."""
+    if "expiration" in node:
+        node["ttl"] = datetime.datetime.strptime(node["expiration"][:19], "%Y-%m-%dT%H:%M:%S").timestamp()
+    return node
+
+
 def compare_answers(indices, what, theirs, ours):
     (a_status, a_body), (b_status, b_body) = theirs, ours
     try:
         if a_status != b_status:
             raise Unequal("status")
         try:
-            a, b = json.loads(a_body), json.loads(b_body)
+            hook = ttl_from_expiration if "waitIndex" in what else None
+            a, b = json.loads(a_body, object_hook=hook), json.loads(b_body, object_hook=hook)
         except ValueError:
             if a_body != b_body:
                 raise Unequal("text")
