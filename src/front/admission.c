@@ -113,7 +113,7 @@ err request_admissible(struct request *self, const struct replica_view *view)
 {
     if (view->auth_enabled)
         return ERR_AUTH_NOT_CHECKED;
-    if (view->is_learner && !self->method->on_learner)
+    if (view->is_learner && !(self->method && self->method->on_learner))
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
     if (!self->call)
         return OK;

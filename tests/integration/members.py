@@ -6,6 +6,7 @@
 PART is one of the functions below (all but churn where none is named): each starts a cluster of its own
 and asserts what an operator would see. Load runs through them: what was acknowledged is there at the end, and all members hold the same.
 """
+import http.client
 import json
 import os
 import re
@@ -274,6 +275,9 @@ def learners(etcd):
                          ["lease", "grant", "10"]):
                 error = ctl(member, *call)[2]
                 assert "etcdserver: rpc not supported for learner" in error, (call, error)
+            v2 = http.client.HTTPConnection(member.client, timeout=20)
+            v2.request("DELETE", "/v2/members/" + id_of(first, member))
+            assert v2.getresponse().status == 500
             assert metric(member, "etcd_server_is_learner") == 1
             status = http_get("http://%s/readyz?verbose" % member.client)
             assert status[0] == 503 and "[-]non_learner failed" in status[1], status
