@@ -29,7 +29,7 @@ BuildRequires:  llhttp-devel
 BuildRequires:  systemd-rpm-macros
 Requires(pre):  shadow-utils
 %{?systemd_requires}
-Provides:       etcd = 3.7.1
+Provides:       etcd = 3.7.4
 Conflicts:      etcd
 
 %description

@@ -45,3 +45,15 @@ proto_descriptor_list = custom_target('proto-descriptor-list',
   command: ['awk', '''/^extern const ProtobufC(Message|Enum|Service)Descriptor / {
     sub("ProtobufC", "", $3); sub("Descriptor", "", $3); sub(";", "", $4); print $3 "(" $4 ")" }''',
     '@INPUT@'])
+
+# The formats of profiles and traces, which are no part of etcd's schema.
+observe_proto = custom_target('observe-proto',
+  input: ['otlp.proto', 'pprof.proto'],
+  output: ['otlp.pb-c.h', 'pprof.pb-c.h', 'otlp.pb-c.c', 'pprof.pb-c.c'],
+  command: [protoc_c, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+observe_proto_dep = declare_dependency(
+  link_with: static_library('observe_proto', observe_proto, dependencies: protobufc_dep,
+    c_args: ['-w']),
+  sources: [observe_proto[0], observe_proto[1]],
+  include_directories: proto_inc,
+  dependencies: protobufc_dep)

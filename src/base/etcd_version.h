@@ -1,9 +1,10 @@
 /* The release of etcd that Coracle is compatible with and introduces itself as. */
 #pragma once
 
+#include "etcd_patch.h" /* ETCD_VERSION_PATCH, from the build option etcd_patch */
+
 #define ETCD_VERSION_MAJOR 3
 #define ETCD_VERSION_MINOR 7
-#define ETCD_VERSION_PATCH 1
 
 #define ETCD_QUOTE(number) #number
 #define ETCD_TEXT(number)  ETCD_QUOTE(number)

@@ -27,7 +27,6 @@
 #define CHUNK_BYTES                                                              \
     ((size_t)PIPE_BUF) /* what a pipe that polls writable takes without blocking \
                         */
-#define FDS_MAX       8
 #define DONE_WAIT_MS  200
 #define POLL_WAIT_MS  50
 #define RATE_SLOTS    1024
@@ -56,8 +55,9 @@ static struct {
     bool stopping;
     uint64_t stop_at_ms;
     enum log_format format;
-    int fds[FDS_MAX];
+    int fds[LOG_FDS_MAX];
     unsigned fd_count;
+    void (*write_line)(struct bytes line);
     size_t head, tail; /* free-running; modulo RING_BYTES */
     uint64_t dropped;
     struct rate rates[RATE_SLOTS];
@@ -384,7 +384,8 @@ static void put_dropped(void)
         self.dropped = 0;
 }
 
-/* Moves up to `room` bytes out of the ring; 0 once it is empty and the log is stopping. */
+/* Moves whole lines, up to `room` bytes, out of the ring; 0 once it is empty and the log is
+ * stopping. */
 static size_t ring_take(uint8_t *out, size_t room)
 {
     pthread_mutex_lock(&self.mutex);
@@ -397,6 +398,8 @@ static size_t ring_take(uint8_t *out, size_t room)
     size_t first = len < RING_BYTES - at ? len : RING_BYTES - at;
     memcpy(out, self.ring + at, first);
     memcpy(out + first, self.ring, len - first);
+    while (len && out[len - 1] != '\n')
+        len--;
     self.tail += len;
     if (self.dropped && len)
         put_dropped();
@@ -404,24 +407,38 @@ static size_t ring_take(uint8_t *out, size_t room)
     return len;
 }
 
+static void write_each_line(struct bytes lines)
+{
+    while (lines.len) {
+        const uint8_t *newline = memchr(lines.data, '\n', lines.len);
+        size_t len = (size_t)(newline - lines.data) + 1;
+        self.write_line(bytes_of(lines.data, len));
+        lines = may_wait() ? bytes_skip(lines, len) : BYTES_NONE;
+    }
+}
+
 static void *writer_run(void *unused)
 {
     static uint8_t chunk[RING_BYTES / 4]; /* one writer at a time */
     size_t len;
-    while ((len = ring_take(chunk, sizeof(chunk))) != 0)
+    while ((len = ring_take(chunk, sizeof(chunk))) != 0) {
+        if (self.write_line)
+            write_each_line(bytes_of(chunk, len));
         for (unsigned i = 0; i < self.fd_count; i++)
             write_out(self.fds[i], chunk, len);
+    }
     return unused;
 }
 
 void log_init(const struct log_config *config)
 {
-    CHECK(config->fd_count <= FDS_MAX);
+    CHECK(config->fd_count <= LOG_FDS_MAX);
     pthread_mutex_lock(&self.mutex);
     CHECK(!self.running);
     for (unsigned i = 0; i < config->fd_count; i++)
         self.fds[i] = config->fds[i];
     self.fd_count = config->fd_count;
+    self.write_line = config->write_line;
     self.format = config->format;
     self.head = self.tail = 0;
     self.dropped = 0;
@@ -459,6 +476,8 @@ bool log_enabled(enum log_level level)
 
 bool log_level_parse(const char *text, enum log_level *ret_level)
 {
+    if (strcasecmp(text, "warning") == 0)
+        text = "warn";
     for (unsigned i = 0; i < sizeof(level_names) / sizeof(level_names[0]); i++) {
         if (strcasecmp(text, level_names[i]) == 0) {
             *ret_level = (enum log_level)i;

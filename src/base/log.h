@@ -44,11 +44,15 @@ struct log_field {
 #define LOG_STRS(k, v)  ((struct log_field){.key = (k), .kind = LOG_FIELD_STRS, .strs = (v)})
 #define LOG_ERR(e)      LOG_STR("error", err_text(e))
 
+#define LOG_FDS_MAX 8
+
 struct log_config {
     enum log_level level;
     enum log_format format;
     const int *fds; /* borrowed for the life of the log */
     unsigned fd_count;
+    /* Gets each line too, with its newline, on the log's thread; it may log. NULL: none. */
+    void (*write_line)(struct bytes line);
 };
 
 void log_init(const struct log_config *config);

@@ -195,7 +195,8 @@ static err put_histogram(struct buf *out, const struct metric *m)
     }
     count += atomic_load_explicit(&m->buckets[m->bucket_count], memory_order_relaxed);
     number_text((double)count, value);
-    TRY(put_sample(out, m, "_bucket", "+Inf", value));
+    if (m->kind == METRIC_HISTOGRAM)
+        TRY(put_sample(out, m, "_bucket", "+Inf", value));
     char sum[NUMBER_MAX];
     number_text((double)atomic_load_explicit(&m->sum_ns, memory_order_relaxed) / 1e9, sum);
     TRY(put_sample(out, m, "_sum", NULL, sum));
@@ -275,7 +276,7 @@ void metrics_page_begin(struct metrics_page *self)
 
 static err put_metric(struct buf *out, const struct metric *m)
 {
-    if (m->kind == METRIC_HISTOGRAM)
+    if (m->kind == METRIC_HISTOGRAM || m->kind == METRIC_SUMMARY)
         return put_histogram(out, m);
     char value[NUMBER_MAX];
     double scale = m->scale != 0 ? m->scale : 1;
@@ -285,8 +286,10 @@ static err put_metric(struct buf *out, const struct metric *m)
 
 static err put_heading(struct buf *out, const struct metric *m)
 {
-    static const char *const kinds[] = {
-        [METRIC_COUNTER] = "counter", [METRIC_GAUGE] = "gauge", [METRIC_HISTOGRAM] = "histogram"};
+    static const char *const kinds[] = {[METRIC_COUNTER] = "counter",
+                                        [METRIC_GAUGE] = "gauge",
+                                        [METRIC_HISTOGRAM] = "histogram",
+                                        [METRIC_SUMMARY] = "summary"};
     return buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name,
                       kinds[m->kind]);
 }

@@ -8,7 +8,8 @@
 
 #include <stdatomic.h>
 
-enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
+/* A summary is observed like a histogram without buckets: it has a sum and a count. */
+enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM, METRIC_SUMMARY };
 #define METRIC_BUCKETS_MAX 24
 
 struct metric {

@@ -87,7 +87,8 @@ etcdutl_exe = executable('etcdutl', files(
 ), dependencies: etcdutl_deps, include_directories: include_directories('.'), install: true)
 
 etcd_deps = [server_dep]
-etcd_exe = executable('etcd', files('etcd/main.c'), dependencies: etcd_deps,
+etcd_exe = executable('etcd', 'etcd/allocator.c', files('etcd/main.c'), dependencies: etcd_deps,
+  link_args: '-Wl,--wrap=malloc,--wrap=calloc,--wrap=aligned_alloc,--wrap=realloc,--wrap=free',
   include_directories: include_directories('.'), install: true)
 
 # The load generator, but for its main, so that its tests can link it.

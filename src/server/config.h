@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/url.h"
+#include "observe/log_outputs.h"
 #include "state/members.h"
 
 struct str_list {
@@ -56,6 +57,7 @@ struct config {
 #undef X
     bool is_set[CONFIG_COUNT]; /* by a flag, a variable or the file */
     bool from_file;
+    struct log_outputs_config log; /* what the log settings say */
     struct config_notice
         notices[CONFIG_NOTICES_MAX]; /* warnings, to be logged once a log is there */
     unsigned notice_count;

@@ -37,4 +37,7 @@ MUST err config_read_file(struct config *self, const char *path, enum config_out
                           const char **ret_reason);
 /* The rules that hold between settings. Fails: ERR_USAGE. */
 MUST err config_verify(struct config *self, const char **ret_reason);
+/* Parts of config_verify. The first fills in self->log. */
+MUST err config_read_log(struct config *self, const char **ret_reason);
+MUST err config_verify_tracing(struct config *self, const char **ret_reason);
 void config_notice(struct config *self, const char *msg, const char *key, const char *value);

@@ -54,7 +54,7 @@ X(DURATION, raft_write_timeout_ns, "raft-write-timeout", "5s", "-", LIVE,
 X(UINT, max_learners, "max-learners", "1", NULL, LIVE, "learners allowed")
 X(UINT, snapshot_catchup_entries, "snapshot-catchup-entries", "5000", NULL, LIVE,
   "log entries kept for slow members")
-X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LATER, "lock the store in memory")
+X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in memory")
 
 /* cluster */
 X(URLS, advertise_peer_urls, "initial-advertise-peer-urls", "http://localhost:2380", NULL, LIVE,
@@ -168,13 +168,14 @@ X(STR, tracing_instance, "distributed-tracing-instance-id", "", NULL, LATER, "in
 X(INT, tracing_rate, "distributed-tracing-sampling-rate", "0", NULL, LATER,
   "traces sampled of a million")
 X(STR, logger, "logger", "zap", NULL, LIVE, "kind of logger; zap")
-X(STRS, log_outputs, "log-outputs", "default", NULL, LIVE, "default, stdout, stderr or file paths")
+X(STRS, log_outputs, "log-outputs", "default", NULL, LIVE,
+  "default, stdout, stderr, systemd/journal or file paths")
 X(STR, log_level, "log-level", "info", NULL, LIVE, "debug, info, warn, error, panic, fatal")
 X(STR, log_format, "log-format", "json", NULL, LIVE, "json or console")
-X(BOOL, log_rotation, "enable-log-rotation", "false", NULL, LATER, "rotate the log file")
+X(BOOL, log_rotation, "enable-log-rotation", "false", NULL, LIVE, "rotate the log file")
 X(STR, log_rotation_json, "log-rotation-config-json",
   "{\"maxsize\": 100, \"maxage\": 0, \"maxbackups\": 0, \"localtime\": false, \"compress\": false}",
-  NULL, LATER, "how to rotate it")
+  NULL, LIVE, "how to rotate it")
 X(DURATION, warning_apply_ns, "warning-apply-duration", "100ms", NULL, LIVE,
   "an apply that takes longer is logged")
 X(DURATION, warning_unary_ns, "warning-unary-request-duration", "300ms", NULL, LIVE,
@@ -185,7 +186,7 @@ X(STR, config_file, "config-file", "", "-", LIVE,
   "YAML or JSON file; other flags and the environment are then ignored")
 X(BOOL, version, "version", "false", "-", LIVE, "print the version and exit")
 X(BOOL, force_new_cluster, "force-new-cluster", "false", NULL, LIVE, "restart as a cluster of one")
-X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LATER, "never sync; loses data")
+X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LIVE, "never sync; loses data")
 X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JSON gateway")
 X(BOOL, old_initial_corrupt_check, "experimental-initial-corrupt-check", "false", NULL, LIVE,
   "older name of the gate InitialCorruptCheck")

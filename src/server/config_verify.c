@@ -2,7 +2,6 @@
 #include "server/config_internal.h"
 
 #include "base/duration.h"
-#include "base/log.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -87,28 +86,6 @@ static err verify_built(struct config *self, const char **ret_reason)
                           arena_printf(&self->arena,
                                        "feature gate %s is not supported by this server yet",
                                        gates[g].name));
-    return OK;
-}
-
-static err verify_logging(struct config *self, const char **ret_reason)
-{
-    enum log_level level;
-    if (strcmp(self->logger, "capnslog") == 0)
-        return refuse(ret_reason, "--logger=capnslog is removed in v3.5");
-    if (strcmp(self->logger, "zap") != 0)
-        return refuse(ret_reason,
-                      arena_printf(&self->arena, "unknown logger option \"%s\"", self->logger));
-    if (!log_level_parse(self->log_level, &level))
-        return refuse(ret_reason,
-                      arena_printf(&self->arena, "unrecognized level: \"%s\"", self->log_level));
-    if (strcmp(self->log_format, "json") != 0 && strcmp(self->log_format, "console") != 0)
-        return refuse(ret_reason,
-                      arena_printf(&self->arena,
-                                   "unknown log format: %s, supported values json, console",
-                                   self->log_format));
-    for (size_t i = 0; i < self->log_outputs.count; i++)
-        if (self->log_outputs.count > 1 && strcmp(self->log_outputs.items[i], "default") == 0)
-            return refuse(ret_reason, "multi logoutput for \"default\" is not supported yet");
     return OK;
 }
 
@@ -278,6 +255,20 @@ static void add_defaults(struct config *self)
     if (strcmp(self->name, "default") == 0)
         config_notice(self, "'default' name is used; members need different names", "name",
                       "default");
+    if (self->unsafe_no_fsync)
+        config_notice(self,
+                      "--unsafe-no-fsync is set: a crash of this host can lose acknowledged writes "
+                      "and damage the data directory",
+                      NULL, NULL);
+    if (self->is_set[CONFIG_max_snapshots])
+        config_notice(self,
+                      "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.",
+                      NULL, NULL);
+    if (self->is_set[CONFIG_v2_deprecation])
+        config_notice(self,
+                      "--v2-deprecation is deprecated and scheduled for removal in v3.8. The "
+                      "default value is enforced, ignoring user input.",
+                      NULL, NULL);
     if (self->max_request_bytes > 10 << 20)
         config_notice(self, "exceeded recommended request limit", NULL, NULL);
     if (self->raft_read_timeout_ns < 5000000000LL)
@@ -305,7 +296,8 @@ err config_verify(struct config *self, const char **ret_reason)
                       "multiple discovery or bootstrap flags are set. Choose one of "
                       "\"initial-cluster\", \"discovery-endpoints\" or "
                       "\"discovery-srv\"");
-    TRY(verify_logging(self, ret_reason));
+    TRY(config_read_log(self, ret_reason));
+    TRY(config_verify_tracing(self, ret_reason));
     TRY(verify_urls(self, ret_reason));
     TRY(verify_choices(self, ret_reason));
     if (self->is_set[CONFIG_listen_client_urls] && !self->is_set[CONFIG_advertise_client_urls])

@@ -8,14 +8,17 @@
 #include "base/prng.h"
 #include "base/seed.h"
 #include "io/worker.h"
+#include "observe/runtime_metrics.h"
 #include "server/boot.h"
 #include "server/core.h"
 #include "server/corruption.h"
 #include "server/defragment.h"
 #include "server/event_log.h"
 #include "server/fronts.h"
+#include "server/idle_metrics.h"
 #include "server/listeners.h"
 #include "server/member_changes.h"
+#include "server/member_files.h"
 #include "server/member_metrics.h"
 #include "server/peer_bridge.h"
 #include "server/services.h"
@@ -42,6 +45,7 @@
 
 struct member_run {
     const struct config *config;
+    struct io_fs fs;
     struct epoch epoch;
     struct epoch_slot *slot; /* of loop 0 */
     struct io_loop *loop;
@@ -129,7 +133,7 @@ static void told_removed(void *ctx)
 static err open_peer_bridge(struct member_run *self)
 {
     const struct boot_config boot = {
-        .config = self->config, .fs = &io_fs_real, .seed = seed_new(), .fatal = storage_fatal};
+        .config = self->config, .fs = &self->fs, .seed = seed_new(), .fatal = storage_fatal};
     const struct storage_build_config build = boot_build_config(&self->boot, &boot);
     const struct peer_bridge_config bridge = {.config = self->config,
                                               .loop = self->loop,
@@ -592,7 +596,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     self->slot = epoch_register(&self->epoch);
     self->core = core_new(self->loop);
     struct boot_config boot = {.config = self->config,
-                               .fs = &io_fs_real,
+                               .fs = &self->fs,
                                .epoch = &self->epoch,
                                .workers = self->workers,
                                .may_ask = true,
@@ -668,6 +672,8 @@ static void register_metrics(void)
     replica_register_metrics();
     state_in_register_metrics();
     defragment_register_metrics();
+    idle_metrics_register();
+    runtime_metrics_register();
 }
 
 /* Ends with a signal's number, 0 or -1, or says that another life is to follow. */
@@ -676,6 +682,7 @@ static int live(const struct config *config, struct supervisor *supervisor, bool
     struct member_run *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->config = config;
+    self->fs = member_files(config);
     self->supervisor = supervisor;
     epoch_init(&self->epoch);
     arena_init(&self->reasons, 256);

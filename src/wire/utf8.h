@@ -1,5 +1,5 @@
 /* UTF-8 as Unicode has it: no overlong forms, no surrogates, nothing above U+10FFFF.
- * Thread: any.  Owns: nothing.  Internal to src/wire. */
+ * Thread: any.  Owns: nothing. */
 #pragma once
 
 #include "base/bytes.h"

@@ -18,9 +18,6 @@ from quota import Client
 # What etcd prints and this server does not, each with its reason (docs/operations.md says the same).
 LEFT_OUT = {
     "etcd_debugging_auth_revision": "no users and roles yet",
-    "etcd_debugging_disk_backend_commit_rebalance_duration_seconds": "no pages are rebalanced",
-    "etcd_debugging_disk_backend_commit_spill_duration_seconds": "no pages are spilled",
-    "etcd_debugging_snap_save_marshalling_duration_seconds": "a snapshot's record is not marshalled",
 }
 
 
@@ -79,7 +76,7 @@ def check_names(wanted, pages):
             assert name in wanted, "%s is none of etcd's" % name
             want_kind, want_labels, buckets = wanted[name]
             assert kind == want_kind, (name, kind, want_kind)
-            series = page.samples[name + "_count" if kind == "histogram" else name]
+            series = page.samples[name + "_count" if kind in ("histogram", "summary") else name]
             for pairs, _ in series:
                 assert set(pairs) == want_labels, (name, pairs, want_labels)
             if kind == "histogram":

@@ -432,7 +432,7 @@ static void check_change_durable(struct node *self)
                  (unsigned long long)self->durable.commit);
 }
 
-static void log_done(struct node *self)
+static void log_completed(struct node *self)
 {
     self->log_flies = false;
     storage_log_finish(self->life->boot.log);
@@ -621,7 +621,7 @@ bool member_event(struct node *self, const struct event *event)
             pass(self);
         break;
     case EVENT_LOG_DONE:
-        log_done(self);
+        log_completed(self);
         break;
     case EVENT_LOG_TICK:
         log_tick(self);

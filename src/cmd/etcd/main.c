@@ -5,7 +5,6 @@
 #include "server/member.h"
 #include "version.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +12,6 @@
 
 extern char **environ;
 
-#define LOG_OUTPUTS_MAX 8
 #define USAGE_BYTES_MAX (1 << 16)
 
 static void print_usage(FILE *to)
@@ -23,40 +21,6 @@ static void print_usage(FILE *to)
     config_usage(&text);
     (void)fwrite(text.data, 1, text.len, to);
     buf_done(&text);
-}
-
-/* Where the log goes; false: a file cannot be opened. */
-static bool open_outputs(const struct config *config, int fds[LOG_OUTPUTS_MAX], unsigned *ret_count)
-{
-    unsigned count = 0;
-    for (size_t i = 0; i < config->log_outputs.count && count < LOG_OUTPUTS_MAX; i++) {
-        const char *output = config->log_outputs.items[i];
-        int fd = STDERR_FILENO;
-        if (strcmp(output, "stdout") == 0)
-            fd = STDOUT_FILENO;
-        else if (strcmp(output, "default") != 0 && strcmp(output, "stderr") != 0 &&
-                 strcmp(output, "systemd/journal") != 0)
-            fd = open(output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-        if (fd < 0) {
-            (void)fprintf(stderr, "cannot open log output %s\n", output);
-            return false;
-        }
-        fds[count++] = fd;
-    }
-    *ret_count = count;
-    return true;
-}
-
-static void begin_log(const struct config *config, const int *fds, unsigned count)
-{
-    enum log_level level = LOG_INFO;
-    (void)log_level_parse(config->log_level, &level);
-    struct log_config log = {.level = level,
-                             .format = strcmp(config->log_format, "console") == 0 ? LOG_CONSOLE
-                                                                                  : LOG_JSON,
-                             .fds = fds,
-                             .fd_count = count};
-    log_init(&log);
 }
 
 static void log_first_lines(const struct config *config, int argc, char **argv)
@@ -78,7 +42,16 @@ static void log_first_lines(const struct config *config, int argc, char **argv)
          LOG_STR("initial-cluster-token", config->initial_cluster_token),
          LOG_UINT("heartbeat-interval-ms", config->heartbeat_interval_ms),
          LOG_UINT("election-timeout-ms", config->election_timeout_ms),
-         LOG_UINT("max-request-bytes", config->max_request_bytes));
+         LOG_UINT("max-request-bytes", config->max_request_bytes),
+         LOG_UINT("max-concurrent-streams", config->max_concurrent_streams),
+         LOG_UINT("snapshot-count", config->snapshot_count),
+         LOG_UINT("snapshot-catchup-entries", config->snapshot_catchup_entries),
+         LOG_INT("quota-backend-bytes", config_quota_bytes(config)),
+         LOG_BOOL("force-new-cluster", config->force_new_cluster),
+         LOG_STR("v2-deprecation", "write-only"));
+    if (config->bootstrap_defrag_mb)
+        LOGI("Skipping defragmentation",
+             LOG_STR("reason", "the store cleans itself while it runs"));
 }
 
 /* What a configuration that cannot be used ends with: its line and its exit code. */
@@ -118,15 +91,12 @@ int main(int argc, char **argv)
         printf("etcd Version: %s\nCoracle Version: %s\n", ETCD_VERSION, CORACLE_VERSION);
     } else if (outcome != CONFIG_GO) {
         code = refuse(&config, outcome, reason);
+    } else if (log_outputs_start(&config.log, &config.arena, &reason).code) {
+        code = refuse(&config, CONFIG_REFUSED, reason);
     } else {
-        int fds[LOG_OUTPUTS_MAX];
-        unsigned count;
-        if (!open_outputs(&config, fds, &count))
-            return 1;
-        begin_log(&config, fds, count);
         log_first_lines(&config, argc, argv);
         int result = member_run(&config);
-        log_done();
+        log_outputs_stop();
         code = result < 0 ? 1 : 0;
         if (result > 0) {
             /* As etcd: a clean stop, then the signal takes its course, so that the shell sees it.

@@ -1,0 +1,8 @@
+/* gzip for old log files and for profiles. Thread: any that may work for milliseconds. */
+#pragma once
+
+#include "base/buf.h"
+
+/* Appends one gzip member. Several members in a row are a valid file (RFC 1952 section 2.2), so a
+ * large file can be compressed in pieces. Fails: ERR_LIMIT of out. */
+MUST err gzip_append(struct bytes plain, struct buf *out);

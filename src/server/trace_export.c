@@ -1,0 +1,194 @@
+#include "server/trace_export.h"
+
+#include "base/check.h"
+#include "base/log.h"
+#include "client/client.h"
+#include "otlp.pb-c.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#define BATCH_SPANS     512
+#define BATCH_EACH_MS   200
+#define CALL_TIMEOUT_MS 10000
+#define STOP_TIMEOUT_MS 200
+#define WARN_EACH_MS    60000
+
+struct trace_export {
+    const struct config *config;
+    struct tracer *tracer;
+    struct io_loop *loop;
+    struct client *client;
+    pthread_t thread;
+    struct io_timer batch_timer, stop_timer;
+    struct io_task stop;
+    bool stopping;
+    struct arena arena; /* of the batch under way */
+    size_t sending;     /* its spans; 0: there is none */
+    uint64_t dropped;   /* since the last warning */
+    uint64_t warn_at_ms;
+};
+
+/* `read` lets the client repeat the call if the collector is unavailable, as OTLP asks. */
+static const struct client_method export_method = {
+    .path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
+    .response = &otlp__export_response__descriptor,
+    .read = true};
+
+static void add_attribute(struct arena *arena, Otlp__Resource *resource, const char *key,
+                          const char *text)
+{
+    Otlp__Attribute *attribute = ARENA_NEW(arena, Otlp__Attribute);
+    otlp__attribute__init(attribute);
+    attribute->key = arena_copy_str(arena, bytes_str(key));
+    attribute->value = ARENA_NEW(arena, Otlp__Value);
+    otlp__value__init(attribute->value);
+    attribute->value->kind_case = OTLP__VALUE__KIND_TEXT;
+    attribute->value->text = arena_copy_str(arena, bytes_str(text));
+    resource->attributes[resource->n_attributes++] = attribute;
+}
+
+static void batch_sent(void *ctx, const struct client_result *result)
+{
+    struct trace_export *self = ctx;
+    bool failed = result->status != GRPC_OK;
+    self->dropped += tracer_take_dropped(self->tracer) + (failed ? self->sending : 0);
+    if (self->dropped && io_loop_now_ms(self->loop) >= self->warn_at_ms) {
+        struct bytes why = result->detail.len ? result->detail : result->text;
+        LOGW("dropped trace spans", LOG_UINT("count", self->dropped),
+             LOG_STR("address", self->config->tracing_address),
+             LOG_BYTES("error", failed ? why : BYTES_LIT("too many spans")));
+        self->dropped = 0;
+        self->warn_at_ms = io_loop_now_ms(self->loop) + WARN_EACH_MS;
+    }
+    bool hurry = self->stopping || (!failed && self->sending == BATCH_SPANS);
+    self->sending = 0;
+    io_loop_timer_after(self->loop, &self->batch_timer, hurry ? 0 : BATCH_EACH_MS);
+}
+
+static void send_batch(struct trace_export *self, ProtobufCBinaryData *spans)
+{
+    Otlp__Attribute *attributes[2];
+    Otlp__Resource resource = OTLP__RESOURCE__INIT;
+    resource.attributes = attributes;
+    add_attribute(&self->arena, &resource, "service.name", self->config->tracing_service);
+    if (self->config->tracing_instance[0])
+        add_attribute(&self->arena, &resource, "service.instance.id",
+                      self->config->tracing_instance);
+    Otlp__Scope scope = OTLP__SCOPE__INIT;
+    scope.name = "go.etcd.io/etcd";
+    Otlp__ScopeSpans scope_spans = OTLP__SCOPE_SPANS__INIT;
+    scope_spans.scope = &scope;
+    scope_spans.spans = spans;
+    scope_spans.n_spans = self->sending;
+    Otlp__ResourceSpans resource_spans = OTLP__RESOURCE_SPANS__INIT;
+    resource_spans.resource = &resource;
+    resource_spans.scope_spans = &scope_spans;
+    Otlp__ExportRequest message = OTLP__EXPORT_REQUEST__INIT;
+    message.resource_spans = &resource_spans;
+    const struct client_request request = {.method = &export_method,
+                                           .message = &message.base,
+                                           .timeout_ms = CALL_TIMEOUT_MS,
+                                           .endpoint = CLIENT_ANY_ENDPOINT,
+                                           .arena = &self->arena,
+                                           .done = batch_sent,
+                                           .ctx = self};
+    client_call_start(self->client, &request);
+}
+
+static void batch_timer_fired(void *ctx)
+{
+    struct trace_export *self = ctx;
+    ProtobufCBinaryData spans[BATCH_SPANS];
+    arena_reset(&self->arena);
+    self->sending = tracer_take(self->tracer, BATCH_SPANS, spans);
+    if (self->sending)
+        send_batch(self, spans);
+    else if (self->stopping)
+        io_loop_stop(self->loop);
+    else
+        io_loop_timer_after(self->loop, &self->batch_timer, BATCH_EACH_MS);
+    for (size_t i = 0; i < self->sending; i++)
+        free(spans[i].data);
+}
+
+static void stop_timer_fired(void *loop)
+{
+    io_loop_stop(loop);
+}
+
+static void begin_stop(struct io_task *task)
+{
+    struct trace_export *self = LIST_ENTRY(task, struct trace_export, stop);
+    self->stopping = true;
+    io_loop_timer_after(self->loop, &self->stop_timer, STOP_TIMEOUT_MS);
+    if (!self->sending)
+        io_loop_timer_after(self->loop, &self->batch_timer, 0);
+}
+
+static void *run(void *ctx)
+{
+    struct trace_export *self = ctx;
+    (void)pthread_setname_np(pthread_self(), "traces");
+    io_timer_init(&self->batch_timer, batch_timer_fired, self);
+    io_timer_init(&self->stop_timer, stop_timer_fired, self->loop);
+    io_loop_timer_after(self->loop, &self->batch_timer, BATCH_EACH_MS);
+    io_loop_run(self->loop);
+    client_free(TAKE(self->client));
+    io_loop_timer_stop(self->loop, &self->batch_timer);
+    io_loop_timer_stop(self->loop, &self->stop_timer);
+    return NULL;
+}
+
+static void destroy(struct trace_export *self)
+{
+    client_free(self->client);
+    io_loop_free(self->loop);
+    tracer_free(self->tracer);
+    arena_done(&self->arena);
+    free(self);
+}
+
+static err start(struct trace_export *self)
+{
+    const struct client_config client = {.endpoints = &self->config->tracing_address,
+                                         .endpoint_count = 1,
+                                         .receive_bytes_max = 1 << 16};
+    TRY(io_loop_new(&self->loop));
+    TRY(client_new(self->loop, &client, &self->client));
+    return pthread_create(&self->thread, NULL, run, self) == 0 ? OK : ERR_LIMIT;
+}
+
+err trace_export_new(const struct config *config, struct trace_export **ret_export)
+{
+    struct trace_export *self = malloc(sizeof(*self));
+    CHECK(self);
+    *self = (struct trace_export){.config = config,
+                                  .tracer = tracer_new((uint32_t)config->tracing_rate),
+                                  .stop.run = begin_stop};
+    arena_init(&self->arena, 1024);
+    err e = start(self);
+    if (e.code) {
+        destroy(self);
+        return e;
+    }
+    LOGI("distributed tracing setup enabled", LOG_STR("address", config->tracing_address),
+         LOG_STR("service-name", config->tracing_service),
+         LOG_INT("sampling-rate", config->tracing_rate));
+    *ret_export = self;
+    return OK;
+}
+
+void trace_export_free(struct trace_export *self)
+{
+    if (!self)
+        return;
+    io_loop_post(self->loop, &self->stop);
+    CHECK(pthread_join(self->thread, NULL) == 0);
+    destroy(self);
+}
+
+struct tracer *trace_export_tracer(const struct trace_export *self)
+{
+    return self ? self->tracer : NULL;
+}
