@@ -22,12 +22,14 @@ import time
 import clients
 import live
 import plain
+import users
 from measure import ROOT, Bench, Figures
 
 MODULES = [
     plain,
     live,
     clients,
+    users,
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}

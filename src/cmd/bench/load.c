@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "io/socket.h"
 #include "rpc/client.h"
+#include "wire/splice.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -34,6 +35,8 @@ struct conn {
     struct list output_node;
     struct slot *free_slots;
     const char *endpoint;
+    char *token; /* NULL: none */
+    struct http_header token_header;
     bool closed;
     bool watches; /* one of the watchers' */
 };
@@ -174,7 +177,10 @@ static void call_begin(struct load *self, struct conn *conn, uint64_t begin_ns)
     struct work_request request;
     struct rpc_client_call *call;
     work_next(&self->work, &request);
-    struct rpc_client_start start = {.path = request.path, .timeout_ms = UINT64_MAX};
+    struct rpc_client_start start = {.path = request.path,
+                                     .metadata = &conn->token_header,
+                                     .metadata_count = conn->token != NULL,
+                                     .timeout_ms = UINT64_MAX};
     if (!err_ok(rpc_client_call_start(conn->client, &start, &call_handler, slot, &call)))
         return; /* going away: its streams stay idle */
     conn->free_slots = slot->next_free;
@@ -329,6 +335,58 @@ static void begin_if_ready(struct load *self)
         begin(self);
 }
 
+static void conn_ready(struct conn *self)
+{
+    struct load *load = self->load;
+    load->connected++;
+    if (self->watches) {
+        err e = watchers_open(&load->watchers, self->client,
+                              (uint32_t)(self - load->conns) - load->config->connections,
+                              self->token ? &self->token_header : NULL);
+        if (e.code)
+            fail(load, e);
+    }
+    begin_if_ready(load);
+}
+
+static void login_message(void *ctx, struct rpc_client_call *call, struct bytes message)
+{
+    enum { FIELD_TOKEN = 2 }; /* of AuthenticateResponse */
+    struct conn *self = ctx;
+    struct wire_field_iter iter = wire_field_iter_of(message);
+    for (struct wire_field field; !self->token && wire_field_iter_next(&iter, &field);)
+        if (field.number == FIELD_TOKEN && field.type == WIRE_BYTES)
+            self->token = strndup((const char *)field.bytes.data, field.bytes.len);
+}
+
+static void login_closed(void *ctx, struct rpc_client_call *call, enum grpc_status status,
+                         struct bytes text)
+{
+    struct conn *self = ctx;
+    if (status != GRPC_OK || !self->token) {
+        note_error(self->load, status, text);
+        fail(self->load, ERR_CLOSED);
+        return;
+    }
+    self->token_header = (struct http_header){BYTES_LIT("token"), bytes_str(self->token)};
+    conn_ready(self);
+}
+
+static void conn_log_in(struct conn *self)
+{
+    static const struct rpc_client_call_handler handler = {.message = login_message,
+                                                           .closed = login_closed};
+    struct work_request request;
+    struct rpc_client_call *call;
+    work_next_login(&self->load->work, &request);
+    const struct rpc_client_start start = {.path = request.path, .timeout_ms = UINT64_MAX};
+    err e = rpc_client_call_start(self->client, &start, &handler, self, &call);
+    if (e.code)
+        fail(self->load, e);
+    else
+        rpc_client_call_send(call, request.parts, request.part_count, true);
+}
+
 static void conn_opened(struct conn *self)
 {
     struct load *load = self->load;
@@ -336,14 +394,10 @@ static void conn_opened(struct conn *self)
                                        .authority = bytes_str(self->endpoint)};
     self->client = rpc_client_new(load->pool, &config, &client_handler, self);
     load->alive++;
-    load->connected++;
-    if (self->watches) {
-        err e = watchers_open(&load->watchers, self->client,
-                              (uint32_t)(self - load->conns) - load->config->connections);
-        if (e.code)
-            fail(load, e);
-    }
-    begin_if_ready(load);
+    if (load->config->work.users && load->config->work.kind != WORK_LOGIN)
+        conn_log_in(self);
+    else
+        conn_ready(self);
 }
 
 static void watchers_ready(void *ctx)
@@ -488,6 +542,7 @@ static void load_done(struct load *self)
         if (conn->socket.fd >= 0)
             io_socket_close(&conn->socket);
         rpc_client_free(conn->client);
+        free(conn->token);
     }
     io_loop_timer_stop(self->loop, &self->phase_timer);
     io_loop_timer_stop(self->loop, &self->due_timer);

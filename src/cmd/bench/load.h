@@ -5,9 +5,8 @@
  *                           their time runs from then on, sent or not: a server that stalls is
  *                           charged for all that waited (no coordinated omission)
  *
- * Phases: connect all, warm up, measure (until the duration, the total or SIGINT), finish what is
- * open.
- * Only what ended while measuring counts, in the open loop what fell due then.
+ * Phases: connect all and log in, warm up, measure (until the duration, the total or SIGINT),
+ * finish what is open. Only what ended while measuring counts, in the open loop what fell due then.
  * Thread: one; load_run blocks.  Owns: its connections and memory. */
 #pragma once
 

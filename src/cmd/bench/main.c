@@ -63,8 +63,8 @@ static bool set_pids(struct load_config *config, const char *text)
 static bool set_kind(struct load_config *config, const char *text)
 {
     static const char *const names[] = {
-        [WORK_PUT] = "put", [WORK_RANGE] = "range", [WORK_LIST] = "list",
-        [WORK_TXN] = "txn", [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant"};
+        [WORK_PUT] = "put",     [WORK_RANGE] = "range", [WORK_LIST] = "list",  [WORK_TXN] = "txn",
+        [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant", [WORK_LOGIN] = "login"};
     for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(text, names[i]) != 0)
             continue;
@@ -108,6 +108,7 @@ SETTER(set_watch_connections,
        number32(text, &config->watchers.connections) && config->watchers.connections > 0)
 SETTER(set_watch_streams, number32(text, &config->watchers.streams) && config->watchers.streams > 0)
 SETTER(set_watch_one, (config->watchers.one_key = true))
+SETTER(set_users, (config->work.users = text) != NULL)
 SETTER(set_seed, number(text, UINT64_MAX, &config->work.seed))
 SETTER(set_serializable, (config->work.serializable = true))
 SETTER(set_sequential, (config->work.sequential = true))
@@ -115,7 +116,7 @@ SETTER(set_json, (json = true))
 
 static const struct option options[] = {
     {"endpoints", "HOST:PORT,…", set_endpoints, "connections take turns [127.0.0.1:2379]"},
-    {"kind", "KIND", set_kind, "put, range, list, txn, mixed, grant [put]"},
+    {"kind", "KIND", set_kind, "put, range, list, txn, mixed, grant, login [put]"},
     {"connections", "N", set_connections, "[50]"},
     {"streams", "N", set_streams, "calls at once on each connection [20]"},
     {"rate", "N", set_rate, "requests a second, whatever the answers do [0: as fast as answered]"},
@@ -134,6 +135,7 @@ static const struct option options[] = {
     {"watch-one", NULL, set_watch_one, "all watch the first key"},
     {"watch-connections", "N", set_watch_connections, "of the watchers [10]"},
     {"watch-streams", "N", set_watch_streams, "on each of their connections [1]"},
+    {"users", "NAME:PASSWORD,…", set_users, "each connection logs in as the next of them"},
     {"seed", "N", set_seed, "[1]"},
     {"pids", "PID,…", set_pids, "servers whose processor time and memory to measure"},
     {"sample-ms", "N", set_sample, "between two looks at their memory [50]"},

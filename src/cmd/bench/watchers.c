@@ -99,7 +99,8 @@ static void create(struct watchers *self, struct rpc_client_call *call, uint32_t
     rpc_client_call_send(call, &part, 1, false);
 }
 
-err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n)
+err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n,
+                  const struct http_header *token)
 {
     uint32_t streams = self->config.connections * self->config.streams;
     for (uint32_t i = 0; i < self->config.streams; i++) {
@@ -107,6 +108,8 @@ err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n)
         struct watch_stream *stream = &self->streams[place];
         stream->watchers = self;
         const struct rpc_client_start start = {.path = BYTES_LIT("/etcdserverpb.Watch/Watch"),
+                                               .metadata = token,
+                                               .metadata_count = token != NULL,
                                                .timeout_ms = UINT64_MAX};
         TRY(rpc_client_call_start(client, &start, &stream_handler, stream, &stream->call));
         for (uint32_t number = place; number < self->config.count; number += streams)

@@ -35,5 +35,6 @@ struct watchers {
 void watchers_init(struct watchers *self, const struct watchers_config *config,
                    const struct work *work, void (*ready)(void *ctx), void *ctx);
 void watchers_done(struct watchers *self);
-/* The n-th connection of theirs. Fails: ERR_CLOSED. */
-MUST err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n);
+/* The n-th connection of theirs. `token` may be NULL. Fails: ERR_CLOSED. */
+MUST err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n,
+                       const struct http_header *token);

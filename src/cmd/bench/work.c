@@ -15,6 +15,7 @@ enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, TXN_FAILURE = 3 };
 enum { COMPARE_RESULT = 1, COMPARE_KEY = 3, COMPARE_VERSION = 4, COMPARE_LESS = 2 };
 enum { OP_RANGE = 1, OP_PUT = 2 };
 enum { GRANT_TTL = 1 };
+enum { LOGIN_NAME = 1, LOGIN_PASSWORD = 2 };
 
 /* No key has so many versions. */
 #define VERSION_BOUND (UINT64_C(1) << 40)
@@ -25,6 +26,12 @@ static unsigned digits_of(uint64_t n)
     while (n /= 10)
         digits++;
     return digits;
+}
+
+static const char *user_after(const char *user)
+{
+    const char *comma = strchr(user, ',');
+    return comma ? comma + 1 : NULL;
 }
 
 const char *work_config_check(const struct work_config *config)
@@ -42,6 +49,11 @@ const char *work_config_check(const struct work_config *config)
     if (config->kind == WORK_LIST &&
         (config->list_keys == 0 || config->list_keys > config->key_space))
         return "a list has at least one key and at most the key space";
+    if (config->kind == WORK_LOGIN && !config->users)
+        return "logins need --users";
+    for (const char *user = config->users; user; user = user_after(user))
+        if (user[strcspn(user, ":,")] != ':' || strcspn(user, ",") > WORK_KEY_BYTES_MAX)
+            return "each user is NAME:PASSWORD, of at most 1024 bytes";
     return NULL;
 }
 
@@ -193,6 +205,21 @@ static void request_grant(struct work *self, struct work_request *request)
     };
 }
 
+void work_next_login(struct work *self, struct work_request *ret_request)
+{
+    const char *user = self->next_user ? self->next_user : self->config.users;
+    struct bytes name = bytes_of(user, strcspn(user, ":"));
+    struct bytes password = bytes_skip(bytes_of(user, strcspn(user, ",")), name.len + 1);
+    uint8_t *end = wire_put_bytes_field(self->head, LOGIN_NAME, name);
+    end = wire_put_bytes_field(end, LOGIN_PASSWORD, password);
+    self->next_user = user_after(user);
+    *ret_request = (struct work_request){
+        .path = BYTES_LIT("/etcdserverpb.Auth/Authenticate"),
+        .parts = {bytes_of(self->head, (size_t)(end - self->head))},
+        .part_count = 1,
+    };
+}
+
 void work_next(struct work *self, struct work_request *ret_request)
 {
     enum work_kind kind = self->config.kind;
@@ -204,6 +231,9 @@ void work_next(struct work *self, struct work_request *ret_request)
         return;
     case WORK_TXN:
         request_txn(self, ret_request);
+        return;
+    case WORK_LOGIN:
+        work_next_login(self, ret_request);
         return;
     case WORK_GRANT:
         request_grant(self, ret_request);

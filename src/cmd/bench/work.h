@@ -14,6 +14,7 @@ enum work_kind {
     WORK_TXN,   /* one compare that holds, then a put; else a range */
     WORK_MIXED, /* write_percent puts, else ranges */
     WORK_GRANT, /* a lease of lease_ttl_s, its id chosen by the server */
+    WORK_LOGIN, /* as each of the users in turn */
 };
 
 #define WORK_KEY_BYTES_MAX 1024
@@ -32,12 +33,14 @@ struct work_config {
     uint32_t write_percent;
     uint64_t lease_ttl_s;
     uint64_t seed;
+    const char *users; /* NAME:PASSWORD,NAME:PASSWORD; NULL: none */
 };
 
 struct work {
     struct work_config config;
     struct prng chance;
     uint64_t next_key;
+    const char *next_user;
     uint8_t *values;
     uint8_t *stamped; /* a value of its own */
     uint8_t key[WORK_KEY_BYTES_MAX];
@@ -58,3 +61,5 @@ void work_done(struct work *self);
 /* The key with this number, written to `to`, which has WORK_KEY_BYTES_MAX. */
 struct bytes work_key(const struct work *self, uint8_t *to, uint64_t number);
 void work_next(struct work *self, struct work_request *ret_request);
+/* The login of the user whose turn it is. */
+void work_next_login(struct work *self, struct work_request *ret_request);

@@ -1,0 +1,81 @@
+"""Authentication: what a token adds to a request, and what logins do to other clients."""
+import base64
+import json
+import statistics
+import urllib.request
+
+from measure import Bench, Cluster, Figures, Group, Member, Row
+
+ROWS = [
+    Row("users_put_cpu", "100 users of 10 roles each: CPU a Put", "µs", ratio=1 / 4),
+    Row("users_put_extra", "… more than without authentication", "%", limit=5),
+    Row("users_range_cpu", "… CPU a Range", "µs", ratio=1 / 4),
+    Row("users_range_extra", "… more than without authentication", "%", limit=5),
+    Row("logins_rate", "logins at bcrypt cost 10", "/s", ratio=1, more_is_better=True),
+    Row("logins_p99", "… a thousand at once: p99 of another client", "µs"),
+    Row("logins_p99_extra", "… more than without them", "%", limit=10),
+]
+
+USERS = 100
+ROLES = 10
+TURNS = 3  # with and without authentication in turn, because a machine's speed drifts
+
+
+def post(member: Member, path: str, **message: object) -> None:
+    body = json.dumps(message, default=lambda data: base64.b64encode(data).decode())
+    urllib.request.urlopen("http://%s/v3/auth/%s" % (member.client, path), body.encode(), 60).close()
+
+
+def enable(member: Member, users: int) -> list[str]:
+    """Each role permits a tenth of the load generator's keys. Returns NAME:PASSWORD of the users."""
+    roles = ["role%d" % i for i in range(ROLES)]
+    for i, role in enumerate(roles):
+        post(member, "role/add", name=role)
+        post(member, "role/grant", name=role,
+             perm={"permType": "READWRITE", "key": b"k%015d" % (i * 1000), "range_end": b"k%015d" % (i * 1000 + 1000)})
+    names = ["user%d" % i for i in range(users)]
+    for name in names + ["root"]:
+        post(member, "user/add", name=name, password=name)
+        for role in ["root"] if name == "root" else roles:
+            post(member, "user/grant", user=name, role=role)
+    post(member, "enable")
+    return ["%s:%s" % (name, name) for name in names]
+
+
+def group_users(binary: str, bench: Bench, quick: bool) -> Figures:
+    figures = {}
+    shape = {"connections": USERS, "streams": 10, "duration": bench.seconds / 2, "warm_up": 0.3}
+    with Cluster(binary, 1) as plain, Cluster(binary, 1, flags=["--bcrypt-cost=4"]) as guarded:
+        users = ",".join(enable(guarded.members[0], USERS))
+        for kind in "put", "range":
+            turns = [(bench.run(guarded.members, kind=kind, users=users, **shape)["cpu_us"],
+                      bench.run(plain.members, kind=kind, **shape)["cpu_us"]) for _ in range(TURNS)]
+            figures["users_%s_cpu" % kind] = statistics.median(on for on, _ in turns)
+            figures["users_%s_extra" % kind] = statistics.median(100 * (on / off - 1) for on, off in turns)
+    return figures
+
+
+def group_logins(binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 1) as cluster:
+        members = cluster.members
+        other, flooding = enable(members[0], 2)
+        rate = bench.run(members, kind="login", users=flooding, connections=8, streams=1)["per_second"]
+        steady = {"kind": "mixed", "users": other, "connections": 1, "streams": 100, "rate": 2000}
+        alone = bench.run(members, **steady)["p99_us"]
+        load = bench.begin(members, **steady)
+        flood = bench.begin(members, kind="login", users=flooding, connections=100, streams=10, duration=600)
+        try:
+            load.process.wait(600)
+            assert flood.process.poll() is None, "the logins ended early"
+        finally:
+            flood.process.kill()
+            flood.process.communicate()
+            members[0].kill()  # etcd would finish the thousand logins first
+        figures = {"logins_rate": rate}
+        if load.process.returncode == 0:  # otherwise requests have timed out, and there is no p99
+            beside = bench.wait(load)["p99_us"]
+            figures.update(logins_p99=beside, logins_p99_extra=100 * (beside / alone - 1))
+        return figures
+
+
+GROUPS: dict[str, Group] = {"users": group_users, "logins": group_logins}
