@@ -66,14 +66,19 @@ static void start(struct get *self, uint64_t now_ms)
     static const struct http_fetch_handler handler = {
         .response = on_response, .body = on_body, .closed = on_closed};
     const struct client_page_request *request = self->request;
-    const struct http_header content_type = {
-        BYTES_LIT("content-type"),
-        request->content_type ? bytes_str(request->content_type) : BYTES_NONE};
+    struct http_header headers[2];
+    unsigned count = 0;
+    if (request->content_type)
+        headers[count++] =
+            (struct http_header){BYTES_LIT("content-type"), bytes_str(request->content_type)};
+    if (request->authorization)
+        headers[count++] =
+            (struct http_header){BYTES_LIT("authorization"), bytes_str(request->authorization)};
     const struct http_fetch_start fetch = {
         .method = bytes_str(request->method),
         .target = bytes_str(request->path),
-        .headers = &content_type,
-        .header_count = request->content_type ? 1 : 0,
+        .headers = headers,
+        .header_count = count,
         .body = request->body,
         .collect_bytes_max = CLIENT_PAGE_BYTES_MAX,
         .timeout_ms = request->waits ? UINT64_MAX : self->deadline_ms - now_ms,

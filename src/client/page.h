@@ -16,6 +16,7 @@ struct client_page_request {
     const char *method;
     const char *content_type; /* NULL: there is no body */
     struct bytes body;
+    const char *authorization; /* the header's value; NULL: none */
     const char *user_agent;
     uint64_t timeout_ms; /* for the whole; of a page that waits, until its head is there */
     bool waits;          /* its body may take for ever */

@@ -59,6 +59,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/text.c',
   'etcdctl/txn_text.c',
   'etcdctl/v2.c',
+  'etcdctl/v2_auth.c',
   'etcdctl/v2_backup.c',
   'etcdctl/v2_commands.c',
   'etcdctl/v2_event.c',

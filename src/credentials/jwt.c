@@ -100,8 +100,6 @@ struct contents {
     double expires_s;
 };
 
-typedef err member_reader(struct json_scan *scan, struct bytes name, struct contents *contents);
-
 static err read_number(struct json_scan *scan, double *ret_number)
 {
     struct bytes digits;
@@ -110,15 +108,17 @@ static err read_number(struct json_scan *scan, double *ret_number)
     return OK;
 }
 
-static err read_header_member(struct json_scan *scan, struct bytes name, struct contents *contents)
+static err read_header_member(struct json_scan *scan, struct bytes name, void *ctx)
 {
+    struct contents *contents = ctx;
     if (bytes_equal(name, BYTES_LIT("alg")))
         return json_string(scan, &contents->method);
     return json_skip(scan, JSON_DEPTH_MAX);
 }
 
-static err read_claim(struct json_scan *scan, struct bytes name, struct contents *contents)
+static err read_claim(struct json_scan *scan, struct bytes name, void *ctx)
 {
+    struct contents *contents = ctx;
     if (bytes_equal(name, BYTES_LIT("revision")))
         return read_number(scan, &contents->revision);
     if (bytes_equal(name, BYTES_LIT("exp")))
@@ -132,21 +132,12 @@ static err read_claim(struct json_scan *scan, struct bytes name, struct contents
     return builder_copy_string(scan->builder, username, &contents->username);
 }
 
-static err read_object(struct bytes json, member_reader *read_member, struct arena *arena,
+static err read_object(struct bytes json, json_member_fn *read_member, struct arena *arena,
                        struct contents *contents)
 {
     struct builder builder = builder_of(arena, NULL, json.len);
     struct json_scan scan = {.at = json.data, .end = bytes_end(json), .builder = &builder};
-    bool more;
-    TRY(json_take(&scan, '{'));
-    TRY(json_first(&scan, '}', &more));
-    while (more) {
-        struct bytes name;
-        TRY(json_string(&scan, &name));
-        TRY(json_take(&scan, ':'));
-        TRY(read_member(&scan, name, contents));
-        TRY(json_more(&scan, '}', &more));
-    }
+    TRY(json_members(&scan, read_member, contents));
     uint8_t next;
     return err_is(json_peek(&scan, &next), ERR_TORN) ? OK : ERR_SYNTAX;
 }

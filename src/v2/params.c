@@ -166,8 +166,7 @@ static struct v2_refusal take_conditions(struct arena *arena, const struct form 
     return (struct v2_refusal){V2_OK, NULL};
 }
 
-/* Without empty parts, "." and "..", as Go's path.Clean. */
-static struct bytes clean_path(struct arena *arena, struct bytes path)
+struct bytes v2_clean_path(struct arena *arena, struct bytes path)
 {
     uint8_t *out = arena_alloc_bytes(arena, path.len + 2);
     size_t n = 0;
@@ -202,7 +201,7 @@ struct v2_refusal v2_params_parse(struct arena *arena, const struct v2_asked *as
         e = ERR_SYNTAX;
     if (e.code)
         REFUSE(V2_FORM, "%s", err_is(e, ERR_LIMIT) ? "too many fields" : "invalid URL escape");
-    params.path = clean_path(arena, path);
+    params.path = v2_clean_path(arena, path);
     if (params.path.len > V2_PATH_BYTES_MAX)
         REFUSE(V2_FORM, "the key is longer than %d bytes", V2_PATH_BYTES_MAX);
     struct v2_refusal refusal = take_numbers(arena, form, &params);

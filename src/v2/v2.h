@@ -25,3 +25,6 @@ extern const struct service v2_upkeep_service;
 /* /v2/members, /v2/machines and /v2/stats: always registered. */
 extern const struct service v2_members_service;
 extern const struct service v2_stats_service;
+
+/* The path with one leading slash, and without empty parts, "." and "..". Thread: any. */
+struct bytes v2_clean_path(struct arena *arena, struct bytes path);

@@ -311,3 +311,18 @@ err json_skip(struct json_scan *self, unsigned depth_max)
         return json_number(self, &ignored);
     }
 }
+
+err json_members(struct json_scan *self, json_member_fn *read_value, void *ctx)
+{
+    bool more;
+    TRY(json_take(self, '{'));
+    TRY(json_first(self, '}', &more));
+    while (more) {
+        struct bytes name;
+        TRY(json_string(self, &name));
+        TRY(json_take(self, ':'));
+        TRY(read_value(self, name, ctx));
+        TRY(json_more(self, '}', &more));
+    }
+    return OK;
+}

@@ -39,6 +39,10 @@ MUST err json_more(struct json_scan *self, uint8_t close, bool *ret_more);
 /* Right after an opening bracket: takes `close` if the pair is empty. */
 MUST err json_first(struct json_scan *self, uint8_t close, bool *ret_more);
 
+/* Takes an object. For each member it calls `read_value`, which must take the member's value. */
+typedef err json_member_fn(struct json_scan *scan, struct bytes name, void *ctx);
+MUST err json_members(struct json_scan *self, json_member_fn *read_value, void *ctx);
+
 /* A number that json_number would give, as an integer: sign and magnitude. 1e3 and 2.0 are
  * whole. Fails: ERR_SYNTAX where it is no such text, not whole, or above 64 bits. */
 MUST err json_integer(struct bytes text, bool *ret_negative, uint64_t *ret_magnitude);

@@ -92,7 +92,7 @@ SETTINGS = [
     ({"ETCDCTL_WRITE_OUT": "xml"}, "version", 0, ""),
     ({"ETCDCTL_NOSUCH": "1"}, "get", 128, "unrecognized environment variable"),
     ({"ETCDCTL_API": "2"}, "nosuch", 3, "No help topic for 'nosuch'"),
-    ({"ETCDCTL_API": "2"}, "user list", 1, "user of the v2 API is not supported yet"),
+    ({"ETCDCTL_API": "2"}, "user get", 1, "Please provide a username"),
     ({"ETCDCTL_API": "2"}, "--nosuch member list", 1, "flag provided but not defined: -nosuch"),
 ]
 

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/etcd_version.h"
 #include "etcdctl/ctl.h"
+#include "etcdctl/v2_auth.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +29,8 @@ static const struct flag flags[] = {
     STRING_FLAG(O, cert_file, "cert-file", "", "(not supported yet)"),
     STRING_FLAG(O, key_file, "key-file", "", "(not supported yet)"),
     STRING_FLAG(O, ca_file, "ca-file", "", "(not supported yet)"),
-    {"username", 'u', FLAG_STRING, "", offsetof(O, username), "(not supported yet)"},
+    {"username", 'u', FLAG_STRING, "", offsetof(O, username),
+     "name[:password]; prompts for a missing password"},
     DURATION_FLAG(O, timeout_ns, "timeout", "2s", "time for one request"),
     DURATION_FLAG(O, total_timeout_ns, "total-timeout", "5s",
                   "time for the command, but for watches"),
@@ -45,8 +47,7 @@ static void print_names(FILE *to, const struct v2_command *commands, unsigned co
 {
     (void)fputs("\nCOMMANDS:\n", to);
     for (unsigned i = 0; i < count; i++)
-        if (commands[i].run || commands[i].children)
-            (void)fprintf(to, "   %-16s%s\n", commands[i].name, commands[i].brief);
+        (void)fprintf(to, "   %-16s%s\n", commands[i].name, commands[i].brief);
 }
 
 static void usage(FILE *to)
@@ -98,9 +99,10 @@ static const char *unsupported(const struct v2_options *options)
     const struct {
         const char *name, *value;
     } later[] = {
-        {"--discovery-srv", options->discovery_srv}, {"--cert-file", options->cert_file},
-        {"--key-file", options->key_file},           {"--ca-file", options->ca_file},
-        {"--username", options->username},
+        {"--discovery-srv", options->discovery_srv},
+        {"--cert-file", options->cert_file},
+        {"--key-file", options->key_file},
+        {"--ca-file", options->ca_file},
     };
     for (size_t i = 0; i < sizeof(later) / sizeof(later[0]); i++)
         if (later[i].value[0])
@@ -171,10 +173,6 @@ static int run(struct v2 *self, struct strings args)
             return no_topic(name);
         if (command->run)
             return run_one(self, command, args);
-        if (!command->children) {
-            (void)fprintf(stderr, "etcdctl %s of the v2 API is not supported yet\n", name);
-            return V2_BAD_ARGS;
-        }
         if (args.count == 0 || args.items[0][0] == '-') {
             help(stdout, command);
             return V2_OK;
@@ -226,6 +224,7 @@ int v2_main(struct arena *arena, struct strings args)
     struct v2 self = {
         .endpoints = strings_split(endpoints_text(&options), arena),
         .output = options.output,
+        .authorization = v2_authorization(options.username, arena),
         .no_sync = options.no_sync,
         .debug = options.debug,
         .timeout_ms = ms_of(options.timeout_ns),

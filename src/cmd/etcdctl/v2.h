@@ -20,6 +20,7 @@ struct v2 {
     struct strings endpoints;
     unsigned pinned; /* the endpoint that answered last */
     const char *output;
+    const char *authorization; /* NULL: none */
     bool no_sync, debug;
     uint64_t timeout_ms;       /* of one request to one endpoint */
     uint64_t total_timeout_ms; /* of one request to all of them */
@@ -33,7 +34,7 @@ struct v2_command {
     const char *more; /* NULL */
     const struct flag *flags;
     size_t options_bytes;
-    /* NULL and no children: not there yet. */
+    /* NULL if there are children. */
     int (*run)(struct v2 *self, const void *options, struct strings args);
     const struct v2_command *children;
     unsigned child_count;
@@ -63,7 +64,8 @@ struct v2_request {
     const char *content_type; /* NULL: no body */
     const char *body;
     bool waits;
-    bool plain; /* an error is told without "Error:" and details */
+    bool secret; /* --debug does not show the body */
+    bool plain;  /* an error is told without "Error:" and details */
 };
 
 /* Asks one endpoint after the other, beginning with the pinned one. Nobody answers: code. */

@@ -1,5 +1,6 @@
-/* Every command that etcdctl of the v2 API knows, those without a function are still to come. */
+/* Every command that etcdctl of the v2 API knows. */
 #include "etcdctl/command.h"
+#include "etcdctl/v2_auth.h"
 #include "etcdctl/v2_backup.h"
 #include "etcdctl/v2_keys.h"
 #include "etcdctl/v2_member.h"
@@ -134,9 +135,21 @@ const struct v2_command v2_commands[] = {
      .brief = "the members of the cluster",
      .children = member_commands,
      .child_count = COUNT(member_commands)},
-    {.name = "user"},
-    {.name = "role"},
-    {.name = "auth"},
+    {.name = "user",
+     .use = "user command",
+     .brief = "the users of the v2 API",
+     .children = v2_user_commands,
+     .child_count = COUNT(v2_user_commands)},
+    {.name = "role",
+     .use = "role command",
+     .brief = "the roles of the v2 API",
+     .children = v2_role_commands,
+     .child_count = COUNT(v2_role_commands)},
+    {.name = "auth",
+     .use = "auth command",
+     .brief = "turns authentication of the v2 API on and off",
+     .children = v2_auth_commands,
+     .child_count = COUNT(v2_auth_commands)},
 };
 
 const unsigned v2_command_count = COUNT(v2_commands);

@@ -103,7 +103,7 @@ static void debug_request(const char *endpoint, const struct v2_request *request
 {
     (void)fprintf(stderr, "cURL Command: curl -X %s %s%s", request->method, endpoint,
                   request->path);
-    if (request->body && request->body[0])
+    if (request->body && request->body[0] && !request->secret)
         (void)fprintf(stderr, " -d \"%s\"", request->body);
     (void)fputc('\n', stderr);
 }
@@ -122,6 +122,7 @@ static const char *try_one(struct v2 *self, const char *endpoint, const struct v
         .path = request->path,
         .method = request->method,
         .content_type = request->content_type,
+        .authorization = self->authorization,
         .body = request->body ? bytes_str(request->body) : BYTES_NONE,
         .user_agent = USER_AGENT,
         .timeout_ms = left_ms < self->timeout_ms ? left_ms : self->timeout_ms,
