@@ -43,6 +43,7 @@ endif
 nghttp2_dep = dependency('libnghttp2', static: static)
 protobufc_dep = dependency('libprotobuf-c', static: static)
 crypto_dep = dependency('libcrypto', static: static)
+ssl_dep = dependency('libssl', static: static)
 jsonc_dep = dependency('json-c', static: static)
 yaml_dep = dependency('yaml-0.1', static: static)
 cares_dep = dependency('libcares', static: static)

@@ -85,6 +85,16 @@ uint16_t io_address_port(const struct io_address *self)
     return 0;
 }
 
+struct bytes io_address_ip(const struct io_address *self)
+{
+    if (self->storage.ss_family == AF_INET)
+        return bytes_of(&((const struct sockaddr_in *)&self->storage)->sin_addr, 4);
+    if (self->storage.ss_family != AF_INET6)
+        return BYTES_NONE;
+    const struct in6_addr *ip = &((const struct sockaddr_in6 *)&self->storage)->sin6_addr;
+    return IN6_IS_ADDR_V4MAPPED(ip) ? bytes_of(ip->s6_addr + 12, 4) : bytes_of(ip, 16);
+}
+
 bool io_address_equal(const struct io_address *a, const struct io_address *b)
 {
     if (a->storage.ss_family != b->storage.ss_family)

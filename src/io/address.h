@@ -1,6 +1,7 @@
 /* Socket addresses: IPv4, IPv6 and unix. Thread: any. Owns: nothing. */
 #pragma once
 
+#include "base/bytes.h"
 #include "base/err.h"
 
 #include <stdint.h>
@@ -22,4 +23,6 @@ MUST err io_address_unix(const char *path, struct io_address *ret_address);
 void io_address_text(const struct io_address *self, char ret_text[IO_ADDRESS_TEXT_BYTES_MAX]);
 /* 0 for unix. */
 uint16_t io_address_port(const struct io_address *self);
+/* The 4 or 16 bytes of the IP address, inside self; 4 for IPv4 mapped to IPv6; none for unix. */
+struct bytes io_address_ip(const struct io_address *self);
 bool io_address_equal(const struct io_address *a, const struct io_address *b);

@@ -44,6 +44,14 @@ err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_foun
     return OK;
 }
 
+err io_lookup_name_now(const struct io_address *address, char ret_host[256])
+{
+    prepare();
+    int r = getnameinfo((const struct sockaddr *)&address->storage, address->len, ret_host, 256,
+                        NULL, 0, NI_NAMEREQD);
+    return r ? ERR_NOT_FOUND : OK;
+}
+
 static void work(struct io_job *job)
 {
     struct io_lookup *self = LIST_ENTRY(job, struct io_lookup, job);

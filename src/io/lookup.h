@@ -24,6 +24,8 @@ struct addrinfo;
 /* Any thread's, which may wait for a name server: getaddrinfo of stream addresses, freeaddrinfo
  * takes them. port: NULL, or a number. Fails: ERR_NOT_FOUND, ERR_AGAIN. */
 MUST err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_found);
+/* Likewise, the name of an IP address. Fails: ERR_NOT_FOUND. */
+MUST err io_lookup_name_now(const struct io_address *address, char ret_host[256]);
 
 /* `done` is always called later, never from here. Fails: ERR_LIMIT, the host is too long. */
 MUST err io_lookup_start(struct io_lookup *self, struct io_workers *workers, struct io_loop *loop,

@@ -49,34 +49,78 @@ static void mark(struct io_socket *self, unsigned ready)
 static void poll_arm(struct io_socket *self);
 static void part_read(struct io_poll *poll);
 
-/* The outcome of a connect that went on in the background. */
-static void connect_end(struct io_socket *self, int number)
+/* Only the kernel's events wake the loop, and the owner's turn in this pass may be over. */
+static void mark_buffered(struct io_socket *self)
 {
-    self->connecting = false;
+    if (!(self->want & IO_READY_READ)) {
+        self->ready &= ~(unsigned)IO_READY_READ;
+        return;
+    }
+    mark(self, IO_READY_READ);
+    io_loop_wake(self->loop);
+}
+
+void io_socket_set_buffered(struct io_socket *self, bool buffered)
+{
+    self->buffered = buffered;
+    if (buffered)
+        mark_buffered(self);
+}
+
+void io_socket_handshake(struct io_socket *self, uint64_t deadline_ms)
+{
+    if (!err_ok(self->error))
+        return; /* connect has failed at once */
+    self->handshaking = true;
+    if (deadline_ms)
+        io_loop_timer_at(self->loop, &self->timer, deadline_ms);
+    if (self->connecting)
+        return;
+    self->ready = 0;
+    list_remove(&self->ready_node);
+    self->transport->handshake(self);
+}
+
+void io_socket_handshake_wait(struct io_socket *self, unsigned want)
+{
+    self->want = want;
+    poll_arm(self);
+}
+
+void io_socket_handshake_end(struct io_socket *self, err result)
+{
+    self->handshaking = false;
+    self->error = result;
     io_loop_timer_stop(self->loop, &self->timer);
+    io_socket_handshake_wait(self, err_ok(result) ? IO_READY_READ : 0);
+    mark(self, err_ok(result) ? IO_READY_CONNECTED | IO_READY_WRITE : IO_READY_FAILED);
+}
+
+static err connect_result(int number)
+{
     switch (number) {
     case 0:
-        self->want = IO_READY_READ;
-        poll_arm(self);
-        mark(self, IO_READY_CONNECTED | IO_READY_WRITE);
-        return;
+        return OK;
     case ECONNREFUSED:
-        self->error = ERR_REFUSED;
-        break;
+        return ERR_REFUSED;
     case ETIMEDOUT:
-        self->error = ERR_TIMED_OUT;
-        break;
+        return ERR_TIMED_OUT;
     case EHOSTUNREACH:
     case ENETUNREACH:
     case EHOSTDOWN:
-        self->error = ERR_UNREACHABLE;
-        break;
+        return ERR_UNREACHABLE;
     default:
-        self->error = err_from_errno(number);
+        return err_from_errno(number);
     }
-    self->want = 0;
-    poll_arm(self);
-    mark(self, IO_READY_FAILED);
+}
+
+static void connect_end(struct io_socket *self, int number)
+{
+    self->connecting = false;
+    if (number == 0 && self->handshaking)
+        self->transport->handshake(self);
+    else
+        io_socket_handshake_end(self, connect_result(number));
 }
 
 static int socket_error(int fd)
@@ -108,7 +152,7 @@ static void on_timer(void *ctx)
 {
     struct io_socket *self = ctx;
     bool waits;
-    if (self->connecting) {
+    if (self->connecting || self->handshaking) {
         connect_end(self, ETIMEDOUT);
     } else if (peer_silent(self->fd, &waits)) {
         self->broken = true;
@@ -128,6 +172,10 @@ static void on_poll(uv_poll_t *handle, int status, int events)
         return;
     if (self->connecting) {
         connect_end(self, socket_error(self->fd));
+        return;
+    }
+    if (self->handshaking) {
+        self->transport->handshake(self); /* its next read or write meets an error, if any */
         return;
     }
     if (status < 0) {
@@ -160,10 +208,12 @@ static void poll_arm(struct io_socket *self)
 void io_socket_want(struct io_socket *self, unsigned want)
 {
     CHECK(self->fd >= 0);
-    if (self->want == want || self->connecting || self->broken)
+    if (self->want == want || self->connecting || self->handshaking || self->broken)
         return;
     self->want = want;
     poll_arm(self);
+    if (self->buffered)
+        mark_buffered(self);
 }
 
 struct io_socket *io_socket_take_ready(struct list *ready)
@@ -231,9 +281,21 @@ err io_socket_adopt(struct io_socket *self, struct io_loop *loop, int fd, struct
 err io_socket_connect(struct io_socket *self, struct io_loop *loop, const struct io_address *to,
                       uint64_t deadline_ms, struct list *ready)
 {
+    return io_socket_connect_from(self, loop, NULL, to, deadline_ms, ready);
+}
+
+err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
+                           const struct io_address *from, const struct io_address *to,
+                           uint64_t deadline_ms, struct list *ready)
+{
     int fd = socket(to->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_IO;
+    if (from && bind(fd, (const struct sockaddr *)&from->storage, from->len)) {
+        err e = err_from_errno(errno);
+        (void)close(fd);
+        return e;
+    }
     TRY(socket_init(self, loop, fd, ready));
     int r;
     do
@@ -251,9 +313,18 @@ err io_socket_connect(struct io_socket *self, struct io_loop *loop, const struct
     return OK;
 }
 
+static void transport_finish(struct io_socket *self)
+{
+    if (self->transport->finish)
+        self->transport->finish(self);
+}
+
 /* The owner's part ends; its handle and descriptor stay. */
 static void let_go(struct io_socket *self)
 {
+    if (self->transport->close)
+        self->transport->close(self);
+    self->transport = &io_transport_plain;
     io_loop_timer_stop(self->loop, &self->timer);
     list_remove(&self->ready_node);
     self->poll->socket = NULL;
@@ -261,11 +332,19 @@ static void let_go(struct io_socket *self)
     self->ready = 0;
 }
 
-static void poll_close(struct io_poll *poll, int fd)
+static void poll_close(struct io_poll *poll)
 {
     CHECK(uv_poll_stop(&poll->handle) == 0);
     uv_close((uv_handle_t *)&poll->handle, on_closed);
-    (void)close(fd);
+}
+
+int io_socket_release(struct io_socket *self)
+{
+    int fd = self->fd;
+    self->transport = &io_transport_plain;
+    let_go(self);
+    poll_close(self->poll);
+    return fd;
 }
 
 void io_socket_close(struct io_socket *self)
@@ -273,8 +352,10 @@ void io_socket_close(struct io_socket *self)
     if (self->fd < 0)
         return;
     int fd = self->fd;
+    transport_finish(self);
     let_go(self);
-    poll_close(self->poll, fd);
+    poll_close(self->poll);
+    (void)close(fd);
 }
 
 void io_socket_abort(struct io_socket *self)
@@ -288,8 +369,10 @@ void io_socket_abort(struct io_socket *self)
 
 void io_socket_shutdown(struct io_socket *self)
 {
-    if (self->fd >= 0)
-        (void)shutdown(self->fd, SHUT_WR);
+    if (self->fd < 0)
+        return;
+    transport_finish(self);
+    (void)shutdown(self->fd, SHUT_WR);
 }
 
 /* ---- parting ------------------------------------------------------------------------------ */
@@ -300,7 +383,8 @@ static void part_end(struct io_poll *poll)
     list_remove(&poll->node);
     (*io_loop_parting_count(poll->loop))--;
     poll->loop = NULL;
-    poll_close(poll, poll->fd);
+    poll_close(poll);
+    (void)close(poll->fd);
 }
 
 static void part_read(struct io_poll *poll)
@@ -328,6 +412,7 @@ void io_socket_part(struct io_socket *self)
         return;
     struct io_poll *poll = self->poll;
     struct io_loop *loop = self->loop;
+    transport_finish(self);
     if (self->broken || *io_loop_parting_count(loop) >= PARTING_MAX ||
         shutdown(self->fd, SHUT_WR) || uv_poll_start(&poll->handle, UV_READABLE, on_poll)) {
         io_socket_close(self);

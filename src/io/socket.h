@@ -7,7 +7,7 @@
  *
  * Readiness is level-triggered: what is left unread is marked again after the next wait, so an
  * owner that cannot read now takes IO_READY_READ out of `want`.
- * TLS later replaces `transport`, and nothing above notices.
+ * TLS is another `transport` (tls/socket.h); the owner uses the socket in the same way.
  * Thread: the loop's.  Owns: its descriptor. The object lies inside its owner's and may be freed
  * as soon as io_socket_close has returned. */
 #pragma once
@@ -34,6 +34,12 @@ struct io_transport {
     err (*read)(struct io_socket *self, void *to, size_t cap, size_t *ret_len);
     /* As much as goes now, at least 1 byte. Fails: ERR_AGAIN; ERR_CLOSED the peer is gone. */
     err (*write)(struct io_socket *self, const struct iovec *iov, size_t count, size_t *ret_len);
+    /* The rest may be NULL. This one goes on with the handshake: see io_socket_handshake. */
+    void (*handshake)(struct io_socket *self);
+    /* The last chance to send: the owner has said all. May be called more than once. */
+    void (*finish)(struct io_socket *self);
+    /* Frees transport_state. The descriptor is still open. */
+    void (*close)(struct io_socket *self);
 };
 
 extern const struct io_transport io_transport_plain;
@@ -48,6 +54,8 @@ struct io_socket {
     int fd;         /* -1: closed */
     err error;
     bool connecting;
+    bool handshaking;
+    bool buffered; /* the transport holds input that the kernel no longer reports */
     bool broken; /* the kernel reports an error: reads and writes will say which */
     const struct io_transport *transport;
     void *transport_state;
@@ -65,6 +73,13 @@ MUST err io_socket_adopt(struct io_socket *self, struct io_loop *loop, int fd, s
  * Fails: ERR_IO, ERR_LIMIT (no descriptor left). */
 MUST err io_socket_connect(struct io_socket *self, struct io_loop *loop,
                            const struct io_address *to, uint64_t deadline_ms, struct list *ready);
+/* The same from a local address of the same family, with port 0; NULL: the system chooses.
+ * Also fails as bind(2) does. */
+MUST err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
+                                const struct io_address *from, const struct io_address *to,
+                                uint64_t deadline_ms, struct list *ready);
+/* Closes the object, and returns its descriptor open. transport_state is the caller's, too. */
+int io_socket_release(struct io_socket *self);
 /* Closes; harmless on a closed one. */
 void io_socket_close(struct io_socket *self);
 /* The same after all was said: the peer's bytes are read and dropped until it ends, too. A close
@@ -85,7 +100,8 @@ static inline MUST err io_socket_read(struct io_socket *self, void *to, size_t c
     return self->transport->read(self, to, cap, ret_len);
 }
 
-/* Asks for IO_READY_WRITE by itself where less went than was given, and no longer where all did. */
+/* Asks for IO_READY_WRITE by itself where less went than was given, and no longer where all did.
+ * The next write must begin with the bytes that did not go. */
 MUST err io_socket_write(struct io_socket *self, const struct iovec *iov, size_t count,
                          size_t *ret_len);
 /* No more bytes from us; the peer's still come. */
@@ -94,6 +110,16 @@ MUST err io_socket_peer(const struct io_socket *self, struct io_address *ret_add
 MUST err io_socket_local(const struct io_socket *self, struct io_address *ret_address);
 /* Unsent bytes in the kernel may be given up by an RST at close: for peers that misbehave. */
 void io_socket_abort(struct io_socket *self);
+
+/* For transports. From now on, or once the socket is connected, readiness calls the transport's
+ * `handshake` and does not mark the socket. deadline_ms 0: none. */
+void io_socket_handshake(struct io_socket *self, uint64_t deadline_ms);
+/* Which readiness shall call `handshake` again. */
+void io_socket_handshake_wait(struct io_socket *self, unsigned want);
+/* Marks the socket IO_READY_CONNECTED or IO_READY_FAILED. */
+void io_socket_handshake_end(struct io_socket *self, err result);
+/* While the transport holds input, the socket counts as readable. Said after each read. */
+void io_socket_set_buffered(struct io_socket *self, bool buffered);
 
 enum io_listen_flag {
     IO_LISTEN_REUSE_PORT = 1 << 0, /* SO_REUSEPORT; SO_REUSEADDR is always set, as Go does */

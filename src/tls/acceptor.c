@@ -1,0 +1,323 @@
+#include "tls/acceptor.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "tls/socket_internal.h"
+#include "tls/verify.h"
+
+#include <errno.h>
+
+#define DEADLINE_MS    10000
+#define HANDSHAKES_MAX 512
+#define PATIENCE_MS    1000 /* with a slow client, while others are queued */
+#define QUEUE_POLL_MS  100
+#define SLICE_NS       500000
+#define RESOLVERS      4
+#define CHECKS_MAX     256 /* that wait for a name server */
+
+/* In the order in which connections are given up if there are too many. */
+enum phase { SILENT, QUEUED, HANDSHAKE, ADDRESS_CHECK, PHASES };
+
+struct arrival {
+    struct tls_acceptor *acceptor;
+    const struct tls_port *port;
+    struct io_address from;
+    struct io_socket socket;
+    struct io_timer deadline;
+    enum phase phase;
+    struct list node; /* among those of its phase, oldest first */
+    struct address_check *check;
+};
+
+/* A job cannot be cancelled, so it holds what it needs and may outlive its arrival. */
+struct address_check {
+    struct io_job job;
+    struct arrival *arrival;
+    atomic_bool abandoned;
+    X509 *leaf;
+    struct io_address from;
+    err result;
+    struct tls_reason reason;
+};
+
+struct tls_acceptor {
+    struct tls_acceptor_config config;
+    struct io_workers *workers;
+    struct io_workers *resolvers; /* apart, so that a dead name server stops no handshake */
+    struct io_stage stage;
+    struct io_timer queue_timer;
+    bool queue_timer_set;
+    struct list ready;
+    struct list arrivals[PHASES];
+    unsigned counts[PHASES], count;
+};
+
+static struct arrival *oldest(struct tls_acceptor *self, enum phase phase)
+{
+    return LIST_ENTRY(self->arrivals[phase].next, struct arrival, node);
+}
+
+static void enter(struct arrival *self, enum phase phase)
+{
+    self->phase = phase;
+    self->acceptor->counts[phase]++;
+    self->acceptor->count++;
+    list_push(&self->acceptor->arrivals[phase], &self->node);
+}
+
+static void leave(struct arrival *self)
+{
+    self->acceptor->counts[self->phase]--;
+    self->acceptor->count--;
+    list_remove(&self->node);
+}
+
+static void move_to(struct arrival *self, enum phase phase)
+{
+    leave(self);
+    enter(self, phase);
+}
+
+/* ---- The ways out ------------------------------------------------------------------------ */
+
+static void arrival_free(struct arrival *self)
+{
+    if (self->check)
+        atomic_store(&self->check->abandoned, true);
+    io_loop_timer_stop(self->acceptor->config.loop, &self->deadline);
+    io_socket_close(&self->socket);
+    leave(self);
+    free(self);
+}
+
+static void hand_over(struct arrival *self)
+{
+    const struct tls_port *port = self->port;
+    struct tls_session *session = self->socket.transport_state;
+    int fd = io_socket_release(&self->socket);
+    arrival_free(self);
+    port->accepted(port->ctx, fd, session);
+}
+
+static void reject(struct arrival *self, err why, const char *reason)
+{
+    const struct tls_engine *engine = tls_socket_engine(&self->socket);
+    const char *name =
+        engine && engine->ssl ? SSL_get_servername(engine->ssl, TLSEXT_NAMETYPE_host_name) : NULL;
+    self->port->rejected(self->port->ctx, &self->from, name ? name : "", why, reason);
+    /* The client may have sent its request already. A reset would take the alert away. */
+    if (err_is(why, ERR_MISMATCH))
+        io_socket_part(&self->socket);
+    arrival_free(self);
+}
+
+static void on_deadline(void *ctx)
+{
+    struct arrival *self = ctx;
+    reject(self, ERR_TIMED_OUT,
+           self->phase == ADDRESS_CHECK
+               ? "tls: the names of the client's certificate were not resolved within 10s"
+               : "tls: the handshake was not finished within 10s");
+}
+
+/* ---- The address check ------------------------------------------------------------------- */
+
+static void check_work(struct io_job *job)
+{
+    struct address_check *self = LIST_ENTRY(job, struct address_check, job);
+    if (!atomic_load(&self->abandoned))
+        self->result = tls_verify_address(self->leaf, &self->from, true, &self->reason);
+}
+
+static void check_done(struct io_job *job)
+{
+    struct address_check *self = LIST_ENTRY(job, struct address_check, job);
+    if (!atomic_load(&self->abandoned)) {
+        if (err_ok(self->result))
+            hand_over(self->arrival);
+        else
+            reject(self->arrival, ERR_MISMATCH, self->reason.text);
+    }
+    X509_free(self->leaf);
+    free(self);
+}
+
+static void check_by_name_server(struct arrival *self, X509 *leaf)
+{
+    struct tls_acceptor *acceptor = self->acceptor;
+    if (acceptor->counts[ADDRESS_CHECK] >= CHECKS_MAX ||
+        (!acceptor->resolvers && !err_ok(io_workers_new(RESOLVERS, &acceptor->resolvers)))) {
+        reject(self, ERR_LIMIT, "tls: too many connections wait for the name server");
+        return;
+    }
+    self->check = malloc(sizeof(*self->check));
+    CHECK(self->check && X509_up_ref(leaf));
+    *self->check = (struct address_check){
+        .job = {.work = check_work, .done = check_done, .loop = acceptor->config.loop},
+        .arrival = self,
+        .leaf = leaf,
+        .from = self->from};
+    io_socket_want(&self->socket, 0);
+    move_to(self, ADDRESS_CHECK);
+    io_workers_post(acceptor->resolvers, &self->check->job);
+}
+
+/* ---- The way in -------------------------------------------------------------------------- */
+
+static void on_handshake_end(struct arrival *self)
+{
+    err e = self->socket.error;
+    if (!err_ok(e)) {
+        const char *failure = tls_socket_failure(&self->socket);
+        reject(self, e, failure ? failure : "EOF");
+        return;
+    }
+    X509 *leaf = sk_X509_value(tls_socket_engine(&self->socket)->remote.chain, 0);
+    struct tls_reason reason;
+    if (leaf && self->port->check_address)
+        e = tls_verify_address(leaf, &self->from, false, &reason);
+    if (err_ok(e))
+        hand_over(self);
+    else if (err_is(e, ERR_AGAIN))
+        check_by_name_server(self, leaf);
+    else
+        reject(self, ERR_MISMATCH, reason.text);
+}
+
+/* A gRPC client gets an alert, from which our own client tells its user what is wrong. HTTP/1.1
+ * gets no byte, as from etcd: scripts take any answer that curl accepts for a healthy member. */
+static void reject_plain_text(struct arrival *self, struct bytes first)
+{
+    static const uint8_t alert[] = {SSL3_RT_ALERT,           3, 3, 0, 2, SSL3_AL_FATAL,
+                                    SSL3_AD_UNEXPECTED_MESSAGE};
+    if (bytes_equal(first, BYTES_LIT("PRI ")))
+        (void)send(self->socket.fd, alert, sizeof(alert), MSG_NOSIGNAL);
+    reject(self, ERR_MISMATCH, "tls: first record does not look like a TLS handshake");
+}
+
+static void on_first_bytes(struct arrival *self)
+{
+    uint8_t first[4];
+    ssize_t len = recv(self->socket.fd, first, sizeof(first), MSG_PEEK);
+    if (len < 0 && (errno == EAGAIN || errno == EINTR) && !self->socket.broken)
+        return;
+    if (len <= 0 || self->socket.broken) {
+        reject(self, ERR_CLOSED, "EOF");
+    } else if (first[0] == SSL3_RT_HANDSHAKE) {
+        io_socket_want(&self->socket, 0);
+        move_to(self, QUEUED);
+    } else if (self->port->plain_too) {
+        hand_over(self);
+    } else {
+        reject_plain_text(self, bytes_of(first, (size_t)len));
+    }
+}
+
+/* Clients that begin a handshake and fall silent would else hold all places for 10 s. */
+static void drop_slow_clients(void *ctx)
+{
+    struct tls_acceptor *self = ctx;
+    self->queue_timer_set = false;
+    LIST_FOREACH_SAFE (node, after, &self->arrivals[HANDSHAKE]) {
+        struct arrival *arrival = LIST_ENTRY(node, struct arrival, node);
+        if (self->counts[HANDSHAKE] + self->counts[QUEUED] <= HANDSHAKES_MAX)
+            return;
+        if (tls_socket_waited_ms(&arrival->socket) >= PATIENCE_MS)
+            reject(arrival, ERR_LIMIT, "tls: the handshake was too slow while others waited");
+    }
+}
+
+static bool has_work(const struct tls_acceptor *self)
+{
+    return !list_empty(&self->ready) ||
+           (self->counts[QUEUED] > 0 && self->counts[HANDSHAKE] < HANDSHAKES_MAX);
+}
+
+static void work_once(struct tls_acceptor *self)
+{
+    struct io_socket *socket = io_socket_take_ready(&self->ready);
+    struct arrival *arrival = socket ? socket->owner : oldest(self, QUEUED);
+    if (!socket) {
+        move_to(arrival, HANDSHAKE);
+        tls_socket_serve(&arrival->socket, self->config.context, self->workers,
+                         arrival->port->http2);
+    } else if (arrival->phase == SILENT) {
+        on_first_bytes(arrival);
+    } else if (arrival->phase == HANDSHAKE) {
+        CHECK(!socket->handshaking);
+        on_handshake_end(arrival);
+    }
+}
+
+static bool run(void *ctx)
+{
+    struct tls_acceptor *self = ctx;
+    if (!has_work(self) && self->counts[QUEUED] == 0)
+        return false;
+    for (uint64_t end_ns = clock_mono_ns() + SLICE_NS; has_work(self) && clock_mono_ns() < end_ns;)
+        work_once(self);
+    if (self->counts[QUEUED] > 0 && !self->queue_timer_set) {
+        self->queue_timer_set = true;
+        io_loop_timer_after(self->config.loop, &self->queue_timer, QUEUE_POLL_MS);
+    }
+    return has_work(self);
+}
+
+void tls_acceptor_add(struct tls_acceptor *self, const struct tls_port *port, int fd,
+                      const struct io_address *from)
+{
+    for (enum phase phase = 0; phase < PHASES; phase++)
+        if (self->count >= self->config.connections_max && self->counts[phase] > 0)
+            reject(oldest(self, phase), ERR_LIMIT, "tls: too many connections wait for a handshake");
+    struct arrival *arrival = malloc(sizeof(*arrival));
+    CHECK(arrival);
+    *arrival =
+        (struct arrival){.acceptor = self, .port = port, .from = *from, .socket.owner = arrival};
+    if (!err_ok(io_socket_adopt(&arrival->socket, self->config.loop, fd, &self->ready))) {
+        free(arrival);
+        return;
+    }
+    io_timer_init(&arrival->deadline, on_deadline, arrival);
+    io_loop_timer_after(self->config.loop, &arrival->deadline, DEADLINE_MS);
+    enter(arrival, SILENT);
+}
+
+/* ---- Life -------------------------------------------------------------------------------- */
+
+err tls_acceptor_new(const struct tls_acceptor_config *config, struct tls_acceptor **ret_acceptor)
+{
+    struct io_workers *workers;
+    TRY(io_workers_new(config->threads, &workers));
+    struct tls_acceptor *self = malloc(sizeof(*self));
+    CHECK(self);
+    *self = (struct tls_acceptor){.config = *config,
+                                  .workers = workers,
+                                  .stage = {.order = config->stage_order, .run = run, .ctx = self}};
+    list_init(&self->ready);
+    for (enum phase phase = 0; phase < PHASES; phase++)
+        list_init(&self->arrivals[phase]);
+    io_timer_init(&self->queue_timer, drop_slow_clients, self);
+    io_loop_stage_add(config->loop, &self->stage);
+    *ret_acceptor = self;
+    return OK;
+}
+
+void tls_acceptor_clear(struct tls_acceptor *self)
+{
+    for (enum phase phase = 0; self && phase < PHASES; phase++) {
+        LIST_FOREACH_SAFE (node, after, &self->arrivals[phase])
+            arrival_free(LIST_ENTRY(node, struct arrival, node));
+    }
+}
+
+void tls_acceptor_free(struct tls_acceptor *self)
+{
+    if (!self)
+        return;
+    tls_acceptor_clear(self);
+    io_loop_timer_stop(self->config.loop, &self->queue_timer);
+    io_loop_stage_remove(self->config.loop, &self->stage);
+    io_workers_free(self->workers);
+    io_workers_free(self->resolvers);
+    free(self);
+}

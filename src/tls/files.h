@@ -1,0 +1,45 @@
+/* Reads certificates, keys and revocation lists. PEM blocks of other kinds and text between blocks
+ * are skipped, so one file may hold a certificate and its key. A block that is cut off or damaged
+ * fails the whole file, because the file may be half written.
+ * All that can fail does so with ERR_USAGE and a reason that names the file.
+ * Thread: any; reading waits for the disk. */
+#pragma once
+
+#include "tls/cert.h"
+
+#define TLS_FILE_BYTES_MAX (64U << 20) /* a revocation list of a million certificates fits */
+
+struct tls_file {
+    const char *path; /* borrowed */
+    uint8_t *data;
+    size_t len;
+};
+
+/* A pipe is read to its end. Call tls_file_done whatever the result. */
+MUST err tls_file_read(struct tls_file *self, const char *path, struct tls_reason *ret_reason);
+/* Clears the bytes, which may be a key. */
+void tls_file_done(struct tls_file *self);
+
+/* What files hold. It begins zeroed; call tls_contents_done whatever the results. */
+struct tls_contents {
+    STACK_OF(X509) * certs;
+    EVP_PKEY *key;
+    STACK_OF(X509_CRL) * crls;
+};
+
+/* At least one certificate. */
+MUST err tls_contents_parse_certs(struct tls_contents *self, const struct tls_file *file,
+                                  struct tls_reason *ret_reason);
+/* The private key of the first of the certificates, which were parsed before. */
+MUST err tls_contents_parse_key(struct tls_contents *self, const struct tls_file *file,
+                                struct tls_reason *ret_reason);
+/* One revocation list in DER, or at least one in PEM. */
+MUST err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *file,
+                                 struct tls_reason *ret_reason);
+/* Reads and parses certificates, and their key unless key_path is NULL. */
+MUST err tls_contents_load(struct tls_contents *self, const char *cert_path, const char *key_path,
+                           struct tls_reason *ret_reason);
+/* Whether a list holds the certificate's serial number. As in etcd, the issuer, signature and dates
+ * of the list do not matter: the file is trusted like any other setting. */
+bool tls_contents_revoke(const struct tls_contents *self, const X509 *cert);
+void tls_contents_done(struct tls_contents *self);

@@ -1,0 +1,17 @@
+tls_inc = declare_dependency(compile_args: '-I' + inc_root / 'tls')
+tls_deps = [io_dep, ssl_dep, crypto_dep]
+tls_src = files(
+  'acceptor.c',
+  'cert.c',
+  'context.c',
+  'engine.c',
+  'expiry.c',
+  'files.c',
+  'issue.c',
+  'protocol.c',
+  'reason.c',
+  'socket.c',
+  'verify.c',
+)
+tls_lib = static_library('tls', tls_src, dependencies: tls_deps + [tls_inc])
+tls_dep = declare_dependency(link_with: tls_lib, dependencies: tls_deps + [tls_inc])

@@ -1,0 +1,151 @@
+#include "tls/protocol.h"
+
+#include "base/buf.h"
+#include "base/check.h"
+#include "tls/reason.h"
+
+#include <openssl/ssl.h>
+
+#define CHAIN_BYTES_MAX (64 << 10)
+
+enum suite_use {
+    SUITE_HTTP2,    /* on by default, and the one that HTTP/2 requires */
+    SUITE_DEFAULT,  /* on unless a list leaves it out */
+    SUITE_IF_NAMED, /* weak */
+    SUITE_IGNORED,  /* a list may name it: the fixed suites of TLS 1.3, and broken ciphers */
+};
+
+/* Every name that Go knows, the most preferred first. The order of a list does not matter. */
+static const struct {
+    const char *name;
+    enum suite_use use;
+    const char *alias;
+} suites[] = {
+    {"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", SUITE_HTTP2},
+    {"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", SUITE_HTTP2},
+    {"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", SUITE_DEFAULT},
+    {"TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", SUITE_DEFAULT},
+    {"TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", SUITE_DEFAULT,
+     "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"},
+    {"TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256", SUITE_DEFAULT,
+     "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305"},
+    {"TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA", SUITE_DEFAULT},
+    {"TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA", SUITE_DEFAULT},
+    {"TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA", SUITE_DEFAULT},
+    {"TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA", SUITE_DEFAULT},
+    {"TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256", SUITE_IF_NAMED},
+    {"TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256", SUITE_IF_NAMED},
+    {"TLS_RSA_WITH_AES_128_GCM_SHA256", SUITE_IF_NAMED},
+    {"TLS_RSA_WITH_AES_256_GCM_SHA384", SUITE_IF_NAMED},
+    {"TLS_RSA_WITH_AES_128_CBC_SHA", SUITE_IF_NAMED},
+    {"TLS_RSA_WITH_AES_256_CBC_SHA", SUITE_IF_NAMED},
+    {"TLS_RSA_WITH_AES_128_CBC_SHA256", SUITE_IF_NAMED},
+    {"TLS_AES_128_GCM_SHA256", SUITE_IGNORED},
+    {"TLS_AES_256_GCM_SHA384", SUITE_IGNORED},
+    {"TLS_CHACHA20_POLY1305_SHA256", SUITE_IGNORED},
+    {"TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", SUITE_IGNORED},
+    {"TLS_ECDHE_RSA_WITH_RC4_128_SHA", SUITE_IGNORED},
+    {"TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA", SUITE_IGNORED},
+    {"TLS_RSA_WITH_3DES_EDE_CBC_SHA", SUITE_IGNORED},
+    {"TLS_RSA_WITH_RC4_128_SHA", SUITE_IGNORED},
+};
+#define SUITE_COUNT (sizeof(suites) / sizeof(suites[0]))
+
+/* SUITE_COUNT: there is none of that name. */
+static size_t suite_find(const char *name)
+{
+    size_t i = 0;
+    while (i < SUITE_COUNT && strcmp(name, suites[i].name) != 0 &&
+           (!suites[i].alias || strcmp(name, suites[i].alias) != 0))
+        i++;
+    return i;
+}
+
+static bool has_list(const struct tls_settings *settings)
+{
+    return settings->cipher_suites && settings->cipher_suites[0];
+}
+
+static bool suite_is_on(const struct tls_settings *settings, size_t index)
+{
+    if (!has_list(settings))
+        return suites[index].use <= SUITE_DEFAULT;
+    for (const char *const *name = settings->cipher_suites; *name; name++)
+        if (suite_find(*name) == index)
+            return suites[index].use != SUITE_IGNORED;
+    return false;
+}
+
+/* 0: the text names no version. */
+static int version_of(const char *text, int unset)
+{
+    if (!text || !text[0])
+        return unset;
+    if (strcmp(text, "TLS1.2") == 0)
+        return TLS1_2_VERSION;
+    return strcmp(text, "TLS1.3") == 0 ? TLS1_3_VERSION : 0;
+}
+
+err tls_protocol_check(const struct tls_settings *settings, struct tls_reason *ret_reason)
+{
+    int min = version_of(settings->min_version, TLS1_2_VERSION);
+    int max = version_of(settings->max_version, TLS1_3_VERSION);
+    if (!min || !max)
+        return TLS_REFUSE(ret_reason,
+                          "unexpected TLS version \"%s\" (must be one of: TLS1.2, TLS1.3)",
+                          min ? settings->max_version : settings->min_version);
+    if (min > max)
+        return TLS_REFUSE(ret_reason, "min version (TLS1.3) is greater than max version (TLS1.2)");
+    if (!has_list(settings))
+        return OK;
+    if (min == TLS1_3_VERSION)
+        return TLS_REFUSE(ret_reason,
+                          "cipher suites cannot be configured when only TLS1.3 is enabled");
+    for (const char *const *name = settings->cipher_suites; *name; name++)
+        if (suite_find(*name) == SUITE_COUNT)
+            return TLS_REFUSE(ret_reason, "unexpected TLS cipher suite \"%s\"", *name);
+    return OK;
+}
+
+bool tls_protocol_allows_http2(const struct tls_settings *settings)
+{
+    for (size_t i = 0; suites[i].use == SUITE_HTTP2; i++)
+        if (suite_is_on(settings, i))
+            return true;
+    return false;
+}
+
+err tls_protocol_apply(const struct tls_settings *settings, SSL_CTX *ctx,
+                       struct tls_reason *ret_reason)
+{
+    TRY(tls_protocol_check(settings, ret_reason));
+    struct buf AUTO(buf_done) list;
+    buf_init(&list, 0);
+    for (size_t i = 0; i < SUITE_COUNT; i++)
+        if (suite_is_on(settings, i))
+            CHECK(err_ok(buf_printf(&list, "%s:", OPENSSL_cipher_name(suites[i].name))));
+    int min = list.len ? version_of(settings->min_version, TLS1_2_VERSION) : TLS1_3_VERSION;
+    int max = version_of(settings->max_version, TLS1_3_VERSION);
+    if (min > max)
+        return TLS_REFUSE(ret_reason, "none of the cipher suites can be used with TLS1.2");
+
+    /* Level 1 is Go's rule: RSA keys from 1,024 bits, and no signatures with SHA-1 or MD5. */
+    SSL_CTX_set_security_level(ctx, 1);
+    SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
+                                 SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+    /* An idle connection would keep 34 KiB of buffers. */
+    SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    SSL_CTX_set_max_cert_list(ctx, CHAIN_BYTES_MAX);
+    /* No finite-field groups: one such key exchange would take a worker for 100 ms. A system in
+     * FIPS mode may lack X25519. */
+    bool has_groups = SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") ||
+                      SSL_CTX_set1_groups_list(ctx, "P-256:P-384:P-521");
+    if (!has_groups || !SSL_CTX_set_num_tickets(ctx, 0) ||
+        !SSL_CTX_set_min_proto_version(ctx, min) || !SSL_CTX_set_max_proto_version(ctx, max) ||
+        (list.len && !SSL_CTX_set_cipher_list(ctx, (const char *)list.data)) ||
+        !SSL_CTX_set_ciphersuites(
+            ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"))
+        return TLS_REFUSE(ret_reason, "OpenSSL refuses the TLS settings: %s", tls_library_error());
+    return OK;
+}

@@ -1,0 +1,37 @@
+/* Judges the certificates that the other end shows. The rules are those of Go and etcd, which
+ * differ from OpenSSL's defaults. In this order:
+ *
+ *  1. The chain leads to any trusted certificate, which need not be a root. All are in date.
+ *  2. Each certificate of the chain allows the other end's role, allows any usage, or has no
+ *     extended key usage. The key usage bits of the leaf do not matter.
+ *  3. A server's certificate is valid for the host that was dialled.
+ *  4. If there is a list of allowed names or hosts, one entry matches.
+ *  5. No certificate of the chain is revoked.
+ *
+ * Thread: any.  Owns: nothing. */
+#pragma once
+
+#include "io/address.h"
+#include "tls/files.h"
+
+struct tls_rules {
+    const struct tls_settings *settings;
+    STACK_OF(X509) * trusted;
+    const struct tls_contents *revoked; /* may be NULL */
+    const char *host;                   /* NULL: the other end is a client */
+};
+
+/* `shown` begins with the leaf. Returns X509_V_OK and the chain up to the trusted certificate,
+ * which the caller frees; or a reason, and the code from which OpenSSL chooses the alert. */
+int tls_verify(const struct tls_rules *rules, STACK_OF(X509) * shown, STACK_OF(X509) * *ret_chain,
+               struct tls_reason *ret_reason);
+/* Rule 5 alone. Fails: ERR_USAGE. */
+MUST err tls_verify_not_revoked(const struct tls_contents *revoked, const STACK_OF(X509) * chain,
+                                struct tls_reason *ret_reason);
+
+/* Whether a client's certificate belongs to the address that the client comes from. It does if it
+ * names no host at all, if it names the IP address, if one of its DNS names resolves to the
+ * address, or if the address resolves to one of its DNS names. Resolving may wait for seconds.
+ * Fails: ERR_AGAIN if the answer needs may_resolve; ERR_USAGE with a reason. */
+MUST err tls_verify_address(X509 *leaf, const struct io_address *from, bool may_resolve,
+                            struct tls_reason *ret_reason);
