@@ -10,6 +10,7 @@ build_packages="gcc libc6-dev meson ninja-build pkg-config
     libjson-c-dev libyaml-dev libc-ares-dev libisal-dev libdeflate-dev libcrypt-dev"
 test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev
     etcd-client etcd-server python3 python3-etcd3 python3-grpcio python3-pip mypy
+    openssl python3-cryptography
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 static_packages="nasm make"
 

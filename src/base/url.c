@@ -150,6 +150,11 @@ const char *url_list_join(struct arena *arena, const struct url_list *self)
     return text;
 }
 
+bool url_is_secure(const struct url *self)
+{
+    return self->scheme == URL_HTTPS || self->scheme == URL_UNIXS;
+}
+
 bool url_can_bind(const struct url *self)
 {
     struct in_addr v4;

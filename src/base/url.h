@@ -31,5 +31,7 @@ bool url_list_equal(const struct url_list *a, const struct url_list *b);
 bool url_list_has(const struct url_list *self, const struct url *url);
 /* The texts joined by commas. */
 const char *url_list_join(struct arena *arena, const struct url_list *self);
+/* https or unixs. */
+bool url_is_secure(const struct url *self);
 /* Whether a listener can bind there: an IP address, localhost, no host, or a unix socket. */
 bool url_can_bind(const struct url *self);

@@ -32,9 +32,11 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
     result->endpoint = self->endpoint;
     if (status != GRPC_OK)
         result->response = NULL;
-    if (local)
-        result->detail = arena_copy(self->request.arena,
-                                    bytes_str(client_failure(client, self->request.endpoint)));
+    if (local) {
+        const struct endpoint_conn *conn = client_failed_conn(client, self->request.endpoint);
+        result->detail = arena_copy(self->request.arena, bytes_str(conn->failure));
+        result->tls_failed = conn->tls_failed && self->attempts == 0;
+    }
     move_to(self, &client->ended);
     hub_touch(&client->hub);
 }
@@ -168,6 +170,10 @@ bool call_serve(struct client_call *self, uint64_t now_ms)
     if (login_holds_back(&self->client->login, self))
         return true;
     struct endpoint_conn *conn = client_pick(self->client, self->request.endpoint);
+    if (!conn && client_is_refused(self->client, self->request.endpoint)) {
+        call_end(self, GRPC_UNAVAILABLE, true, BYTES_LIT("TLS handshake failed"));
+        return true;
+    }
     return conn && attempt(self, conn, now_ms);
 }
 

@@ -107,14 +107,28 @@ struct endpoint_conn *client_pick(struct client *self, int endpoint)
     return NULL;
 }
 
-const char *client_failure(const struct client *self, int endpoint)
+const struct endpoint_conn *client_failed_conn(const struct client *self, int endpoint)
 {
     if (endpoint != CLIENT_ANY_ENDPOINT)
-        return self->conns[endpoint].failure;
+        return &self->conns[endpoint];
+    for (unsigned i = 0; i < self->conn_count; i++)
+        if (self->conns[i].tls_failed)
+            return &self->conns[i];
     for (unsigned i = 0; i < self->conn_count; i++)
         if (self->conns[i].failure[0] && !self->conns[i].bad)
-            return self->conns[i].failure;
-    return self->conns[0].failure;
+            return &self->conns[i];
+    return &self->conns[0];
+}
+
+bool client_is_refused(const struct client *self, int endpoint)
+{
+    for (unsigned i = 0; i < self->conn_count; i++) {
+        const struct endpoint_conn *conn = &self->conns[i];
+        bool counts = endpoint == CLIENT_ANY_ENDPOINT ? !conn->bad : i == (unsigned)endpoint;
+        if (counts && (conn->was_ever_up || !err_is(conn->failed, ERR_MISMATCH)))
+            return false;
+    }
+    return self->fail_if_refused;
 }
 
 /* Connects an idle endpoint that need not be left alone. False: it is not one. */
@@ -202,8 +216,8 @@ static err endpoints_parse(const struct client_config *config, struct endpoint *
     unsigned good = 0;
     for (unsigned i = 0; i < config->endpoint_count; i++) {
         bad[i] = !err_ok(endpoint_parse(bytes_str(config->endpoints[i]), &endpoints[i]));
-        if (!bad[i] && endpoints[i].tls)
-            return ERR_UNSUPPORTED;
+        if (!endpoints[i].plain && !endpoints[0].plain && (config->tls || endpoints[0].tls))
+            endpoints[i].tls = true;
         good += !bad[i];
     }
     return good ? OK : ERR_SYNTAX;
@@ -223,9 +237,11 @@ static void client_begin(struct client *self, struct io_loop *loop,
     self->next_dial = (unsigned)prng_below(&self->prng, self->conn_count);
     self->send_bytes_max = limits.send_bytes_max;
     self->eager = config->eager;
+    self->fail_if_refused = config->fail_if_refused;
     self->user_agent = config->user_agent ? strdup(config->user_agent) : NULL;
     self->conn_config = (struct endpoint_conn_config){
         .protocol = RPC_CLIENT_HTTP2,
+        .tls = config->tls,
         .user_agent = self->user_agent ? bytes_str(self->user_agent) : BYTES_NONE,
         .dial_timeout_ms = config->dial_timeout_ms ? config->dial_timeout_ms : DIAL_TIMEOUT_MS,
         .ping_interval_ms =

@@ -22,8 +22,6 @@
  * Errors keep the server's status and text as they came. `local` marks what was found here: the
  * deadline has passed, or a message is too long.
  *
- * Not there yet: TLS.
- *
  * Thread: that of its loop.  Owns: its connections and calls; the loop is the caller's.
  * Source: etcd's interface, what its own client retries (contract: grpc). */
 #pragma once
@@ -38,6 +36,7 @@
 
 struct client;
 struct client_call;
+struct tls_context; /* tls/context.h */
 
 #define CLIENT_NO_TIMEOUT   UINT64_MAX
 #define CLIENT_ANY_ENDPOINT (-1)
@@ -55,9 +54,15 @@ struct client_config {
     size_t send_bytes_max;         /* 0: 2 MiB */
     size_t receive_bytes_max;      /* 0: 2^31 - 1 */
     bool eager;
+    /* Borrowed; NULL: https endpoints are verified by the system's authorities. An endpoint without
+     * a scheme follows the first endpoint, and if that has none, it uses TLS if this is set. */
+    struct tls_context *tls;
+    /* For tools: a call fails at once if TLS was refused with all endpoints that could serve it and
+     * none of them was ever reached. Such a client does not dial again. */
+    bool fail_if_refused;
 };
 
-/* Fails: ERR_USAGE no endpoint at all; ERR_UNSUPPORTED an https or unixs endpoint; ERR_SYNTAX
+/* Fails: ERR_USAGE no endpoint at all; ERR_SYNTAX
  * where no endpoint can be understood. One bad endpoint among good ones is never connected. */
 MUST err client_new(struct io_loop *loop, const struct client_config *config,
                     struct client **ret_client);
@@ -91,6 +96,7 @@ struct client_result {
     const ProtobufCMessage *response; /* the last message; NULL where status is not GRPC_OK */
     unsigned endpoint;                /* who answered; for what never left: 0 */
     struct bytes detail;              /* local: the last reason of a connection's failure */
+    bool tls_failed;                  /* the call was never sent, and `detail` tells of TLS */
 };
 
 struct client_request {

@@ -27,6 +27,7 @@ struct client {
     char *user_agent;
     size_t send_bytes_max;
     bool eager;
+    bool fail_if_refused;
     bool closing;
 };
 
@@ -57,5 +58,7 @@ void call_done(struct client_call *self);
 
 /* The connected endpoint whose turn it is, or the named one; NULL. */
 struct endpoint_conn *client_pick(struct client *self, int endpoint);
-/* Why nothing is connected; "" where nothing is known. */
-const char *client_failure(const struct client *self, int endpoint);
+/* The connection whose `failure` tells best why nothing is connected. */
+const struct endpoint_conn *client_failed_conn(const struct client *self, int endpoint);
+/* Whether calls to the endpoint are to fail at once, by client_config.fail_if_refused. */
+bool client_is_refused(const struct client *self, int endpoint);

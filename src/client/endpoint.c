@@ -87,11 +87,11 @@ err endpoint_parse(struct bytes text, struct endpoint *ret_endpoint)
         return unix_parse(text, ret_endpoint);
     if (take_prefix(&text, "https://")) {
         ret_endpoint->tls = true;
-    } else if (take_prefix(&text, "unixs:")) {
+    } else if (take_prefix(&text, "unixs://") || take_prefix(&text, "unixs:")) {
         ret_endpoint->tls = true;
         return unix_parse(text, ret_endpoint);
     } else {
-        (void)take_prefix(&text, "http://");
+        ret_endpoint->plain = take_prefix(&text, "http://");
     }
     return authority_parse(text, ret_endpoint);
 }

@@ -18,7 +18,8 @@ struct endpoint {
     char host[ENDPOINT_HOST_BYTES_MAX];          /* without brackets; the path of a unix socket */
     uint16_t port;
     bool unix_socket;
-    bool tls;
+    bool tls;   /* https or unixs */
+    bool plain; /* http; an endpoint that is neither leaves it to the client's settings */
 };
 
 /* Fails: ERR_SYNTAX (no port, no host, another scheme); ERR_LIMIT (too long a name).

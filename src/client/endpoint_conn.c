@@ -1,6 +1,7 @@
 #include "client/endpoint_conn.h"
 
 #include "base/check.h"
+#include "tls/socket.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 #define BACKOFF_MS_MAX 10000
 #define AFTER_UP_MS    25
 #define OUTPUT_IOVS    64
+#define TLS_ALERT      "\x15\x03" /* how such a record begins */
 
 /* ---- going down ------------------------------------------------------------------------- */
 
@@ -35,7 +37,15 @@ static void failure_note(struct endpoint_conn *self, err e)
     const struct endpoint *at = &self->endpoint;
     char text[IO_ADDRESS_TEXT_BYTES_MAX] = "";
     unsigned tried = self->address_next;
+    const char *tls_failure = tls_socket_failure(&self->socket);
+    if (!at->tls && err_is(e, ERR_MISMATCH))
+        tls_failure = "the server expects TLS, and this client sent plain text (use https://)";
     self->failed = e;
+    self->tls_failed = tls_failure != NULL;
+    if (tls_failure) {
+        (void)snprintf(self->failure, sizeof(self->failure), "%s", tls_failure);
+        return;
+    }
     if (self->state == ENDPOINT_CONN_LOOKUP) {
         (void)snprintf(self->failure, sizeof(self->failure), "dial tcp: lookup %.120s: %s",
                        at->host, err_is(e, ERR_NOT_FOUND) ? "no such host" : reason_text(e));
@@ -43,7 +53,10 @@ static void failure_note(struct endpoint_conn *self, err e)
     }
     if (self->state != ENDPOINT_CONN_CONNECTING) {
         (void)snprintf(self->failure, sizeof(self->failure), "%s",
-                       err_is(e, ERR_CLOSED) ? "EOF" : reason_text(e));
+                       !err_is(e, ERR_CLOSED) ? reason_text(e)
+                       : self->heard || at->tls
+                           ? "EOF"
+                           : "EOF (closed without an answer; does the server expect https://?)");
         return;
     }
     if (tried > 0)
@@ -96,6 +109,8 @@ static void come_up(struct endpoint_conn *self)
     self->state = ENDPOINT_CONN_UP;
     self->backoff_ms = 0;
     self->failure[0] = 0;
+    self->tls_failed = false;
+    self->was_ever_up = true;
     hub_touch(self->hub);
 }
 
@@ -116,15 +131,31 @@ static const struct rpc_client_handler handler = {
 
 /* ---- connecting ------------------------------------------------------------------------- */
 
+static err connect_to(struct endpoint_conn *self, const struct io_address *address)
+{
+    struct tls_dial dial = {.context = self->config->tls,
+                            .host = self->endpoint.host,
+                            .unix_socket = self->endpoint.unix_socket,
+                            .http2 = self->config->protocol == RPC_CLIENT_HTTP2};
+    if (self->endpoint.tls && !dial.context)
+        TRY(hub_default_tls(self->hub, &dial.context));
+    io_socket_close(&self->socket);
+    self->socket.owner = self;
+    self->heard = false;
+    TRY(io_socket_connect(&self->socket, self->hub->loop, address, self->dial_deadline_ms,
+                          &self->hub->ready));
+    if (self->endpoint.tls)
+        tls_socket_dial(&self->socket, &dial);
+    return OK;
+}
+
 static void connect_next(struct endpoint_conn *self)
 {
     err e = ERR_UNREACHABLE;
     self->state = ENDPOINT_CONN_CONNECTING;
     while (self->address_next < self->address_count) {
         struct io_address *address = &self->addresses[self->address_next++];
-        self->socket.owner = self;
-        e = io_socket_connect(&self->socket, self->hub->loop, address, self->dial_deadline_ms,
-                              &self->hub->ready);
+        e = connect_to(self, address);
         if (err_ok(e))
             return;
     }
@@ -197,6 +228,7 @@ static void greet(struct endpoint_conn *self)
         .protocol = self->config->protocol,
         .authority = bytes_str(self->endpoint.authority),
         .user_agent = self->config->user_agent,
+        .tls = self->endpoint.tls,
         .ping_interval_ms = self->config->ping_interval_ms,
         .ping_timeout_ms = self->config->ping_timeout_ms,
     };
@@ -227,7 +259,10 @@ static bool read_some(struct endpoint_conn *self)
     uint64_t now_ms = io_loop_now_ms(self->hub->loop);
     if (err_is(e, ERR_AGAIN))
         return false;
+    if (err_ok(e) && !self->heard && bytes_has_prefix(bytes_of(in, len), BYTES_LIT(TLS_ALERT)))
+        e = ERR_MISMATCH;
     if (err_ok(e)) {
+        self->heard = true;
         rpc_client_read(self->rpc, bytes_of(in, len), now_ms);
     } else {
         rpc_client_read_end(self->rpc, now_ms);
@@ -242,8 +277,8 @@ bool endpoint_conn_ready(struct endpoint_conn *self)
     struct io_socket *socket = &self->socket;
     if (socket->ready & IO_READY_FAILED) {
         err e = socket->error;
-        io_socket_close(socket);
-        if (self->address_next < self->address_count && !err_is(e, ERR_TIMED_OUT))
+        if (self->address_next < self->address_count && !err_is(e, ERR_TIMED_OUT) &&
+            !err_is(e, ERR_MISMATCH))
             connect_next(self);
         else
             fail(self, e);
@@ -271,7 +306,10 @@ void endpoint_conn_flush(struct endpoint_conn *self)
         err e = io_socket_write(&self->socket, iov, count, &sent);
         rpc_client_wrote(self->rpc, sent);
         if (!err_ok(e) && !err_is(e, ERR_AGAIN)) {
-            fail(self, e);
+            if (self->endpoint.tls && !self->heard)
+                (void)read_some(self); /* the server's alert tells why it has closed */
+            if (self->rpc)
+                fail(self, e);
             return;
         }
         if (sent < len)

@@ -23,11 +23,12 @@ enum endpoint_conn_state {
     ENDPOINT_CONN_LEAVING
 };
 
-#define ENDPOINT_CONN_FAILURE_BYTES_MAX 256
+#define ENDPOINT_CONN_FAILURE_BYTES_MAX sizeof(struct tls_reason)
 
 struct endpoint_conn_config {
     enum rpc_client_protocol protocol;
     struct bytes user_agent;
+    struct tls_context *tls; /* for endpoints with TLS; NULL: the hub's default */
     uint64_t dial_timeout_ms;
     uint64_t ping_interval_ms;
     uint64_t ping_timeout_ms;
@@ -55,7 +56,10 @@ struct endpoint_conn {
     uint64_t dial_deadline_ms;
     uint64_t not_before_ms; /* IDLE: rather not sooner */
     uint64_t backoff_ms;
-    err failed; /* why the last connection or attempt ended */
+    err failed;      /* why the last connection or attempt ended */
+    bool tls_failed; /* `failure` tells of TLS */
+    bool heard;      /* the server has sent something on this connection */
+    bool was_ever_up;
     char failure[ENDPOINT_CONN_FAILURE_BYTES_MAX];
 };
 

@@ -79,6 +79,7 @@ void hub_done(struct hub *self)
     while (list_pop(&self->lookups)) { /* done, but their loop has not said so yet */
     }
     rpc_pool_free(self->pool);
+    tls_context_free(self->default_tls);
 }
 
 void hub_touch(struct hub *self)
@@ -98,5 +99,14 @@ err hub_workers(struct hub *self, struct io_workers **ret_workers)
     if (!self->workers)
         TRY(io_workers_new(1, &self->workers));
     *ret_workers = self->workers;
+    return OK;
+}
+
+err hub_default_tls(struct hub *self, struct tls_context **ret_context)
+{
+    struct tls_refusal unused;
+    if (!self->default_tls)
+        TRY(tls_context_new(&(struct tls_settings){0}, &self->default_tls, &unused));
+    *ret_context = self->default_tls;
     return OK;
 }

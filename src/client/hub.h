@@ -13,12 +13,14 @@
 #include "io/loop.h"
 #include "io/worker.h"
 #include "rpc/pool.h"
+#include "tls/context.h"
 
 struct hub {
     struct io_loop *loop;
     struct rpc_pool *pool;
-    struct io_workers *workers; /* made when a name is looked up */
-    struct list ready;          /* sockets */
+    struct tls_context *default_tls; /* made at first need */
+    struct io_workers *workers;      /* made when a name is looked up */
+    struct list ready;               /* sockets */
     struct list conns;
     struct list lookups; /* under way; each outlives what asked for it */
     struct io_stage stage;
@@ -38,3 +40,5 @@ void hub_touch(struct hub *self);
 /* In the service: run again at at_ms at the latest. */
 void hub_wake_at(struct hub *self, uint64_t at_ms);
 MUST err hub_workers(struct hub *self, struct io_workers **ret_workers);
+/* A context that trusts the system's authorities. Fails: ERR_USAGE if OpenSSL cannot start. */
+MUST err hub_default_tls(struct hub *self, struct tls_context **ret_context);

@@ -1,6 +1,7 @@
 #include "client/page.h"
 
 #include "client/endpoint_conn.h"
+#include "tls/socket.h"
 
 #include <string.h>
 
@@ -58,7 +59,9 @@ static const char *fetch_failure(err e)
 
 static void on_closed(void *ctx, struct http_fetch *fetch, err result)
 {
-    get_end(ctx, result, fetch_failure(result));
+    struct get *self = ctx;
+    const char *tls_failure = tls_socket_failure(&self->conn.socket);
+    get_end(self, result, tls_failure ? tls_failure : fetch_failure(result));
 }
 
 static void start(struct get *self, uint64_t now_ms)
@@ -113,6 +116,7 @@ static err get_run(struct io_loop *loop, struct endpoint *endpoint, struct get *
     const char *user_agent = self->request->user_agent;
     const struct endpoint_conn_config config = {
         .protocol = RPC_CLIENT_HTTP1,
+        .tls = self->request->tls,
         .user_agent = user_agent ? bytes_str(user_agent) : BYTES_NONE,
         .dial_timeout_ms = self->request->timeout_ms,
     };
@@ -139,13 +143,8 @@ err client_page_fetch(const struct client_page_request *request, struct arena *a
     if (!err_ok(e))
         ret_page->failure =
             arena_printf(arena, "parse \"%s\": no address with a port", request->base);
-    else if (endpoint.tls)
-        e = ERR_UNSUPPORTED;
-    if (!err_ok(e)) {
-        if (!ret_page->failure)
-            ret_page->failure = "https is not supported yet";
-        return e;
-    }
+    TRY(e);
+    endpoint.tls |= request->tls && !endpoint.plain;
     TRY(io_loop_new(&loop));
     e = get_run(loop, &endpoint, &self);
     io_loop_run_once(loop, 0);

@@ -10,6 +10,8 @@
 
 #define CLIENT_PAGE_BYTES_MAX (64U << 20)
 
+struct tls_context;
+
 struct client_page_request {
     const char *base; /* an endpoint or URL, its path left out */
     const char *path; /* and query */
@@ -18,9 +20,10 @@ struct client_page_request {
     struct bytes body;
     const char *authorization; /* the header's value; NULL: none */
     const char *user_agent;
-    uint64_t timeout_ms; /* for the whole; of a page that waits, until its head is there */
-    bool waits;          /* its body may take for ever */
-    const char *header;  /* of the response, lower case: wanted too; NULL */
+    struct tls_context *tls; /* as in client_config */
+    uint64_t timeout_ms;     /* for the whole; of a page that waits, until its head is there */
+    bool waits;              /* its body may take for ever */
+    const char *header;      /* of the response, lower case: wanted too; NULL */
 };
 
 struct client_page {
@@ -31,7 +34,7 @@ struct client_page {
 };
 
 /* Fails, ret_page->failure told: ERR_SYNTAX base is no address, or what came is no HTTP;
- * ERR_UNSUPPORTED https; ERR_REFUSED, ERR_UNREACHABLE, ERR_NOT_FOUND (no such host),
+ * ERR_MISMATCH TLS was refused; ERR_REFUSED, ERR_UNREACHABLE, ERR_NOT_FOUND (no such host),
  * ERR_TIMED_OUT, ERR_CLOSED, ERR_IO; ERR_LIMIT a body above CLIENT_PAGE_BYTES_MAX. */
 MUST err client_page_fetch(const struct client_page_request *request, struct arena *arena,
                            struct client_page *ret_page);

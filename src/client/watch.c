@@ -230,6 +230,8 @@ static bool worth_another(const struct client_watch_stream *self,
     static const struct bytes no_leader = BYTES_LIT("etcdserver: no leader");
     if (result->local && result->status == GRPC_CANCELLED) /* the client is going */
         return false;
+    if (result->tls_failed)
+        return false;
     if (self->has_leader && bytes_equal(result->text, no_leader))
         return false;
     return result->status == GRPC_UNAVAILABLE || result->status == GRPC_INTERNAL ||

@@ -78,6 +78,8 @@ etcdctl_exe = executable('etcdctl', files('etcdctl/main.c'), dependencies: [etcd
 
 etcdutl_deps = [etcdctl_dep, offline_dep]
 etcdutl_exe = executable('etcdutl', files(
+  'etcdutl/cmd_cert.c',
+  'etcdutl/cmd_cert_show.c',
   'etcdutl/cmd_defrag.c',
   'etcdutl/cmd_export.c',
   'etcdutl/cmd_hashkv.c',

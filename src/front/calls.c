@@ -8,7 +8,7 @@ static const struct method *conn_method(struct front_conn *self, const struct rp
                                         bool *ret_service_known)
 {
     const struct method *last = self->last_method;
-    if (self->kind != FRONT_CLIENTS)
+    if (self->kind != FRONT_CLIENTS && self->kind != FRONT_GRPC)
         return NULL;
     if (!last || !bytes_equal(rpc_call_method(call), bytes_str(last->name)) ||
         !bytes_equal(rpc_call_service(call), bytes_str(last->service)))

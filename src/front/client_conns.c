@@ -48,16 +48,20 @@ void client_conns_done(struct client_conns *self)
     rpc_pool_free(self->pool);
 }
 
-err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int fd)
+err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int fd,
+                       struct tls_session *session)
 {
     *conn = (struct client_conn){.set = self, .writable = true};
     list_init(&conn->output_node);
     list_init(&conn->large_node);
     list_init(&conn->large_waiting);
-    TRY(io_socket_adopt(&conn->socket, self->config.loop, fd, &self->sockets_ready));
+    TRY(tls_socket_adopt(&conn->socket, self->config.loop, fd, session, &self->sockets_ready));
     conn->socket.owner = conn;
     rpc_pool_set_now(self->pool, io_loop_now_ms(self->config.loop));
-    conn->rpc = rpc_conn_new(self->pool, RPC_PLAIN, &self->config.handler, conn);
+    enum rpc_transport transport = tls_socket_is_http2(&conn->socket) ? RPC_TLS_HTTP2
+                                   : session                          ? RPC_TLS_HTTP1
+                                                                      : RPC_PLAIN;
+    conn->rpc = rpc_conn_new(self->pool, transport, &self->config.handler, conn);
     list_push(&self->all, &conn->node);
     atomic_fetch_add(&self->count, 1);
     if (self->shutting_down)

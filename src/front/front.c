@@ -66,14 +66,14 @@ static void conn_closed(struct client_conn *base)
     free(conn);
 }
 
-void front_accept(struct front *self, int fd, enum front_kind kind)
+void front_accept(struct front *self, int fd, struct tls_session *session, enum front_kind kind)
 {
     struct front_conn *conn = calloc(1, sizeof(*conn));
     CHECK(conn);
     conn->front = self;
     conn->kind = kind;
     list_init(&conn->requests);
-    if (client_conns_adopt(&self->conns, &conn->base, fd).code)
+    if (client_conns_adopt(&self->conns, &conn->base, fd, session).code)
         free(conn);
 }
 

@@ -29,10 +29,13 @@ enum {
 /* What a listener serves. */
 enum front_kind {
     FRONT_CLIENTS, /* everything */
+    FRONT_GRPC,    /* gRPC alone */
+    FRONT_HTTP,    /* everything except gRPC */
     FRONT_METRICS, /* metrics and health alone */
 };
 
 struct front;
+struct tls_session;
 
 /* A unary call that took longer than warning_unary_ns, from its head to its answer. */
 struct front_slow_call {
@@ -82,8 +85,8 @@ void front_close(struct front *self);
 void front_free(struct front *self);
 struct front_inbox *front_inbox(struct front *self);
 
-/* Takes the descriptor. Thread: the front's. */
-void front_accept(struct front *self, int fd, enum front_kind kind);
+/* Takes descriptor and session (NULL: a plain connection). Thread: the front's. */
+void front_accept(struct front *self, int fd, struct tls_session *session, enum front_kind kind);
 /* Connections open, for whoever hands sockets to the emptiest front. Thread: any. */
 unsigned front_conn_count(const struct front *self);
 /* A new view is there: wakes the front's loop if its watchers may want it. Thread: the core's. */

@@ -1,5 +1,5 @@
 front_inc = declare_dependency(compile_args: '-I' + inc_root / 'front')
-front_deps = [rpc_dep, io_dep, replica_dep]
+front_deps = [rpc_dep, io_dep, tls_dep, replica_dep]
 front_src = files(
   'admission.c',
   'answer.c',

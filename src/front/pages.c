@@ -60,7 +60,9 @@ static struct bytes host_name(struct bytes host)
 static bool refuse_host(struct request *request)
 {
     struct bytes host = host_name(http_exchange_host(request->exchange));
-    if (list_has(request->front->config.host_whitelist, host))
+    /* The list guards against DNS rebinding, which a certificate rules out by itself. */
+    if (tls_socket_is_secure(&request->conn->base.socket) ||
+        list_has(request->front->config.host_whitelist, host))
         return false;
     struct buf body;
     buf_init(&body, 8192);
@@ -79,6 +81,11 @@ void pages_serve(struct request *request, struct bytes body)
     const uint8_t *query = target.len ? memchr(target.data, '?', target.len) : NULL;
     request->path = query ? bytes_of(target.data, (size_t)(query - target.data)) : target;
     struct bytes method = http_exchange_method(request->exchange);
+    if (request->conn->kind == FRONT_GRPC) {
+        pages_answer(request, 415, PAGE_TEXT_PLAIN,
+                     BYTES_LIT("this port serves gRPC only; see --listen-client-http-urls\n"));
+        return;
+    }
     if (refuse_host(request))
         return;
     if (bytes_equal(method, BYTES_LIT("OPTIONS"))) {

@@ -56,7 +56,7 @@ struct io_socket {
     bool connecting;
     bool handshaking;
     bool buffered; /* the transport holds input that the kernel no longer reports */
-    bool broken; /* the kernel reports an error: reads and writes will say which */
+    bool broken;   /* the kernel reports an error: reads and writes will say which */
     const struct io_transport *transport;
     void *transport_state;
     void *owner; /* the holder's own */

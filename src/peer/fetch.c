@@ -206,6 +206,7 @@ err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch *
     arena_init(&self->arena, ARENA_BLOCK_BYTES);
     struct rpc_limits limits = rpc_limits_default();
     peer_conn_net_init(&self->net, config->loop, config->workers, &limits);
+    self->net.dialer = config->dialer;
     self->net.write_timeout_ms = config->timeout_ms;
     self->input_stage =
         (struct io_stage){.order = PEERS_STAGE_INPUT, .run = run_input, .ctx = self};

@@ -8,6 +8,7 @@
 
 #include "io/loop.h"
 #include "io/worker.h"
+#include "peer/dialer.h"
 #include "state/members.h"
 
 enum peer_fetch_what {
@@ -30,12 +31,13 @@ struct peer_fetch_result {
 struct peer_fetch_config {
     struct io_loop *loop;
     struct io_workers *workers;
+    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     enum peer_fetch_what what;
     const char *const *urls; /* asked in this order; copied */
     size_t url_count;
     uint64_t timeout_ms; /* of each URL; etcd: 1 s + election timeout */
     /* Called once, later, from the loop. The result is valid during the call.
-     * OK; ERR_UNREACHABLE nobody answered; ERR_SYNTAX, ERR_MISMATCH, ERR_UNSUPPORTED (https): what
+     * OK; ERR_UNREACHABLE nobody answered; ERR_SYNTAX, ERR_MISMATCH: what
      * the last one did, if all answered wrongly. */
     void (*done)(void *ctx, err error, const struct peer_fetch_result *result);
     void *ctx;

@@ -41,7 +41,7 @@ struct peer_conn {
     uint64_t dial_timeout_ms, read_timeout_ms;
     uint64_t begun_ms;
     uint64_t stalled_ms; /* since when the socket takes nothing; 0: it does, or nothing waits */
-    char authority[sizeof(((struct peer_url *)0)->authority)];
+    struct peer_url url; /* that is dialled, without its text */
 };
 
 static void mark_output(struct peer_conn *self)
@@ -122,14 +122,40 @@ static struct peer_conn *link_new(struct peer_conn_net *net)
     return self;
 }
 
+static void tell_tls_failure(const struct peer_conn *self, const char *reason)
+{
+    const struct peer_dialer *dialer = self->net->dialer;
+    if (reason && self->url.is_secure && dialer && dialer->tls_failed)
+        dialer->tls_failed(dialer->ctx, self->url.authority, reason);
+}
+
+static err connect_to(struct peer_conn *self, const struct io_address *to)
+{
+    struct peer_conn_net *net = self->net;
+    const struct peer_dialer *dialer = net->dialer ? net->dialer : &(struct peer_dialer){0};
+    if (self->url.is_secure && !dialer->tls) {
+        tell_tls_failure(self, "the URL is https, and this member has no peer TLS settings");
+        return ERR_UNSUPPORTED;
+    }
+    bool binds = dialer->from.len > 0 && dialer->from.storage.ss_family == to->storage.ss_family;
+    uint64_t deadline_ms = io_loop_now_ms(net->loop) + self->dial_timeout_ms;
+    TRY(io_socket_connect_from(&self->socket, net->loop, binds ? &dialer->from : NULL, to,
+                               deadline_ms, &net->ready));
+    if (self->url.is_secure)
+        tls_socket_dial(&self->socket, &(struct tls_dial){.context = dialer->tls,
+                                                          .workers = dialer->handshakes,
+                                                          .host = self->url.host,
+                                                          .unix_socket = self->url.is_unix,
+                                                          .deadline_ms = deadline_ms});
+    return OK;
+}
+
 /* The next address; false: there is none. */
 static bool connect_next(struct peer_conn *self)
 {
-    struct peer_conn_net *net = self->net;
     while (self->address_at < self->address_count) {
         const struct io_address *to = &self->addresses[self->address_at++];
-        err e = io_socket_connect(&self->socket, net->loop, to,
-                                  io_loop_now_ms(net->loop) + self->dial_timeout_ms, &net->ready);
+        err e = connect_to(self, to);
         if (err_ok(e)) {
             self->socket.owner = self;
             self->has_socket = true;
@@ -143,6 +169,7 @@ static bool connect_next(struct peer_conn *self)
 
 static void dial_failed(struct peer_conn *self, err why)
 {
+    tell_tls_failure(self, tls_socket_failure(&self->socket));
     if (self->has_socket)
         io_socket_close(&self->socket);
     self->has_socket = false;
@@ -192,7 +219,8 @@ struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_co
     self->ctx = dial->ctx;
     self->dial_timeout_ms = dial->dial_timeout_ms;
     self->read_timeout_ms = dial->read_timeout_ms;
-    memcpy(self->authority, dial->url->authority, sizeof(self->authority));
+    self->url = *dial->url;
+    self->url.text = NULL;
     err e = dial->url->is_unix
                 ? io_address_unix(dial->url->host, &self->addresses[0])
                 : io_address_parse(dial->url->host, dial->url->port, &self->addresses[0]);
@@ -212,7 +240,7 @@ struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_co
 static void link_opened(struct peer_conn *self)
 {
     struct rpc_client_config config = {.protocol = RPC_CLIENT_HTTP1,
-                                       .authority = bytes_str(self->authority),
+                                       .authority = bytes_str(self->url.authority),
                                        .read_timeout_ms = self->read_timeout_ms};
     rpc_pool_set_now(self->net->pool, io_loop_now_ms(self->net->loop));
     self->client = rpc_client_new(self->net->pool, &config, &client_handler, self);
@@ -237,10 +265,10 @@ static bool evict_idle(struct peer_conn_net *net)
     return false;
 }
 
-struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd)
+struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls_session *session)
 {
     struct peer_conn *self = link_new(net);
-    err e = io_socket_adopt(&self->socket, net->loop, fd, &net->ready);
+    err e = tls_socket_adopt(&self->socket, net->loop, fd, session, &net->ready);
     if (!err_ok(e)) {
         list_remove(&self->node);
         free(self);
@@ -277,6 +305,7 @@ static void read_end(struct peer_conn *self, err e)
     uint64_t now_ms = io_loop_now_ms(self->net->loop);
     io_socket_want(&self->socket, self->socket.want & ~(unsigned)IO_READY_READ);
     if (!err_is(e, ERR_CLOSED)) {
+        tell_tls_failure(self, tls_socket_failure(&self->socket));
         link_fail(self, e);
     } else if (self->client) {
         rpc_client_read_end(self->client, now_ms);

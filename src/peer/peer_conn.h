@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "io/lookup.h"
 #include "io/socket.h"
+#include "peer/dialer.h"
 #include "peer/peer_url.h"
 #include "rpc/client.h"
 #include "rpc/conn.h"
@@ -38,6 +39,7 @@ struct peer_conn_owner {
 struct peer_conn_net {
     struct io_loop *loop;
     struct io_workers *workers;
+    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     struct rpc_pool *pool;
     const struct rpc_handler *handler; /* of accepted connections; its ctx is the connection */
     void (*swept)(void *ctx);          /* about once a second, in the input; may be NULL */
@@ -72,8 +74,9 @@ struct peer_conn_dial {
 
 /* Never fails at once: what goes wrong comes as closed. */
 struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_conn_dial *dial);
-/* Takes the descriptor. NULL: it is closed already (no descriptors, too many connections). */
-struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd);
+/* Takes descriptor and session. NULL: it is closed already (no descriptors, too many connections).
+ */
+struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls_session *session);
 /* Gives it up: no event any more. NULL is legal. */
 void peer_conn_close(struct peer_conn *self);
 /* For the conn_active of the net's handler. */

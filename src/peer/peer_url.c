@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HTTP_PORT 80
+#define HTTP_PORT  80
+#define HTTPS_PORT 443
 
 /* Digits up to the end. */
 static err parse_port(const char *text, uint16_t *ret_port)
@@ -42,7 +43,7 @@ static err parse_host_port(struct peer_url *self)
     memcpy(self->host, at, len);
     self->host[len] = 0;
     const char *port = *end == ']' ? end + 1 : end;
-    self->port = HTTP_PORT;
+    self->port = self->is_secure ? HTTPS_PORT : HTTP_PORT;
     return *port ? parse_port(port + 1, &self->port) : OK;
 }
 
@@ -75,13 +76,16 @@ static err parse_unix(struct peer_url *self, const char *path)
 
 static err parse(struct peer_url *self, const char *text)
 {
-    if (strncmp(text, "https://", 8) == 0 || strncmp(text, "unixs://", 8) == 0)
-        return ERR_UNSUPPORTED;
-    if (strncmp(text, "unix://", 7) == 0)
-        return parse_unix(self, text + 7);
-    if (strncmp(text, "http://", 7) != 0)
+    bool is_unix = strncmp(text, "unix", 4) == 0;
+    if (!is_unix && strncmp(text, "http", 4) != 0)
         return ERR_SYNTAX;
-    TRY(copy_authority(self, text + 7));
+    self->is_secure = text[4] == 's';
+    text += self->is_secure ? 5 : 4;
+    if (strncmp(text, "://", 3) != 0)
+        return ERR_SYNTAX;
+    if (is_unix)
+        return parse_unix(self, text + 3);
+    TRY(copy_authority(self, text + 3));
     return parse_host_port(self);
 }
 

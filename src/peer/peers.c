@@ -515,9 +515,9 @@ static void swept(void *ctx)
         pipeline_sweep(LIST_ENTRY(node, struct peer, node));
 }
 
-void peers_accept(struct peers *self, int fd)
+void peers_accept(struct peers *self, int fd, struct tls_session *session)
 {
-    (void)peer_conn_accept(&self->net, fd);
+    (void)peer_conn_accept(&self->net, fd, session);
 }
 
 /* ---- Life ------------------------------------------------------------------------------- */
@@ -581,6 +581,7 @@ err peers_new(const struct peers_config *config, const struct peers_handler *han
     self->ctx = ctx;
     struct rpc_limits limits = peer_limits();
     peer_conn_net_init(&self->net, self->loop, config->workers, &limits);
+    self->net.dialer = config->dialer;
     self->net.handler = &peer_serve_handler;
     self->net.swept = swept;
     self->net.ctx = self;

@@ -33,6 +33,7 @@
 
 #include "io/loop.h"
 #include "io/worker.h"
+#include "peer/dialer.h"
 #include "peer/fetch.h"
 #include "replica/replica.h"
 
@@ -64,7 +65,7 @@ enum peer_notice_kind {
     PEER_NOTICE_SNAPSHOT_RECEIVING, /* a state of its is on its way here; index */
     PEER_NOTICE_SNAPSHOT_RECEIVED,  /* index, bytes */
     PEER_NOTICE_SNAPSHOT_NOT_RECEIVED, /* index, bytes, error, detail */
-    PEER_NOTICE_URL_UNSUPPORTED,       /* detail: a URL that we cannot dial (https, bad syntax) */
+    PEER_NOTICE_URL_UNSUPPORTED,       /* detail: a URL that we cannot dial (bad syntax) */
     PEER_NOTICE_REMOVED,               /* it says that we are removed from the cluster */
 };
 
@@ -157,8 +158,9 @@ struct peers_handler {
 
 struct peers_config {
     struct io_loop *loop;
-    struct io_workers *workers; /* for names */
-    struct io_workers *bulk;    /* for reading states that are sent */
+    struct io_workers *workers;       /* for names */
+    struct io_workers *bulk;          /* for reading states that are sent */
+    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     uint64_t member_id;
     uint64_t cluster_id;
     const char *const *peer_urls; /* our own, told to others; copied */
@@ -182,9 +184,9 @@ MUST err peers_new(const struct peers_config *config, const struct peers_handler
  * themselves there. NULL is legal. */
 void peers_free(struct peers *self);
 
-/* Takes the descriptor of a connection to a peer listener. Too many: the one that has asked
- * nothing for longest is closed. */
-void peers_accept(struct peers *self, int fd);
+/* Takes descriptor and session (NULL: plain) of a connection to a peer listener. Too many: the one
+ * that has asked nothing for longest is closed. */
+void peers_accept(struct peers *self, int fd, struct tls_session *session);
 
 /* Dials who is new, drops who is gone, follows changed URLs. Call it at start and whenever
  * replica_effects.members_changed. */

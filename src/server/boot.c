@@ -137,6 +137,7 @@ static err join_begin(struct boot *self, const struct boot_config *config,
     *ret_join = (struct join){.wire = config->join_wire,
                               .loop = self->asking,
                               .workers = config->workers,
+                              .dialer = config->dialer,
                               .arena = &self->arena,
                               .config = config->config,
                               .list = list};

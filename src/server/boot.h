@@ -21,6 +21,7 @@ struct boot_config {
     const struct io_fs *fs;
     struct epoch *epoch;
     struct io_workers *workers;
+    const struct peer_dialer *dialer;  /* borrowed; NULL: http URLs only */
     bool may_ask;                      /* other members, before there is a log (server/join.h) */
     const struct join_wire *join_wire; /* how, where there is no network; NULL: over one */
     struct mailbox *log_completions;

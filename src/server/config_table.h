@@ -20,7 +20,7 @@ X(URLS, listen_peer_urls, "listen-peer-urls", "http://localhost:2380", NULL, LIV
   "where to listen for members")
 X(URLS, listen_client_urls, "listen-client-urls", "http://localhost:2379", NULL, LIVE,
   "where to listen for clients")
-X(URLS, listen_client_http_urls, "listen-client-http-urls", "", NULL, LATER,
+X(URLS, listen_client_http_urls, "listen-client-http-urls", "", NULL, LIVE,
   "where to listen for clients, HTTP only")
 X(URLS, listen_metrics_urls, "listen-metrics-urls", "", NULL, LIVE,
   "where else to serve metrics and health")
@@ -108,49 +108,54 @@ X(STR, cluster_version_max, "cluster-version-max", "", NULL, LIVE,
 X(BOOL, enable_v2, "enable-v2", "false", NULL, LIVE, "serve the keys API of etcd 2")
 
 /* security */
-X(STR, cert_file, "cert-file", "", "client-transport-security.cert-file", LATER,
+X(STR, cert_file, "cert-file", "", "client-transport-security.cert-file", LIVE,
   "certificate for clients")
-X(STR, key_file, "key-file", "", "client-transport-security.key-file", LATER, "its key")
-X(STR, client_cert_file, "client-cert-file", "", "client-transport-security.client-cert-file",
-  LATER, "certificate in the client's role")
-X(STR, client_key_file, "client-key-file", "", "client-transport-security.client-key-file", LATER,
+X(STR, key_file, "key-file", "", "client-transport-security.key-file", LIVE, "its key")
+X(STR, client_cert_file, "client-cert-file", "", "client-transport-security.client-cert-file", LIVE,
+  "certificate in the client's role")
+X(STR, client_key_file, "client-key-file", "", "client-transport-security.client-key-file", LIVE,
   "its key")
 X(BOOL, client_cert_auth, "client-cert-auth", "false", "client-transport-security.client-cert-auth",
-  LATER, "clients must show a certificate")
-X(STR, client_crl_file, "client-crl-file", "", "-", LATER, "revoked client certificates")
+  LIVE, "clients must show a certificate")
+X(STR, client_crl_file, "client-crl-file", "", "-", LIVE, "revoked client certificates")
 X(STRS, client_allowed_hostname, "client-cert-allowed-hostname", "",
-  "client-transport-security.allowed-hostname", LATER, "host names allowed in client certificates")
-X(STR, trusted_ca_file, "trusted-ca-file", "", "client-transport-security.trusted-ca-file", LATER,
+  "client-transport-security.allowed-hostname", LIVE, "host names allowed in client certificates")
+X(STRS, client_allowed_cn, "client-cert-allowed-cn", "", "client-transport-security.allowed-cn",
+  LIVE, "common names allowed in client certificates")
+X(BOOL, metrics_skip_san, "metrics-skip-client-san-verification", "false",
+  "client-transport-security.skip-client-san-verification", LIVE,
+  "on https metrics URLs, do not compare a client's certificate with its address")
+X(STR, trusted_ca_file, "trusted-ca-file", "", "client-transport-security.trusted-ca-file", LIVE,
   "CA of the clients")
-X(BOOL, auto_tls, "auto-tls", "false", "client-transport-security.auto-tls", LATER,
+X(BOOL, auto_tls, "auto-tls", "false", "client-transport-security.auto-tls", LIVE,
   "certificate of our own making for clients")
-X(STR, peer_cert_file, "peer-cert-file", "", "peer-transport-security.cert-file", LATER,
+X(STR, peer_cert_file, "peer-cert-file", "", "peer-transport-security.cert-file", LIVE,
   "certificate for members")
-X(STR, peer_key_file, "peer-key-file", "", "peer-transport-security.key-file", LATER, "its key")
+X(STR, peer_key_file, "peer-key-file", "", "peer-transport-security.key-file", LIVE, "its key")
 X(STR, peer_client_cert_file, "peer-client-cert-file", "",
-  "peer-transport-security.client-cert-file", LATER, "certificate in the client's role")
+  "peer-transport-security.client-cert-file", LIVE, "certificate in the client's role")
 X(STR, peer_client_key_file, "peer-client-key-file", "", "peer-transport-security.client-key-file",
-  LATER, "its key")
+  LIVE, "its key")
 X(BOOL, peer_client_cert_auth, "peer-client-cert-auth", "false",
-  "peer-transport-security.client-cert-auth", LATER, "members must show a certificate")
+  "peer-transport-security.client-cert-auth", LIVE, "members must show a certificate")
 X(STR, peer_trusted_ca_file, "peer-trusted-ca-file", "", "peer-transport-security.trusted-ca-file",
-  LATER, "CA of the members")
-X(STRS, peer_allowed_cn, "peer-cert-allowed-cn", "", "peer-transport-security.allowed-cn", LATER,
+  LIVE, "CA of the members")
+X(STRS, peer_allowed_cn, "peer-cert-allowed-cn", "", "peer-transport-security.allowed-cn", LIVE,
   "names allowed in members' certificates")
 X(STRS, peer_allowed_hostname, "peer-cert-allowed-hostname", "",
-  "peer-transport-security.allowed-hostname", LATER, "host names allowed in members' certificates")
+  "peer-transport-security.allowed-hostname", LIVE, "host names allowed in members' certificates")
 X(BOOL, peer_skip_san, "peer-skip-client-san-verification", "false",
-  "peer-transport-security.skip-client-san-verification", LATER, "do not check members' host names")
-X(BOOL, peer_auto_tls, "peer-auto-tls", "false", "peer-transport-security.auto-tls", LATER,
+  "peer-transport-security.skip-client-san-verification", LIVE, "do not check members' host names")
+X(BOOL, peer_auto_tls, "peer-auto-tls", "false", "peer-transport-security.auto-tls", LIVE,
   "certificate of our own making for members")
-X(UINT, self_signed_validity_years, "self-signed-cert-validity", "1", NULL, LATER,
+X(UINT, self_signed_validity_years, "self-signed-cert-validity", "1", NULL, LIVE,
   "years that our own certificates last")
-X(STR, peer_crl_file, "peer-crl-file", "", "-", LATER, "revoked members' certificates")
-X(STRS, cipher_suites, "cipher-suites", "", NULL, LATER, "TLS cipher suites")
+X(STR, peer_crl_file, "peer-crl-file", "", "-", LIVE, "revoked members' certificates")
+X(STRS, cipher_suites, "cipher-suites", "", NULL, LIVE, "TLS cipher suites")
 X(STRS, cors, "cors", "*", NULL, LIVE, "origins allowed to use the JSON gateway")
 X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted on plain HTTP")
-X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, INERT, "TLS1.2 or TLS1.3")
-X(STR, tls_max_version, "tls-max-version", "", NULL, INERT, "TLS1.2, TLS1.3 or empty")
+X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, LIVE, "TLS1.2 or TLS1.3")
+X(STR, tls_max_version, "tls-max-version", "", NULL, LIVE, "TLS1.2, TLS1.3 or empty")
 X(STR, auth_token, "auth-token", "simple", NULL, LATER, "kind of authentication token")
 X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LATER, "cost of password hashes")
 X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LATER, "life of simple tokens in s")

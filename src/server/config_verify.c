@@ -2,6 +2,7 @@
 #include "server/config_internal.h"
 
 #include "base/duration.h"
+#include "tls/protocol.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -124,15 +125,14 @@ static err verify_urls(struct config *self, const char **ret_reason)
                                        "\"unixs:/path/to/socket\" (unexpected empty host (%s))",
                                        url->text, url->text));
     }
-    const struct url_list *all[] = {&self->listen_peer_urls, &self->listen_client_urls,
-                                    &self->listen_metrics_urls};
-    for (size_t l = 0; l < 3; l++)
-        for (size_t i = 0; i < all[l]->count; i++)
-            if (all[l]->items[i].scheme == URL_HTTPS || all[l]->items[i].scheme == URL_UNIXS)
-                return refuse(ret_reason,
-                              arena_printf(&self->arena,
-                                           "%s: TLS is not supported by this server yet; use http",
-                                           all[l]->items[i].text));
+    for (size_t i = 0; i < self->listen_client_http_urls.count; i++) {
+        const struct url *url = &self->listen_client_http_urls.items[i];
+        if (url_list_has(&self->listen_client_urls, url))
+            return refuse(ret_reason, arena_printf(&self->arena,
+                                                   "cannot bind both --listen-client-urls and "
+                                                   "--listen-client-http-urls on the same url %s",
+                                                   url->text));
+    }
     return OK;
 }
 
@@ -187,19 +187,12 @@ static err verify_choices(struct config *self, const char **ret_reason)
         return refuse(ret_reason,
                       "v2 proxy is deprecated, and --discovery-fallback can't be "
                       "configured as \"proxy\"");
-    const char *minimum = self->tls_min_version, *maximum = self->tls_max_version;
-    if (strcmp(minimum, "TLS1.2") != 0 && strcmp(minimum, "TLS1.3") != 0 && minimum[0])
-        return refuse(ret_reason, arena_printf(&self->arena,
-                                               "unexpected TLS version \"%s\" (must be one of: "
-                                               "TLS1.2, TLS1.3)",
-                                               minimum));
-    if (strcmp(maximum, "TLS1.2") != 0 && strcmp(maximum, "TLS1.3") != 0 && maximum[0])
-        return refuse(ret_reason, arena_printf(&self->arena,
-                                               "unexpected TLS version \"%s\" (must be one of: "
-                                               "TLS1.2, TLS1.3)",
-                                               maximum));
-    if (strcmp(minimum, "TLS1.3") == 0 && strcmp(maximum, "TLS1.2") == 0)
-        return refuse(ret_reason, "min version (TLS1.3) is greater than max version (TLS1.2)");
+    const struct tls_settings tls = {.cipher_suites = self->cipher_suites.items,
+                                     .min_version = self->tls_min_version,
+                                     .max_version = self->tls_max_version};
+    struct tls_reason why;
+    if (!err_ok(tls_protocol_check(&tls, &why)))
+        return refuse(ret_reason, arena_copy_str(&self->arena, bytes_str(why.text)));
     return OK;
 }
 

@@ -250,6 +250,15 @@ static void watch_corrupt(struct member_watch *self, const struct replica_view *
     self->corrupt = corrupt;
 }
 
+static void log_serving(const struct url_list *urls, const char *traffic)
+{
+    for (size_t i = 0; i < urls->count; i++)
+        LOGI(url_is_secure(&urls->items[i])
+                 ? "serving client traffic securely"
+                 : "serving client traffic insecurely; this is strongly discouraged!",
+             LOG_STR("traffic", traffic), LOG_STR("address", urls->items[i].host_port));
+}
+
 void member_watch_view(struct member_watch *self, const struct replica_view *view, uint64_t now_ms)
 {
     watch_leader(self, view);
@@ -271,9 +280,8 @@ void member_watch_view(struct member_watch *self, const struct replica_view *vie
     if (!self->ready && replica_view_is_ready(view, now_ms)) {
         self->ready = true;
         LOGI("ready to serve client requests");
-        for (size_t i = 0; i < self->config->listen_client_urls.count; i++)
-            LOGI("serving client traffic insecurely; this is strongly discouraged!",
-                 LOG_STR("traffic", "grpc+http"),
-                 LOG_STR("address", self->config->listen_client_urls.items[i].host_port));
+        const struct url_list *http = &self->config->listen_client_http_urls;
+        log_serving(&self->config->listen_client_urls, http->count ? "grpc" : "grpc+http");
+        log_serving(http, "http");
     }
 }

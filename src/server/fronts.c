@@ -117,29 +117,31 @@ struct accepted {
     struct io_task task;
     struct front *front;
     int fd;
+    struct tls_session *session;
     enum front_kind kind;
 };
 
 static void accepted_run(struct io_task *task)
 {
     struct accepted *self = LIST_ENTRY(task, struct accepted, task);
-    front_accept(self->front, self->fd, self->kind);
+    front_accept(self->front, self->fd, self->session, self->kind);
     free(self);
 }
 
-void fronts_accept(struct fronts *self, int fd, enum front_kind kind)
+void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enum front_kind kind)
 {
     unsigned best = 0;
     for (unsigned i = 1; i < self->count; i++)
         if (front_conn_count(self->items[i]) < front_conn_count(self->items[best]))
             best = i;
     if (!self->apart) {
-        front_accept(self->items[best], fd, kind);
+        front_accept(self->items[best], fd, session, kind);
         return;
     }
     struct accepted *accepted = calloc(1, sizeof(*accepted));
     CHECK(accepted);
-    *accepted = (struct accepted){.front = self->items[best], .fd = fd, .kind = kind};
+    *accepted =
+        (struct accepted){.front = self->items[best], .fd = fd, .session = session, .kind = kind};
     accepted->task.run = accepted_run;
     io_loop_post(self->loops[best], &accepted->task);
 }

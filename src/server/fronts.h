@@ -43,7 +43,7 @@ MUST err fronts_open(struct fronts *self, const struct fronts_config *config);
 /* Starts the threads. Fails: ERR_LIMIT. */
 MUST err fronts_start(struct fronts *self);
 /* Hands a socket to the emptiest. */
-void fronts_accept(struct fronts *self, int fd, enum front_kind kind);
+void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enum front_kind kind);
 void fronts_wake(struct fronts *self);
 void fronts_view_changed(struct fronts *self, const struct replica_view *view);
 /* On each one's own thread. */

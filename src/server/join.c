@@ -55,6 +55,7 @@ static err ask(const struct join *self, enum peer_fetch_what what, struct text_l
     *ret_answer = (struct answer){.loop = self->loop, .what = what};
     const struct peer_fetch_config fetch = {.loop = self->loop,
                                             .workers = self->workers,
+                                            .dialer = self->dialer,
                                             .what = what,
                                             .urls = urls.items,
                                             .url_count = urls.count,

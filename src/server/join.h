@@ -28,7 +28,8 @@ struct join {
     const struct join_wire *wire; /* NULL: the next two, */
     struct io_loop *loop;
     struct io_workers *workers;
-    struct arena *arena; /* of reasons */
+    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
+    struct arena *arena;              /* of reasons */
     const struct config *config;
     const struct cluster_list *list; /* --initial-cluster */
 };

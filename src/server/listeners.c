@@ -1,10 +1,17 @@
 #include "server/listeners.h"
 
+#include "base/check.h"
+
 #include <limits.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 /* For everything but clients' connections, as etcd has it; half where there are few. */
 #define FDS_KEPT 150
+/* Connections whose TLS handshake is not finished. */
+#define CLIENT_ARRIVALS_MAX   16384
+#define PEER_ARRIVALS_MAX     2048
+#define HANDSHAKE_THREADS_MAX 8
 
 void listeners_raise_limit(void)
 {
@@ -35,12 +42,12 @@ static err address_of(const struct url *url, struct io_address *ret_address)
     return io_address_parse(host, url->port, ret_address);
 }
 
-static bool already_listens(const struct listeners *self, const struct io_address *address)
+static struct listener *find(struct listeners *self, const struct io_address *address)
 {
     for (unsigned i = 0; i < self->count; i++)
-        if (io_address_equal(io_listener_address(self->items[i]), address))
-            return true;
-    return false;
+        if (io_address_equal(io_listener_address(self->items[i].socket), address))
+            return &self->items[i];
+    return NULL;
 }
 
 static const char *reason_text(err e)
@@ -52,36 +59,107 @@ static const char *reason_text(err e)
                                       : err_text(e);
 }
 
+static void on_connection(void *ctx, int fd, const struct io_address *from)
+{
+    struct listener *self = ctx;
+    if (self->secure)
+        tls_acceptor_add(self->acceptor, &self->port, fd, from);
+    else
+        self->how.accepted(self->how.ctx, fd, NULL);
+}
+
+static void on_accepted(void *ctx, int fd, struct tls_session *session)
+{
+    struct listener *self = ctx;
+    self->how.accepted(self->how.ctx, fd, session);
+}
+
+static void on_rejected(void *ctx, const struct io_address *from, const char *server_name, err why,
+                        const char *reason)
+{
+    struct listener *self = ctx;
+    tls_monitor_rejected(self->monitor, from, server_name, why, reason);
+}
+
+static err add_url(struct listeners *self, const struct url *url, const struct listen_how *how)
+{
+    struct io_listener_config config = {
+        .flags = IO_LISTEN_LATER | (how->reuse_port ? (unsigned)IO_LISTEN_REUSE_PORT : 0U),
+        .stage_order = how->stage_order,
+        .fds_below = how->fds_below,
+        .accepted = on_connection};
+    TRY(address_of(url, &config.address));
+    struct listener *listener = find(self, &config.address);
+    if (!listener) {
+        if (self->count == LISTENERS_MAX)
+            return ERR_LIMIT;
+        config.ctx = listener = &self->items[self->count];
+        *listener = (struct listener){.how = *how};
+        TRY(io_listener_new(how->loop, &config, &listener->socket));
+        self->count++;
+    }
+    bool *serves = url_is_secure(url) ? &listener->secure : &listener->plain;
+    /* An http URL for metrics must not open the clients' https port to plain text. */
+    if (listener->how.accepted != how->accepted && !*serves)
+        return ERR_EXISTS;
+    *serves = true;
+    return OK;
+}
+
 err listeners_add(struct listeners *self, const struct url_list *urls, const struct listen_how *how,
                   const char **ret_reason)
 {
     for (size_t i = 0; i < urls->count; i++) {
-        struct io_listener_config listener = {
-            .flags = IO_LISTEN_LATER | (how->reuse_port ? (unsigned)IO_LISTEN_REUSE_PORT : 0U),
-            .stage_order = how->stage_order,
-            .fds_below = how->fds_below,
-            .accepted = how->accepted,
-            .ctx = how->ctx};
-        err e = self->count == LISTENERS_MAX ? ERR_LIMIT
-                                             : address_of(&urls->items[i], &listener.address);
-        if (err_ok(e) && already_listens(self, &listener.address))
-            continue;
-        if (err_ok(e))
-            e = io_listener_new(how->loop, &listener, &self->items[self->count]);
+        err e = add_url(self, &urls->items[i], how);
         if (e.code) {
             *ret_reason = arena_printf(how->arena, "listen tcp %s: bind: %s",
                                        urls->items[i].host_port, reason_text(e));
             return e;
         }
-        self->count++;
     }
     return OK;
 }
 
-err listeners_start(struct listeners *self, const char **ret_reason)
+/* Half of the cores at most, so that a flood of handshakes leaves room for requests. */
+static unsigned client_handshake_threads(void)
+{
+    long half = sysconf(_SC_NPROCESSORS_ONLN) / 2;
+    return half < 1 ? 1 : half > HANDSHAKE_THREADS_MAX ? HANDSHAKE_THREADS_MAX : (unsigned)half;
+}
+
+static err start_tls(struct listeners *self, struct listener *listener,
+                     const struct tls_monitor *monitor)
+{
+    const struct listen_how *how = &listener->how;
+    bool clients = how->side == TLS_SIDE_CLIENT;
+    const struct tls_acceptor_config config = {.loop = how->loop,
+                                               .context = tls_monitor_context(monitor),
+                                               .stage_order = how->stage_order,
+                                               .threads = clients ? client_handshake_threads() : 1,
+                                               .connections_max = clients ? CLIENT_ARRIVALS_MAX
+                                                                          : PEER_ARRIVALS_MAX};
+    CHECK(monitor);
+    if (!self->acceptors[how->side])
+        TRY(tls_acceptor_new(&config, &self->acceptors[how->side]));
+    listener->acceptor = self->acceptors[how->side];
+    listener->monitor = monitor;
+    listener->port = (struct tls_port){.http2 = clients,
+                                       .plain_too = listener->plain,
+                                       .check_address = how->check_address,
+                                       .accepted = on_accepted,
+                                       .rejected = on_rejected,
+                                       .ctx = listener};
+    return OK;
+}
+
+err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
+                    const char **ret_reason)
 {
     for (unsigned i = 0; i < self->count; i++) {
-        err e = io_listener_start(self->items[i]);
+        struct listener *listener = &self->items[i];
+        err e = listener->secure ? start_tls(self, listener, monitors[listener->how.side]) : OK;
+        if (err_ok(e))
+            e = io_listener_start(listener->socket);
         if (e.code) {
             *ret_reason = reason_text(e);
             return e;
@@ -93,6 +171,15 @@ err listeners_start(struct listeners *self, const char **ret_reason)
 void listeners_close(struct listeners *self)
 {
     for (unsigned i = 0; i < self->count; i++)
-        io_listener_free(self->items[i]);
+        io_listener_free(self->items[i].socket);
     self->count = 0;
+    for (unsigned side = 0; side < TLS_SIDES; side++)
+        tls_acceptor_clear(self->acceptors[side]);
+}
+
+void listeners_done(struct listeners *self)
+{
+    listeners_close(self);
+    for (unsigned side = 0; side < TLS_SIDES; side++)
+        tls_acceptor_free(TAKE(self->acceptors[side]));
 }

@@ -6,36 +6,56 @@
 
 #include "base/arena.h"
 #include "base/url.h"
-#include "io/socket.h"
+#include "server/tls_monitor.h"
+#include "tls/acceptor.h"
 
 #define LISTENERS_MAX 64
-
-struct listeners {
-    struct io_listener *items[LISTENERS_MAX];
-    unsigned count;
-};
 
 struct listen_how {
     struct io_loop *loop;
     bool reuse_port;
     int stage_order;
     int fds_below; /* as io_listener_config's */
-    void (*accepted)(void *ctx, int fd, const struct io_address *peer);
+    enum tls_side side;
+    bool check_address; /* as tls_port's */
+    /* As tls_port's; session is NULL for a plain connection. */
+    void (*accepted)(void *ctx, int fd, struct tls_session *session);
     void *ctx;
     struct arena *arena; /* for the reason */
+};
+
+struct listener {
+    struct io_listener *socket;
+    struct listen_how how;
+    bool plain, secure; /* both, if an http and an https URL name its address */
+    struct tls_port port;
+    struct tls_acceptor *acceptor; /* of its side */
+    const struct tls_monitor *monitor;
+};
+
+/* It begins zeroed, and must not move. */
+struct listeners {
+    struct listener items[LISTENERS_MAX];
+    unsigned count;
+    /* One for each side, so that a flood of clients does not keep members from connecting. */
+    struct tls_acceptor *acceptors[TLS_SIDES];
 };
 
 /* Takes one for each URL whose address has none yet (localhost and 127.0.0.1 are one).
  * Fails: with *ret_reason in Go's words. */
 MUST err listeners_add(struct listeners *self, const struct url_list *urls,
                        const struct listen_how *how, const char **ret_reason);
-/* Fails: as io_listener_start, with *ret_reason. */
-MUST err listeners_start(struct listeners *self, const char **ret_reason);
+/* Each side that has https URLs needs its monitor.
+ * Fails: as io_listener_start and tls_acceptor_new, with *ret_reason. */
+MUST err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
+                         const char **ret_reason);
 /* Lets the process have as many descriptors as it may: the soft limit of 1,024 that shells and
  * services begin with is there for programs that use select(2). */
 void listeners_raise_limit(void);
 /* The bound for clients' connections: what lies above stays for the log, the store and the members,
  * which would otherwise fail as if the disk were broken. */
 int listeners_client_fds(void);
-/* Closes all. */
+/* Closes all, and the connections whose handshake is not finished. */
 void listeners_close(struct listeners *self);
+/* Closes all and joins the threads of the handshakes; io_loop_run_tasks must follow. */
+void listeners_done(struct listeners *self);

@@ -20,6 +20,7 @@
 #include "server/member_changes.h"
 #include "server/member_files.h"
 #include "server/member_metrics.h"
+#include "server/member_tls.h"
 #include "server/peer_bridge.h"
 #include "server/services.h"
 #include "server/supervisor.h"
@@ -61,6 +62,8 @@ struct member_run {
     struct fronts fronts;
     bool started; /* the core runs passes */
     struct listeners listeners;
+    struct member_tls *tls; /* over all lives */
+    struct peer_dialer dialer;
     struct io_timer stop_timer, ready_timer, removed_timer;
     int signal_number;
     struct replica_compaction compaction;
@@ -139,6 +142,7 @@ static err open_peer_bridge(struct member_run *self)
                                               .loop = self->loop,
                                               .workers = self->workers,
                                               .bulk = self->bulk,
+                                              .dialer = &self->dialer,
                                               .epoch = &self->epoch,
                                               .pins = mvcc_store_pins(self->boot.store.mvcc),
                                               .build = &build,
@@ -298,22 +302,29 @@ static void core_has_stopped(void *ctx)
 
 /* ── Listeners ──────────────────────────────────────────────────────────────────────────────── */
 
-static void accepted_client(void *ctx, int fd, const struct io_address *peer)
+static void accepted_client(void *ctx, int fd, struct tls_session *session)
 {
     struct member_run *self = ctx;
-    fronts_accept(&self->fronts, fd, FRONT_CLIENTS);
+    bool http_apart = self->config->listen_client_http_urls.count > 0;
+    fronts_accept(&self->fronts, fd, session, http_apart ? FRONT_GRPC : FRONT_CLIENTS);
 }
 
-static void accepted_metrics(void *ctx, int fd, const struct io_address *peer)
+static void accepted_http(void *ctx, int fd, struct tls_session *session)
 {
     struct member_run *self = ctx;
-    fronts_accept(&self->fronts, fd, FRONT_METRICS);
+    fronts_accept(&self->fronts, fd, session, FRONT_HTTP);
 }
 
-static void accepted_peer(void *ctx, int fd, const struct io_address *peer)
+static void accepted_metrics(void *ctx, int fd, struct tls_session *session)
 {
     struct member_run *self = ctx;
-    peers_accept(self->bridge.peers, fd);
+    fronts_accept(&self->fronts, fd, session, FRONT_METRICS);
+}
+
+static void accepted_peer(void *ctx, int fd, struct tls_session *session)
+{
+    struct member_run *self = ctx;
+    peers_accept(self->bridge.peers, fd, session);
 }
 
 static err open_listeners(struct member_run *self, const char **ret_reason)
@@ -322,6 +333,8 @@ static err open_listeners(struct member_run *self, const char **ret_reason)
     struct listen_how how = {.loop = self->loop,
                              .reuse_port = config->socket_reuse_port,
                              .stage_order = PEERS_STAGE_INPUT - 1,
+                             .side = TLS_SIDE_PEER,
+                             .check_address = !config->peer_skip_san,
                              .accepted = accepted_peer,
                              .ctx = self,
                              .arena = &self->reasons};
@@ -331,10 +344,15 @@ static err open_listeners(struct member_run *self, const char **ret_reason)
         return e;
     }
     how.stage_order = FRONT_STAGE_CLIENTS - 1;
+    how.side = TLS_SIDE_CLIENT;
+    how.check_address = false;
     how.accepted = accepted_client;
     how.fds_below = listeners_client_fds();
     TRY(listeners_add(&self->listeners, &config->listen_client_urls, &how, ret_reason));
+    how.accepted = accepted_http;
+    TRY(listeners_add(&self->listeners, &config->listen_client_http_urls, &how, ret_reason));
     how.accepted = accepted_metrics;
+    how.check_address = !config->metrics_skip_san;
     return listeners_add(&self->listeners, &config->listen_metrics_urls, &how, ret_reason);
 }
 
@@ -459,7 +477,8 @@ static void take_down(struct member_run *self)
         io_loop_timer_stop(self->loop, &self->removed_timer);
         member_changes_done(&self->changes);
     }
-    listeners_close(&self->listeners);
+    listeners_done(&self->listeners);
+    io_workers_free(TAKE(self->dialer.handshakes));
     fronts_close(&self->fronts);
     peer_bridge_give_up_states(&self->bridge);
     if (self->bulk)
@@ -590,15 +609,20 @@ static err set_up(struct member_run *self, const char **ret_reason)
     *ret_reason = "out of descriptors or threads";
     TRY(io_loop_new(&self->loop));
     TRY(open_listeners(self, ret_reason));
+    TRY(member_tls_open(self->tls, self->config, ret_reason));
     *ret_reason = "out of descriptors or threads";
     TRY(io_workers_new(2, &self->workers));
     TRY(io_workers_new(2, &self->bulk));
+    self->dialer = self->tls->dialer;
+    if (self->dialer.tls)
+        TRY(io_workers_new(1, &self->dialer.handshakes));
     self->slot = epoch_register(&self->epoch);
     self->core = core_new(self->loop);
     struct boot_config boot = {.config = self->config,
                                .fs = &self->fs,
                                .epoch = &self->epoch,
                                .workers = self->workers,
+                               .dialer = &self->tls->dialer,
                                .may_ask = true,
                                .log_completions = core_log_completions(self->core),
                                .store_completions = core_store_completions(self->core),
@@ -677,19 +701,21 @@ static void register_metrics(void)
 }
 
 /* Ends with a signal's number, 0 or -1, or says that another life is to follow. */
-static int live(const struct config *config, struct supervisor *supervisor, bool *ret_again)
+static int live(const struct config *config, struct supervisor *supervisor, struct member_tls *tls,
+                bool *ret_again)
 {
     struct member_run *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->config = config;
     self->fs = member_files(config);
     self->supervisor = supervisor;
+    self->tls = tls;
     epoch_init(&self->epoch);
     arena_init(&self->reasons, 256);
     const char *reason = "";
     err e = set_up(self, &reason);
     if (err_ok(e))
-        e = listeners_start(&self->listeners, &reason);
+        e = listeners_start(&self->listeners, tls->sides, &reason);
     if (err_ok(e)) {
         member_metrics_init(config, self->replica, mvcc_store_pins(self->boot.store.mvcc),
                             self->boot.member_id);
@@ -719,6 +745,7 @@ static int live(const struct config *config, struct supervisor *supervisor, bool
 int member_run(const struct config *config)
 {
     struct supervisor supervisor;
+    struct member_tls tls = {0};
     (void)signal(SIGPIPE, SIG_IGN);
     listeners_raise_limit();
     member_services_register(config);
@@ -727,8 +754,9 @@ int member_run(const struct config *config)
     bool again;
     int result;
     do
-        result = live(config, &supervisor, &again);
+        result = live(config, &supervisor, &tls, &again);
     while (again);
+    member_tls_done(&tls);
     supervisor_done(&supervisor);
     return result;
 }

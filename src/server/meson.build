@@ -23,6 +23,7 @@ server_src = files(
   'member_changes.c',
   'member_files.c',
   'member_metrics.c',
+  'member_tls.c',
   'opened_store.c',
   'peer_bridge.c',
   'services.c',
@@ -31,6 +32,7 @@ server_src = files(
   'state_out.c',
   'supervisor.c',
   'trace_export.c',
+  'tls_monitor.c',
 )
 server_lib = static_library('server', server_src, dependencies: server_deps + [server_inc])
 server_dep = declare_dependency(link_with: server_lib, dependencies: server_deps + [server_inc])

@@ -174,6 +174,7 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
     struct peers_config peers = {
         .loop = config->loop,
         .workers = config->workers,
+        .dialer = config->dialer,
         .bulk = config->bulk,
         .member_id = config->member_id,
         .cluster_id = config->cluster_id,

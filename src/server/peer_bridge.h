@@ -28,7 +28,8 @@ struct peer_bridge_config {
     const struct config *config;
     struct io_loop *loop;
     struct io_workers *workers;
-    struct io_workers *bulk; /* for states that are sent and received */
+    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
+    struct io_workers *bulk;          /* for states that are sent and received */
     struct epoch *epoch;
     struct mvcc_pins *pins;
     const struct storage_build_config *build; /* of stores out of what is received */

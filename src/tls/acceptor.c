@@ -188,8 +188,8 @@ static void on_handshake_end(struct arrival *self)
  * gets no byte, as from etcd: scripts take any answer that curl accepts for a healthy member. */
 static void reject_plain_text(struct arrival *self, struct bytes first)
 {
-    static const uint8_t alert[] = {SSL3_RT_ALERT,           3, 3, 0, 2, SSL3_AL_FATAL,
-                                    SSL3_AD_UNEXPECTED_MESSAGE};
+    static const uint8_t alert[] = {
+        SSL3_RT_ALERT, 3, 3, 0, 2, SSL3_AL_FATAL, SSL3_AD_UNEXPECTED_MESSAGE};
     if (bytes_equal(first, BYTES_LIT("PRI ")))
         (void)send(self->socket.fd, alert, sizeof(alert), MSG_NOSIGNAL);
     reject(self, ERR_MISMATCH, "tls: first record does not look like a TLS handshake");
@@ -268,7 +268,8 @@ void tls_acceptor_add(struct tls_acceptor *self, const struct tls_port *port, in
 {
     for (enum phase phase = 0; phase < PHASES; phase++)
         if (self->count >= self->config.connections_max && self->counts[phase] > 0)
-            reject(oldest(self, phase), ERR_LIMIT, "tls: too many connections wait for a handshake");
+            reject(oldest(self, phase), ERR_LIMIT,
+                   "tls: too many connections wait for a handshake");
     struct arrival *arrival = malloc(sizeof(*arrival));
     CHECK(arrival);
     *arrival =

@@ -251,10 +251,9 @@ static void refresh(struct tls_context *self, enum tls_group which, bool thoroug
  * distributions, because a static program runs on any of them. */
 static struct version *system_authorities(void)
 {
-    const char *const paths[] = {secure_getenv("SSL_CERT_FILE"),
-                                 "/etc/ssl/certs/ca-certificates.crt",
-                                 "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
-                                 "/etc/ssl/cert.pem"};
+    const char *const paths[] = {
+        secure_getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt",
+        "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
     struct version *version = version_new();
     struct tls_reason unused;
     bool chosen = paths[0] && paths[0][0];
@@ -443,13 +442,13 @@ static void keep_settings(struct tls_context *self, const struct tls_settings *s
     for (unsigned which = 0; which < TLS_GROUPS; which++)
         for (unsigned i = 0; i < GROUP_FILES; i++)
             self->groups[which].paths[i] = keep_text(self, paths[which][i]);
-    self->settings = (struct tls_settings){
-        .require_client_cert =
-            settings->require_client_cert || self->groups[TLS_GROUP_CA].paths[MAIN_FILE],
-        .skip_server_verify = settings->skip_server_verify,
-        .server_name = keep_text(self, settings->server_name),
-        .allowed_names = keep_list(self, settings->allowed_names),
-        .allowed_hosts = keep_list(self, settings->allowed_hosts)};
+    self->settings =
+        (struct tls_settings){.require_client_cert = settings->require_client_cert ||
+                                                     self->groups[TLS_GROUP_CA].paths[MAIN_FILE],
+                              .skip_server_verify = settings->skip_server_verify,
+                              .server_name = keep_text(self, settings->server_name),
+                              .allowed_names = keep_list(self, settings->allowed_names),
+                              .allowed_hosts = keep_list(self, settings->allowed_hosts)};
 }
 
 static err open_library(struct tls_context *self, const struct tls_settings *settings,

@@ -120,8 +120,8 @@ static const char *local_text(const struct tls_engine *self, int code)
 static err fail(struct tls_engine *self)
 {
     unsigned long first = ERR_peek_error();
-    int code = ERR_GET_LIB(first) == ERR_LIB_SSL && !ERR_COMMON_ERROR(first) ? ERR_GET_REASON(first)
-                                                                             : 0;
+    int code =
+        ERR_GET_LIB(first) == ERR_LIB_SSL && !ERR_COMMON_ERROR(first) ? ERR_GET_REASON(first) : 0;
     int alert = code - SSL_AD_REASON_OFFSET;
     struct tls_reason reason;
     if (self->control_messages > CONTROL_MESSAGES_MAX)
@@ -137,9 +137,10 @@ static err fail(struct tls_engine *self)
     ERR_clear_error();
     if (!self->remote.failure) /* the verification has said it better */
         self->remote.failure = strdup(reason.text);
-    /* etcd sends internal_error for a moment while its certificate is being replaced. */
-    bool may_pass = alert == SSL_AD_INTERNAL_ERROR || alert == SSL_AD_BAD_RECORD_MAC ||
-                    (self->established && alert <= 0);
+    /* etcd sends internal_error for a moment while its certificate is being replaced. And its
+     * tools end with their deadline if their certificate is revoked, which scripts look for. */
+    bool may_pass = alert == SSL_AD_INTERNAL_ERROR || alert == SSL_AD_CERTIFICATE_REVOKED ||
+                    alert == SSL_AD_BAD_RECORD_MAC || (self->established && alert <= 0);
     self->failed = may_pass ? ERR_IO : ERR_MISMATCH;
     return self->failed;
 }

@@ -3,7 +3,7 @@
  * to close the socket.
  *
  * Once a call has failed with another error than ERR_AGAIN, later calls fail in the same way.
- * ERR_MISMATCH: one end has refused the other. ERR_IO: a record is damaged. For both,
+ * ERR_MISMATCH: one end has refused the other. ERR_IO: another attempt may pass. For both,
  * remote.failure says why, and `output` may hold an alert.
  * Thread: one at a time.  Owns: its buffers, which are freed while they are empty. */
 #pragma once

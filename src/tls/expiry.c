@@ -2,12 +2,13 @@
 
 #include "base/metrics.h"
 
-#define GAUGE(side, kind)                                                                  \
-    {                                                                                      \
+#define GAUGE(side, kind)                                                                   \
+    {                                                                                       \
         "coracle_tls_certificate_expiry_seconds", "Seconds until the certificate expires.", \
-            METRIC_GAUGE, "certificate=\"" kind "\",side=\"" side "\""                     \
+            METRIC_GAUGE, "certificate=\"" kind "\",side=\"" side "\""                      \
     }
-#define GAUGES(side) GAUGE(side, "own"), GAUGE(side, "dial"), GAUGE(side, "ca"), GAUGE(side, "remote")
+#define GAUGES(side) \
+    GAUGE(side, "own"), GAUGE(side, "dial"), GAUGE(side, "ca"), GAUGE(side, "remote")
 
 static struct metric gauges[TLS_SIDES][TLS_EXPIRY_KINDS] = {{GAUGES("client")}, {GAUGES("peer")}};
 

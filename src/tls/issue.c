@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define BACKDATE_S    3600 /* the clocks of other hosts may be behind */
+#define BACKDATE_S    3600                  /* the clocks of other hosts may be behind */
 #define LAST_SECOND_S INT64_C(253402300799) /* of the year 9999 */
 #define SERIAL_BITS   127
 #define YEARS_MAX     10000
@@ -96,7 +96,8 @@ static err save(const char *path, const X509 *cert, const EVP_PKEY *key, const X
 
 bool tls_host_is_valid(const char *host)
 {
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
     struct io_address unused;
     if (err_ok(io_address_parse(host, 0, &unused)))
         return true;

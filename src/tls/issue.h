@@ -20,7 +20,8 @@ struct tls_order {
     const struct tls_contents *issuer; /* with its key; NULL: the certificate signs itself */
 };
 
-/* Whether a certificate can name the host: an IP address, or a DNS name that may begin with "*.". */
+/* Whether a certificate can name the host: an IP address, or a DNS name that may begin with "*.".
+ */
 bool tls_host_is_valid(const char *host);
 /* Makes the directory, and those above it, for their owner alone. It may exist. */
 MUST err tls_make_directory(const char *path, struct tls_reason *ret_reason);

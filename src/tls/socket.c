@@ -133,11 +133,12 @@ static void begin_handshake(struct io_socket *socket, const struct tls_dial *how
 {
     struct tls_session *self = malloc(sizeof(*self));
     CHECK(self);
-    *self = (struct tls_session){.socket = socket,
-                                 .workers = how->workers,
-                                 .job = {.work = step_work, .done = step_done, .loop = socket->loop},
-                                 .step = ERR_AGAIN,
-                                 .waiting_since_ms = io_loop_now_ms(socket->loop)};
+    *self =
+        (struct tls_session){.socket = socket,
+                             .workers = how->workers,
+                             .job = {.work = step_work, .done = step_done, .loop = socket->loop},
+                             .step = ERR_AGAIN,
+                             .waiting_since_ms = io_loop_now_ms(socket->loop)};
     tls_engine_init(&self->engine, how->context, how->host, how->http2);
     socket->transport = &transport;
     socket->transport_state = self;
@@ -147,7 +148,14 @@ static void begin_handshake(struct io_socket *socket, const struct tls_dial *how
 void tls_socket_dial(struct io_socket *socket, const struct tls_dial *dial)
 {
     CHECK(dial->context && dial->host);
-    begin_handshake(socket, dial);
+    struct tls_dial how = *dial;
+    char name[IO_ADDRESS_TEXT_BYTES_MAX];
+    if (dial->unix_socket) {
+        const char *slash = strrchr(dial->host, '/'), *last = slash ? slash + 1 : dial->host;
+        (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(last, ":"), last);
+        how.host = name;
+    }
+    begin_handshake(socket, &how);
 }
 
 void tls_socket_serve(struct io_socket *socket, struct tls_context *context,

@@ -22,6 +22,7 @@ struct tls_dial {
      * io_loop_run_tasks, because a step that is under way returns to the loop as a task. */
     struct io_workers *workers;
     const char *host;     /* the server's certificate must be valid for it; copied */
+    bool unix_socket;     /* host is a path; as in etcd, its last part up to a colon is the name */
     bool http2;           /* offer "h2" by ALPN */
     uint64_t deadline_ms; /* for connecting and the handshake together; 0: none */
 };

@@ -104,7 +104,8 @@ static err check_usage(const STACK_OF(X509) * chain, bool server, struct tls_rea
         if (!(X509_get_extended_key_usage(cert) & wanted)) /* all bits if there is none */
             return TLS_REFUSE(
                 ret_reason,
-                UNVERIFIED "x509: certificate specifies an incompatible key usage (\"%s\" lacks %s)",
+                UNVERIFIED
+                "x509: certificate specifies an incompatible key usage (\"%s\" lacks %s)",
                 tls_name_text(X509_get_subject_name(cert)).text,
                 server ? "serverAuth" : "clientAuth");
     }

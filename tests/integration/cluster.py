@@ -89,13 +89,30 @@ def http_get(url, timeout_s=2.0):
         return 0, str(e)
 
 
+def make_certificates(etcdutl):
+    """A folder for Cluster(tls=...), with member.crt, member-peer.crt, root.crt and their authorities."""
+    folder = tempfile.mkdtemp(prefix="coracle-certs-")
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    subprocess.run([etcdutl, "cert", "create", folder, "member=127.0.0.1", "--clients", "root"],
+                   check=True, stdout=subprocess.DEVNULL)
+    return folder
+
+
+def tls_flags(folder):
+    files = {"cert": "member.crt", "key": "member.key", "trusted-ca": "ca.crt",
+             "peer-cert": "member-peer.crt", "peer-key": "member-peer.key", "peer-trusted-ca": "peer-ca.crt"}
+    return ["--%s-file=%s" % (flag, os.path.join(folder, name)) for flag, name in files.items()]
+
+
 class Member:
     def __init__(self, cluster, name, binary, client_port, peer_port):
         self.cluster = cluster
         self.name = name
         self.binary = binary
         self.client = "127.0.0.1:%d" % client_port
-        self.peer_url = "http://127.0.0.1:%d" % peer_port
+        self.tls = getattr(cluster, "tls", None)
+        self.secure_client = "127.0.0.1:%d" % free_ports(1)[0] if self.tls else None
+        self.peer_url = "%s://127.0.0.1:%d" % ("https" if self.tls else "http", peer_port)
         self.listen_peer_url = self.peer_url
         self.dir = os.path.join(cluster.dir, name + ".data")
         self.log_path = os.path.join(cluster.dir, name + ".log")
@@ -108,14 +125,14 @@ class Member:
             self.binary,
             "--name", self.name,
             "--data-dir", self.dir,
-            "--listen-client-urls", "http://" + self.client,
+            "--listen-client-urls", "http://" + self.client + (",https://" + self.secure_client if self.tls else ""),
             "--advertise-client-urls", "http://" + self.client,
             "--listen-peer-urls", self.listen_peer_url,
             "--initial-advertise-peer-urls", self.peer_url,
             "--initial-cluster", cluster.initial_cluster(),
             "--initial-cluster-token", cluster.token,
             "--initial-cluster-state", "new",
-        ] + cluster.flags
+        ] + (tls_flags(self.tls) if self.tls else []) + cluster.flags
 
     def start(self):
         assert self.process is None or self.process.poll() is not None
@@ -191,9 +208,14 @@ class Member:
 
 class Cluster:
     """members = how many of one binary, or a list with each member's binary; use as a context
-    manager, or call stop()."""
+    manager, or call stop().
 
-    def __init__(self, binary, members=1, flags=(), token="tests", keep=False):
+    tls = a folder of make_certificates(). Members then speak TLS among themselves, and each has an https port,
+    `secure_client`, beside its plain one. Both ends show certificates."""
+    tls = None
+
+    def __init__(self, binary, members=1, flags=(), token="tests", keep=False, tls=None):
+        self.tls = tls or self.tls
         binaries = binary if isinstance(binary, list) else [binary] * members
         self.flags = list(flags)
         self.token = token

@@ -47,8 +47,7 @@ c | 1 | Error: unknown command "c" for "etcdctl"
 --version | 1 | Error: unknown flag: --version
 help nosuch | 0 | Unknown help topic [`nosuch`]
 --endpoints= get a | 2 | Error: etcdclient: no available endpoints
---endpoints=https://127.0.0.1:1 get a | 2 | Error: https endpoints are not supported yet
---cert=x get a | 128 | Error: --cert is not supported yet
+--cert=x get a | 128 | Error: KeyFile and CertFile must both be present[key: , cert: x]
 auth check u watch a | 128 | Error: invalid operation: watch (use get, put or del)
 --password=x get a | 128 | Error: --password is not supported yet
 --discovery-srv=x get a | 128 | Error: --discovery-srv is not supported yet

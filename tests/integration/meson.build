@@ -2,6 +2,7 @@
 # not installed. Debian's python3 has the client libraries.
 debian_python = find_program('/usr/bin/python3')
 subdir('login')
+subdir('tls')
 integration_tests = [
   ['kv-history-1', 'kv_history.py', [etcd_exe, '--seed', '1', '--calls', '4000'], 120],
   ['lease-history', 'lease_history.py', [etcd_exe, '--seed', '1', '--calls', '3000'], 120],

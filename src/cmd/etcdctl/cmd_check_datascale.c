@@ -28,6 +28,7 @@ static double memory_bytes(struct ctl *ctl, const char *when)
         .base = ctl->options.endpoints.items[0],
         .path = "/metrics",
         .method = "GET",
+        .tls = ctl->tls,
         .user_agent = "etcdctl",
         .timeout_ms = ctl_timeout_ms(ctl),
     };

@@ -10,7 +10,10 @@ const struct flag cluster_health_flags[] = {
 int command_run_cluster_health(struct ctl *ctl, const void *opaque, struct strings args)
 {
     const struct health_v2_options *options = opaque;
+    if (ctl_tls(ctl))
+        return CTL_BAD_ARGS;
     struct v2 v2 = {
+        .tls = ctl->tls,
         .endpoints = ctl->options.endpoints,
         .timeout_ms = (uint64_t)ctl->options.dial_timeout_ns / 1000000 + 1,
         .total_timeout_ms = UINT32_MAX,

@@ -22,11 +22,11 @@ const struct flag mirror_flags[] = {
     INT_FLAG(O, txn_ops_max, "max-txn-ops", "128", "the most changes in one transaction"),
     STRING_FLAG(O, dest_prefix, "dest-prefix", "", "stands there for --prefix"),
     BOOL_FLAG(O, no_dest_prefix, "no-dest-prefix", "--prefix is left out there"),
-    STRING_FLAG(O, cert, "dest-cert", "", "client certificate there (not supported yet)"),
-    STRING_FLAG(O, key, "dest-key", "", "its key (not supported yet)"),
-    STRING_FLAG(O, cacert, "dest-cacert", "", "authorities to trust there (not supported yet)"),
+    STRING_FLAG(O, cert, "dest-cert", "", "client certificate there"),
+    STRING_FLAG(O, key, "dest-key", "", "its key"),
+    STRING_FLAG(O, cacert, "dest-cacert", "", "authorities to trust there"),
     {"dest-insecure-transport", 0, FLAG_BOOL, "true", offsetof(O, insecure_transport),
-     "accepted: connections are plain"},
+     "false: a destination without a scheme uses TLS"},
     STRING_FLAG(O, user, "dest-user", "", "name[:password] to log in to the destination with"),
     STRING_FLAG(O, password, "dest-password", "", "password for the destination"),
     {0},
@@ -270,20 +270,10 @@ static int follow(struct mirror *self, const struct strings prefix, int64_t revi
 
 static int check(const struct mirror_options *o)
 {
-    const struct {
-        const char *name, *value;
-    } later[] = {
-        {"dest-cert", o->cert},
-        {"dest-key", o->key},
-        {"dest-cacert", o->cacert},
-    };
     if (o->no_dest_prefix && o->dest_prefix[0])
         return ctl_fail(CTL_BAD_ARGS,
                         "`--dest-prefix` and `--no-dest-prefix` cannot be set at the "
                         "same time, choose one");
-    for (size_t i = 0; i < COUNT(later); i++)
-        if (later[i].value[0])
-            return ctl_fail(CTL_BAD_ARGS, "--%s is not supported yet", later[i].name);
     return CTL_OK;
 }
 
@@ -301,6 +291,11 @@ int command_run_mirror(struct ctl *ctl, const void *opaque, struct strings args)
     if (code)
         return code;
     self.dest = (struct ctl){.options = ctl->options, .loop = ctl->loop};
+    self.dest.options.cert = options->cert;
+    self.dest.options.key = options->key;
+    self.dest.options.cacert = options->cacert;
+    self.dest.options.insecure_transport = options->insecure_transport;
+    self.dest.options.insecure_skip_tls_verify = false;
     arena_init(&self.dest.arena, ARENA_BYTES);
     arena_init(&self.arena, ARENA_BYTES);
     self.dest.options.user = options->user;
@@ -318,6 +313,7 @@ int command_run_mirror(struct ctl *ctl, const void *opaque, struct strings args)
         code = follow(&self, prefix, revision + 1);
     io_loop_timer_stop(ctl->loop, &self.timer);
     client_free(self.dest.client);
+    tls_context_free(self.dest.tls);
     arena_done(&self.dest.arena);
     arena_done(&self.arena);
     return code;

@@ -34,14 +34,14 @@ const struct flag ctl_flags[] = {
     INT_FLAG(O, request_bytes_max, "max-request-bytes", "0", "longest request; 0: 2 MiB"),
     INT_FLAG(O, receive_bytes_max, "max-recv-bytes", "0", "longest answer; 0: 2 GiB - 1"),
     {"insecure-transport", 0, FLAG_BOOL, "true", offsetof(O, insecure_transport),
-     "accepted: connections are plain"},
+     "false: endpoints without a scheme use TLS"},
     {"insecure-discovery", 0, FLAG_BOOL, "true", offsetof(O, insecure_discovery),
      "accepted: there is no discovery yet"},
     BOOL_FLAG(O, insecure_skip_tls_verify, "insecure-skip-tls-verify",
-              "accepted: there is no TLS yet"),
-    STRING_FLAG(O, cert, "cert", "", "client certificate (not supported yet)"),
-    STRING_FLAG(O, key, "key", "", "key of the client certificate (not supported yet)"),
-    STRING_FLAG(O, cacert, "cacert", "", "authorities to trust (not supported yet)"),
+              "use TLS, and believe any server's certificate"),
+    STRING_FLAG(O, cert, "cert", "", "file of the client certificate"),
+    STRING_FLAG(O, key, "key", "", "file of the client certificate's key"),
+    STRING_FLAG(O, cacert, "cacert", "", "file of the authorities that sign servers"),
     STRING_FLAG(O, auth_jwt_token, "auth-jwt-token", "",
                 "token to send in place of a user and a password"),
     STRING_FLAG(O, user, "user", "",
@@ -85,6 +85,9 @@ static void log_begin(void)
 const char *ctl_error_text(struct ctl *self, const struct client_result *result)
 {
     const char *text = arena_copy_str(&self->arena, result->text);
+    if (result->tls_failed)
+        return arena_printf(&self->arena, "%s: %.*s", text, (int)result->detail.len,
+                            (const char *)result->detail.data);
     bool bare = client_error_known(result->text) ||
                 (result->local &&
                  (result->status == GRPC_DEADLINE_EXCEEDED || result->status == GRPC_CANCELLED));
@@ -96,6 +99,8 @@ const char *ctl_error_text(struct ctl *self, const struct client_result *result)
 
 void ctl_log_failure(struct ctl *self, const char *method, const struct client_result *result)
 {
+    if (result->tls_failed)
+        return; /* the error itself says it */
     struct bytes text = result->detail.len ? result->detail : result->text;
     bool dialing = bytes_has_prefix(result->detail, BYTES_LIT("dial "));
     const char *before = "", *after = result->detail.len ? "\"" : "";
@@ -209,9 +214,6 @@ int ctl_check(struct ctl *self)
     const struct {
         const char *name, *value;
     } later[] = {
-        {"cert", o->cert},
-        {"key", o->key},
-        {"cacert", o->cacert},
         {"discovery-srv", o->discovery_srv},
         {"discovery-srv-name", o->discovery_srv_name},
     };
@@ -237,8 +239,6 @@ static int connect_fail(err e, struct strings endpoints)
 {
     if (err_is(e, ERR_USAGE))
         return ctl_fail(CTL_BAD_CONNECTION, "etcdclient: no available endpoints");
-    if (err_is(e, ERR_UNSUPPORTED))
-        return ctl_fail(CTL_BAD_CONNECTION, "https endpoints are not supported yet");
     if (err_is(e, ERR_SYNTAX))
         return ctl_fail(CTL_BAD_CONNECTION, "endpoint \"%s\" is no address with a port",
                         endpoints.items[0]);
@@ -256,13 +256,32 @@ void ctl_user_take(struct ctl *self, const char *prompt)
     o->user_taken = true;
 }
 
+int ctl_tls(struct ctl *self)
+{
+    const struct ctl_options *o = &self->options;
+    const struct tls_settings settings = {.cert_file = o->cert,
+                                          .key_file = o->key,
+                                          .ca_file = o->cacert,
+                                          .skip_server_verify = o->insecure_skip_tls_verify};
+    bool wanted = o->cert[0] || o->key[0] || o->cacert[0] || o->insecure_skip_tls_verify ||
+                  !o->insecure_transport;
+    struct tls_refusal refusal;
+    if (self->tls || !wanted || err_ok(tls_context_new(&settings, &self->tls, &refusal)))
+        return CTL_OK;
+    return ctl_fail(CTL_BAD_ARGS, "%s", refusal.reason.text);
+}
+
 int ctl_connect(struct ctl *self, struct strings endpoints)
 {
+    if (ctl_tls(self))
+        return CTL_BAD_ARGS;
     ctl_user_take(self, "Password: ");
     const struct ctl_options *o = &self->options;
     const struct client_config config = {
         .endpoints = endpoints.items,
         .endpoint_count = endpoints.count,
+        .tls = self->tls,
+        .fail_if_refused = true,
         .user = o->user,
         .password = o->password,
         .token = o->auth_jwt_token,
@@ -285,6 +304,7 @@ void ctl_done(struct ctl *self)
     if (self->client && client_looking_up(self->client))
         return;
     client_free(TAKE(self->client));
+    tls_context_free(TAKE(self->tls));
     if (self->loop) {
         io_loop_run_once(self->loop, 0); /* lookups that nobody waits for any more */
         io_loop_free(TAKE(self->loop));

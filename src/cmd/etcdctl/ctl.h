@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "client/client.h"
 #include "etcdctl/flags.h"
+#include "tls/context.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -46,7 +47,8 @@ struct ctl {
     struct arena arena;
     struct io_loop *loop;
     struct client *client;
-    unsigned dash; /* how many of the command's arguments stood before "--"; DASH_NONE */
+    struct tls_context *tls; /* after ctl_tls; NULL: no option asks for TLS */
+    unsigned dash;           /* how many of the command's arguments stood before "--"; DASH_NONE */
 };
 
 #define DASH_NONE UINT_MAX
@@ -62,6 +64,8 @@ int ctl_check(struct ctl *self);
 int ctl_format_take(struct ctl *self);
 /* Splits --user NAME:PASSWORD, or asks for the password if there is none. Acts only once. */
 void ctl_user_take(struct ctl *self, const char *prompt);
+/* Reads the files that the TLS options name, once. Returns an exit code. */
+int ctl_tls(struct ctl *self);
 /* Makes the client, of these endpoints. Connects nothing yet. */
 int ctl_connect(struct ctl *self, struct strings endpoints);
 /* What the process ends with need not wait for a name server: then nothing is given back. */

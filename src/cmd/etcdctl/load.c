@@ -172,7 +172,7 @@ static int clients_make(struct running *self)
     unsigned count = (self->load->clients + CALLS_PER_CLIENT - 1) / CALLS_PER_CLIENT;
     self->clients = ARENA_ARRAY(&ctl->arena, struct client *, count);
     for (; self->client_count < count; self->client_count++) {
-        struct ctl one = {.options = ctl->options, .loop = ctl->loop};
+        struct ctl one = {.options = ctl->options, .loop = ctl->loop, .tls = ctl->tls};
         int code = ctl_connect(&one, ctl->options.endpoints);
         if (code)
             return code;

@@ -4,6 +4,7 @@
 #include "base/etcd_version.h"
 #include "etcdctl/ctl.h"
 #include "etcdctl/v2_auth.h"
+#include "tls/context.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,11 +27,11 @@ static const struct flag flags[] = {
     {"peers", 'C', FLAG_STRING, "", offsetof(O, peers), "the same, oldest"},
     {"discovery-srv", 'D', FLAG_STRING, "", offsetof(O, discovery_srv), "(not supported yet)"},
     BOOL_FLAG(O, insecure_discovery, "insecure-discovery", "accepted; changes nothing"),
-    STRING_FLAG(O, cert_file, "cert-file", "", "(not supported yet)"),
-    STRING_FLAG(O, key_file, "key-file", "", "(not supported yet)"),
-    STRING_FLAG(O, ca_file, "ca-file", "", "(not supported yet)"),
     {"username", 'u', FLAG_STRING, "", offsetof(O, username),
      "name[:password]; prompts for a missing password"},
+    STRING_FLAG(O, cert_file, "cert-file", "", "file of the client certificate"),
+    STRING_FLAG(O, key_file, "key-file", "", "file of its key"),
+    STRING_FLAG(O, ca_file, "ca-file", "", "file of the authorities that sign servers"),
     DURATION_FLAG(O, timeout_ns, "timeout", "2s", "time for one request"),
     DURATION_FLAG(O, total_timeout_ns, "total-timeout", "5s",
                   "time for the command, but for watches"),
@@ -100,9 +101,6 @@ static const char *unsupported(const struct v2_options *options)
         const char *name, *value;
     } later[] = {
         {"--discovery-srv", options->discovery_srv},
-        {"--cert-file", options->cert_file},
-        {"--key-file", options->key_file},
-        {"--ca-file", options->ca_file},
     };
     for (size_t i = 0; i < sizeof(later) / sizeof(later[0]); i++)
         if (later[i].value[0])
@@ -193,6 +191,23 @@ static unsigned first_endpoint(unsigned count)
     return count ? (unsigned)(clock_mono_ns() / 1000 % count) : 0;
 }
 
+static int run_with_tls(struct v2 *self, const struct v2_options *options, struct strings args)
+{
+    const struct tls_settings settings = {
+        .cert_file = options->cert_file[0] ? options->cert_file : getenv("ETCDCTL_CERT_FILE"),
+        .key_file = options->key_file[0] ? options->key_file : getenv("ETCDCTL_KEY_FILE"),
+        .ca_file = options->ca_file[0] ? options->ca_file : getenv("ETCDCTL_CA_FILE")};
+    struct tls_refusal refusal;
+    if ((settings.cert_file || settings.key_file || settings.ca_file) &&
+        !err_ok(tls_context_new(&settings, &self->tls, &refusal))) {
+        (void)fprintf(stderr, "%s\n", refusal.reason.text);
+        return V2_BAD_ARGS;
+    }
+    int code = run(self, args);
+    tls_context_free(self->tls);
+    return code;
+}
+
 int v2_main(struct arena *arena, struct strings args)
 {
     struct v2_options options;
@@ -232,5 +247,5 @@ int v2_main(struct arena *arena, struct strings args)
         .arena = arena,
     };
     self.pinned = first_endpoint(self.endpoints.count);
-    return run(&self, rest);
+    return run_with_tls(&self, &options, rest);
 }

@@ -18,7 +18,8 @@ enum v2_exit {
 
 struct v2 {
     struct strings endpoints;
-    unsigned pinned; /* the endpoint that answered last */
+    unsigned pinned;         /* the endpoint that answered last */
+    struct tls_context *tls; /* may be NULL */
     const char *output;
     const char *authorization; /* NULL: none */
     bool no_sync, debug;

@@ -17,6 +17,7 @@ static const struct bytes *page_get(const struct v2 *self, const char *base, con
         .path = path,
         .method = "GET",
         .user_agent = USER_AGENT,
+        .tls = self->tls,
         .timeout_ms = self->timeout_ms,
     };
     if (err_ok(client_page_fetch(&request, self->arena, page)))

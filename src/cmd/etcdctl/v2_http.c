@@ -125,6 +125,7 @@ static const char *try_one(struct v2 *self, const char *endpoint, const struct v
         .authorization = self->authorization,
         .body = request->body ? bytes_str(request->body) : BYTES_NONE,
         .user_agent = USER_AGENT,
+        .tls = self->tls,
         .timeout_ms = left_ms < self->timeout_ms ? left_ms : self->timeout_ms,
         .waits = request->waits,
         .header = "x-etcd-index",

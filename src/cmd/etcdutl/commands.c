@@ -28,7 +28,47 @@ static const struct command snapshot_commands[] = {
      .offline = true},
 };
 
+static const struct command cert_commands[] = {
+    {.name = "create",
+     .use = "cert create <dir> [member=host,host... ...] [flags]",
+     .brief = "Makes authorities, and certificates for members and clients",
+     .more = "Files that exist stay as they are. A member gets NAME.crt for its client port and\n"
+             "NAME-peer.crt for its peer port. The authorities are ca.crt and peer-ca.crt.",
+     .flags = cert_create_flags,
+     .options_bytes = sizeof(struct cert_options),
+     .run = etcdutl_run_cert_create,
+     .offline = true},
+    {.name = "renew",
+     .use = "cert renew <dir> [name...] [flags]",
+     .brief = "Gives certificates new dates; their keys stay",
+     .more = "Without names it renews all that are not revoked, the authorities too.",
+     .flags = cert_renew_flags,
+     .options_bytes = sizeof(struct cert_options),
+     .run = etcdutl_run_cert_renew,
+     .offline = true},
+    {.name = "revoke",
+     .use = "cert revoke <dir> <name>... [flags]",
+     .brief = "Puts certificates on their authority's revocation list, ca.crl or peer-ca.crl",
+     .run = etcdutl_run_cert_revoke,
+     .offline = true},
+    {.name = "show",
+     .use = "cert show <file or dir>... [flags]",
+     .brief = "Prints subject, issuer, hosts and expiry of each certificate",
+     .more =
+         "Of a directory it shows the files *.crt. It fails if a certificate ends within --days.",
+     .flags = cert_show_flags,
+     .options_bytes = sizeof(struct cert_options),
+     .run = etcdutl_run_cert_show,
+     .offline = true},
+};
+
 static const struct command commands[] = {
+    {.name = "cert",
+     .use = "cert [command]",
+     .brief = "Makes, renews, revokes and shows certificates for TLS",
+     .group = GROUP_UTILITY,
+     .children = cert_commands,
+     .child_count = COUNT(cert_commands)},
     {.name = "completion",
      .use = "completion [bash|zsh|fish|powershell] [flags]",
      .brief = "Prints a script by which the shell completes etcdutl's commands",

@@ -6,6 +6,18 @@
 
 extern const struct command etcdutl_root;
 
+struct cert_options {
+    struct strings clients;
+    int64_t days;
+};
+extern const struct flag cert_create_flags[], cert_renew_flags[], cert_show_flags[];
+int etcdutl_run_cert_create(struct ctl *ctl, const void *options, struct strings args);
+int etcdutl_run_cert_renew(struct ctl *ctl, const void *options, struct strings args);
+int etcdutl_run_cert_revoke(struct ctl *ctl, const void *options, struct strings args);
+int etcdutl_run_cert_show(struct ctl *ctl, const void *options, struct strings args);
+/* The NAMEs of the files NAME.crt in a directory, sorted. Fails: as io_open and io_list. */
+MUST err etcdutl_cert_names(const char *dir, struct arena *arena, struct strings *ret_names);
+
 struct hashkv_options {
     int64_t revision;
 };

@@ -410,12 +410,9 @@ static void freeing_the_client_ends_its_calls(void **state)
 
 static void what_cannot_be_connected_is_refused_by_name(void **state)
 {
-    const char *const tls[] = {"https://127.0.0.1:1"}, *const bad[] = {"x", "y"};
+    const char *const bad[] = {"x", "y"};
     struct client *client = NULL;
     assert_err(client_new(f.loop, &(struct client_config){0}, &client), ERR_USAGE);
-    assert_err(
-        client_new(f.loop, &(struct client_config){.endpoints = tls, .endpoint_count = 1}, &client),
-        ERR_UNSUPPORTED);
     assert_err(
         client_new(f.loop, &(struct client_config){.endpoints = bad, .endpoint_count = 2}, &client),
         ERR_SYNTAX);
@@ -432,7 +429,6 @@ static err page_get(const char *base, struct client_page *page)
 static void pages_say_why_they_cannot_be_had(void **state)
 {
     struct client_page page;
-    assert_err(page_get("https://127.0.0.1:1", &page), ERR_UNSUPPORTED);
     assert_err(page_get("nowhere", &page), ERR_SYNTAX);
     assert_non_null(page.failure);
     server_done(&f.servers[0]);

@@ -300,9 +300,9 @@ static void test_fetch(void **state)
     assert_string_equal(found.version, "3.7.1");
     found = fetch(PEER_FETCH_MEMBERS, urls, 1);
     assert_err(found.error, ERR_UNREACHABLE);
-    const char *tls[] = {"https://127.0.0.1:1"};
-    found = fetch(PEER_FETCH_MEMBERS, tls, 1);
-    assert_err(found.error, ERR_UNSUPPORTED);
+    const char *other[] = {"ftp://127.0.0.1:1"};
+    found = fetch(PEER_FETCH_MEMBERS, other, 1);
+    assert_err(found.error, ERR_SYNTAX);
     struct peer_fetch *none;
     assert_err(peer_fetch_start(&(struct peer_fetch_config){.loop = net.loop}, &none), ERR_USAGE);
     pair_free(pair);

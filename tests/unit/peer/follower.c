@@ -84,7 +84,7 @@ static void notice(void *ctx, const struct peer_notice *n)
 
 static void accepted(void *ctx, int fd, const struct io_address *peer)
 {
-    peers_accept(((struct follower *)ctx)->peers, fd);
+    peers_accept(((struct follower *)ctx)->peers, fd, NULL);
 }
 
 static struct membership *members_of(struct follower *self, char *urls[2], const char *token)

@@ -53,7 +53,7 @@ static void the_first_request_after_an_hour_is_answered(void **state)
     run_passes(&net);
     int fds[2];
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
-    assert_non_null(peer_conn_accept(&net, fds[0]));
+    assert_non_null(peer_conn_accept(&net, fds[0], NULL));
     run_passes(&net);
     assert_int_equal(send(fds[1], request, strlen(request), MSG_NOSIGNAL), strlen(request));
     run_passes(&net);

@@ -63,7 +63,7 @@ static void notice(void *ctx, const struct peer_notice *notice)
 static void accepted(void *ctx, int fd, const struct io_address *peer)
 {
     struct node *self = ctx;
-    peers_accept(self->peers, fd);
+    peers_accept(self->peers, fd, NULL);
 }
 
 static struct io_listener *listen_on_loopback(struct net *net,

@@ -443,7 +443,7 @@ static void test_urls_in_turn(void **state)
     struct relay *dead = relay_new(&net, &pair->b);
     relay_cut(dead, true);
     struct membership *empty = membership_new();
-    const char *urls[] = {"https://127.0.0.1:1", relay_url(dead), relay_url(pair->to_b)};
+    const char *urls[] = {"ftp://127.0.0.1:1", relay_url(dead), relay_url(pair->to_b)};
     struct member member = {.id = B, .name = "", .peer_urls = {urls, 3}};
     struct membership *members = membership_with_member(empty, &member);
     peers_set_members(pair->a.peers, members);

@@ -101,7 +101,7 @@ static void test_refusals(void **state)
     static char *const a9[] = {"--listen-peer-urls", "http://example.com:2380", NULL};
     static char *const b1[] = {"--listen-peer-urls", "http://127.0.0.1", NULL};
     static char *const b2[] = {"--listen-peer-urls", "http://127.0.0.1:2380/x", NULL};
-    static char *const b3[] = {"--auto-tls", NULL};
+    static char *const b3[] = {"--cipher-suites=TLS_NONE", NULL};
     static char *const b4[] = {"--initial-cluster-state", "old", NULL};
     static char *const b5[] = {"--feature-gates", "Nope=true", NULL};
     static char *const b6[] = {"--log-level", "loud", NULL};
@@ -132,9 +132,7 @@ static void test_refusals(void **state)
         {b2, CONFIG_USAGE,
          "invalid value \"http://127.0.0.1:2380/x\" for flag -listen-peer-urls: URL must not "
          "contain a path: http://127.0.0.1:2380/x"},
-        {b3, CONFIG_REFUSED,
-         "--auto-tls is not supported by this server yet (certificate of our own making for "
-         "clients); leave it at its default"},
+        {b3, CONFIG_REFUSED, "unexpected TLS cipher suite \"TLS_NONE\""},
         {b4, CONFIG_REFUSED,
          "invalid value \"old\" for initial-cluster-state: new or existing is expected"},
         {b5, CONFIG_USAGE,

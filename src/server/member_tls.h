@@ -1,0 +1,27 @@
+/* A member's TLS as its settings describe it: the refusals and warnings for their combinations, the
+ * contexts of both sides, and the way in which other members are dialled. A side that has no use
+ * for TLS reads no file and starts neither OpenSSL nor a thread.
+ * Thread: the core's.  Owns: the monitors. It lasts over all lives of the member. */
+#pragma once
+
+#include "peer/dialer.h"
+#include "server/config.h"
+#include "server/tls_monitor.h"
+
+#define MEMBER_TLS_QUIET_SLOTS 64
+
+/* It begins zeroed. */
+struct member_tls {
+    bool is_open;
+    struct tls_monitor *sides[TLS_SIDES]; /* NULL: the side has no TLS */
+    struct peer_dialer dialer;            /* without workers */
+    /* By a hash of a member's address: until when its failures are not logged again. */
+    uint64_t quiet_until_ms[MEMBER_TLS_QUIET_SLOTS];
+    struct arena arena;
+};
+
+/* Does nothing if it is open. Fails: ERR_USAGE, ERR_LIMIT; *ret_reason lives in self. */
+MUST err member_tls_open(struct member_tls *self, const struct config *config,
+                         const char **ret_reason);
+/* Whatever the result was, once all connections are closed. */
+void member_tls_done(struct member_tls *self);
