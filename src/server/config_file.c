@@ -9,7 +9,6 @@
 #include "server/config_internal.h"
 
 #include <errno.h>
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -116,7 +115,7 @@ static const char *number_text(struct arena *arena, const char *text)
     if (n && strspn(digits, "+-.0123456789eE") == n && strpbrk(digits, ".eE")) {
         char *end;
         double value = strtod(digits, &end);
-        if (*end == '\0' && value == floor(value) && fabs(value) < 0x1p63)
+        if (*end == '\0' && value > -0x1p63 && value < 0x1p63 && value == (double)(int64_t)value)
             return arena_printf(arena, "%.0f", value);
     }
     return arena_copy_str(arena, bytes_of(digits, n));

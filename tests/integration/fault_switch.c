@@ -85,7 +85,8 @@ static int end_open(const char *name)
 static int64_t due_us(struct link *link, const struct order *order, size_t len, int64_t now)
 {
     uint32_t kbit = atomic_load(&order->kbit_a_second), jitter = atomic_load(&order->jitter_us);
-    if (atomic_load(&order->cut) || (uint32_t)(rand() % 1000) < atomic_load(&order->lost_permille))
+    if (atomic_load(&order->cut) ||
+        (uint32_t)(lrand48() % 1000) < atomic_load(&order->lost_permille))
         return -1;
     int64_t sent = now;
     if (kbit) {
@@ -94,7 +95,7 @@ static int64_t due_us(struct link *link, const struct order *order, size_t len, 
         link->free_us = (link->free_us > now ? link->free_us : now) + (int64_t)len * 8000 / kbit;
         sent = link->free_us;
     }
-    int64_t due = sent + atomic_load(&order->delay_us) + (jitter ? rand() % (int64_t)jitter : 0);
+    int64_t due = sent + atomic_load(&order->delay_us) + (jitter ? lrand48() % (int64_t)jitter : 0);
     link->last_us = due > link->last_us ? due : link->last_us;
     return link->last_us;
 }
