@@ -16,7 +16,7 @@
  * On the disk (format: wal/format.h), in the log's directory:
  *     %016x-%016x.wal   segments; each holds whole batches; the last is open and locked, the
  *                       others too for as long as we run
- *     0.tmp             the spare: zeroed and synced before it gets a segment's name, so that no
+ *     spare.tmp         the spare: zeroed and synced before it gets a segment's name, so that no
  *                       old frame ever lies behind a tail; zeroed anew at each start
  *     *.broken          what a start has cut off, kept for people
  * A segment gets its name only when its head (crc, metadata, state) is in it and synced, and is

@@ -44,7 +44,7 @@ static void job_end(struct storage_log *self)
 {
     pthread_mutex_lock(&self->jobs_lock);
     self->jobs_out--;
-    pthread_cond_signal(&self->jobs_ended);
+    pthread_cond_broadcast(&self->jobs_ended);
     pthread_mutex_unlock(&self->jobs_lock);
 }
 
@@ -151,7 +151,7 @@ static err fresh_file(struct storage_log *self, char ret_name[WAL_NAME_BYTES], i
         *ret_file = self->spare_file;
         return OK;
     }
-    (void)snprintf(ret_name, WAL_NAME_BYTES, "1.tmp");
+    (void)snprintf(ret_name, WAL_NAME_BYTES, "%s", LOG_NEXT_NAME);
     int file;
     TRY(io_open(fs, self->dir, ret_name, IO_READ | IO_WRITE | IO_CREATE | IO_TRUNCATE, 0600,
                 &file));
@@ -256,13 +256,28 @@ static err segment_end(struct storage_log *self, struct log_held *held)
     return OK;
 }
 
+/* Segments lose their names oldest first, even if several workers release them. A crash must not
+ * leave a gap, because etcd reads all segments as one chain of checksums. */
+static err segments_end(struct storage_log *self, struct log_release *release)
+{
+    pthread_mutex_lock(&self->jobs_lock);
+    while (self->releases_unlinked != release->turn)
+        pthread_cond_wait(&self->jobs_ended, &self->jobs_lock);
+    pthread_mutex_unlock(&self->jobs_lock);
+    for (size_t i = 0; i < release->held_count; i++)
+        TRY(segment_end(self, &release->held[i]));
+    pthread_mutex_lock(&self->jobs_lock);
+    self->releases_unlinked++;
+    pthread_cond_broadcast(&self->jobs_ended);
+    pthread_mutex_unlock(&self->jobs_lock);
+    return OK;
+}
+
 static void release_work(struct io_job *job)
 {
     struct log_release *release = LIST_ENTRY(job, struct log_release, job);
     struct storage_log *self = release->log;
-    err e = OK;
-    for (size_t i = 0; err_ok(e) && i < release->held_count; i++)
-        e = segment_end(self, &release->held[i]);
+    err e = segments_end(self, release);
     if (err_ok(e))
         e = io_sync_dir(self->config.fs, self->dir);
     if (!err_ok(e))
@@ -288,6 +303,7 @@ void log_files_release(struct storage_log *self, struct log_release *release)
     memmove(self->held, self->held + count, (self->held_count - count) * sizeof(*self->held));
     self->held_count -= count;
     release->log = self;
+    release->turn = self->releases_posted++;
     release->job.work = release_work;
     job_begin(self);
     if (self->config.workers)

@@ -20,7 +20,11 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-#define LOG_SPARE_NAME "0.tmp"
+/* Never 0.tmp or 1.tmp: etcd uses a file of that name as its next segment without emptying it, and
+ * records that we left in the file would make its log unreadable. etcd ignores other *.tmp files.
+ */
+#define LOG_SPARE_NAME "spare.tmp"
+#define LOG_NEXT_NAME  "next.tmp" /* a segment that is made while no spare is ready */
 /* A segment's file is this much longer than where it is cut, so that the last batch fits. */
 #define LOG_SLACK_BYTES(segment_bytes) ((segment_bytes) / 64)
 
@@ -62,6 +66,7 @@ struct log_release {
     struct io_job job;
     struct storage_log *log;
     uint64_t last_sequence;
+    uint64_t turn;         /* how many releases came before this one */
     struct log_held *held; /* taken over from the log's thread */
     size_t held_count;
 };
@@ -98,7 +103,9 @@ struct storage_log {
     _Atomic int spare_state;
     pthread_mutex_t jobs_lock;
     pthread_cond_t jobs_ended;
-    unsigned jobs_out; /* spare and releases that still run; under jobs_lock */
+    unsigned jobs_out;          /* spare and releases that still run; under jobs_lock */
+    uint64_t releases_posted;   /* the log thread's */
+    uint64_t releases_unlinked; /* under jobs_lock */
     int spare_file;
     struct io_job spare_job;
 

@@ -103,7 +103,7 @@ static err bootstrap_plan(struct wal_plan *plan, const struct storage_log_bootst
 /* The log is there when its first segment has its name: not before all of that is on the disk. */
 static err bootstrap_write(const struct storage_log_config *config, int dir, struct wal_plan *plan)
 {
-    static const char tmp[] = "1.tmp"; /* what a crash leaves of it the next try or start removes */
+    static const char tmp[] = LOG_NEXT_NAME;
     const struct io_fs *fs = config->fs;
     char name[WAL_NAME_BYTES];
     int file;
@@ -480,8 +480,9 @@ static err tail_prepare(struct storage_log *self)
     return io_sync(fs, last->file);
 }
 
-/* The spare is zeroed again before use; nothing else of that kind stays. */
-static err temporaries_remove(struct storage_log *self)
+/* Removes temporary files except the spare, which is zeroed again before use. Also removes released
+ * segments that a power cut left before a gap, because etcd cannot read past the gap. */
+static err leftovers_remove(struct storage_log *self)
 {
     const struct io_fs *fs = self->config.fs;
     struct io_names names;
@@ -490,7 +491,11 @@ static err temporaries_remove(struct storage_log *self)
     for (size_t i = 0; err_ok(e) && i < names.count; i++) {
         const char *text = names.names[i].text;
         size_t len = strlen(text);
-        if (len > 4 && strcmp(text + len - 4, ".tmp") == 0 && strcmp(text, LOG_SPARE_NAME) != 0)
+        struct wal_name name;
+        bool is_temporary = len > 4 && strcmp(text + len - 4, ".tmp") == 0;
+        bool is_released =
+            wal_name_parse(text, &name) && name.sequence < self->held[0].name.sequence;
+        if (is_released || (is_temporary && strcmp(text, LOG_SPARE_NAME) != 0))
             e = io_unlink(fs, self->dir, text);
     }
     io_names_done(&names);
@@ -519,7 +524,7 @@ err storage_log_prepare(struct storage_log *self)
 {
     const struct log_held *last = &self->held[self->held_count - 1];
     TRY(tail_prepare(self));
-    TRY(temporaries_remove(self));
+    TRY(leftovers_remove(self));
     TRY(names_sync(self));
     self->plan.metadata = buf_bytes(&self->replay.metadata);
     wal_plan_resume(&self->plan, last->name.sequence, self->tail.offset, self->tail.crc,

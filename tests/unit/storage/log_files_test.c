@@ -79,9 +79,9 @@ static void an_old_spare_is_zeroed_before_it_is_used(void **state)
 {
     struct fixture *f = *state;
     char path[256];
-    (void)snprintf(path, sizeof(path), "%s/0.tmp", f->dir);
+    (void)snprintf(path, sizeof(path), "%s/spare.tmp", f->dir);
     junk_write(path, 90000);
-    (void)snprintf(path, sizeof(path), "%s/1.tmp", f->dir);
+    (void)snprintf(path, sizeof(path), "%s/next.tmp", f->dir);
     junk_write(path, 90000);
     log_open(f);
     for (uint64_t i = 1; i <= 70; i++)
@@ -111,7 +111,7 @@ static void an_old_spare_is_zeroed_before_it_is_used(void **state)
 static bool spare_is_there(const struct fixture *f)
 {
     char path[256];
-    (void)snprintf(path, sizeof(path), "%s/0.tmp", f->dir);
+    (void)snprintf(path, sizeof(path), "%s/spare.tmp", f->dir);
     return access(path, F_OK) == 0;
 }
 
