@@ -393,13 +393,17 @@ static void deliver_reports(struct peers *self)
 
 /* ---- Messages --------------------------------------------------------------------------- */
 
-/* A transfer of leadership that a follower passes on names the member that is to lead. */
+/* A follower passes three kinds of message on to its leader without putting its own id in them. A
+ * transfer of leadership names the member that is to lead. A proposal or a read names the member
+ * that sent it first, which is the one that waits for the answer. */
 static bool sender_is_fine(const struct peers *self, const struct peer *from,
                            const struct raft_message *message)
 {
     if (message->from == from->id)
         return true;
-    return message->type == RAFT_MSG_TRANSFER_LEADER && peers_find(self, message->from);
+    bool is_passed_on = message->type == RAFT_MSG_TRANSFER_LEADER ||
+                        message->type == RAFT_MSG_READ_INDEX || message->type == RAFT_MSG_PROP;
+    return is_passed_on && peers_find(self, message->from);
 }
 
 void peers_step(struct peers *self, struct peer *from, const struct raft_message *message)

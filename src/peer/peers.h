@@ -106,8 +106,9 @@ struct peer_snapshot_body {
     /* Once, before the first read, on a worker: fixes the moment, which may be later than what the
      * message names, and says so in snapshot (index, term, conf_state, data with its blob). */
     err (*open)(void *ctx, struct raft_snapshot *snapshot);
-    /* Appends the next bytes to out, about `enough` of them; *ret_end: they are the last. On a
-     * worker, one call at a time. Fails: any; the sending is given up. */
+    /* Appends the next bytes to out, at most about `enough` of them, and none while the state is
+     * being measured. *ret_end: they are the last. On a worker, one call at a time. Fails: any; the
+     * sending is given up. */
     err (*read)(void *ctx, size_t enough, struct buf *out, bool *ret_end);
     /* It is over. On the loop. */
     void (*free)(void *ctx);

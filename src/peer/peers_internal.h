@@ -271,7 +271,7 @@ void snapshot_in_sweep(struct peers *self);
 /* ── probe.c ── */
 void probe_init(struct probe *self, struct peer *peer);
 void probe_done(struct probe *self);
-/* Now instead of at the next period, where its version is not known. */
+/* Probes now instead of at the next period: a peer that comes back may run another version. */
 void probe_kick(struct probe *self);
 
 /* ── leases.c ── */

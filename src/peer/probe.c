@@ -144,7 +144,7 @@ static void fire(void *ctx)
 
 void probe_kick(struct probe *self)
 {
-    if (!self->conn && self->peer->version.major == 0)
+    if (!self->conn)
         run(self);
 }
 

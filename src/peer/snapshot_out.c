@@ -1,8 +1,11 @@
 /* A state on its way to a member: POST /raft/snapshot, whose body is the length of a MsgSnap (8
  * bytes, big endian), the message, and what peer_snapshot_body reads.
  *
- *     dial ─ opened ─> moment fixed on a worker ─> head ─> [ read on a worker ─> sent ─> pause ]…
- * ─> end ▲                           │ └── room for unsent bytes ──┘
+ *     dial ─> fix the moment (worker) ─> head ─> [ read (worker) ─> send ─> pause ]… ─> answer
+ *
+ * etcd gives up on a body that is silent for 5 s, but a large state must be measured before its
+ * first page can be written. So the last HELD_BYTES that are ready to be sent are always held back,
+ * and a timer sends them one by one while nothing else is ready.
  *
  * Reading pauses for as long as it took, so that it takes half a core at most, and it waits for the
  * socket: what is held is a chunk or two. One that a worker reads lives until that has come back,
@@ -17,6 +20,8 @@
 
 /* Behind the last byte the member has to sync what it has before it answers. */
 #define ANSWER_TIMEOUT_MS 30000
+#define HELD_BYTES        4096 /* enough for an hour */
+#define DRIPS_PER_TIMEOUT 5
 #define REFUSAL_BYTES_MAX 1024
 #define MS_NS             UINT64_C(1000000)
 
@@ -39,6 +44,8 @@ struct snapshot_out {
     bool pausing;
     struct io_timer timer; /* until the next read, or the answer */
     struct buf answer;
+    struct buf held;
+    struct io_timer drip;
 };
 
 static void notice(struct snapshot_out *self, enum peer_notice_kind kind, err why,
@@ -59,6 +66,7 @@ static void out_free(struct snapshot_out *self)
     raft_message_free(self->message);
     buf_done(&self->chunk);
     buf_done(&self->answer);
+    buf_done(&self->held);
     free(self);
 }
 
@@ -69,6 +77,7 @@ static void leave(struct snapshot_out *self, bool arrived)
     peer_snapshot_metrics_end(&peer->metrics->snapshots_out, arrived,
                               clock_mono_ns() - self->begin_ns);
     io_loop_timer_stop(peer->peers->loop, &self->timer);
+    io_loop_timer_stop(peer->peers->loop, &self->drip);
     peer_conn_close(TAKE(self->conn));
     peer->peers->snapshot_count--;
     peer->snapshot = NULL;
@@ -98,6 +107,36 @@ void snapshot_out_cancel(struct peer *peer)
         leave(peer->snapshot, false);
 }
 
+/* ── Never silent ───────────────────────────────────────────────────────────────────────────── */
+
+static void send_held(struct snapshot_out *self, size_t count)
+{
+    struct peers *peers = self->peer->peers;
+    if (count) {
+        peer_conn_send(self->conn, bytes_of(self->held.data, count));
+        buf_consume(&self->held, count);
+    }
+    io_loop_timer_after(peers->loop, &self->drip, peers->read_timeout_ms / DRIPS_PER_TIMEOUT);
+}
+
+static void drip_fired(void *ctx)
+{
+    struct snapshot_out *self = ctx;
+    if (self->held.len)
+        send_held(self, peer_conn_has_room(self->conn) ? 1 : 0);
+}
+
+static void send_all_but_held(struct snapshot_out *self, struct bytes ready)
+{
+    if (ready.len == 0)
+        return;
+    size_t count = ready.len > HELD_BYTES ? ready.len - HELD_BYTES : 0;
+    send_held(self, self->held.len);
+    if (count)
+        peer_conn_send(self->conn, bytes_of(ready.data, count));
+    CHECK(err_ok(buf_append(&self->held, bytes_skip(ready, count))));
+}
+
 /* ── The moment ─────────────────────────────────────────────────────────────────────────────── */
 
 static struct raft_snapshot *snapshot_of(struct snapshot_out *self)
@@ -119,7 +158,7 @@ static err head_send(struct snapshot_out *self)
     bytes_put_be64(length, raft_codec_message_size(self->message));
     TRY(buf_append(&head, bytes_of(length, sizeof(length))));
     TRY(raft_codec_message_encode(self->message, &head));
-    peer_conn_send(self->conn, buf_bytes(&head));
+    send_all_but_held(self, buf_bytes(&head));
     raft_message_free(TAKE(self->message));
     return OK;
 }
@@ -199,8 +238,9 @@ static void read_done(struct io_job *job)
     }
     struct io_loop *loop = self->peer->peers->loop;
     self->bytes += self->chunk.len;
-    peer_conn_send(self->conn, buf_bytes(&self->chunk));
+    send_all_but_held(self, buf_bytes(&self->chunk));
     if (self->read_all) {
+        send_held(self, self->held.len);
         peer_conn_send_end(self->conn);
         io_loop_timer_after(loop, &self->timer, ANSWER_TIMEOUT_MS);
         return;
@@ -308,6 +348,7 @@ void peers_send_snapshot(struct peers *self, const struct raft_message *message,
     buf_init(&out->chunk, 0);
     buf_init(&out->answer, REFUSAL_BYTES_MAX);
     io_timer_init(&out->timer, timer_fired, out);
+    io_timer_init(&out->drip, drip_fired, out);
     peer->snapshot = out;
     out->begin_ns = clock_mono_ns();
     peer_snapshot_metrics_begin(&peer->metrics->snapshots_out);

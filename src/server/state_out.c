@@ -11,6 +11,8 @@
 /* Under one guard: below a millisecond. */
 #define MEASURE_CHANGES 4000u
 #define READ_CHANGES    1000u
+/* In one call, so that the worker is soon free for other states and for a stop. */
+#define SLICES_MAX 100u
 
 struct reading {
     struct state_out *out;
@@ -99,7 +101,7 @@ static err read_some(void *ctx, size_t enough, struct buf *out, bool *ret_end)
 {
     struct reading *self = ctx;
     *ret_end = false;
-    while (out->len < enough && !*ret_end) {
+    for (unsigned i = 0; i < SLICES_MAX && out->len < enough && !*ret_end; i++) {
         pthread_mutex_lock(&self->out->lock);
         err e = read_slice(self, enough, out, ret_end);
         pthread_mutex_unlock(&self->out->lock);

@@ -207,6 +207,7 @@ struct sent_state {
     size_t bytes, given;
     err error; /* of reading, in the middle */
     bool freed;
+    uint64_t measured_ms; /* no bytes come before this time */
 };
 
 /* The moment is a later one than raft knew of. */
@@ -219,6 +220,8 @@ static err state_open(void *ctx, struct raft_snapshot *snapshot)
 static err state_read(void *ctx, size_t enough, struct buf *out, bool *ret_end)
 {
     struct sent_state *self = ctx;
+    if (clock_mono_ms() < self->measured_ms)
+        return OK;
     if (self->error.code && self->given > self->bytes / 2)
         return self->error;
     for (; out->len < enough && self->given < self->bytes; self->given++) {
@@ -269,6 +272,22 @@ static void test_snapshot(void **state)
     NET_WAIT(&net, pair->b.state_ended);
     peers_snapshot_answer(pair->b.state_from, ERR_DISK_FULL);
     NET_WAIT(&net, pair->a.reports[PEER_SNAPSHOT_FAILED] && none.freed);
+    pair_free(pair);
+}
+
+/* The receiver would end a transfer that is silent for as long as this state is measured. */
+static void test_snapshot_measured_for_long(void **state)
+{
+    const struct node_config impatient = {.read_timeout_ms = 1000};
+    struct pair *pair = pair_new(&impatient, &impatient);
+    pair_members(pair);
+    struct sent_state sent = {.bytes = 100000, .measured_ms = clock_mono_ms() + 4000};
+    send_state(pair, &sent);
+    NET_WAIT(&net, pair->b.state_ended || pair->a.reports[PEER_SNAPSHOT_FAILED]);
+    assert_false(pair->b.state_cut);
+    assert_int_equal(pair->b.state.len, sent.bytes);
+    peers_snapshot_answer(pair->b.state_from, OK);
+    NET_WAIT(&net, pair->a.reports[PEER_SNAPSHOT_SENT] && sent.freed);
     pair_free(pair);
 }
 
@@ -460,14 +479,23 @@ static void test_urls_in_turn(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_streams),        cmocka_unit_test(test_many_messages),
-        cmocka_unit_test(test_one_direction),  cmocka_unit_test(test_nobody_there),
-        cmocka_unit_test(test_full),           cmocka_unit_test(test_silence),
-        cmocka_unit_test(test_snapshot),       cmocka_unit_test(test_snapshot_paused),
-        cmocka_unit_test(test_snapshot_fails), cmocka_unit_test(test_snapshot_malformed),
-        cmocka_unit_test(test_removed),        cmocka_unit_test(test_other_cluster),
-        cmocka_unit_test(test_other_version),  cmocka_unit_test(test_probe),
-        cmocka_unit_test(test_remote),         cmocka_unit_test(test_urls_in_turn),
+        cmocka_unit_test(test_streams),
+        cmocka_unit_test(test_many_messages),
+        cmocka_unit_test(test_one_direction),
+        cmocka_unit_test(test_nobody_there),
+        cmocka_unit_test(test_full),
+        cmocka_unit_test(test_silence),
+        cmocka_unit_test(test_snapshot),
+        cmocka_unit_test(test_snapshot_measured_for_long),
+        cmocka_unit_test(test_snapshot_paused),
+        cmocka_unit_test(test_snapshot_fails),
+        cmocka_unit_test(test_snapshot_malformed),
+        cmocka_unit_test(test_removed),
+        cmocka_unit_test(test_other_cluster),
+        cmocka_unit_test(test_other_version),
+        cmocka_unit_test(test_probe),
+        cmocka_unit_test(test_remote),
+        cmocka_unit_test(test_urls_in_turn),
     };
     return cmocka_run_group_tests(tests, pair_setup, pair_teardown);
 }
