@@ -21,6 +21,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "mvcc/meta_keys.h"
 
 /* In rows that are walked: what finding a change in its block costs, and a block's rows. */
 #define TAKE_OUT_COST 4
@@ -190,6 +191,8 @@ static uint32_t hash_bucket(uint32_t hash, const struct mvcc_view *view, enum mv
         mvcc_bucket_cursor_key(&cursor, room.data);
         struct bytes key = {room.data, mvcc_bucket_cursor_key_bytes(&cursor)};
         struct bytes value = mvcc_bucket_cursor_value(&cursor);
+        if (bucket == MVCC_BUCKET_META && bytes_has_prefix(key, BYTES_LIT(MVCC_META_V2)))
+            break;
         if (bucket_key_is_left_out(bucket, key))
             continue;
         hash = crc32c(crc32c(hash, key), value);

@@ -1,24 +1,24 @@
-/* The order: db, then .snap, then the record that makes both count. An etcd that starts after a
- * crash in between finds the older record, for which the db is new enough; where there is no db yet
+/* The order: .snap, then db, then the record that makes both count. An etcd that starts after a
+ * crash in between finds the older record, for which either db is new enough. If there is no db yet
  * it refuses. */
 #include "offline/export.h"
 
 #include "base/check.h"
-#include "base/crc.h"
 #include "base/seed.h"
 #include "offline/files.h"
 #include "server/boot.h"
+#include "server/log_replay.h"
 #include "state/members_v2.h"
+#include "state/request.h"
 #include "state/snapshot.h"
+#include "state/v2_tree.h"
 #include "wal/raft_codec.h"
-#include "wire/encode.h"
-#include "wire/splice.h"
+#include "wal/snap_file.h"
 
 #include <inttypes.h>
 
 #define SLICE_CHANGES 100000
 #define WRITE_BYTES   ((size_t)1 << 20)
-#define SNAP_BYTES    (V2_STORE_BYTES_MAX + ((size_t)1 << 20))
 
 struct exporting {
     const struct export_options *options;
@@ -30,6 +30,7 @@ struct exporting {
     struct mailbox log_completions, store_completions;
     struct boot boot;
     bool booted;
+    bool differs; /* from what the log and our store add up to */
     const char *snap_dir;
 };
 
@@ -68,6 +69,62 @@ static err is_member(struct exporting *self)
     return e;
 }
 
+static bool votes_alone(const struct boot *boot)
+{
+    const struct raft_id_set *voters = &boot->start.conf.voters;
+    return voters->count == 1 && voters->ids[0] == boot->member_id;
+}
+
+/* After a crash the store lacks the newest committed entries. They are applied here, in memory,
+ * because the etcd that comes next may not understand them all. Every entry of a lone voter is
+ * committed. */
+static err catch_up(struct exporting *self)
+{
+    struct boot *boot = &self->boot;
+    struct replica_start *start = &boot->start;
+    while (start->applied_index <
+           (votes_alone(boot) ? start->last_index : start->hard_state.commit)) {
+        uint64_t index = ++start->applied_index;
+        TRY(log_replay_entry(boot->log, index, LOG_REPLAY_ALL, boot->store.state));
+        TRY(storage_log_term(boot->log, index, &start->applied_term));
+        start->conf = conf_state_of_members(state_members(boot->store.state));
+    }
+    return OK;
+}
+
+static err lower_version(struct exporting *self)
+{
+    struct state *state = self->boot.store.state;
+    const struct membership *members = state_members(state);
+    struct cluster_version target = self->options->target, now = members->version;
+    if (!target.major || cluster_version_compare(now, target) <= 0)
+        return OK;
+    if (members->count > 1 && !self->options->whole_cluster) {
+        *self->ret_reason =
+            arena_printf(self->arena,
+                         "the cluster has version %u.%u, so etcd %u.%u cannot be one of its %zu "
+                         "members; stop all of them and export each with --whole-cluster",
+                         now.major, now.minor, target.major, target.minor, members->count);
+        return ERR_MISMATCH;
+    }
+    const struct raft_entry entry = {
+        .data = request_cluster_version(self->arena, 1, REQUEST_FORM_V3, target)};
+    self->differs = true;
+    return log_replay_apply(&entry, LOG_REPLAY_ALL, state);
+}
+
+static err prepare_state(struct exporting *self)
+{
+    struct state *state = self->boot.store.state;
+    err e = catch_up(self);
+    if (e.code)
+        return refuse(self, e, "cannot apply the newest entries of the write-ahead log");
+    TRY(lower_version(self));
+    (void)state_publish(state);
+    state_retire(state);
+    return OK;
+}
+
 static err open_member(struct exporting *self)
 {
     TRY(settings(self));
@@ -89,7 +146,8 @@ static err open_member(struct exporting *self)
     err e = boot_open(&self->boot, &boot, &reason);
     if (e.code)
         *self->ret_reason = arena_printf(self->arena, "%s", reason ? reason : err_text(e));
-    return e;
+    TRY(e);
+    return prepare_state(self);
 }
 
 static void close_member(struct exporting *self)
@@ -152,29 +210,22 @@ static err write_db(struct exporting *self, int dir, const char *name)
 
 /* ── .snap ──────────────────────────────────────────────────────────────────────────────────── */
 
-/* snappb.snapshot: crc(1) over data(2), a raftpb.Snapshot whose data are the members as the v2
- * store has them. */
 static err snap_bytes(struct exporting *self, struct buf *out)
 {
-    AUTO(buf_done) struct buf members = {.limit = SNAP_BYTES};
-    AUTO(buf_done) struct buf data = {.limit = SNAP_BYTES};
-    TRY(membership_put_v2_store(state_members(self->boot.store.state), &members));
+    AUTO(buf_done) struct buf members = {0};
+    struct mvcc_view view;
+    mvcc_store_peek(self->boot.store.mvcc, &view);
+    TRY(membership_put_v2_store(state_members(self->boot.store.state), &view, &members));
     const struct raft_snapshot snapshot = {.index = self->boot.start.applied_index,
                                            .term = self->boot.start.applied_term,
                                            .conf_state = self->boot.start.conf,
                                            .data = buf_bytes(&members)};
-    TRY(raft_codec_snapshot_encode(&snapshot, &data));
-    uint8_t head[2 * (1 + VARINT_BYTES_MAX)];
-    uint8_t *at = wire_put_tag(head, 1, WIRE_VARINT);
-    at = varint_put(at, crc32c(0, buf_bytes(&data)));
-    at = wire_put_prefix(at, 2, data.len);
-    TRY(buf_append(out, bytes_of(head, (size_t)(at - head))));
-    return buf_append(out, buf_bytes(&data));
+    return snap_file_encode(&snapshot, out);
 }
 
 static err write_snap(struct exporting *self, int dir)
 {
-    AUTO(buf_done) struct buf bytes = {.limit = SNAP_BYTES};
+    AUTO(buf_done) struct buf bytes = {0};
     const char *name = arena_printf(self->arena, "%016" PRIx64 "-%016" PRIx64 ".snap",
                                     self->boot.start.applied_term, self->boot.start.applied_index);
     int file;
@@ -219,15 +270,20 @@ static err write_all(struct exporting *self)
     if (e.code && !err_is(e, ERR_EXISTS))
         return e;
     TRY(io_open(offline_fs(), IO_CWD, self->snap_dir, IO_READ | IO_DIRECTORY, 0, &dir));
-    e = write_db(self, dir, "db");
+    e = write_snap(self, dir);
     if (err_ok(e))
-        e = write_snap(self, dir);
+        e = write_db(self, dir, "db");
     if (err_ok(e))
         e = io_sync_dir(offline_fs(), dir);
     io_close(offline_fs(), dir);
     TRY(e);
     TRY(offline_sync_dir(arena_printf(self->arena, "%s/member", self->options->data_dir)));
-    return write_record(self);
+    TRY(write_record(self));
+    if (!self->differs)
+        return OK;
+    return storage_store_rename(
+        offline_fs(), arena_printf(self->arena, "%s/member/store", self->options->data_dir),
+        self->boot.store_index, "", ".aside");
 }
 
 static struct exporting *exporting_new(const struct export_options *options, struct arena *arena,

@@ -4,17 +4,25 @@
  *
  * Our store stays beside it. Whichever server runs next, its data is the newer: ours takes an
  * etcd's over at a start (server/import.h).
+ * If the export differs from our store (a lower cluster version, nodes of the v2 API in etcd's
+ * form), our store is set aside, so that both servers go on from the export.
  *
  * Thread: the program's.  Errors: *ret_reason, in the arena, is for people. */
 #pragma once
 
 #include "base/arena.h"
 #include "base/err.h"
+#include "state/members.h"
 
 struct export_options {
     const char *data_dir;
     const char *wal_dir; /* "": inside the data directory */
     bool remove_store;   /* ours, once all is written */
+    /* The version of etcd that is to start; major 0: not said. A higher cluster version is lowered.
+     */
+    struct cluster_version target;
+    bool whole_cluster; /* all members are stopped and get the same export; else only a lone
+                           member's version is lowered */
 };
 
 /* No server may run on it. Fails: ERR_NOT_FOUND, ERR_LOCKED, ERR_CORRUPT, ERR_DISK_FULL, … */

@@ -302,10 +302,5 @@ bool peer_hashes_serve(struct peers *self, struct http_exchange *exchange, struc
 /* ── answers.c ── */
 /* The body of GET /members/hashkv. Fails: ERR_SYNTAX. */
 MUST err peer_hash_request_parse(struct bytes json, int64_t *ret_revision);
-#define TIME_TEXT_BYTES 48
-/* RFC 3339 in UTC with as many digits as it has nanoseconds. */
-size_t peer_time_text(uint64_t wall_ns, char ret_text[TIME_TEXT_BYTES]);
-/* Fails: ERR_SYNTAX. */
-MUST err peer_time_parse(struct bytes text, int64_t *ret_wall_ns);
 /* The answer to /raft/probing. Fails: ERR_SYNTAX. */
 MUST err peer_probe_parse(struct bytes json, bool *ret_ok, int64_t *ret_wall_ns);

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/time_text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -329,7 +330,7 @@ static void serve_probe(struct peers *self, struct http_exchange *exchange)
 {
     char now[TIME_TEXT_BYTES];
     char text[TIME_TEXT_BYTES + 32];
-    peer_time_text(clock_wall_ns(), now);
+    time_text_format(clock_wall_ns(), now);
     int n = snprintf(text, sizeof(text), "{\"OK\":true,\"Now\":\"%s\"}\n", now);
     peer_serve_body(self, exchange, 200, TEXT_PLAIN, bytes_of(text, (size_t)n));
 }

@@ -2,6 +2,7 @@
 
 #include "bolt/reader.h"
 #include "state/snapshot_load.h"
+#include "wal/snap_file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -112,6 +113,68 @@ static uint64_t term_of(const struct import *self, const struct snapshot_facts *
     return self->recovery->last_term;
 }
 
+/* ── The .snap file ─────────────────────────────────────────────────────────────────────────── */
+
+struct snap {
+    const struct io_fs *fs;
+    struct bytes file; /* mapped; empty: there is none, and the snapshot is all zeros */
+    struct raft_snapshot snapshot;
+};
+
+static void snap_done(struct snap *self)
+{
+    if (self->file.len)
+        io_unmap(self->fs, (void *)(uintptr_t)self->file.data, self->file.len);
+    *self = (struct snap){.fs = self->fs};
+}
+
+/* Leaves `snap` empty if the file is damaged, or if the log does not lead from it to `index`. */
+static err snap_try(const struct import *self, const char *name, uint64_t index, struct snap *snap)
+{
+    const char *suffix = strrchr(name, '.');
+    if (!suffix || strcmp(suffix, ".snap") != 0)
+        return OK;
+    err e = staged_file_map(snap->fs, arena_printf(self->arena, "%s/%s", self->snap_dir, name),
+                            &snap->file);
+    if (e.code)
+        return err_is(e, ERR_CORRUPT) ? OK : e;
+    uint64_t term;
+    if (snap_file_decode(snap->file, &snap->snapshot).code || snap->snapshot.index > index ||
+        storage_log_term(self->log, snap->snapshot.index, &term).code ||
+        term != snap->snapshot.term)
+        snap_done(snap);
+    return OK;
+}
+
+static err snap_find_newest(const struct import *self, uint64_t index, struct snap *snap)
+{
+    int dir;
+    struct io_names names;
+    TRY(io_open(snap->fs, IO_CWD, self->snap_dir, IO_READ | IO_DIRECTORY, 0, &dir));
+    err e = io_list(snap->fs, dir, &names);
+    io_close(snap->fs, dir);
+    TRY(e);
+    for (size_t i = names.count; i > 0 && err_ok(e) && snap->file.len == 0; i--)
+        e = snap_try(self, names.names[i - 1].text, index, snap);
+    io_names_done(&names);
+    return e;
+}
+
+static err check_log_leads_to(const struct import *self, const struct snap *snap, uint64_t index,
+                              struct bolt_fault *fault)
+{
+    if (index > self->recovery->last_index)
+        fault->what =
+            "it is ahead of the write-ahead log, so its members are not known; start that etcd "
+            "once more and stop it cleanly";
+    else if (snap->snapshot.index + 1 < self->recovery->first_index)
+        fault->what =
+            "no whole .snap file beside it fits the write-ahead log, so its members are not known";
+    else
+        return OK;
+    return ERR_CORRUPT;
+}
+
 /* ── Staging ────────────────────────────────────────────────────────────────────────────────── */
 
 static err stage_file(const struct import *self, struct bytes bytes, uint64_t index,
@@ -119,14 +182,23 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
                       const char **ret_reason)
 {
     struct bolt_fault fault = {0};
-    struct raft_conf_state conf;
-    err e = conf_read(file, self->arena, &conf, &fault);
+    AUTO(snap_done) struct snap snap = {.fs = self->build->fs};
+    bool replays = facts->version.len == 0;
+    err e = snap_find_newest(self, index, &snap);
+    struct raft_conf_state conf = snap.snapshot.conf_state;
+    if (err_ok(e))
+        e = replays ? check_log_leads_to(self, &snap, index, &fault)
+                    : conf_read(file, self->arena, &conf, &fault);
     if (e.code)
         return refuse(self, e, path, &fault, ret_reason);
     struct staged_store staged = {.build = *self->build,
                                   .config = self->config,
                                   .term = term_of(self, facts, index),
-                                  .conf = &conf};
+                                  .conf = &conf,
+                                  .log = replays ? self->log : NULL,
+                                  .v2_store_index = snap.snapshot.index};
+    if (replays || snap.snapshot.index == index)
+        staged.v2_store = snap.snapshot.data;
     staged.build.index = index;
     e = staged_store_make(&staged, bytes, self->arena, ret_reason);
     if (e.code) {

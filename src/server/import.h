@@ -8,8 +8,10 @@
  *                           before its log has them durably, so just this frame may lie beyond the
  *                           log's end
  *
- * Members, and with them raft's configuration, are those of the file's bucket; a term that the file
- * lacks (etcd 3.4) is the log's.
+ * From etcd 3.6 on, the file's bucket says who the members are. Up to 3.5 that bucket may be stale:
+ * a promoted learner stays a learner there. So the members and the v2 tree come from where those
+ * versions take them: from the newest snap/TERM-INDEX.snap, and from the log after it. A term that
+ * the file lacks (etcd 3.4) is the log's.
  *
  * Thread: the starting one. */
 #pragma once
@@ -21,7 +23,7 @@ struct import {
     const struct storage_build_config *build; /* index and suffix are set here */
     const struct config *config;
     const char *snap_dir; /* DATA/member/snap */
-    const struct storage_log *log;
+    struct storage_log *log;
     const struct storage_log_recovery *recovery; /* of the log */
     bool has_store;
     uint64_t store_index; /* of its directory */

@@ -17,6 +17,7 @@ server_src = files(
   'fronts.c',
   'import.c',
   'idle_metrics.c',
+  'log_replay.c',
   'join.c',
   'listeners.c',
   'member.c',

@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "bolt/reader.h"
+#include "server/log_replay.h"
 #include "state/auth.h"
 #include "state/ids.h"
 #include "state/members_v2.h"
@@ -10,6 +11,7 @@
 #include "wal/raft_codec.h"
 
 #define JSON_BYTES_MAX ((size_t)1 << 20)
+#define REPLAY_BATCH   256 /* entries; what they replace is freed after each batch */
 #define SUFFIX         ".staged"
 
 struct staging {
@@ -44,7 +46,9 @@ static err file_check(struct staging *self, struct bytes file)
     if (facts.version.len == 0 && self->what->v2_store.len) {
         e = membership_parse_v2_store(self->what->v2_store, &self->members);
         if (e.code)
-            return refuse(self, e, "the members in the message");
+            return refuse(self, e, "the members in the v2 store");
+    } else if (self->what->log) {
+        self->members = membership_new();
     }
     if (facts.index <= index)
         return OK;
@@ -53,14 +57,19 @@ static err file_check(struct staging *self, struct bytes file)
     return ERR_CORRUPT;
 }
 
-static err members_put(const struct membership *members, struct mvcc_store *store)
+/* Raft's configuration says who votes: etcd's v2 store forgets that a member is a learner when the
+ * member's URLs change. */
+static err members_put(const struct membership *members, const struct raft_conf_state *conf,
+                       struct mvcc_store *store)
 {
     char id[ID_TEXT_MAX], version[CLUSTER_VERSION_TEXT_MAX];
     struct buf json AUTO(buf_done);
     buf_init(&json, JSON_BYTES_MAX);
     for (size_t i = 0; i < members->count; i++) {
         buf_clear(&json);
-        TRY(member_put_json(&members->members[i], &json));
+        struct member member = members->members[i];
+        member.learner = raft_id_set_has(&conf->learners, member.id);
+        TRY(member_put_json(&member, &json));
         TRY(mvcc_store_import_bucket(store, MVCC_BUCKET_MEMBERS,
                                      bytes_str(id_text(members->members[i].id, id)),
                                      buf_bytes(&json)));
@@ -75,6 +84,35 @@ static err members_put(const struct membership *members, struct mvcc_store *stor
                                     bytes_str(cluster_version_text(members->version, version)));
 }
 
+/* Brings the members and the v2 tree up to the file's index. */
+static err replay(struct staging *self, struct storage_build *build,
+                  struct raft_conf_state *ret_conf)
+{
+    const struct staged_store *what = self->what;
+    const struct state_config config = {.store = storage_build_store(build),
+                                        .epoch = storage_build_epoch(build),
+                                        .learners_max = (unsigned)what->config->max_learners};
+    struct state *state;
+    TRY(state_new(&config, &state));
+    err e = OK;
+    for (uint64_t index = what->v2_store_index + 1; err_ok(e) && index <= what->build.index;
+         index++) {
+        e = log_replay_entry(what->log, index, LOG_REPLAY_OUTSIDE_BACKEND, state);
+        if (e.code || index % REPLAY_BATCH)
+            continue;
+        (void)state_publish(state);
+        state_retire(state);
+        e = storage_build_spill(build);
+    }
+    struct raft_conf_state conf = conf_state_of_members(state_members(state));
+    state_free_keeping_store(state);
+    TRY(e);
+    if (conf.voters.count == 0)
+        return ERR_CORRUPT;
+    *ret_conf = conf;
+    return OK;
+}
+
 static err build(struct staging *self, struct storage_build *build)
 {
     const struct staged_store *what = self->what;
@@ -83,10 +121,15 @@ static err build(struct staging *self, struct storage_build *build)
     struct raft_conf_state members = *what->conf;
     if (BUG(install_loses_learners))
         members.learners.count = 0;
-    TRY(raft_codec_conf_state_encode(&members, &conf));
     TRY(storage_build_load(build, &self->file, self->members != NULL, &self->fault));
     if (self->members)
-        TRY(members_put(self->members, storage_build_store(build)));
+        TRY(members_put(self->members, what->conf, storage_build_store(build)));
+    TRY(storage_build_open_store(build));
+    if (what->v2_store.len)
+        TRY(v2_store_load_tree(what->v2_store, storage_build_store(build)));
+    if (what->log)
+        TRY(replay(self, build, &members));
+    TRY(raft_codec_conf_state_encode(&members, &conf));
     return storage_build_end(build, what->term, buf_bytes(&conf));
 }
 

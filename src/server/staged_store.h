@@ -14,6 +14,7 @@
 
 #include "raft/types.h"
 #include "server/opened_store.h"
+#include "storage/log.h"
 #include "storage/store_build.h"
 
 struct staged_store {
@@ -21,9 +22,13 @@ struct staged_store {
     const struct config *config;
     uint64_t term; /* of the entry with that index */
     const struct raft_conf_state *conf;
-    /* A MsgSnap's data: what counts about members where the file names no storage version, so that
-     * it comes of a member up to 3.5; else, and where it is empty, the file does. */
+    /* The data of a raft snapshot; may be empty. It holds the v2 tree. If the file names no storage
+     * version, it comes from etcd up to 3.5, and the members are taken from here too. */
     struct bytes v2_store;
+    /* If not NULL, conf and v2_store are those of the older index v2_store_index (0: both are
+     * empty), and this log has the entries from there to the file's index. */
+    struct storage_log *log;
+    uint64_t v2_store_index;
 };
 
 /* The file may be anything. *ret_reason, in the arena, is for people.

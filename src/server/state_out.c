@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "server/log_replay.h"
 #include "state/members_v2.h"
 #include "state/snapshot.h"
 
@@ -36,25 +37,18 @@ void state_out_done(struct state_out *self)
 }
 
 /* Raft's configuration and the v2 store, as the members of that moment have it. */
-static void snapshot_fill(struct raft_snapshot *snapshot, const struct replica_view *view)
+static err snapshot_fill(struct raft_snapshot *snapshot, const struct replica_view *view)
 {
     const struct membership *members = view->members;
     struct buf json AUTO(buf_done);
     buf_init(&json, V2_STORE_BYTES_MAX);
     snapshot->index = view->applied_index + BUG(snapshot_index_ahead);
     snapshot->term = view->applied_term;
-    snapshot->conf_state = (struct raft_conf_state){0};
-    for (size_t i = 0; i < members->count; i++) {
-        const struct member *member = &members->members[i];
-        struct raft_id_set *set =
-            member->learner ? &snapshot->conf_state.learners : &snapshot->conf_state.voters;
-        set->ids[set->count++] = member->id;
-    }
+    snapshot->conf_state = conf_state_of_members(members);
+    TRY(membership_put_v2_store(members, view->mvcc, &json));
     raft_blob_unref(snapshot->blob);
-    snapshot->blob = NULL;
-    snapshot->data = BYTES_NONE;
-    if (err_ok(membership_put_v2_store(members, &json)))
-        snapshot->blob = raft_blob_copy(buf_bytes(&json), &snapshot->data);
+    snapshot->blob = raft_blob_copy(buf_bytes(&json), &snapshot->data);
+    return OK;
 }
 
 static uint64_t now_ms(const struct state_out *self)
@@ -77,7 +71,7 @@ static err open_moment(void *ctx, struct raft_snapshot *snapshot)
                 ? ERR_AGAIN
                 : snapshot_source_new(&moment, of->pins, now_ms(of), &self->source);
     if (err_ok(e))
-        snapshot_fill(snapshot, view);
+        e = snapshot_fill(snapshot, view);
     epoch_leave(of->slot);
     pthread_mutex_unlock(&of->lock);
     return e;

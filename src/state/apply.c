@@ -6,7 +6,10 @@
 #include "state/ids.h"
 #include "state/op_metrics.h"
 #include "state/state_internal.h"
+#include "state/v2_tree.h"
 #include "wire/decode.h"
+
+#include <limits.h>
 
 /* --- reading an entry -------------------------------------------------------------------- */
 
@@ -68,16 +71,39 @@ static void apply_v2_attributes(struct state *self, struct bytes path, const cha
     state_set_attributes(self, id, m.name, m.client_urls);
 }
 
-static void apply_v2(struct state *self)
+/* True: done. */
+static bool apply_v2(struct state *self, unsigned *budget)
 {
     const Etcdserverpb__Request *r = self->v2;
+    bool puts = r->method && r->path && r->val && strcmp(r->method, "PUT") == 0;
     self->result.op.kind = STATE_MEMBERS;
-    if (!r->method || !r->path || !r->val || strcmp(r->method, "PUT") != 0)
-        return;
-    if (strcmp(r->path, "/0/version") == 0)
+    self->started = true;
+    if (puts && strcmp(r->path, "/0/version") == 0)
         state_set_version(self, bytes_str(r->val));
-    else
+    else if (puts)
         apply_v2_attributes(self, bytes_str(r->path), r->val);
+    return v2_tree_apply(self->store, r, &self->arena, budget);
+}
+
+/* After a transaction that succeeded; see V2_TREE_MOVE_KEY. */
+static void drop_moved_v2_nodes(struct state *self, const Etcdserverpb__TxnRequest *request)
+{
+    if (request->n_compare < 2 ||
+        !bytes_equal(bytes_pb(request->compare[0]->key), V2_TREE_MOVE_KEY) ||
+        v2_tree_is_served(self->members->version))
+        return;
+    for (size_t i = 1; i < request->n_compare; i++) {
+        struct bytes key = bytes_pb(request->compare[i]->key);
+        if (!bytes_has_prefix(key, V2_TREE_MOVE_KEY))
+            continue;
+        struct bytes path = bytes_skip(key, V2_TREE_MOVE_KEY.len);
+        struct mvcc_view view;
+        mvcc_store_peek(self->store, &view);
+        bool moves = bytes_has_prefix(path, BYTES_LIT(V2_TREE_CLIENTS "/")) ||
+                     bytes_equal(path, BYTES_LIT(V2_TREE_EXPORTED));
+        if (moves && !v2_tree_has_children(&view, path))
+            v2_tree_remove(self->store, path);
+    }
 }
 
 /* --- one operation each ------------------------------------------------------------------ */
@@ -202,6 +228,8 @@ static err apply_txn(struct state *self, const Etcdserverpb__TxnRequest *request
         result->error = self->txn.error;
         result->seq_min = self->txn.seq_min;
         op_count_txn(&result->op);
+        if (err_ok(result->error) && result->op.succeeded)
+            drop_moved_v2_nodes(self, request);
         if (err_ok(result->error))
             state_finish(self, result->op.revision);
     }
@@ -290,6 +318,8 @@ bool state_is_busy(const struct state *self)
 bool state_is_long(const struct state *self)
 {
     const Etcdserverpb__InternalRaftRequest *r = self->request;
+    if (self->v2)
+        return self->v2->recursive || self->v2->time;
     if (!r || (r->put && !r->txn && !r->delete_range))
         return false;
     if (r->delete_range)
@@ -305,7 +335,7 @@ err state_run(struct state *self, unsigned *budget, bool *ret_done)
     bool done = true;
     unsigned before = *budget;
     if (self->v2)
-        apply_v2(self);
+        done = apply_v2(self, budget);
     else if (self->request)
         TRY(run_request(self, budget, &done));
     if (*budget == before && before > 0)
@@ -314,6 +344,17 @@ err state_run(struct state *self, unsigned *budget, bool *ret_done)
         self->in_progress = false;
     *ret_done = done;
     return OK;
+}
+
+void state_run_outside_backend(struct state *self)
+{
+    CHECK(self->in_progress);
+    unsigned budget = UINT_MAX;
+    if (self->v2)
+        CHECK(apply_v2(self, &budget));
+    else if (self->request)
+        (void)run_members(self, self->request);
+    self->in_progress = false;
 }
 
 const struct state_result *state_result_of(const struct state *self)

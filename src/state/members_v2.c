@@ -1,12 +1,18 @@
 #include "state/members_v2.h"
 
 #include "base/check.h"
+#include "base/time_text.h"
 #include "state/ids.h"
+#include "state/v2_tree.h"
+#include "wire/json.h"
 
+#include <inttypes.h>
 #include <json-c/json.h>
+#include <limits.h>
 #include <stdio.h>
 
-#define JSON_DEPTH_MAX  128
+#define JSON_DEPTH_MAX  (2 * V2_TREE_DEPTH_MAX + 8)
+#define NEVER           "0001-01-01T00:00:00Z"
 #define VALUE_BYTES_MAX ((size_t)1 << 20)
 #define REMOVED_MAX     4096
 /* etcd writes into the ring that it finds here, so it has to be as long as it says. */
@@ -22,10 +28,9 @@ static err put_text(struct buf *out, const char *text)
 /* Up to its children, or the end of a key. value NULL: a directory. */
 static err put_node(struct buf *out, const char *name, const char *path, const char *value)
 {
-    if (name)
-        TRY(buf_printf(out, "\"%s\":", name));
+    TRY(buf_printf(out, "\"%s\":", name));
     TRY(buf_printf(out, "{\"Path\":\"%s\",\"CreatedIndex\":0,\"ModifiedIndex\":0,", path));
-    TRY(put_text(out, "\"ExpireTime\":\"0001-01-01T00:00:00Z\",\"Value\":"));
+    TRY(put_text(out, "\"ExpireTime\":\"" NEVER "\",\"Value\":"));
     TRY(member_put_json_text(out, value ? value : ""));
     return put_text(out, value ? ",\"Children\":null}" : ",\"Children\":{");
 }
@@ -82,19 +87,69 @@ static err put_cluster(const struct membership *self, struct buf *out)
     return put_text(out, "}}");
 }
 
-err membership_put_v2_store(const struct membership *self, struct buf *out)
+/* Up to its children, or to the end of a file. */
+static err put_tree_node(const struct v2_tree_node *node, struct buf *out)
 {
-    TRY(put_text(out, "{\"Root\":"));
-    TRY(put_node(out, NULL, "/", NULL));
+    struct arena arena AUTO(arena_done);
+    arena_init(&arena, 256);
+    const char *path = arena_copy_str(&arena, node->path);
+    char expiration[TIME_TEXT_BYTES] = NEVER;
+    if (node->expiration_ns)
+        (void)time_text_format((uint64_t)node->expiration_ns, expiration);
+    if (out->data[out->len - 1] != '{')
+        TRY(put_text(out, ","));
+    TRY(wire_json_write_string(wire_string_bytes(&arena, strrchr(path, '/') + 1), WIRE_JSON_GO,
+                               out));
+    TRY(put_text(out, ":{\"Path\":"));
+    TRY(wire_json_write_string(wire_string_bytes(&arena, path), WIRE_JSON_GO, out));
+    TRY(buf_printf(out, ",\"CreatedIndex\":%" PRIu64 ",\"ModifiedIndex\":%" PRIu64, node->created,
+                   node->modified));
+    TRY(buf_printf(out, ",\"ExpireTime\":\"%s\",\"Value\":", expiration));
+    TRY(wire_json_write_string(node->value, WIRE_JSON_GO, out));
+    return put_text(out, node->dir ? ",\"Children\":{" : ",\"Children\":null}");
+}
+
+/* The root's children from /1 on, and the end of the root. */
+static err put_tree(const struct mvcc_view *tree, struct buf *out)
+{
+    AUTO(buf_done) struct buf at = {0};
+    struct v2_tree_node node;
+    TRY(put_node(out, "1", V2_TREE_CLIENTS, NULL));
+    size_t open_dirs = 2;
+    while (tree && v2_tree_next(tree, BYTES_NONE, &at, &node)) {
+        size_t parents = 0;
+        for (size_t i = 0; i < node.path.len; i++)
+            parents += node.path.data[i] == '/';
+        for (; open_dirs > parents; open_dirs--)
+            TRY(put_text(out, "}}"));
+        TRY(put_tree_node(&node, out));
+        open_dirs += node.dir;
+    }
+    for (; open_dirs > 0; open_dirs--)
+        TRY(put_text(out, "}}"));
+    return OK;
+}
+
+err membership_put_v2_store(const struct membership *self, const struct mvcc_view *tree,
+                            struct buf *out)
+{
+    TRY(put_text(out, "{"));
+    TRY(put_node(out, "Root", "/", NULL));
     TRY(put_cluster(self, out));
     TRY(put_text(out, ","));
-    TRY(put_node(out, "1", "/1", NULL));
-    TRY(put_text(out, "}}}},\"WatcherHub\":{\"EventHistory\":{\"Queue\":{\"Events\":["));
+    if (!v2_tree_is_served(self->version)) {
+        TRY(put_tree(NULL, out));
+        TRY(put_text(out, ","));
+        TRY(put_node(out, "KeptRoot", "/", NULL));
+    }
+    TRY(put_tree(tree, out));
+    TRY(buf_printf(out, ",\"CurrentIndex\":%" PRIu64, tree ? v2_tree_index(tree) : 0));
+    TRY(put_text(out, ",\"WatcherHub\":{\"EventHistory\":{\"Queue\":{\"Events\":["));
     for (unsigned i = 0; i < EVENTS_KEPT; i++)
         TRY(put_text(out, i ? ",null" : "null"));
     TRY(buf_printf(out, "],\"Size\":0,\"Front\":0,\"Back\":0,\"Capacity\":%d},", EVENTS_KEPT));
     return put_text(out,
-                    "\"StartIndex\":0,\"LastIndex\":0}},\"CurrentIndex\":0,\"Stats\":{"
+                    "\"StartIndex\":0,\"LastIndex\":0}},\"Stats\":{"
                     "\"getsSuccess\":0,\"getsFail\":0,\"setsSuccess\":0,\"setsFail\":0,"
                     "\"deleteSuccess\":0,\"deleteFail\":0,\"updateSuccess\":0,\"updateFail\":0,"
                     "\"createSuccess\":0,\"createFail\":0,\"compareAndSwapSuccess\":0,"
@@ -127,14 +182,19 @@ static struct json_object *children_of(struct json_object *node)
 }
 
 /* data NULL: no such key. */
-static struct bytes value_of(struct json_object *node)
+static struct bytes text_of(struct json_object *node, const char *field)
 {
     struct json_object *value;
     if (!json_object_is_type(node, json_type_object) ||
-        !json_object_object_get_ex(node, "Value", &value) ||
+        !json_object_object_get_ex(node, field, &value) ||
         !json_object_is_type(value, json_type_string))
         return BYTES_NONE;
     return bytes_of(json_object_get_string(value), (size_t)json_object_get_string_len(value));
+}
+
+static struct bytes value_of(struct json_object *node)
+{
+    return text_of(node, "Value");
 }
 
 /* Each step makes a new value; the one before goes. */
@@ -213,9 +273,9 @@ static err read_root(struct json_object *root, struct membership **members)
     return OK;
 }
 
-err membership_parse_v2_store(struct bytes json, struct membership **ret_membership)
+static err parse(struct bytes json, struct json_object **ret_root)
 {
-    if (json.len == 0 || json.len > V2_STORE_BYTES_MAX)
+    if (json.len == 0 || json.len > INT_MAX)
         return json.len ? ERR_LIMIT : ERR_SYNTAX;
     struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
     CHECK(tokener);
@@ -225,8 +285,20 @@ err membership_parse_v2_store(struct bytes json, struct membership **ret_members
     bool whole = json_tokener_get_error(tokener) == json_tokener_success &&
                  json_tokener_get_parse_end(tokener) == json.len;
     json_tokener_free(tokener);
+    if (!whole) {
+        json_object_put(root);
+        return ERR_SYNTAX;
+    }
+    *ret_root = root;
+    return OK;
+}
+
+err membership_parse_v2_store(struct bytes json, struct membership **ret_membership)
+{
+    struct json_object *root;
+    TRY(parse(json, &root));
     struct membership *members = membership_new();
-    err e = whole ? read_root(root, &members) : ERR_SYNTAX;
+    err e = read_root(root, &members);
     json_object_put(root);
     if (!err_ok(e)) {
         membership_free(members);
@@ -234,4 +306,62 @@ err membership_parse_v2_store(struct bytes json, struct membership **ret_members
     }
     *ret_membership = members;
     return OK;
+}
+
+/* ── Reading the tree ───────────────────────────────────────────────────────────────────────── */
+
+static uint64_t number_of(struct json_object *node, const char *field)
+{
+    return json_object_get_uint64(json_object_object_get(node, field));
+}
+
+static err load_children(struct json_object *dir, struct buf *path, struct mvcc_store *store);
+
+/* `path` holds the parent's path, and the node's afterwards. */
+static err load_node(const char *name, struct json_object *json, struct buf *path,
+                     struct mvcc_store *store)
+{
+    TRY(buf_printf(path, "/%s", name));
+    struct v2_tree_node node = {.path = buf_bytes(path),
+                                .value = value_of(json),
+                                .created = number_of(json, "CreatedIndex"),
+                                .modified = number_of(json, "ModifiedIndex"),
+                                .dir = children_of(json) != NULL};
+    /* Since each node spells its path out, the tree is no larger than its JSON. */
+    if (!name[0] || strchr(name, '/') || text_of(json, "Path").len < node.path.len)
+        return ERR_SYNTAX;
+    /* The year 1 means never. So does, in effect, any other year that is out of range. */
+    if (time_text_parse(text_of(json, "ExpireTime"), &node.expiration_ns).code ||
+        node.expiration_ns < 0)
+        node.expiration_ns = 0;
+    if (!bytes_equal(node.path, BYTES_LIT(V2_TREE_CLIENTS)))
+        v2_tree_put(store, &node);
+    return load_children(json, path, store);
+}
+
+static err load_children(struct json_object *dir, struct buf *path, struct mvcc_store *store)
+{
+    struct json_object *children = children_of(dir);
+    size_t dir_len = path->len;
+    if (!children)
+        return OK;
+    json_object_object_foreach(children, name, child)
+    {
+        if (dir_len > 0 || strcmp(name, "1") >= 0) /* the tree begins after /0 */
+            TRY(load_node(name, child, path, store));
+        path->len = dir_len;
+    }
+    return OK;
+}
+
+err v2_store_load_tree(struct bytes json, struct mvcc_store *store)
+{
+    AUTO(buf_done) struct buf path = {0};
+    struct json_object *root;
+    TRY(parse(json, &root));
+    struct json_object *kept = json_object_object_get(root, "KeptRoot");
+    err e = load_children(kept ? kept : json_object_object_get(root, "Root"), &path, store);
+    v2_tree_set_index(store, number_of(root, "CurrentIndex"));
+    json_object_put(root);
+    return e;
 }

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "mvcc/meta_keys.h"
 
 #define REVISION_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
 
@@ -117,7 +118,8 @@ static err load_entry(enum mvcc_bucket bucket, struct mvcc_store *store, struct 
 {
     if (bucket == MVCC_BUCKET_KEY)
         return load_change(store, key, value, fault);
-    if (bucket == MVCC_BUCKET_META && is_frame_fact(key))
+    if (bucket == MVCC_BUCKET_META &&
+        (is_frame_fact(key) || bytes_has_prefix(key, BYTES_LIT(MVCC_META_V2))))
         return OK;
     err e = mvcc_store_import_bucket(store, bucket, key, value);
     return e.code ? refuse(fault, "an entry that no store can hold") : OK;

@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "state/ids.h"
 #include "state/state_internal.h"
+#include "state/v2_tree.h"
 
 #include <stdlib.h>
 
@@ -40,8 +41,7 @@ err state_new(const struct state_config *config, struct state **ret_state)
         e = state_load_leases(self);
     state_load_auth(self);
     if (!err_ok(e)) {
-        self->store = NULL;
-        state_free(self);
+        state_free_keeping_store(self);
         return e;
     }
     arena_reset(&self->arena);
@@ -55,9 +55,10 @@ void state_free(struct state *self)
 {
     if (!self)
         return;
-    if (state_is_busy(self) && self->request->txn)
+    bool has_open_request = state_is_busy(self) && !self->v2;
+    if (has_open_request && self->request->txn)
         txn_abandon(&self->txn);
-    else if (state_is_busy(self) && self->request->delete_range)
+    else if (has_open_request && self->request->delete_range)
         mvcc_delete_done(&self->deletion);
     retire_replaced(self);
     mvcc_store_free(self->store);
@@ -67,6 +68,12 @@ void state_free(struct state *self)
     buf_done(&self->revoke_key);
     arena_done(&self->arena);
     free(self);
+}
+
+void state_free_keeping_store(struct state *self)
+{
+    self->store = NULL;
+    state_free(self);
 }
 
 const struct mvcc_view *state_publish(struct state *self)
@@ -140,9 +147,18 @@ static void store_member(struct state *self, uint64_t id)
     buf_done(&json);
 }
 
+/* etcd keeps the members in its v2 tree, so each change of them takes an index of that tree. */
+static void count_v2_change(struct state *self)
+{
+    if (v2_tree_is_served(self->members->version))
+        v2_tree_count_change(self->store);
+}
+
 void state_set_attributes(struct state *self, uint64_t id, const char *name,
                           struct text_list client_urls)
 {
+    if (membership_find(self->members, id))
+        count_v2_change(self);
     struct membership *next = membership_attributed(self->members, id, name, client_urls);
     if (!next)
         return;
@@ -156,6 +172,7 @@ void state_set_version(struct state *self, struct bytes text)
     struct cluster_version version;
     if (!err_ok(cluster_version_parse(text, &version)) || version.major == 0)
         return;
+    count_v2_change(self);
     state_set_members(self, membership_versioned(self->members, version));
     char stored[CLUSTER_VERSION_TEXT_MAX];
     struct bytes value = bytes_str(cluster_version_text(version, stored));
@@ -207,6 +224,7 @@ err state_apply_conf_change(struct state *self, enum state_conf_type type, uint6
     TRY(read_change(self, type, node_id, context, &change));
     TRY(membership_check(self->members, &change, self->learners_max));
     state_set_members(self, membership_changed(self->members, &change));
+    count_v2_change(self);
     if (change.kind != MEMBER_REMOVE) {
         store_member(self, node_id);
         return OK;
@@ -215,6 +233,7 @@ err state_apply_conf_change(struct state *self, enum state_conf_type type, uint6
     struct bytes key = id_key(text, node_id);
     (void)mvcc_store_bucket_delete(self->store, MVCC_BUCKET_MEMBERS, key);
     mvcc_store_bucket_put(self->store, MVCC_BUCKET_MEMBERS_REMOVED, key, BYTES_LIT("removed"));
+    count_v2_change(self);
     return OK;
 }
 

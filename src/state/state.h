@@ -6,7 +6,7 @@
  *   empty                            nothing (a leader's first entry)
  *   InternalRaftRequest              one operation, by the table in apply.c
  *   v2 Request (etcd <= 3.5)         PUT of /0/members/HEX/attributes and of /0/version; others
- *                                    do nothing
+ *                                    change the v2 tree (v2_tree.h)
  *   anything else                    nothing; ERR_SYNTAX to the proposer
  *   conf change                      membership_check, then the change, else nothing
  *
@@ -106,6 +106,8 @@ struct state_config {
  * Fails: ERR_CORRUPT where one does not parse; the store then stays the caller's. */
 MUST err state_new(const struct state_config *config, struct state **ret_state);
 void state_free(struct state *self);
+/* As state_free, but the store is the caller's again. */
+void state_free_keeping_store(struct state *self);
 
 /* Starts an entry and gives the id that its proposer knows it by (0: none). data stays as it is
  * until the entry is done. No entry may be in progress. */
@@ -118,6 +120,9 @@ bool state_is_busy(const struct state *self);
 /* Goes on for about *budget (> 0) operations, takes what it used off it. *ret_done: the entry is
  * done. Fails: ERR_CORRUPT (of the store's bytes): this member must stop. */
 MUST err state_run(struct state *self, unsigned *budget, bool *ret_done);
+/* Instead of state_run: applies the entry only if it changes what etcd up to 3.5 does not keep
+ * reliably in its backend file, which are the members, the cluster version and the v2 tree. */
+void state_run_outside_backend(struct state *self);
 /* Of the entry done last. Valid until the next state_begin. */
 const struct state_result *state_result_of(const struct state *self);
 

@@ -26,6 +26,7 @@ struct storage_build {
     struct tail *tail;
     struct mvcc_store *store;
     struct mvcc_checkpoint_source source;
+    bool store_is_open;
     bool named; /* the directory has its final name */
 };
 
@@ -124,6 +125,17 @@ struct mvcc_store *storage_build_store(struct storage_build *self)
     return self->store;
 }
 
+err storage_build_open_store(struct storage_build *self)
+{
+    self->store_is_open = true;
+    return mvcc_store_import_end(self->store);
+}
+
+struct epoch *storage_build_epoch(struct storage_build *self)
+{
+    return &self->epoch;
+}
+
 /* ── Writing out ────────────────────────────────────────────────────────────────────────────── */
 
 static void settle(struct storage_build *self, struct storage_store_status *status)
@@ -154,7 +166,7 @@ static err write_out(struct storage_build *self)
     return OK;
 }
 
-static err spill(struct storage_build *self)
+err storage_build_spill(struct storage_build *self)
 {
     if (tail_unwritten_bytes(self->tail) < UNWRITTEN_BYTES)
         return OK;
@@ -171,7 +183,7 @@ err storage_build_load(struct storage_build *self, const struct bolt_file *file,
     for (bool done = false; !done;) {
         unsigned budget = 1; /* a value may be large, and the tail's bound is not far */
         TRY(snapshot_load_run(&load, self->store, &budget, &done, fault));
-        TRY(spill(self));
+        TRY(storage_build_spill(self));
         if (self->given_up && atomic_load_explicit(self->given_up, memory_order_relaxed))
             return ERR_CANCELED;
     }
@@ -195,7 +207,12 @@ static err give_name(struct storage_build *self)
 
 err storage_build_end(struct storage_build *self, uint64_t term, struct bytes conf_state)
 {
-    TRY(mvcc_store_import_end(self->store));
+    if (self->store_is_open) {
+        (void)mvcc_store_publish(self->store);
+        mvcc_store_retire(self->store);
+    } else {
+        TRY(storage_build_open_store(self));
+    }
     struct mvcc_frame frame = {
         .seq = mvcc_store_seq(self->store),
         .index = self->index,

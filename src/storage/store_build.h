@@ -41,6 +41,12 @@ MUST err storage_build_load(struct storage_build *self, const struct bolt_file *
                             bool without_members, struct bolt_fault *fault);
 /* For what the caller imports itself. */
 struct mvcc_store *storage_build_store(struct storage_build *self);
+/* Ends the import early, for a caller that has to read the store or delete from it. From now on the
+ * calls of mvcc/store.h are legal. Fails: ERR_CORRUPT. */
+MUST err storage_build_open_store(struct storage_build *self);
+struct epoch *storage_build_epoch(struct storage_build *self);
+/* Writes changes out if many wait in memory. Fails: ERR_DISK_FULL. */
+MUST err storage_build_spill(struct storage_build *self);
 /* Closes all by a frame; conf_state is raftpb.ConfState's bytes.
  * Fails: ERR_CORRUPT, ERR_DISK_FULL, ERR_IO (also where the name is taken). */
 MUST err storage_build_end(struct storage_build *self, uint64_t term, struct bytes conf_state);

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     struct buf json;
     buf_init(&json, V2_STORE_BYTES_MAX);
-    CHECK(err_ok(membership_put_v2_store(members, &json)));
+    CHECK(err_ok(membership_put_v2_store(members, NULL, &json)));
     CHECK(err_ok(membership_parse_v2_store(buf_bytes(&json), &again)));
     CHECK(again->count == members->count && again->removed_count == members->removed_count);
     CHECK(cluster_version_compare(again->version, members->version) == 0);

@@ -2,11 +2,17 @@
 
 #include "offline/export.h"
 
+static const struct cluster_version oldest = {3, 4};
+
 #define O struct data_dir_options
 const struct flag export_flags[] = {
     STRING_FLAG(O, data_dir, "data-dir", "", "the member's data directory (required)"),
     STRING_FLAG(O, wal_dir, "wal-dir", "", "its write-ahead log, if apart"),
     BOOL_FLAG(O, remove_store, "remove-store", "remove this server's own store afterwards"),
+    STRING_FLAG(O, target, "target-version", "",
+                "X.Y: the etcd that is to start; lowers the cluster version if necessary"),
+    BOOL_FLAG(O, whole_cluster, "whole-cluster",
+              "all members are stopped, and each is exported with this --target-version"),
     {0},
 };
 #undef O
@@ -17,9 +23,16 @@ int etcdutl_run_export(struct ctl *ctl, const void *opaque, struct strings args)
     const char *why = NULL;
     if (!*options->data_dir)
         return ctl_fail(CTL_ERROR, "required flag(s) \"data-dir\" not set");
-    const struct export_options export = {.data_dir = options->data_dir,
-                                          .wal_dir = options->wal_dir,
-                                          .remove_store = options->remove_store};
+    struct export_options export = {.data_dir = options->data_dir,
+                                    .wal_dir = options->wal_dir,
+                                    .remove_store = options->remove_store,
+                                    .whole_cluster = options->whole_cluster};
+    if (*options->target &&
+        (cluster_version_parse(bytes_str(options->target), &export.target).code ||
+         cluster_version_compare(export.target, oldest) < 0))
+        return ctl_fail(CTL_BAD_ARGS,
+                        "--target-version must be 3.4 or later, written as X.Y; got \"%s\"",
+                        options->target);
     err e = export_run(&export, &ctl->arena, &why);
     if (e.code)
         return ctl_fail(CTL_ERROR, "%s", why);

@@ -25,8 +25,8 @@ extern const struct flag hashkv_flags[];
 int etcdutl_run_hashkv(struct ctl *ctl, const void *options, struct strings args);
 
 struct data_dir_options {
-    const char *data_dir, *wal_dir;
-    bool remove_store;
+    const char *data_dir, *wal_dir, *target;
+    bool remove_store, whole_cluster;
 };
 extern const struct flag export_flags[];
 int etcdutl_run_export(struct ctl *ctl, const void *options, struct strings args);

@@ -42,7 +42,7 @@ static void what_is_written_reads_back(void **state)
     struct membership *m = sample(), *back;
     struct buf json;
     buf_init(&json, 0);
-    assert_int_equal(membership_put_v2_store(m, &json).code, 0);
+    assert_int_equal(membership_put_v2_store(m, NULL, &json).code, 0);
     assert_int_equal(membership_parse_v2_store(buf_bytes(&json), &back).code, 0);
     assert_int_equal(back->count, m->count);
     for (size_t i = 0; i < m->count; i++) {
