@@ -26,7 +26,16 @@ mkdir -p "$work/debian"
 depends=$(cd "$work" && dpkg-shlibdeps -O --ignore-missing-info tree/usr/bin/* 2>/dev/null |
     sed 's/^shlibs:Depends=//')
 
-mkdir -p "$tree/DEBIAN"
+script() { # name, folder
+    sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' "packaging/deb/$1" >"$2/$1"
+    chmod 755 "$2/$1"
+}
+mkdir -p "$tree/DEBIAN" "$tree/usr/share/coracle"
+script hand-back "$tree/usr/share/coracle"
+install -m 644 packaging/deb/*.conf "$tree/usr/share/coracle"
+
+# Debian 12's etcd stays installed beside ours (packaging/deb/common.sh). Later packages have their
+# unit in /usr/lib, where our diversion does not reach it.
 cat >"$tree/DEBIAN/control" <<END
 Package: coracle
 Version: $version
@@ -38,7 +47,7 @@ Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: $depends
 Recommends: systemd
 Provides: etcd, etcd-server, etcd-client
-Conflicts: etcd, etcd-server, etcd-client
+Conflicts: etcd-server (>= 3.4.30), etcd-client (>= 3.4.30)
 Replaces: etcd, etcd-server, etcd-client
 Description: replicated key-value store that speaks etcd's interface
  Coracle is etcd written anew in C: the same to clients, members, files and
@@ -46,9 +55,10 @@ Description: replicated key-value store that speaks etcd's interface
  the server etcd, the tools etcdctl and etcdutl, and the service.
 END
 printf '%s\n' /etc/etcd/etcd.conf /etc/etcd/backup.conf >"$tree/DEBIAN/conffiles"
-for script in postinst prerm postrm; do
-    install -m 755 "packaging/deb/$script" "$tree/DEBIAN/$script"
+for name in preinst postinst prerm postrm; do
+    script $name "$tree/DEBIAN"
 done
+install -m 644 packaging/deb/triggers "$tree/DEBIAN"
 (cd "$tree" && find usr lib etc -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 mkdir -p "$dest"
 dpkg-deb --root-owner-group -Zxz --build "$tree" "$dest/coracle_${version}_$arch.deb"

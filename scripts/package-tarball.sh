@@ -22,7 +22,9 @@ name=etcd-v$version-linux-$arch
 mkdir "$work/$name"
 mv "$work"/tree/usr/bin/* "$work/$name/"
 mv "$work"/tree/usr/share/doc/coracle/* "$work/$name/"
-mkdir "$work/$name/share"
+# Settings lie apart, so that copying share/system over an installation leaves edited ones alone.
+mkdir -p "$work/$name/share/settings"
+mv "$work/tree/etc" "$work/$name/share/settings/"
 mv "$work/tree" "$work/$name/share/system"
 mkdir -p "$dest"
 tar -C "$work" --owner=0 --group=0 --sort=name -czf "$dest/$name.tar.gz" "$name"

@@ -1,5 +1,8 @@
 #include "server/cluster_list.h"
 
+#include "io/lookup.h"
+
+#include <netdb.h>
 #include <stdlib.h>
 
 static int compare_members(const void *a, const void *b)
@@ -125,13 +128,46 @@ static err check_client_urls(struct arena *arena, const struct cluster_list *sel
     return OK;
 }
 
+const char *cluster_url_resolved(struct arena *arena, const char *text)
+{
+    struct url url;
+    const char *unused;
+    char host[NI_MAXHOST];
+    struct addrinfo *found = NULL;
+    if (!err_ok(url_parse(arena, bytes_str(text), &url, &unused)) || url.port == 0 ||
+        !err_ok(io_lookup_now(url.host, NULL, &found)) || !found)
+        return text;
+    const struct addrinfo *best = found;
+    for (const struct addrinfo *at = found; at; at = at->ai_next)
+        if (at->ai_family == AF_INET && best->ai_family != AF_INET)
+            best = at;
+    bool named = getnameinfo(best->ai_addr, best->ai_addrlen, host, sizeof(host), NULL, 0,
+                             NI_NUMERICHOST) == 0;
+    freeaddrinfo(found);
+    const char *scheme = url.scheme == URL_HTTPS ? "https" : "http";
+    return named ? arena_printf(arena, "%s://[%s]:%u", scheme, host, url.port) : text;
+}
+
+/* Names are only looked up if the texts differ. */
+static bool has_address(struct arena *arena, const struct url_list *self, const struct url *url)
+{
+    if (url_list_has(self, url))
+        return true;
+    for (size_t i = 0; i < self->count; i++)
+        if (self->items[i].port == url->port &&
+            strcmp(cluster_url_resolved(arena, self->items[i].text),
+                   cluster_url_resolved(arena, url->text)) == 0)
+            return true;
+    return false;
+}
+
 static err check_urls(struct arena *arena, const struct cluster_member *member,
                       const struct config *config, const char **ret_reason)
 {
     const struct url_list *listed = &member->peer_urls, *told = &config->advertise_peer_urls;
     const char *told_text = url_list_join(arena, told);
     for (size_t i = 0; i < listed->count; i++) {
-        if (url_list_has(told, &listed->items[i]))
+        if (has_address(arena, told, &listed->items[i]))
             continue;
         *ret_reason =
             arena_printf(arena,
@@ -142,7 +178,7 @@ static err check_urls(struct arena *arena, const struct cluster_member *member,
         return ERR_USAGE;
     }
     for (size_t i = 0; i < told->count; i++) {
-        if (url_list_has(listed, &told->items[i]))
+        if (has_address(arena, listed, &told->items[i]))
             continue;
         const char *pairs = "";
         for (size_t j = 0; j < listed->count; j++)

@@ -25,3 +25,6 @@ MUST err cluster_list_parse(struct arena *arena, const char *text, struct cluste
  * joins (must_match false). Fails: ERR_USAGE. */
 MUST err cluster_list_check(struct arena *arena, const struct cluster_list *self,
                             const struct config *config, bool must_match, const char **ret_reason);
+/* The URL with its host's first address, IPv4 before IPv6; unchanged if the host has none. etcd
+ * compares peer URLs in this form. May wait for a name server. */
+const char *cluster_url_resolved(struct arena *arena, const char *text);

@@ -4,6 +4,7 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "base/size.h"
+#include "server/cluster_list.h"
 #include "server/member_metrics.h"
 #include "state/ids.h"
 
@@ -100,6 +101,28 @@ void event_log_start(const struct config *config, struct boot *boot)
          LOG_STR("advertise-client-urls",
                  url_list_join(&boot->arena, &config->advertise_client_urls)),
          LOG_STR("listen-client-urls", url_list_join(&boot->arena, &config->listen_client_urls)));
+}
+
+void event_log_if_alone(const struct config *config, size_t member_count)
+{
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 1024);
+    struct cluster_list list;
+    const char *unused;
+    if (member_count != 1 ||
+        cluster_list_parse(&arena, config->initial_cluster, &list, &unused).code || list.count < 2)
+        return;
+    const char *way_out =
+        arena_printf(&arena,
+                     "to found that cluster without this member's keys: stop it, move "
+                     "%s/member%s%s away, and start it again; "
+                     "to keep the keys: give it its peer URL with `etcdctl member update`, then "
+                     "`etcdctl member add` each of the others",
+                     config->data_dir, config->wal_dir[0] ? " and " : "", config->wal_dir);
+    LOGW(
+        "this member is a cluster of one; ETCD_INITIAL_CLUSTER (--initial-cluster) names others, "
+        "but counts only at the first start",
+        LOG_STR("initial-cluster", config->initial_cluster), LOG_STR("way-out", way_out));
 }
 
 void event_log_disk(enum core_notice kind, const struct revlog_fault *fault)

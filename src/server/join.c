@@ -2,13 +2,9 @@
 
 #include "base/etcd_version.h"
 #include "base/log.h"
-#include "io/lookup.h"
 #include "state/ids.h"
 
-#include <netdb.h>
-#include <netinet/in.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 
 #define MEMBERS_TIMEOUT_MS 10000
 #define NEW_TIMEOUT_MS     1000
@@ -92,27 +88,6 @@ static struct text_list others(const struct join *self)
 
 /* ── The same members? ──────────────────────────────────────────────────────────────────────── */
 
-/* With the name's first address, IPv4 before IPv6, in its place; as it is where there is none. */
-static const char *resolved(struct arena *arena, const char *text)
-{
-    struct url url;
-    const char *unused;
-    char host[NI_MAXHOST];
-    struct addrinfo *found = NULL;
-    if (!err_ok(url_parse(arena, bytes_str(text), &url, &unused)) || url.port == 0 ||
-        !err_ok(io_lookup_now(url.host, NULL, &found)) || !found)
-        return text;
-    const struct addrinfo *best = found;
-    for (const struct addrinfo *at = found; at; at = at->ai_next)
-        if (at->ai_family == AF_INET && best->ai_family != AF_INET)
-            best = at;
-    bool named = getnameinfo(best->ai_addr, best->ai_addrlen, host, sizeof(host), NULL, 0,
-                             NI_NUMERICHOST) == 0;
-    freeaddrinfo(found);
-    const char *scheme = url.scheme == URL_HTTPS ? "https" : "http";
-    return named ? arena_printf(arena, "%s://[%s]:%u", scheme, host, url.port) : text;
-}
-
 static bool texts_equal(const char *const *a, const char *const *b, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -138,8 +113,8 @@ static bool urls_equal(struct arena *arena, const struct url_list *ours, struct 
     if (texts_equal(a, b, count))
         return true;
     for (size_t i = 0; i < count; i++) {
-        a[i] = resolved(arena, a[i]);
-        b[i] = resolved(arena, b[i]);
+        a[i] = cluster_url_resolved(arena, a[i]);
+        b[i] = cluster_url_resolved(arena, b[i]);
     }
     qsort(a, count, sizeof(*a), compare_texts);
     qsort(b, count, sizeof(*b), compare_texts);

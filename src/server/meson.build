@@ -28,6 +28,7 @@ server_src = files(
   'opened_store.c',
   'peer_bridge.c',
   'services.c',
+  'service_checks.c',
   'staged_store.c',
   'state_in.c',
   'state_out.c',

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "server/config.h"
 #include "server/member.h"
+#include "server/service_checks.h"
 #include "version.h"
 
 #include <signal.h>
@@ -84,6 +85,10 @@ int main(int argc, char **argv)
     struct config config;
     const char *reason = "";
     enum config_outcome outcome = config_load(&config, argc - 1, argv + 1, environ, &reason);
+    if (outcome == CONFIG_REFUSED)
+        reason = service_locate_reason(&config, reason);
+    else if (outcome == CONFIG_GO && service_check_start(&config, &reason).code)
+        outcome = CONFIG_REFUSED;
     int code = 0;
     if (outcome == CONFIG_HELP) {
         print_usage(stdout);
