@@ -8,9 +8,14 @@
 #include "api/maintenance.h"
 #include "api/propose.h"
 #include "membershippb.pb-c.h"
+#include "mvcc/range.h"
+#include "state/ids.h"
+#include "state/v2_tree.h"
 #include "wire/encode.h"
 
 enum { FIELD_DOWNGRADE_INFO_SET = 1302 }; /* of InternalRaftRequest */
+
+#define V2_KEYS_LOOKED_AT 4096
 
 typedef Etcdserverpb__DowngradeRequest downgrade_request;
 
@@ -69,6 +74,52 @@ static err judge(const struct replica_view *view, struct cluster_version target)
     return cluster_version_compare(now, known_from) < 0 ? ERR_NOT_CAPABLE : OK;
 }
 
+/* Looks at the first keys below the v2 API's prefix; if they are all deleted ones, assumes more. */
+static bool has_v2_nodes(const struct mvcc_view *view)
+{
+    const struct mvcc_range_options options = {
+        .span = mvcc_span_of(BYTES_LIT("\0v2/\1"), BYTES_LIT("\0v20")), .skip_count = true};
+    AUTO(mvcc_range_done) struct mvcc_range range;
+    mvcc_range_init(&range, &options, view->seq);
+    unsigned budget = V2_KEYS_LOOKED_AT;
+    enum mvcc_range_step step;
+    return mvcc_range_run(&range, view, &budget, &step).code || step != MVCC_RANGE_END;
+}
+
+/* What would keep a valid downgrade from ending well; NULL: nothing. */
+static const char *find_obstacle(struct request *request, struct cluster_version target)
+{
+    const struct replica_view *view = front_view(request->front);
+    const struct member *unreached = membership_find(view->members, view->versions.unreached_id);
+    char id[ID_TEXT_MAX];
+    if (unreached)
+        return arena_printf(&request->arena,
+                            "member %s (%s) cannot be reached, and the cluster version changes "
+                            "only when all members can; start it or remove it",
+                            id_text(unreached->id, id), unreached->name);
+    if (view->versions.lowest.minor > target.minor + 1)
+        return arena_printf(&request->arena,
+                            "no member runs version %u.%u; start Coracle's members with "
+                            "--cluster-version-max=%u.%u",
+                            view->version.major, view->version.minor, view->version.major,
+                            view->version.minor);
+    if (v2_tree_is_served(target) && has_v2_nodes(view->mvcc))
+        return "members of etcd would not see the keys of the v2 API; stop all members and use "
+               "`etcdutl export --target-version --whole-cluster`";
+    return NULL;
+}
+
+static void answer_validation(struct request *request, struct cluster_version target)
+{
+    const char *obstacle = find_obstacle(request, target);
+    if (obstacle)
+        request_fail_text(
+            request, GRPC_FAILED_PRECONDITION,
+            bytes_str(arena_printf(&request->arena, "etcdserver: cannot downgrade: %s", obstacle)));
+    else
+        answer(request);
+}
+
 static void validated(struct request *request, const struct replica_reply *reply)
 {
     const downgrade_request *asked = (const void *)request->message;
@@ -83,7 +134,7 @@ static void validated(struct request *request, const struct replica_reply *reply
     else if (asked->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE)
         propose(request, true, target);
     else
-        answer(request);
+        answer_validation(request, target);
 }
 
 static void canceled(struct request *request, const struct replica_reply *reply)

@@ -256,7 +256,11 @@ static void answer_promotion(struct peers *self, struct http_exchange *exchange,
 static void answer_downgrade(struct peers *self, struct http_exchange *exchange, err error)
 {
     char text[160];
-    bool enabled = self->handler.view(self->ctx)->members->downgrade_to.major != 0;
+    /* A joining etcd that hears "true" insists on a cluster version above its own. Once the version
+     * is the target, "true" would lock out the very members that the downgrade is for. */
+    const struct membership *members = self->handler.view(self->ctx)->members;
+    bool enabled = members->downgrade_to.major &&
+                   cluster_version_compare(members->version, members->downgrade_to) > 0;
     if (err_ok(error)) {
         peer_serve_body(self, exchange, 200, "text/plain",
                         enabled ? BYTES_LIT("true") : BYTES_LIT("false"));

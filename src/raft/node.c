@@ -177,6 +177,11 @@ void raft_report_snapshot(struct raft *self, uint64_t peer, bool ok)
              (struct raft_message){.type = RAFT_MSG_SNAP_STATUS, .from = peer, .reject = !ok});
 }
 
+void raft_withhold_first_entry(struct raft *self, bool withhold)
+{
+    self->first_entry_withheld = withhold;
+}
+
 void raft_hold_elections(struct raft *self, bool hold)
 {
     self->elections_held = hold;

@@ -243,6 +243,8 @@ bool raft_quorum_has_room(const struct raft *self, bool without_self);
 bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
 /* While held, this member does not campaign, whatever times out (its disk is stalled). */
 void raft_hold_elections(struct raft *self, bool hold);
+/* While set, a member with an empty log is sent a snapshot, even if the whole log is still here. */
+void raft_withhold_first_entry(struct raft *self, bool withhold);
 
 enum raft_progress_state { RAFT_PROBE = 0, RAFT_REPLICATE = 1, RAFT_SNAPSHOT = 2 };
 

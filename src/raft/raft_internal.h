@@ -63,6 +63,7 @@ struct raft {
     uint32_t election_elapsed;
     uint32_t heartbeat_elapsed;
     uint32_t randomized_election_ticks;
+    bool first_entry_withheld;
     bool elections_held;
     bool no_room;              /* on our disk */
     uint32_t elections_passed; /* for that, since a leader was heard */

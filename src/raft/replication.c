@@ -49,7 +49,8 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
         return false;
     uint64_t before = peer->next - 1;
     uint64_t before_term;
-    if (!err_ok(raft_log_term(&self->log, before, &before_term)))
+    if ((before == 0 && self->first_entry_withheld) ||
+        !err_ok(raft_log_term(&self->log, before, &before_term)))
         return send_snapshot(self, peer);
 
     const struct raft_entry *entries = NULL;

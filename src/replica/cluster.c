@@ -1,5 +1,6 @@
 /* What concerns the other members: who is connected and how old they are, what this member
  * proposes on its own, and when it lets another lead. */
+#include "base/etcd_version.h"
 #include "replica/replica_internal.h"
 
 _Static_assert(MEMBERS_MAX <= RAFT_MEMBERS_MAX, "raft can name them all");
@@ -78,6 +79,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         break;
     case PEER_INACTIVE:
         p->active_since_ms = 0;
+        p->version_is_fresh = false;
         raft_report_unreachable(self->raft, id); /* what was in flight is lost; no heir either */
         break;
     case PEER_UNREACHABLE:
@@ -93,6 +95,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         break;
     case PEER_VERSION:
         p->version = version;
+        p->version_is_fresh = true;
         break;
     }
 }
@@ -301,7 +304,7 @@ static bool is_one_minor_below(struct cluster_version low, struct cluster_versio
 }
 
 /* What the cluster version should be next, given the lowest of all members'; major 0: as it is.
- * On the way down it is the target, as soon as no member is further up than one minor version. */
+ * On the way down it is the target, unless all members are further up than one minor version. */
 static struct cluster_version version_wanted(const struct replica *self,
                                              struct cluster_version lowest)
 {
@@ -310,9 +313,43 @@ static struct cluster_version version_wanted(const struct replica *self,
     struct cluster_version target = members->downgrade_to;
     if (target.major == 0)
         return cluster_version_compare(lowest, members->version) > 0 ? lowest : as_it_is;
-    if (is_one_minor_below(target, members->version) && is_one_minor_below(target, lowest))
+    if (is_one_minor_below(target, members->version) && lowest.major == target.major &&
+        lowest.minor <= target.minor + 1)
         return target;
     return as_it_is;
+}
+
+/* A member that is out of reach may come back as an older etcd, which ends if the cluster version
+ * has risen meanwhile. That is likeliest when a downgrade is canceled, so all tell theirs anew. */
+static void survey_versions(struct replica *self)
+{
+    const struct membership *members = cluster_members(self);
+    bool downgrade_ended = self->cluster.was_downgrading && !members->downgrade_to.major;
+    self->cluster.was_downgrading = members->downgrade_to.major != 0;
+    self->cluster.versions = (struct replica_versions){.lowest = self->settings.version_max};
+    for (size_t i = 0; i < members->count; i++) {
+        uint64_t id = members->members[i].id;
+        if (id == self->member_id)
+            continue;
+        struct replica_peer *p = peer_of(self, id);
+        p->version_is_fresh &= !downgrade_ended;
+        if (!p->active_since_ms)
+            self->cluster.versions.unreached_id = id;
+        if (!p->active_since_ms || !p->version_is_fresh)
+            self->cluster.versions.lowest = (struct cluster_version){0, 0};
+        else if (cluster_version_compare(p->version, self->cluster.versions.lowest) < 0)
+            self->cluster.versions.lowest = p->version;
+    }
+}
+
+/* The log of a cluster with an older version may hold a newer one from before a downgrade. A new
+ * member of etcd would end at that entry, so it gets the state instead. */
+static void shield_new_members(struct replica *self)
+{
+    const struct cluster_version ours = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
+    struct cluster_version version = state_members(self->state)->version;
+    bool is_older = version.major && cluster_version_compare(version, ours) < 0;
+    raft_withhold_first_entry(self->raft, is_older && self->settings.release_log);
 }
 
 /* The leader moves the cluster version to the lowest of all members', never above its bound. It
@@ -320,21 +357,14 @@ static struct cluster_version version_wanted(const struct replica *self,
 static void move_version(struct replica *self)
 {
     if (!self->leading || raft_role(self->raft) != RAFT_LEADER ||
-        !raft_committed_in_term(self->raft) || self->now_ms < self->cluster.version_check_ms)
+        self->applied_term != raft_term(self->raft) || self->now_ms < self->cluster.version_check_ms)
         return;
-    struct cluster_version heard[MEMBERS_MAX];
-    size_t n = versions_heard(self, heard);
-    struct cluster_version lowest = self->settings.version_max;
-    for (size_t i = 0; i < n; i++) {
-        if (heard[i].major == 0)
-            return; /* asked again at the next tick */
-        if (cluster_version_compare(heard[i], lowest) < 0)
-            lowest = heard[i];
-    }
+    if (self->cluster.versions.lowest.major == 0)
+        return;
+    struct cluster_version wanted = version_wanted(self, self->cluster.versions.lowest);
+    if (wanted.major == 0)
+        return;
     self->cluster.version_check_ms = self->now_ms + VERSION_PERIOD_MS;
-    struct cluster_version wanted = version_wanted(self, lowest);
-    if (n == 0 || wanted.major == 0)
-        return;
     enum request_form form = own_form(self);
     struct arena arena;
     arena_init(&arena, 1024);
@@ -501,6 +531,8 @@ void cluster_tick(struct replica *self)
 {
     watch_disk(self);
     publish_attributes(self);
+    survey_versions(self);
+    shield_new_members(self);
     move_version(self);
     watch_room(self);
 }

@@ -8,6 +8,7 @@ struct replica_peer {
     uint64_t id;
     uint64_t active_since_ms; /* 0: not connected */
     struct cluster_version version;
+    bool version_is_fresh; /* told since the last lost connection and the last downgrade */
 };
 
 struct cluster {
@@ -16,6 +17,8 @@ struct cluster {
     bool first_election_hastened;
     uint64_t publish_retry_ms;
     uint64_t version_check_ms;
+    struct replica_versions versions; /* as of the last tick */
+    bool was_downgrading;
 
     /* Trouble with disks. */
     uint64_t alarm_retry_ms;

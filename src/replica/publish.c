@@ -38,6 +38,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .applied_index = self->published.index,
         .applied_term = self->published.term,
         .version = members->version,
+        .versions = self->cluster.versions,
         .storage_version = storage_version(members->version),
         .size_bytes = self->flush.size_bytes,
         .size_in_use_bytes = self->flush.size_in_use_bytes,
@@ -77,6 +78,8 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->leaderless_since_ms == b->leaderless_since_ms && a->is_removed == b->is_removed &&
            a->disk_stalled == b->disk_stalled && a->disk_full == b->disk_full &&
            /* what seldom changes and then alone: otherwise nobody would hear of it */
+           a->versions.unreached_id == b->versions.unreached_id &&
+           cluster_version_compare(a->versions.lowest, b->versions.lowest) == 0 &&
            a->reads_failed == b->reads_failed && a->reads_slow == b->reads_slow &&
            a->proposals_failed == b->proposals_failed && a->heartbeats_late == b->heartbeats_late;
 }

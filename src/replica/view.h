@@ -10,6 +10,12 @@
 struct mvcc_view;
 struct tree_node;
 
+/* What this member knows of the versions that the members run. */
+struct replica_versions {
+    uint64_t unreached_id;         /* a member that is not connected; 0: all are */
+    struct cluster_version lowest; /* major 0: some member has not told its version afresh */
+};
+
 struct replica_view {
     struct epoch_item retired;
     const struct mvcc_view *mvcc;
@@ -26,6 +32,7 @@ struct replica_view {
     uint64_t applied_term;          /* of the entry there */
     struct cluster_version version; /* of the cluster */
     struct cluster_version storage_version;
+    struct replica_versions versions;
     int64_t size_bytes; /* dbSize, never 0 */
     int64_t size_in_use_bytes;
     int64_t unwritten_bytes;      /* changes that neither of them counts yet */

@@ -106,7 +106,7 @@ static uint64_t term_of(const struct import *self, const struct snapshot_facts *
                         uint64_t index)
 {
     uint64_t term = facts->term;
-    if (term)
+    if (term && facts->version.len) /* etcd 3.4 leaves a term that it finds as it is */
         return term;
     if (err_ok(storage_log_term(self->log, index, &term)))
         return term;

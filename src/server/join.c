@@ -180,9 +180,8 @@ static uint64_t patient_ms(const struct join *self, uint64_t timeout_ms)
 
 /* ── Does our version fit? ──────────────────────────────────────────────────────────────────── */
 
-/* While the cluster goes down a minor version, only who is of the version above may come back to
- * it; else whoever is not below the cluster's. Where that is not decided yet, all members must be
- * heard of first, us included: whoever asks is let in. */
+/* We may join a cluster whose version is not above ours, or is on its way down to ours. A cluster
+ * whose version is not decided yet lets every member in, because it must hear of all of them. */
 static err check_version(const struct join *self, const struct membership *members, uint64_t own_id)
 {
     struct cluster_version low = {3, 0}, high = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
@@ -198,7 +197,7 @@ static err check_version(const struct join *self, const struct membership *membe
             continue;
         asked = true;
         if (answer.result.downgrading)
-            low = high = (struct cluster_version){3, 8};
+            high.minor++;
     }
     for (size_t i = 0; i < members->count; i++) {
         struct answer answer;
