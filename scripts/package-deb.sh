@@ -26,8 +26,10 @@ mkdir -p "$work/debian"
 depends=$(cd "$work" && dpkg-shlibdeps -O --ignore-missing-info tree/usr/bin/* 2>/dev/null |
     sed 's/^shlibs:Depends=//')
 
+flags=$(sed -n 's/^#\?ETCD\(_[A-Z0-9_]*\)=.*/-\1/p' "$tree/etc/etcd/etcd.conf" | tr 'A-Z_\n' 'a-z\- ')
 script() { # name, folder
-    sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' "packaging/deb/$1" >"$2/$1"
+    sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' -e "s/#FLAGS#/$flags--config-file/" \
+        "packaging/deb/$1" >"$2/$1"
     chmod 755 "$2/$1"
 }
 mkdir -p "$tree/DEBIAN" "$tree/usr/share/coracle"

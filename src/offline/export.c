@@ -12,6 +12,7 @@
 #include "state/request.h"
 #include "state/snapshot.h"
 #include "state/v2_tree.h"
+#include "v2/move.h"
 #include "wal/raft_codec.h"
 #include "wal/snap_file.h"
 
@@ -122,6 +123,11 @@ static err prepare_state(struct exporting *self)
     TRY(lower_version(self));
     (void)state_publish(state);
     state_retire(state);
+    struct cluster_version version = state_members(state)->version;
+    bool copied = false;
+    if (version.major && v2_tree_is_served(version))
+        TRY(v2_move_back(state_store(state), &copied));
+    self->differs |= copied;
     return OK;
 }
 

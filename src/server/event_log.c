@@ -103,7 +103,8 @@ void event_log_start(const struct config *config, struct boot *boot)
          LOG_STR("listen-client-urls", url_list_join(&boot->arena, &config->listen_client_urls)));
 }
 
-void event_log_if_alone(const struct config *config, size_t member_count)
+/* The member was first started before its cluster was configured. */
+static void warn_if_alone(const struct config *config, size_t member_count)
 {
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 1024);
@@ -302,6 +303,7 @@ void member_watch_view(struct member_watch *self, const struct replica_view *vie
     }
     if (!self->ready && replica_view_is_ready(view, now_ms)) {
         self->ready = true;
+        warn_if_alone(self->config, view->members->count);
         LOGI("ready to serve client requests");
         const struct url_list *http = &self->config->listen_client_http_urls;
         log_serving(&self->config->listen_client_urls, http->count ? "grpc" : "grpc+http");

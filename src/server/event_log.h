@@ -38,5 +38,3 @@ struct member_watch {
 void member_watch_init(struct member_watch *self, const struct config *config, uint64_t member_id,
                        uint64_t cluster_id);
 void member_watch_view(struct member_watch *self, const struct replica_view *view, uint64_t now_ms);
-/* Warns if the member was first started before its cluster was configured. */
-void event_log_if_alone(const struct config *config, size_t member_count);

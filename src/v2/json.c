@@ -1,6 +1,7 @@
 /* What the v2 API says: nodes, events, errors, and the heads of its answers. */
 #include "v2/v2_internal.h"
 
+#include "base/time_text.h"
 #include "state/ids.h"
 #include "wire/json.h"
 #include "wire/splice.h"
@@ -99,19 +100,11 @@ err v2_event_decode(struct bytes stored, int64_t revision, struct v2_event *ret_
 
 /* ── JSON ───────────────────────────────────────────────────────────────────────────────────── */
 
-/* As Go's RFC3339Nano: no zeros at the end of the fraction. */
 static err put_time(struct buf *out, int64_t ns)
 {
-    time_t seconds = (time_t)(ns / NS_PER_S);
-    struct tm parts;
-    char text[40], fraction[12];
-    if (!gmtime_r(&seconds, &parts) ||
-        strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &parts) == 0)
-        return ERR_LIMIT;
-    int len = snprintf(fraction, sizeof(fraction), ".%09d", (int)(ns % NS_PER_S));
-    while (len > 1 && fraction[len - 1] == '0')
-        len--;
-    return buf_printf(out, "\"%s%.*sZ\"", text, len == 1 ? 0 : len, fraction);
+    char text[TIME_TEXT_BYTES];
+    (void)time_text_format((uint64_t)ns, text);
+    return buf_printf(out, "\"%s\"", text);
 }
 
 err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,

@@ -3,88 +3,11 @@
 #include "base/check.h"
 #include "etcdserverpb.pb-c.h"
 #include "mvcc/range.h"
-#include "wire/encode.h"
+#include "v2/move.h"
+#include "v2/txn.h"
 
 /* Keys that are looked at to see whether a directory is empty, dead ones included. */
 #define EMPTY_BUDGET 4096
-
-/* ── A transaction in the making ────────────────────────────────────────────────────────────── */
-
-/* A compare for each part, one for the last change, one for what lies below; a put for each part
- * that is missing, for the node and for the event, two deletions. */
-#define COMPARES_MAX (V2_PARTS_MAX + 2)
-#define OPS_MAX      (V2_PARTS_MAX + 4)
-
-struct txn {
-    struct arena *arena;
-    Etcdserverpb__TxnRequest request;
-    Etcdserverpb__Compare *compares[COMPARES_MAX];
-    Etcdserverpb__RequestOp *ops[OPS_MAX];
-};
-
-static struct txn *txn_new(struct arena *arena)
-{
-    struct txn *self = ARENA_NEW(arena, struct txn);
-    self->arena = arena;
-    self->request = (Etcdserverpb__TxnRequest)ETCDSERVERPB__TXN_REQUEST__INIT;
-    self->request.compare = self->compares;
-    self->request.success = self->ops;
-    return self;
-}
-
-static ProtobufCBinaryData pb_bytes(struct bytes what)
-{
-    return (ProtobufCBinaryData){what.len, (uint8_t *)what.data};
-}
-
-/* Of one key, or with an end of all keys in the range. */
-static void txn_compare_mod(struct txn *self, struct bytes key, struct bytes end,
-                            Etcdserverpb__Compare__CompareResult result, int64_t revision)
-{
-    CHECK(self->request.n_compare < COMPARES_MAX);
-    Etcdserverpb__Compare *compare = ARENA_NEW(self->arena, Etcdserverpb__Compare);
-    *compare = (Etcdserverpb__Compare)ETCDSERVERPB__COMPARE__INIT;
-    compare->result = result;
-    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    compare->key = pb_bytes(key);
-    compare->range_end = pb_bytes(end);
-    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    compare->mod_revision = revision;
-    self->compares[self->request.n_compare++] = compare;
-}
-
-static Etcdserverpb__RequestOp *txn_op(struct txn *self)
-{
-    CHECK(self->request.n_success < OPS_MAX);
-    Etcdserverpb__RequestOp *op = ARENA_NEW(self->arena, Etcdserverpb__RequestOp);
-    *op = (Etcdserverpb__RequestOp)ETCDSERVERPB__REQUEST_OP__INIT;
-    self->ops[self->request.n_success++] = op;
-    return op;
-}
-
-static void txn_put(struct txn *self, struct bytes key, struct bytes value, int64_t lease)
-{
-    Etcdserverpb__RequestOp *op = txn_op(self);
-    Etcdserverpb__PutRequest *put = ARENA_NEW(self->arena, Etcdserverpb__PutRequest);
-    *put = (Etcdserverpb__PutRequest)ETCDSERVERPB__PUT_REQUEST__INIT;
-    put->key = pb_bytes(key);
-    put->value = pb_bytes(value);
-    put->lease = lease;
-    op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    op->request_put = put;
-}
-
-static void txn_delete(struct txn *self, struct bytes key, struct bytes end)
-{
-    Etcdserverpb__RequestOp *op = txn_op(self);
-    Etcdserverpb__DeleteRangeRequest *del =
-        ARENA_NEW(self->arena, Etcdserverpb__DeleteRangeRequest);
-    *del = (Etcdserverpb__DeleteRangeRequest)ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    del->key = pb_bytes(key);
-    del->range_end = pb_bytes(end);
-    op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    op->request_delete_range = del;
-}
 
 /* ── What is asked ──────────────────────────────────────────────────────────────────────────── */
 
@@ -96,7 +19,7 @@ struct planner {
     struct v2_plan *plan;
     struct v2_place *place;
     struct bytes path; /* of the node; in order: with its name */
-    struct txn *txn;
+    struct v2_txn *txn;
 };
 
 enum v2_action v2_action_of(struct bytes method, const struct v2_params *params)
@@ -241,9 +164,9 @@ static err judge_delete(struct planner *self, bool *ret_fine)
 static void compare_parts(struct planner *self)
 {
     for (unsigned i = 0; i < self->place->count; i++)
-        txn_compare_mod(self->txn, self->place->parts[i].key, BYTES_NONE,
-                        ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL,
-                        self->place->parts[i].modified);
+        v2_txn_compare_mod(self->txn, self->place->parts[i].key, BYTES_NONE,
+                           ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL,
+                           self->place->parts[i].modified);
 }
 
 /* The first operation: deletions behind it, in the same revision, are its own to a watcher, and
@@ -254,12 +177,12 @@ static void put_event(struct planner *self)
     compare_parts(self);
     if (self->input->full) /* no put would get through */
         return;
-    txn_put(self->txn, log, v2_event_encode(self->arena, &self->plan->event), 0);
+    v2_txn_put(self->txn, log, v2_event_encode(self->arena, &self->plan->event), 0);
 }
 
 static void txn_seal(struct planner *self, enum v2_step step)
 {
-    self->plan->txn = wire_encode_arena(&self->txn->request.base, self->arena);
+    self->plan->txn = v2_txn_encode(self->txn);
     self->plan->step = step;
 }
 
@@ -278,7 +201,7 @@ static err plan_clean(struct planner *self, bool *ret_needed)
     /* Nobody is told: to the API they have not been there since the directory went. */
     self->plan->event = (struct v2_event){.action = V2_DELETE, .path = self->path, .refresh = true};
     put_event(self);
-    txn_delete(self->txn, with_byte(self->arena, key, '\0'), v2_key_end(self->arena, key));
+    v2_txn_delete(self->txn, with_byte(self->arena, key, '\0'), v2_key_end(self->arena, key));
     txn_seal(self, V2_STEP_CLEAN);
     *ret_needed = true;
     return OK;
@@ -327,9 +250,9 @@ static err plan_put(struct planner *self)
     put_event(self);
     const struct v2_node parent = {.dir = true, .own_created = true};
     for (unsigned i = self->place->present; i + 1 < self->place->count; i++)
-        txn_put(self->txn, self->place->parts[i].key, v2_node_encode(self->arena, &parent), 0);
-    txn_put(self->txn, self->place->parts[self->place->count - 1].key,
-            v2_node_encode(self->arena, &node), self->params->has_ttl ? self->input->lease : 0);
+        v2_txn_put(self->txn, self->place->parts[i].key, v2_node_encode(self->arena, &parent), 0);
+    v2_txn_put(self->txn, self->place->parts[self->place->count - 1].key,
+               v2_node_encode(self->arena, &node), self->params->has_ttl ? self->input->lease : 0);
     txn_seal(self, V2_STEP_WRITE);
     return OK;
 }
@@ -349,13 +272,13 @@ static err plan_delete(struct planner *self)
                           .has_before = true};
     put_event(self);
     struct bytes key = self->place->parts[self->place->count - 1].key;
-    txn_delete(self->txn, key, BYTES_NONE);
+    v2_txn_delete(self->txn, key, BYTES_NONE);
     if (old->dir) {
         struct bytes from = with_byte(self->arena, key, '\0'), end = v2_key_end(self->arena, key);
         if (!self->params->recursive)
-            txn_compare_mod(self->txn, from, end, ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS,
-                            self->view->revision + 1);
-        txn_delete(self->txn, from, end);
+            v2_txn_compare_mod(self->txn, from, end, ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS,
+                               self->view->revision + 1);
+        v2_txn_delete(self->txn, from, end);
     }
     txn_seal(self, V2_STEP_WRITE);
     return OK;
@@ -370,23 +293,24 @@ static struct bytes path_in_order(struct planner *self)
     bool found;
     if (mvcc_view_find(self->view, log, self->view->seq, &state, &found, NULL).code || !found)
         state.main = 0;
-    txn_compare_mod(self->txn, log, BYTES_NONE, ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL,
-                    state.main);
+    v2_txn_compare_mod(self->txn, log, BYTES_NONE, ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL,
+                       state.main);
     struct bytes dir = self->params->path;
-    return bytes_str(arena_printf(self->arena, "%.*s/%020lld", dir.len > 1 ? (int)dir.len : 0,
-                                  (const char *)dir.data, (long long)self->view->revision + 1));
+    return bytes_str(arena_printf(self->arena, "%.*s/%020llu", dir.len > 1 ? (int)dir.len : 0,
+                                  (const char *)dir.data,
+                                  (unsigned long long)v2_move_last_name(self->view) + 1));
 }
 
 struct bytes v2_plan_leftovers(struct arena *arena, struct bytes dir, bool full)
 {
-    struct txn *txn = txn_new(arena);
+    struct v2_txn *txn = v2_txn_new(arena);
     struct v2_event event = {.action = V2_DELETE, .refresh = true};
     CHECK(v2_path_of(arena, dir, &event.path));
-    txn_compare_mod(txn, dir, BYTES_NONE, ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL, 0);
+    v2_txn_compare_mod(txn, dir, BYTES_NONE, ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL, 0);
     if (!full)
-        txn_put(txn, v2_key(arena, BYTES_LIT("/")), v2_event_encode(arena, &event), 0);
-    txn_delete(txn, with_byte(arena, dir, '\0'), v2_key_end(arena, dir));
-    return wire_encode_arena(&txn->request.base, arena);
+        v2_txn_put(txn, v2_key(arena, BYTES_LIT("/")), v2_event_encode(arena, &event), 0);
+    v2_txn_delete(txn, with_byte(arena, dir, '\0'), v2_key_end(arena, dir));
+    return v2_txn_encode(txn);
 }
 
 err v2_plan(const struct mvcc_view *view, struct arena *arena, const struct v2_plan_input *input,
@@ -398,7 +322,7 @@ err v2_plan(const struct mvcc_view *view, struct arena *arena, const struct v2_p
                            .params = input->params,
                            .plan = ret_plan,
                            .path = input->params->path,
-                           .txn = txn_new(arena)};
+                           .txn = v2_txn_new(arena)};
     self.place = ARENA_NEW(arena, struct v2_place);
     if (input->in_order)
         self.path = path_in_order(&self);

@@ -5,16 +5,19 @@
 #include "etcdserverpb.pb-c.h"
 #include "mvcc/range.h"
 #include "state/request.h"
+#include "v2/move.h"
 #include "v2/plan.h"
 #include "wire/encode.h"
 
 #include <stdlib.h>
 
 /* Fields of InternalRaftRequest. */
-enum { FIELD_TXN = 6, FIELD_COMPACTION = 7, FIELD_LEASE_REVOKE = 9 };
+enum { FIELD_TXN = 6, FIELD_COMPACTION = 7, FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 
 /* A look is short, as each node that it ends takes the core some microseconds. */
 #define LOOK_MS       100
+#define MOVE_LOOK_MS  5
+#define MOVE_RETRY_MS 1000
 #define LOOK_KEYS     200
 #define KEPT_CHANGES  1000
 #define QUOTA_DEFAULT (INT64_C(2) << 30)
@@ -38,6 +41,8 @@ struct v2_upkeep {
     bool walks;
     struct buf dir; /* whose nodes it is among */
     bool dir_is_gone;
+    int64_t move_progress;
+    uint64_t move_retry_ms;
     struct arena kept, arena; /* arena: of a look */
 };
 
@@ -179,6 +184,30 @@ static void end_walk(struct v2_upkeep *self)
     self->walks = false;
 }
 
+/* True while nodes of etcd's v2 store are being moved. The leader proposes each step. If nothing
+ * happens for a while any member does, because the leader may not run the v2 API. */
+static bool move_on(struct v2_upkeep *self, const struct replica_view *view)
+{
+    struct io_loop *loop = self->front->config.loop;
+    int64_t progress;
+    if (!v2_move_is_due(view, &progress))
+        return false;
+    uint64_t now_ms = io_loop_now_ms(loop);
+    io_loop_timer_after(loop, &self->timer, MOVE_LOOK_MS);
+    if (progress != self->move_progress)
+        self->move_retry_ms = view->leader_id == view->member_id ? now_ms : now_ms + MOVE_RETRY_MS;
+    self->move_progress = progress;
+    if (now_ms < self->move_retry_ms || !view->leader_id)
+        return true;
+    self->move_retry_ms = now_ms + MOVE_RETRY_MS;
+    const struct v2_move_step *step =
+        v2_move_plan(view->mvcc, (int64_t)clock_wall_ns(), &self->arena);
+    for (size_t i = 0; i < step->grant_count; i++)
+        propose(self, FIELD_LEASE_GRANT, step->grants[i]);
+    propose(self, FIELD_TXN, step->txn);
+    return true;
+}
+
 static void look(void *ctx)
 {
     struct v2_upkeep *self = ctx;
@@ -193,7 +222,7 @@ static void look(void *ctx)
         self->led_from = view->mvcc->revision;
     arena_reset(&self->arena);
     buf_clear(&self->dir);
-    if (!self->led_from || walk(self, view->mvcc).code)
+    if (move_on(self, view) || !self->led_from || walk(self, view->mvcc).code)
         end_walk(self);
     front_guard_leave(front);
 }

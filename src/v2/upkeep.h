@@ -6,6 +6,8 @@
  *  2. Times to live hold over a new leader. A leader gives each lease its whole time again; nodes
  *     from before it led go when their own time is up.
  *  3. What an expired directory leaves is removed. Its nodes have no lease of their own.
+ *  4. Nodes of etcd's v2 store are moved in (move.h). Meanwhile 2 and 3 rest, because nodes arrive
+ *     before their directory.
  *
  * 2 and 3 are a slow walk over all nodes, on the leader alone.
  *

@@ -347,6 +347,14 @@ static void a_store_without_a_log(void **state)
     world_end(&w);
 }
 
+static void put_file(struct world *w, const char *path, struct bytes contents)
+{
+    int made;
+    assert_ok(io_open(&w->fs, IO_CWD, path, IO_WRITE | IO_CREATE, 0600, &made));
+    assert_ok(io_write_bytes(&w->fs, made, contents, 0));
+    io_close(&w->fs, made);
+}
+
 static void a_frame_beyond_the_log(void **state)
 {
     struct world w;
@@ -355,19 +363,23 @@ static void a_frame_beyond_the_log(void **state)
     put_store(&w, INDEX, TERM, "");
     assert_refused(&w, WAL_REFUSAL_LOG_LOST_ENTRIES);
     world_end(&w);
-    /* Another etcd's may be: it applies before its log has it. */
+    /* A store that was taken over may be: etcd applies an entry before its log has it. */
+    world_begin(&w);
+    put_log(&w, 100, TERM, 100);
+    put_store(&w, FILE_INDEX, TERM, "");
+    put_file(&w, PARENT "/00000000000000a2/imported", BYTES_LIT("00000000000000a2\n"));
+    assert_starts(&w, 100, FILE_INDEX);
+    assert_false(import_is_frame(&w.fs, PARENT, FILE_INDEX, FILE_INDEX + 1));
+    world_end(&w);
+    /* But the members of etcd 3.4 are known only from its log. */
+    const char *reason;
     world_begin(&w);
     put_log(&w, 100, TERM, 100);
     assert_ok(io_mkdir(&w.fs, IO_CWD, "/data/member/snap", 0700));
-    int db;
-    assert_ok(io_open(&w.fs, IO_CWD, "/data/member/snap/db", IO_WRITE | IO_CREATE, 0600, &db));
-    assert_ok(io_write_bytes(&w.fs, db, bytes_skip(buf_bytes(&file), 1), 0));
-    io_close(&w.fs, db);
-    assert_starts(&w, 100, FILE_INDEX);
-    ASSERT_STORES(&w, "00000000000000a2");
-    assert_starts(&w, 100, FILE_INDEX);
-    assert_true(import_is_frame(&w.fs, PARENT, FILE_INDEX, FILE_INDEX));
-    assert_false(import_is_frame(&w.fs, PARENT, FILE_INDEX, FILE_INDEX + 1));
+    put_file(&w, "/data/member/snap/db", bytes_skip(buf_bytes(&file), 1));
+    assert_false(err_ok(boot_up(&w, &reason)));
+    assert_non_null(strstr(reason, "start that etcd once more"));
+    boot_down(&w);
     world_end(&w);
 }
 

@@ -1,0 +1,231 @@
+#include "v2/move.h"
+
+#include "base/crc.h"
+#include "mvcc/range.h"
+#include "state/v2_tree.h"
+#include "v2/txn.h"
+#include "wire/encode.h"
+
+#include <limits.h>
+
+#define STEP_BYTES ((size_t)256 << 10)
+#define NS_PER_S   INT64_C(1000000000)
+#define CLIENTS    BYTES_LIT(V2_TREE_CLIENTS)
+#define EXPORTED   BYTES_LIT(V2_TREE_EXPORTED)
+#define EQUAL      ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL
+#define GREATER    ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER
+
+_Static_assert(V2_MOVE_NODES_MAX < V2_TXN_ITEMS_MAX,
+               "a step also compares and puts the move's key");
+
+/* ── Where the move stands ──────────────────────────────────────────────────────────────────── */
+
+static bool store_is_stale(const struct mvcc_view *view)
+{
+    struct v2_tree_node node;
+    return v2_tree_find(view, EXPORTED, &node);
+}
+
+static bool is_pending(const struct mvcc_view *view)
+{
+    return v2_tree_has_children(view, CLIENTS) || store_is_stale(view);
+}
+
+static bool is_locked(const struct mvcc_view *view)
+{
+    struct v2_tree_node node;
+    return v2_tree_find(view, BYTES_LIT("/2/enabled"), &node) &&
+           bytes_equal(node.value, BYTES_LIT("true"));
+}
+
+const char *v2_move_obstacle(const struct replica_view *view)
+{
+    if (is_locked(view->mvcc))
+        return "etcd's v2 store has authentication enabled, and this member cannot check its "
+               "users; disable it on a member of etcd";
+    if (!is_pending(view->mvcc))
+        return NULL;
+    return v2_tree_is_served(view->version)
+               ? "members of etcd serve the v2 keys until the cluster version is 3.6 or later"
+               : "the v2 keys of etcd are being taken over; try again";
+}
+
+/* All zeros if the key is missing. */
+static struct mvcc_state state_of(const struct mvcc_view *view, struct bytes key)
+{
+    struct mvcc_state state;
+    bool found;
+    return err_ok(mvcc_view_find(view, key, view->seq, &state, &found, NULL)) && found
+               ? state
+               : (struct mvcc_state){0};
+}
+
+bool v2_move_is_due(const struct replica_view *view, int64_t *ret_progress)
+{
+    if (v2_tree_is_served(view->version) || !is_pending(view->mvcc) || is_locked(view->mvcc))
+        return false;
+    *ret_progress = state_of(view->mvcc, V2_TREE_MOVE_KEY).main;
+    return true;
+}
+
+/* The move's key holds the tree's index, which may be far above the store's revision. */
+uint64_t v2_move_last_name(const struct mvcc_view *view)
+{
+    struct mvcc_state state = state_of(view, V2_TREE_MOVE_KEY);
+    struct mvcc_record record;
+    struct mvcc_kv kv;
+    bool has_moved = state.main && err_ok(mvcc_view_read(view, state.seq, &record, NULL)) &&
+                     err_ok(mvcc_kv_decode(record.blob, &kv)) && kv.value.len == 8;
+    return (uint64_t)view->revision + (has_moved ? bytes_get_be64(kv.value.data) : 0);
+}
+
+/* ── From the tree into the store ───────────────────────────────────────────────────────────── */
+
+struct mover {
+    const struct mvcc_view *view;
+    struct arena *arena;
+    int64_t now_ns;
+    struct v2_txn *txn;
+    struct v2_move_step *step;
+};
+
+static struct bytes joined(struct arena *arena, struct bytes head, struct bytes tail)
+{
+    uint8_t *both = arena_alloc_bytes(arena, head.len + tail.len);
+    memcpy(both, head.data, head.len);
+    memcpy(both + head.len, tail.data, tail.len);
+    return bytes_of(both, head.len + tail.len);
+}
+
+/* By a compare that always holds. */
+static void take_out_of_tree(struct mover *self, struct bytes path)
+{
+    v2_txn_compare_mod(self->txn, joined(self->arena, V2_TREE_MOVE_KEY, path), BYTES_NONE, GREATER,
+                       -1);
+}
+
+/* The id follows from the node, so that a step which is proposed twice grants one lease. */
+static int64_t grant(struct mover *self, const struct v2_tree_node *node)
+{
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    request.id = (node->expiration_ns ^ ((int64_t)crc32c(0, node->path) << 31)) | 1;
+    request.ttl = (node->expiration_ns - self->now_ns) / NS_PER_S + 1;
+    self->step->grants[self->step->grant_count++] = wire_encode_arena(&request.base, self->arena);
+    return request.id;
+}
+
+/* A node that a client has already written through our API is left as it is. */
+static void move_node(struct mover *self, const struct v2_tree_node *from)
+{
+    struct bytes key = v2_key(self->arena, bytes_skip(from->path, CLIENTS.len));
+    take_out_of_tree(self, from->path);
+    if ((from->expiration_ns && from->expiration_ns <= self->now_ns) ||
+        state_of(self->view, key).main)
+        return;
+    const struct v2_node node = {.dir = from->dir,
+                                 .own_created = true,
+                                 .expiration_ns = from->expiration_ns,
+                                 .value = from->value};
+    v2_txn_put(self->txn, key, v2_node_encode(self->arena, &node),
+               from->expiration_ns ? grant(self, from) : 0);
+}
+
+static void move_leaves(struct mover *self)
+{
+    AUTO(buf_done) struct buf at = {0};
+    struct v2_tree_node node;
+    size_t count = 0, bytes = 0;
+    while (count < V2_MOVE_NODES_MAX && bytes < STEP_BYTES &&
+           v2_tree_next(self->view, CLIENTS, &at, &node)) {
+        if (v2_tree_has_children(self->view, node.path))
+            continue;
+        move_node(self, &node);
+        count++;
+        bytes += node.path.len + node.value.len;
+    }
+}
+
+const struct v2_move_step *v2_move_plan(const struct mvcc_view *view, int64_t now_ns,
+                                        struct arena *arena)
+{
+    struct mover self = {view, arena, now_ns, v2_txn_new(arena),
+                         ARENA_NEW(arena, struct v2_move_step)};
+    uint8_t index[8];
+    bytes_put_be64(index, v2_tree_index(view));
+    v2_txn_compare_mod(self.txn, V2_TREE_MOVE_KEY, BYTES_NONE, EQUAL,
+                       state_of(view, V2_TREE_MOVE_KEY).main);
+    v2_txn_put(self.txn, V2_TREE_MOVE_KEY, bytes_of(index, sizeof(index)), 0);
+    if (store_is_stale(view)) {
+        struct bytes root = v2_key(arena, BYTES_LIT("/"));
+        take_out_of_tree(&self, EXPORTED);
+        v2_txn_delete(self.txn, root, v2_key_end(arena, root));
+    } else {
+        move_leaves(&self);
+    }
+    self.step->txn = v2_txn_encode(self.txn);
+    return self.step;
+}
+
+/* ── From the store into the tree ───────────────────────────────────────────────────────────── */
+
+/* False if the tree has the node already, or if its directory has expired. */
+static bool has_place(struct mvcc_store *store, struct bytes path)
+{
+    struct mvcc_view now;
+    struct v2_tree_node node;
+    mvcc_store_peek(store, &now);
+    const uint8_t *slash = memrchr(path.data, '/', path.len);
+    struct bytes parent = bytes_of(path.data, (size_t)(slash - path.data));
+    return parent.len + 1 < path.len && !v2_tree_find(&now, path, &node) &&
+           (bytes_equal(parent, CLIENTS) || (v2_tree_find(&now, parent, &node) && node.dir));
+}
+
+static err copy_back(struct mvcc_store *store, struct bytes key, uint64_t seq, bool *copied)
+{
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 256);
+    struct mvcc_record record;
+    struct v2_node node;
+    struct bytes path;
+    TRY(mvcc_view_read(mvcc_store_view(store), seq, &record, NULL));
+    if (!v2_path_of(&arena, key, &path) || v2_node_of_kv(record.blob, &node).code)
+        return OK; /* no node */
+    const struct v2_tree_node copy = {.path = joined(&arena, CLIENTS, path),
+                                      .value = node.value,
+                                      .created = (uint64_t)v2_node_created(&node),
+                                      .modified = (uint64_t)node.modified,
+                                      .expiration_ns = node.expiration_ns,
+                                      .dir = node.dir};
+    if (has_place(store, copy.path)) {
+        v2_tree_put(store, &copy);
+        *copied = true;
+    }
+    return OK;
+}
+
+err v2_move_back(struct mvcc_store *store, bool *ret_copied)
+{
+    const struct mvcc_view *view = mvcc_store_view(store);
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 64);
+    struct bytes root = v2_key(&arena, BYTES_LIT("/"));
+    const struct mvcc_range_options options = {.span = mvcc_span_of(root, v2_key_end(&arena, root)),
+                                               .skip_count = true};
+    AUTO(mvcc_range_done) struct mvcc_range range;
+    mvcc_range_init(&range, &options, view->seq);
+    bool copied = false;
+    enum mvcc_range_step step = store_is_stale(view) ? MVCC_RANGE_END : MVCC_RANGE_ITEM;
+    while (step != MVCC_RANGE_END) {
+        unsigned budget = UINT_MAX;
+        TRY(mvcc_range_run(&range, view, &budget, &step));
+        if (step == MVCC_RANGE_ITEM)
+            TRY(copy_back(store, mvcc_range_key(&range), range.item.seq, &copied));
+    }
+    if (copied) {
+        uint64_t ours = v2_move_last_name(view), theirs = v2_tree_index(view);
+        v2_tree_put(store, &(struct v2_tree_node){.path = EXPORTED});
+        v2_tree_set_index(store, ours > theirs ? ours : theirs);
+    }
+    *ret_copied = copied;
+    return OK;
+}
