@@ -1,19 +1,22 @@
 #!/bin/sh
 # Makes a tarball of static programs that run on any Linux of the machine's kind, whatever
 # libraries it has: dist/etcd-vVERSION-linux-ARCH.tar.gz
-#   scripts/package-tarball.sh [DEST]
+#   scripts/package-tarball.sh [DEST [BUILD]]     BUILD: programs that are built already
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
 dest=${1:-dist}
-build=build-static
-scripts/deps.sh --static
-[ -f $build/build.ninja ] ||
-    meson setup $build -Dstatic=true -Dtests=false --buildtype=release -Db_pie=true
-ninja -C $build
+build=${2:-}
+if [ -z "$build" ]; then
+    build=build-static
+    scripts/deps.sh --static
+    [ -f $build/build.ninja ] ||
+        meson setup $build -Dstatic=true -Dtests=false --buildtype=release -Db_pie=true
+    ninja -C $build
+fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-scripts/package-stage.sh $build "$work/tree"
+scripts/package-stage.sh "$build" "$work/tree"
 version=$(sed -n "s/^  version: '\(.*\)',/\1/p" meson.build)
 arch=$(uname -m)
 [ "$arch" = x86_64 ] && arch=amd64

@@ -260,7 +260,7 @@ static void answer_downgrade(struct peers *self, struct http_exchange *exchange,
      * is the target, "true" would lock out the very members that the downgrade is for. */
     const struct membership *members = self->handler.view(self->ctx)->members;
     bool enabled = members->downgrade_to.major &&
-                   cluster_version_compare(members->version, members->downgrade_to) > 0;
+                   cluster_version_compare(members->version, members->downgrade_to) != 0;
     if (err_ok(error)) {
         peer_serve_body(self, exchange, 200, "text/plain",
                         enabled ? BYTES_LIT("true") : BYTES_LIT("false"));

@@ -357,7 +357,8 @@ static void shield_new_members(struct replica *self)
 static void move_version(struct replica *self)
 {
     if (!self->leading || raft_role(self->raft) != RAFT_LEADER ||
-        self->applied_term != raft_term(self->raft) || self->now_ms < self->cluster.version_check_ms)
+        self->applied_term != raft_term(self->raft) ||
+        self->now_ms < self->cluster.version_check_ms)
         return;
     if (self->cluster.versions.lowest.major == 0)
         return;

@@ -333,8 +333,8 @@ static bool was_heard(const struct join *self, const struct joined *joined, stru
     for (size_t i = 0; i < joined->heard_count; i++)
         for (size_t j = 0; j < urls.count; j++)
             if (strcmp(joined->heard[i], urls.items[j]) == 0 ||
-                strcmp(resolved(self->arena, joined->heard[i]),
-                       resolved(self->arena, urls.items[j])) == 0)
+                strcmp(cluster_url_resolved(self->arena, joined->heard[i]),
+                       cluster_url_resolved(self->arena, urls.items[j])) == 0)
                 return true;
     return false;
 }

@@ -99,9 +99,7 @@ static void drop_moved_v2_nodes(struct state *self, const Etcdserverpb__TxnReque
         struct bytes path = bytes_skip(key, V2_TREE_MOVE_KEY.len);
         struct mvcc_view view;
         mvcc_store_peek(self->store, &view);
-        bool moves = bytes_has_prefix(path, BYTES_LIT(V2_TREE_CLIENTS "/")) ||
-                     bytes_equal(path, BYTES_LIT(V2_TREE_EXPORTED));
-        if (moves && !v2_tree_has_children(&view, path))
+        if (!v2_tree_has_children(&view, path))
             v2_tree_remove(self->store, path);
     }
 }

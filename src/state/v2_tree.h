@@ -20,6 +20,7 @@
 /* Deeper nodes are not kept; each level repeats the whole path. */
 #define V2_TREE_DEPTH_MAX 256
 #define V2_TREE_CLIENTS   "/1"
+#define V2_TREE_AUTH      "/2"
 /* If this node exists, an export made the tree from the nodes of our v2 API. Their keys stayed in
  * the store, and are stale by the time the tree comes back. */
 #define V2_TREE_EXPORTED "/exported-from-v3"

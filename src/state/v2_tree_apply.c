@@ -32,7 +32,8 @@ static bool path_read(const char *text, struct bytes *ret_path)
     if (path.len && path.data[path.len - 1] == '/')
         path.len--;
     if (!bytes_has_prefix(path, BYTES_LIT(V2_TREE_CLIENTS "/")) &&
-        !bytes_has_prefix(path, BYTES_LIT("/2/")) && !bytes_equal(path, BYTES_LIT("/2")))
+        !bytes_has_prefix(path, BYTES_LIT(V2_TREE_AUTH "/")) &&
+        !bytes_equal(path, BYTES_LIT(V2_TREE_AUTH)))
         return false;
     size_t depth = 0;
     for (size_t i = 0; i < path.len; i++)

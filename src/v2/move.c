@@ -11,9 +11,12 @@
 #define STEP_BYTES ((size_t)256 << 10)
 #define NS_PER_S   INT64_C(1000000000)
 #define CLIENTS    BYTES_LIT(V2_TREE_CLIENTS)
-#define EXPORTED   BYTES_LIT(V2_TREE_EXPORTED)
-#define EQUAL      ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL
-#define GREATER    ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER
+#define AUTH       BYTES_LIT(V2_TREE_AUTH)
+/* The file /2/X is the key AUTH_PREFIX X, and its value is the same text. */
+#define AUTH_PREFIX BYTES_LIT("\0v2/\0")
+#define EXPORTED    BYTES_LIT(V2_TREE_EXPORTED)
+#define EQUAL       ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL
+#define GREATER     ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER
 
 _Static_assert(V2_MOVE_NODES_MAX < V2_TXN_ITEMS_MAX,
                "a step also compares and puts the move's key");
@@ -28,7 +31,8 @@ static bool store_is_stale(const struct mvcc_view *view)
 
 static bool is_pending(const struct mvcc_view *view)
 {
-    return v2_tree_has_children(view, CLIENTS) || store_is_stale(view);
+    return v2_tree_has_children(view, CLIENTS) || v2_tree_has_children(view, AUTH) ||
+           store_is_stale(view);
 }
 
 static bool is_locked(const struct mvcc_view *view)
@@ -130,16 +134,25 @@ static void move_node(struct mover *self, const struct v2_tree_node *from)
                from->expiration_ns ? grant(self, from) : 0);
 }
 
-static void move_leaves(struct mover *self)
+static void move_auth_node(struct mover *self, const struct v2_tree_node *from)
+{
+    take_out_of_tree(self, from->path);
+    struct bytes key = joined(self->arena, AUTH_PREFIX, bytes_skip(from->path, AUTH.len + 1));
+    if (!from->dir && !state_of(self->view, key).main)
+        v2_txn_put(self->txn, key, from->value, 0);
+}
+
+static void move_leaves(struct mover *self, struct bytes dir,
+                        void (*move)(struct mover *, const struct v2_tree_node *))
 {
     AUTO(buf_done) struct buf at = {0};
     struct v2_tree_node node;
     size_t count = 0, bytes = 0;
     while (count < V2_MOVE_NODES_MAX && bytes < STEP_BYTES &&
-           v2_tree_next(self->view, CLIENTS, &at, &node)) {
+           v2_tree_next(self->view, dir, &at, &node)) {
         if (v2_tree_has_children(self->view, node.path))
             continue;
-        move_node(self, &node);
+        move(self, &node);
         count++;
         bytes += node.path.len + node.value.len;
     }
@@ -159,8 +172,10 @@ const struct v2_move_step *v2_move_plan(const struct mvcc_view *view, int64_t no
         struct bytes root = v2_key(arena, BYTES_LIT("/"));
         take_out_of_tree(&self, EXPORTED);
         v2_txn_delete(self.txn, root, v2_key_end(arena, root));
+    } else if (v2_tree_has_children(view, AUTH)) { /* before the nodes that it protects */
+        move_leaves(&self, AUTH, move_auth_node);
     } else {
-        move_leaves(&self);
+        move_leaves(&self, CLIENTS, move_node);
     }
     self.step->txn = v2_txn_encode(self.txn);
     return self.step;
@@ -180,17 +195,32 @@ static bool has_place(struct mvcc_store *store, struct bytes path)
            (bytes_equal(parent, CLIENTS) || (v2_tree_find(&now, parent, &node) && node.dir));
 }
 
-static err copy_back(struct mvcc_store *store, struct bytes key, uint64_t seq, bool *copied)
+static void make_auth_dirs(struct mvcc_store *store)
+{
+    static const char *const dirs[] = {V2_TREE_AUTH, V2_TREE_AUTH "/roles", V2_TREE_AUTH "/users"};
+    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++)
+        v2_tree_put(store, &(struct v2_tree_node){.path = bytes_str(dirs[i]), .dir = true});
+}
+
+static err copy_back(struct mvcc_store *store, uint64_t seq, bool *copied)
 {
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 256);
     struct mvcc_record record;
-    struct v2_node node;
-    struct bytes path;
+    struct mvcc_kv kv;
     TRY(mvcc_view_read(mvcc_store_view(store), seq, &record, NULL));
-    if (!v2_path_of(&arena, key, &path) || v2_node_of_kv(record.blob, &node).code)
+    TRY(mvcc_kv_decode(record.blob, &kv));
+    struct v2_node node = {.own_created = true, .modified = kv.mod, .value = kv.value};
+    struct bytes path;
+    if (bytes_has_prefix(kv.key, AUTH_PREFIX)) {
+        make_auth_dirs(store);
+        path = joined(&arena, BYTES_LIT(V2_TREE_AUTH "/"), bytes_skip(kv.key, AUTH_PREFIX.len));
+    } else if (v2_path_of(&arena, kv.key, &path) && err_ok(v2_node_of_kv(record.blob, &node))) {
+        path = joined(&arena, CLIENTS, path);
+    } else {
         return OK; /* no node */
-    const struct v2_tree_node copy = {.path = joined(&arena, CLIENTS, path),
+    }
+    const struct v2_tree_node copy = {.path = path,
                                       .value = node.value,
                                       .created = (uint64_t)v2_node_created(&node),
                                       .modified = (uint64_t)node.modified,
@@ -219,7 +249,7 @@ err v2_move_back(struct mvcc_store *store, bool *ret_copied)
         unsigned budget = UINT_MAX;
         TRY(mvcc_range_run(&range, view, &budget, &step));
         if (step == MVCC_RANGE_ITEM)
-            TRY(copy_back(store, mvcc_range_key(&range), range.item.seq, &copied));
+            TRY(copy_back(store, range.item.seq, &copied));
     }
     if (copied) {
         uint64_t ours = v2_move_last_name(view), theirs = v2_tree_index(view);

@@ -21,6 +21,7 @@ fuzz_targets += {'raft_step': [files('raft_step.c'), [raft_dep]]}
 fuzz_targets += {'wire_decode': [files('wire_decode.c'), [wire_test_dep]]}
 fuzz_targets += {'wire_json': [files('wire_json.c'), [wire_test_dep]]}
 fuzz_targets += {'wal_codec': [files('wal_codec.c'), [wal_dep]]}
+fuzz_targets += {'wal_snap_file': [files('wal_snap_file.c'), [wal_dep]]}
 fuzz_targets += {'wal_replay': [files('wal_replay.c'), [wal_dep]]}
 fuzz_targets += {'state_apply': [files('state_apply.c'), [state_dep]]}
 fuzz_targets += {'state_v2_store': [files('state_v2_store.c'), [state_dep]]}

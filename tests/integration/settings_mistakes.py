@@ -73,8 +73,7 @@ def refused(values, words, data):
     return error
 
 
-def works(values):
-    """Half of a cluster of two: it starts, and waits for the other."""
+def works(values, says="now serving peer/client/metrics"):
     log = tempfile.TemporaryFile("w+")
     process = subprocess.Popen([ETCD], env=environment_of(values), stdout=log, stderr=log,
                                stdin=subprocess.DEVNULL)
@@ -83,12 +82,25 @@ def works(values):
         log.seek(0)
         text = log.read()
         assert process.poll() is None, text
-        return "now serving peer/client/metrics" in text
+        return says in text
     try:
         wait_for(started, "the corrected settings work", 20)
     finally:
         process.terminate()
         process.wait(10)
+
+
+def lines_are_named(good, data):
+    """As the packaged service, to which systemd hands only the lines that it understands."""
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8") as file:
+        def check(line, words, **changed):
+            file.seek(0)
+            file.truncate()
+            print("\ufeff#ETCD_NAME=x\r\n\tETCD_WAL_DIR = x\r\n" + line, file=file, flush=True)
+            refused(dict(good, CORACLE_SERVICE_SETTINGS=file.name, **changed), [file.name + ", line 3"] + words, data)
+        for line in ("export ETCD_NAME=a", "\ufeffETCD_NAME=a", "ETCD_NAME\u00a0=a", "ETCD_NAME: a"):
+            check(line, ["ETCD_NAME", "systemd ignores"])
+        check("ETCD_NAME=a # mine", ["ETCD_NAME", "line of its own"], ETCD_NAME="a # mine")
 
 
 def main():
@@ -107,7 +119,14 @@ def main():
             for beside in BESIDE:
                 refused(dict(good, **{variable: beside % good[variable]}), [variable], data)
         print(error)
-        works(good)
+        lines_are_named(good, data)
+        good["ETCD_INITIAL_CLUSTER"] = "etcd1=http://127.0.0.1:%d, etcd2=http://127.0.0.1:%d" % (*free_ports(1), peer)
+        works(good)  # half of a cluster of two: it waits for the other
+        for listed, advertised in (("[::1]", "[0:0::1]"), ("localhost", "127.0.0.1")):
+            shutil.rmtree(os.path.dirname(data))
+            works(dict(good, ETCD_INITIAL_CLUSTER="etcd2=http://%s:%d" % (listed, peer),
+                       ETCD_INITIAL_ADVERTISE_PEER_URLS="http://%s:%d" % (advertised, peer)))
+        works(good, says="this member is a cluster of one")
     finally:
         shutil.rmtree(root, ignore_errors=True)
     print("%d mistakes refused in %.1f s" % (

@@ -71,13 +71,11 @@ test('canonical', debian_python, suite: 'interop', timeout: 900,
 test('peer-port', debian_python, suite: 'interop', timeout: 600,
   depends: [etcd_exe], args: [files('peer_port.py'), etcd_exe, meson.current_build_dir()])
 
-# Snapshots between members, and data taken over: 3.4 where Debian's is there, the others built.
-foreach t : ['snapshot_mixed', 'import_data']
-  foreach version : ['3.4', '3.5', '3.6', '3.7']
-    test(t.replace('_', '-') + '-' + version, debian_python, suite: 'interop', timeout: 900,
-      depends: [etcd_exe, bench_exe, etcdctl_exe],
-      args: [files(t + '.py'), etcd_exe, bench_exe, etcdctl_exe, meson.current_build_dir(), version])
-  endforeach
+# Snapshots between members: 3.4 where Debian's is there, the others built.
+foreach version : ['3.4', '3.5', '3.6', '3.7']
+  test('snapshot-mixed-' + version, debian_python, suite: 'interop', timeout: 900,
+    depends: [etcd_exe, bench_exe, etcdctl_exe],
+    args: [files('snapshot_mixed.py'), etcd_exe, bench_exe, etcdctl_exe, meson.current_build_dir(), version])
 endforeach
 
 test('auth-guard', debian_python, suite: 'interop', timeout: 300,
@@ -89,3 +87,5 @@ foreach kind : ['3.4', '3.5', '3.6', '3.7']
   test('rolling-' + kind, debian_python, suite: 'interop', timeout: 600,
     depends: [etcd_exe], args: [files('rolling.py'), etcd_exe, meson.current_build_dir(), kind])
 endforeach
+
+subdir('moving')

@@ -5,7 +5,7 @@
  *     snapshot INDEX TERM        (the newest valid one)
  *     entry INDEX TERM TYPE HEX-OF-DATA
  *
- * wal_tool write DIR | wal_tool write-released DIR | wal_tool dump DIR */
+ * wal_tool write DIR | wal_tool write-released DIR | wal_tool churn DIR | wal_tool dump DIR */
 #include "base/check.h"
 #include "storage/log.h"
 
@@ -13,10 +13,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ENTRIES    400u
-#define SNAPSHOT   250u
-#define RELEASED   250u
-#define DATA_BYTES 300u
+#define ENTRIES           400u
+#define SNAPSHOT          250u
+#define RELEASED          250u
+#define CHURN_ENTRIES_MAX 1000000u
+#define DATA_BYTES        300u
 
 static struct mailbox completions;
 
@@ -86,8 +87,7 @@ static void submit_snapshot(struct storage_log *log, uint64_t index, uint64_t te
     storage_log_submit(log, batch);
 }
 
-/* A life of a member: elections, an overwritten tail, a snapshot record, idle marks, restarts. */
-static void log_write(const char *dir, bool release)
+static struct storage_log_config log_create(const char *dir)
 {
     static const uint8_t metadata[] = {0x08, 0xb4, 0x24, 0x10, 0x99, 0x01};
     struct storage_log_config config = config_of(dir);
@@ -98,6 +98,38 @@ static void log_write(const char *dir, bool release)
                                               .entry_count = 1,
                                               .state = {.term = 1, .vote = 0x1234, .commit = 1}};
     must("create", storage_log_create(&config, &bootstrap));
+    return config;
+}
+
+/* Writes, cuts and releases segments until it is killed, and prints each index that is durable. */
+static void log_churn(const char *dir)
+{
+    struct storage_log_config config = log_create(dir);
+    struct storage_log *log;
+    struct storage_log_recovery recovery;
+    struct wal_fault fault;
+    must("workers", io_workers_new(2, &config.workers));
+    must("open", storage_log_open(&config, &log, &recovery, &fault));
+    must("prepare", storage_log_prepare(log));
+    for (uint64_t index = 2; index < CHURN_ENTRIES_MAX; index++) {
+        submit(log, index, 2, index - 1);
+        if (index % 100)
+            continue;
+        submit_snapshot(log, index - 10, 2);
+        steps_run(log);
+        if (index % 500 < 200)
+            storage_log_release(log, index - 10);
+        (void)printf("%" PRIu64 "\n", index);
+        (void)fflush(stdout);
+    }
+    storage_log_free(log);
+    io_workers_free(config.workers);
+}
+
+/* A life of a member: elections, an overwritten tail, a snapshot record, idle marks, restarts. */
+static void log_write(const char *dir, bool release)
+{
+    struct storage_log_config config = log_create(dir);
     uint64_t index = 1, commit = 1;
     for (unsigned life = 0; life < 4; life++) {
         struct storage_log *log;
@@ -181,6 +213,8 @@ int main(int argc, char **argv)
         log_write(argv[2], true);
     else if (argc == 3 && strcmp(argv[1], "dump") == 0)
         log_dump(argv[2]);
+    else if (argc == 3 && strcmp(argv[1], "churn") == 0)
+        log_churn(argv[2]);
     else
         return 2;
     return 0;

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static void test_streams(void **state)
 {
@@ -202,6 +203,28 @@ static void test_silence(void **state)
     pair_free(pair);
 }
 
+/* A passes on what a third member asked of it. Only requests may name another sender. */
+static void test_forwarded_read(void **state)
+{
+    const uint64_t third = 0xc3;
+    struct pair *pair = pair_up(NULL);
+    node_set_members(&pair->b, (uint64_t[]){A, B, third},
+                     (const char *[]){relay_url(pair->to_a), pair->b.url, pair->a.url}, 3, 0);
+    const struct raft_entry context = {.data = BYTES_LIT("12345678")};
+    const struct raft_message messages[] = {
+        heartbeat(third, B),
+        {.type = RAFT_MSG_READ_INDEX,
+         .from = third,
+         .to = B,
+         .entries = &context,
+         .entry_count = 1},
+    };
+    peers_send(pair->a.peers, messages, 2);
+    NET_WAIT(&net, pair->b.stepped_count > 0);
+    assert_true(messages_equal(pair->b.stepped[0], &messages[1]));
+    pair_free(pair);
+}
+
 /* A state of so many bytes, each of them its own number; and how it is given back. */
 struct sent_state {
     size_t bytes, given;
@@ -220,8 +243,10 @@ static err state_open(void *ctx, struct raft_snapshot *snapshot)
 static err state_read(void *ctx, size_t enough, struct buf *out, bool *ret_end)
 {
     struct sent_state *self = ctx;
-    if (clock_mono_ms() < self->measured_ms)
+    if (clock_mono_ms() < self->measured_ms) {
+        (void)usleep(10000); /* a slice of measuring */
         return OK;
+    }
     if (self->error.code && self->given > self->bytes / 2)
         return self->error;
     for (; out->len < enough && self->given < self->bytes; self->given++) {
@@ -278,8 +303,9 @@ static void test_snapshot(void **state)
 /* The receiver would end a transfer that is silent for as long as this state is measured. */
 static void test_snapshot_measured_for_long(void **state)
 {
-    const struct node_config impatient = {.read_timeout_ms = 1000};
-    struct pair *pair = pair_new(&impatient, &impatient);
+    const struct node_config a = {.id = A, .cluster_id = CLUSTER, .read_timeout_ms = 1000};
+    const struct node_config b = {.id = B, .cluster_id = CLUSTER, .read_timeout_ms = 1000};
+    struct pair *pair = pair_new(&a, &b);
     pair_members(pair);
     struct sent_state sent = {.bytes = 100000, .measured_ms = clock_mono_ms() + 4000};
     send_state(pair, &sent);
@@ -485,6 +511,7 @@ int main(void)
         cmocka_unit_test(test_nobody_there),
         cmocka_unit_test(test_full),
         cmocka_unit_test(test_silence),
+        cmocka_unit_test(test_forwarded_read),
         cmocka_unit_test(test_snapshot),
         cmocka_unit_test(test_snapshot_measured_for_long),
         cmocka_unit_test(test_snapshot_paused),

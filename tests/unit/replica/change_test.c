@@ -340,6 +340,13 @@ static void the_cluster_version_goes_down_and_up_again_by_the_leaders_word(void 
     world_run(&w, 5000);
     assert_int_equal(members_of(leader)->version.minor, 6);
     propose_downgrade(&w, leader, false, "");
+    /* It rises only when every member has told its version anew. */
+    for (unsigned i = 1; i < 3; i++) {
+        world_run(&w, 5000);
+        assert_int_equal(members_of(leader)->version.minor, 6);
+        replica_peer_report(leader->replica, w.nodes[(leader->at + i) % 3].id, PEER_VERSION,
+                            (struct cluster_version){3, 7}, w.now_ms);
+    }
     world_run(&w, 5000);
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(members_of(&w.nodes[i])->downgrade_to.major, 0);

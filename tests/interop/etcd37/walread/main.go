@@ -6,10 +6,13 @@
 //	entry INDEX TERM TYPE HEX-OF-DATA
 //
 // With "append" it first opens the log for writing, as a starting etcd does, and saves one entry.
+// For "resume DIR" see resume.
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 
@@ -44,7 +47,43 @@ func appendOne(logger *zap.Logger, dir string, start *walpb.Snapshot) {
 	check("Close", w.Close())
 }
 
+// openAsMember opens the log at its newest snapshot and cuts a torn end off, as a starting etcd does.
+func openAsMember(logger *zap.Logger, dir string) (*wal.WAL, *raftpb.HardState, *raftpb.Entry) {
+	snapshots, err := wal.ValidSnapshotEntries(logger, dir)
+	check("ValidSnapshotEntries", err)
+	for repaired := false; ; repaired = true {
+		w, err := wal.Open(logger, dir, snapshots[len(snapshots)-1])
+		check("Open", err)
+		_, state, entries, err := w.ReadAll()
+		if !repaired && errors.Is(err, io.ErrUnexpectedEOF) {
+			w.Close()
+			wal.Repair(logger, dir)
+			continue
+		}
+		check("ReadAll", err)
+		return w, state, entries[len(entries)-1]
+	}
+}
+
+// resume prints the last index, writes enough to begin a new segment, and starts once more.
+func resume(logger *zap.Logger, dir string) {
+	wal.SegmentSizeBytes = 32 << 10
+	w, state, last := openAsMember(logger, dir)
+	fmt.Println(last.GetIndex())
+	index := last.GetIndex() + 1
+	entry := &raftpb.Entry{Term: last.Term, Index: &index, Data: make([]byte, 256<<10)}
+	check("Save", w.Save(state, []*raftpb.Entry{entry}))
+	check("Close", w.Close())
+	if _, _, last = openAsMember(logger, dir); last.GetIndex() != index {
+		check("second start", errors.New("the newest entry is missing"))
+	}
+}
+
 func main() {
+	if len(os.Args) == 3 && os.Args[1] == "resume" {
+		resume(zap.NewNop(), os.Args[2])
+		return
+	}
 	if len(os.Args) != 5 {
 		fmt.Fprintln(os.Stderr, "usage: walread read|append DIR INDEX TERM")
 		os.Exit(2)
