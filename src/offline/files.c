@@ -11,6 +11,15 @@
 
 /* ── Owners ─────────────────────────────────────────────────────────────────────────────────── */
 
+static struct owner chosen_owner;
+static bool has_chosen_owner;
+
+void offline_fs_set_owner(struct owner owner)
+{
+    chosen_owner = owner;
+    has_chosen_owner = true;
+}
+
 /* The folder that a name lies in. */
 static bool folder_stat(int dir, const char *name, struct stat *ret_stat)
 {
@@ -27,9 +36,11 @@ static err give_away(int file, int dir, const char *name)
     if (geteuid() != 0 || fstat(file, &made) != 0 || !folder_stat(dir, name, &folder))
         return OK;
     bool is_ours = made.st_uid == 0 && (S_ISDIR(made.st_mode) || made.st_nlink == 1);
-    if (!is_ours || folder.st_uid == 0)
+    struct owner owner =
+        has_chosen_owner ? chosen_owner : (struct owner){folder.st_uid, folder.st_gid};
+    if (!is_ours || (owner.uid == 0 && !has_chosen_owner))
         return OK;
-    return fchown(file, folder.st_uid, folder.st_gid) == 0 ? OK : ERR_ACCESS;
+    return fchown(file, owner.uid, owner.gid) == 0 ? OK : ERR_ACCESS;
 }
 
 static err owned_open(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,

@@ -3,11 +3,14 @@
 
 #include "base/arena.h"
 #include "io/file.h"
+#include "offline/owner.h"
 
 /* The system's files, but for one thing: what root makes in a folder of somebody else gets that
  * folder's owner. Without it a service could not open the files that root's tools leave in its data
  * directory. */
 const struct io_fs *offline_fs(void);
+/* From now on, everything that root makes through offline_fs gets this owner instead. */
+void offline_fs_set_owner(struct owner owner);
 
 /* As the stages' configs want it: says what failed on stderr and ends the program. */
 __attribute__((noreturn)) void offline_disk_failed(void *ctx, const char *what, const char *file,

@@ -12,6 +12,7 @@
 #include "storage/store_build.h"
 #include "wal/raft_codec.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <unistd.h>
 
@@ -127,6 +128,34 @@ static err make_dirs(struct restoring *self, const char *path, bool *ret_made)
 {
     err e = offline_make_dirs(path, self->arena, ret_made);
     return e.code ? refuse(self, e, arena_printf(self->arena, "mkdir %s", path)) : OK;
+}
+
+/* A directory that exists already, such as a mount point, must change hands too. */
+static err give_existing(struct restoring *self, const char *path, struct owner owner)
+{
+    if (!*path || lchown(path, owner.uid, owner.gid) == 0 || errno == ENOENT)
+        return OK;
+    err e = err_from_errno(errno);
+    return refuse(self, e, arena_printf(self->arena, "chown %s", path));
+}
+
+static err set_owner(struct restoring *self)
+{
+    const struct restore_options *options = self->options;
+    struct owner owner;
+    if (options->owner && *options->owner) {
+        if (geteuid() != 0 || owner_parse(options->owner, &owner).code) {
+            *self->ret_reason = geteuid() != 0
+                                    ? "only root can use --owner"
+                                    : "--owner must be a user of /etc/passwd, UID or UID:GID";
+            return ERR_USAGE;
+        }
+    } else if (!owner_choose(whole_path(self, self->data), options->for_service, &owner)) {
+        return OK;
+    }
+    offline_fs_set_owner(owner);
+    TRY(give_existing(self, self->data, owner));
+    return give_existing(self, options->wal_dir, owner);
 }
 
 /* Begins anew where an earlier restore was ended half-way. Its mark goes last: with it the next one
@@ -349,6 +378,7 @@ static err restore(struct restoring *self)
         TRY(check_empty(self, options->wal_dir, "wal-dir", ""));
     if (!options->member)
         TRY(check_snapshot(self));
+    TRY(set_owner(self));
     err e = make_all(self);
     if (e.code)
         discard(self);

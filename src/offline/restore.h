@@ -25,6 +25,8 @@ struct restore_options {
     const char *initial_cluster;
     const char *initial_cluster_token;
     const char *advertise_peer_urls;
+    const char *owner; /* as owner_parse reads it; NULL or "": as owner_choose decides */
+    bool for_service;  /* for owner_choose */
     bool skip_hash_check;
     bool mark_compacted;
     uint64_t bump_revision;

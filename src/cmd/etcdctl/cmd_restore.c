@@ -12,16 +12,12 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
-#include <ftw.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define SETTINGS_FILE      "/etc/etcd/etcd.conf"
 #define SETTINGS_BYTES_MAX ((size_t)1 << 20)
-#define SERVICE_USER       "etcd"
-#define OPEN_DIRS_MAX      16
 #define NAME_CHARS         "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 #define O struct restore_command_options
@@ -177,62 +173,6 @@ static int find_backup(const char *path, struct arena *arena, const char **ret_s
     return *ret_snapshot ? CTL_OK : ctl_fail(CTL_ERROR, "there is no snapshot in %s", path);
 }
 
-/* ── Owner ──────────────────────────────────────────────────────────────────────────────────── */
-
-struct owner {
-    uid_t uid;
-    gid_t gid;
-};
-static struct owner new_owner; /* nftw has no place for a context */
-
-static int take_over(const char *path, const struct stat *info, int type, struct FTW *where)
-{
-    (void)info;
-    (void)type;
-    (void)where;
-    return lchown(path, new_owner.uid, new_owner.gid);
-}
-
-/* Of /etc/passwd alone: what a static program can look into. */
-static bool find_user(const char *name, struct owner *ret_owner)
-{
-    FILE *file = fopen("/etc/passwd", "re");
-    bool found = false;
-    for (struct passwd *user = file ? fgetpwent(file) : NULL; user; user = fgetpwent(file)) {
-        if (strcmp(user->pw_name, name) != 0)
-            continue;
-        *ret_owner = (struct owner){user->pw_uid, user->pw_gid};
-        found = true;
-        break;
-    }
-    if (file)
-        (void)fclose(file);
-    return found;
-}
-
-/* Who owned the directory before, if not root, else the service's user. False: nobody but who
- * runs this. */
-static bool owner_of(const char *dir, struct owner *ret_owner)
-{
-    struct stat info;
-    if (geteuid() != 0)
-        return false;
-    if (stat(dir, &info) == 0 && info.st_uid != 0) {
-        *ret_owner = (struct owner){info.st_uid, info.st_gid};
-        return true;
-    }
-    return find_user(SERVICE_USER, ret_owner);
-}
-
-static int give(const char *dir, const struct owner *owner)
-{
-    new_owner = *owner;
-    if (dir[0] && nftw(dir, take_over, OPEN_DIRS_MAX, FTW_PHYS) != 0)
-        return ctl_fail(CTL_ERROR, "restored, but %s cannot be given to its user: %s", dir,
-                        strerror(errno));
-    return CTL_OK;
-}
-
 /* ── The command ────────────────────────────────────────────────────────────────────────────── */
 
 /* As paths are compared by people: without slashes at the end. */
@@ -290,9 +230,9 @@ static int resolve(const struct restore_command_options *options, struct arena *
 int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args)
 {
     const struct restore_command_options *options = opaque;
-    struct restore_options restore = {.snapshot = "", .data_dir = "", .wal_dir = ""};
+    struct restore_options restore = {
+        .snapshot = "", .data_dir = "", .wal_dir = "", .for_service = true};
     const char *why = NULL;
-    struct owner owner;
     if (args.count)
         return ctl_fail(CTL_BAD_ARGS, "restore takes no arguments");
     int code = resolve(options, &ctl->arena, &restore);
@@ -300,17 +240,9 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
         code = find_backup(options->backup_dir, &ctl->arena, &restore.snapshot);
     if (code)
         return code;
-    bool to_give = owner_of(restore.data_dir, &owner);
     err e = restore_run(&restore, &ctl->arena, &why);
     if (e.code)
         return ctl_fail(CTL_ERROR, "%s", why);
-    if (to_give) {
-        code = give(restore.data_dir, &owner);
-        if (code == CTL_OK)
-            code = give(restore.wal_dir, &owner);
-        if (code)
-            return code;
-    }
     (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot, restore.data_dir);
     return CTL_OK;
 }

@@ -9,6 +9,7 @@ int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strin
 int command_run_snapshot_status(struct ctl *ctl, const void *options, struct strings args);
 
 struct snapshot_restore_options {
+    const char *owner;
     const char *name, *data_dir, *wal_dir, *initial_cluster, *initial_cluster_token,
         *advertise_peer_urls;
     bool skip_hash_check, mark_compacted, for_etcd;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/seed.h"
 #include "etcdctl/snapshot_digest.h"
+#include "offline/files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -78,6 +79,9 @@ err snapshot_output_open(struct snapshot_output *self, const char *path, struct 
     if (stat(path, &there) == 0 && !S_ISREG(there.st_mode))
         return ERR_USAGE;
     self->folder = dirname(arena_copy_str(arena, bytes_str(path)));
+    bool made;
+    if (stat(self->folder, &there) != 0 && errno == ENOENT)
+        TRY(offline_make_dirs(self->folder, arena, &made));
     self->scratch = arena_printf(arena, "%s/.etcd-snapshot.%016llx.part", self->folder,
                                  (unsigned long long)seed_new());
     return open_unnamed(self) ? OK : open_named(self);
