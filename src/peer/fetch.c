@@ -71,7 +71,7 @@ static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 }
 
 /* 0: there is none. */
-static uint64_t index_parse(struct bytes text)
+uint64_t peer_index_parse(struct bytes text)
 {
     uint64_t index = 0;
     for (size_t i = 0; i < text.len; i++) {
@@ -95,7 +95,7 @@ static err parse(struct peer_fetch *self, struct peer_conn *conn, struct peer_fe
                    : ERR_SYNTAX;
     }
     TRY(id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &result->cluster_id));
-    result->applied_index = index_parse(peer_conn_header(conn, "X-Raft-Index"));
+    result->applied_index = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
     return peer_members_parse(buf_bytes(&self->answer), &self->arena, &result->members,
                               &result->member_count);
 }

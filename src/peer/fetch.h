@@ -58,3 +58,6 @@ MUST err peer_members_parse(struct bytes json, struct arena *arena, const struct
                             size_t *ret_count);
 /* The answer to GET /version. Texts longer than their room: ERR_LIMIT. Fails: ERR_SYNTAX. */
 MUST err peer_version_parse(struct bytes json, struct peer_fetch_result *ret_result);
+
+/* The value of an X-Raft-Index header; 0 if it is absent or no number. */
+uint64_t peer_index_parse(struct bytes text);

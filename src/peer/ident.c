@@ -72,6 +72,7 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
     uint64_t from = 0;
     (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &from).code;
     struct peer *peer = peers_find(self, from);
+    struct bytes urls = http_exchange_header(exchange, "X-PeerURLs");
     if (!readable || cluster_version_compare(server, self->min_version) < 0 ||
         cluster_version_compare(min, self->server_version) > 0) {
         if (!peer || !peer->version_said)
@@ -79,6 +80,7 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
                          &(struct peer_notice){.kind = PEER_NOTICE_VERSION_MISMATCH,
                                                .peer = from,
                                                .direction = PEER_SENDING,
+                                               .urls = urls,
                                                .detail = "refused a request for its version"});
         if (peer)
             peer->version_said = true;
@@ -92,6 +94,7 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
         peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_CLUSTER_MISMATCH,
                                                  .peer = from,
                                                  .direction = PEER_SENDING,
+                                                 .urls = urls,
                                                  .theirs = theirs});
     if (peer)
         peer->cluster_said = true;

@@ -61,6 +61,32 @@ static void register_all(struct peer_metrics *self)
         "Messages and streams of a peer that could not be read.", METRIC_COUNTER, self->from_label);
     add(&self->round_trip, "etcd_network_peer_round_trip_time_seconds",
         "Time from a probe to its answer.", METRIC_HISTOGRAM, self->to_label);
+    self->clock_offset.scale = 1e-9;
+    peer_metrics_forget_probe(self);
+    add(&self->lag, "coracle_peer_lag_entries",
+        "Entries committed here that a peer has not applied; -1 if unknown.", METRIC_GAUGE,
+        self->to_label);
+    add(&self->clock_offset, "coracle_peer_clock_offset_seconds",
+        "A peer's clock minus this member's.", METRIC_GAUGE, self->to_label);
+    add(&self->version, "coracle_peer_version_number",
+        "A peer's version: 3.7.4 is 3007004; 0 if unknown.", METRIC_GAUGE, self->to_label);
+}
+
+void peer_metrics_forget_probe(struct peer_metrics *self)
+{
+    metric_set(&self->lag, -1);
+    metric_set(&self->clock_offset, 0);
+}
+
+void peer_metrics_set_version(struct peer_metrics *self, const char *text)
+{
+    int64_t number = 0;
+    for (int part = 0; part < 3; part++) {
+        char *end;
+        number = number * 1000 + (int64_t)(strtoul(text, &end, 10) % 1000);
+        text = *end == '.' ? end + 1 : "";
+    }
+    metric_set(&self->version, number);
 }
 
 void peer_snapshot_metrics_begin(struct peer_snapshot_metrics *self)

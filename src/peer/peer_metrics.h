@@ -11,7 +11,8 @@ struct peer_metrics {
     struct metric received;     /* From */
     struct metric sent_failures;
     struct metric received_failures;
-    struct metric round_trip; /* To */
+    struct metric round_trip;                 /* To */
+    struct metric lag, clock_offset, version; /* To; from the last probe */
     struct peer_snapshot_metrics {
         struct metric success, failures, inflights, seconds;
     } snapshots_out /* To */, snapshots_in /* From */;
@@ -24,5 +25,10 @@ struct peer_metrics {
 
 void peer_snapshot_metrics_begin(struct peer_snapshot_metrics *self);
 void peer_snapshot_metrics_end(struct peer_snapshot_metrics *self, bool arrived, uint64_t took_ns);
+
+/* The peer is unreachable or removed: stale readings must not keep an alert firing. */
+void peer_metrics_forget_probe(struct peer_metrics *self);
+/* text: "3.7.4", perhaps with a suffix. */
+void peer_metrics_set_version(struct peer_metrics *self, const char *text);
 
 struct peer_metrics *peer_metrics_of(uint64_t local, uint64_t remote);

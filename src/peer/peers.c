@@ -62,6 +62,13 @@ const char *peer_notice_text(enum peer_notice_kind kind)
 
 void peers_notice(struct peers *self, const struct peer_notice *notice)
 {
+    /* A cluster mismatch shows in both directions, under two different member ids. */
+    bool is_refusal =
+        notice->kind == PEER_NOTICE_REFUSED || notice->kind == PEER_NOTICE_VERSION_MISMATCH;
+    bool may_repeat = notice->kind == PEER_NOTICE_CLUSTER_MISMATCH ||
+                      (is_refusal && !peers_find(self, notice->peer));
+    if (may_repeat && !refusals_should_log(&self->refusals, notice, io_loop_now_ms(self->loop)))
+        return;
     if (self->handler.notice)
         self->handler.notice(self->ctx, notice);
 }
@@ -300,8 +307,11 @@ void peer_refused(struct peer *self, const char *way, unsigned status, struct by
                   uint64_t theirs)
 {
     struct peers *peers = self->peers;
-    struct peer_notice notice = {
-        .peer = self->id, .direction = PEER_RECEIVING, .way = way, .theirs = theirs};
+    struct peer_notice notice = {.peer = self->id,
+                                 .direction = PEER_RECEIVING,
+                                 .way = way,
+                                 .theirs = theirs,
+                                 .urls = bytes_str(self->urls_text)};
     bool *said = &self->refused_said;
     char detail[128];
     size_t len = text.len < sizeof(detail) - 1 ? text.len : sizeof(detail) - 1;

@@ -79,7 +79,8 @@ struct peer_notice {
     int64_t difference_ns; /* its clock less ours */
     uint64_t round_trip_ns;
     uint64_t theirs;
-    uint64_t index; /* of a snapshot */
+    struct bytes urls; /* the peer URLs of a member that refused or was refused; may be empty */
+    uint64_t index;    /* of a snapshot */
     uint64_t bytes;
     err error;
     const char *detail; /* may be NULL */

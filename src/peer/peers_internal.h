@@ -12,6 +12,7 @@
 #include "peer/peer_conn.h"
 #include "peer/peer_metrics.h"
 #include "peer/peers.h"
+#include "peer/refusals.h"
 #include "peer/served.h"
 #include "peer/stream.h"
 #include "state/ids.h"
@@ -91,6 +92,7 @@ struct probe {
     struct io_timer timer;
     enum probe_step step;
     uint64_t begin_ns, begin_wall_ns;
+    uint64_t begin_commit_index;
     struct buf answer;
     uint64_t round_trip_ns;
     int64_t difference_ns;
@@ -156,6 +158,7 @@ struct peers {
     struct peer_leases *leases;
     struct peer_questions *questions;
     struct peer_hashes *hashes;
+    struct refusals refusals;
     bool reports_due;
     bool shut_down;
 };

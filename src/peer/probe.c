@@ -19,6 +19,7 @@ static void ask(struct probe *self, enum probe_step step, const char *path)
     self->step = step;
     self->begin_ns = clock_mono_ns();
     self->begin_wall_ns = clock_wall_ns();
+    self->begin_commit_index = peers->handler.view(peers->ctx)->commit_index;
     buf_clear(&self->answer);
     err e = peer_conn_fetch(
         self->conn,
@@ -36,6 +37,18 @@ static void stop_link(struct probe *self)
     peer_conn_close(TAKE(self->conn));
 }
 
+/* The peer's applied index is compared with the commit index from before the question, so that
+ * the round trip does not count as lag. Members of etcd send no index. */
+static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
+{
+    struct probe *self = ctx;
+    if (self->conn != conn || self->step != PROBE_CLOCK)
+        return;
+    uint64_t applied = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
+    uint64_t lag = self->begin_commit_index > applied ? self->begin_commit_index - applied : 0;
+    metric_set(&self->peer->metrics->lag, applied ? (int64_t)lag : -1);
+}
+
 static void clock_answered(struct probe *self)
 {
     struct peer *peer = self->peer;
@@ -49,6 +62,7 @@ static void clock_answered(struct probe *self)
     self->round_trip_ns = took_ns;
     self->difference_ns = theirs_ns - (int64_t)(self->begin_wall_ns + took_ns / 2);
     metric_observe_ns(&peer->metrics->round_trip, took_ns);
+    metric_set(&peer->metrics->clock_offset, self->difference_ns);
     uint64_t now_ms = io_loop_now_ms(peer->peers->loop);
     bool apart = self->difference_ns > CLOCK_DIFFERENCE_NS_MAX ||
                  self->difference_ns < -CLOCK_DIFFERENCE_NS_MAX;
@@ -73,6 +87,7 @@ static void version_answered(struct probe *self)
         return;
     }
     peer->version = version;
+    peer_metrics_set_version(peer->metrics, result.server_version);
     peer->report_version = true;
     peers_reports_later(peer->peers);
 }
@@ -116,12 +131,16 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
     bool asked = self->step != PROBE_IDLE;
     self->conn = NULL;
     self->step = PROBE_IDLE;
+    peer_metrics_forget_probe(self->peer->metrics);
     if (asked)
         peer_failed(self->peer, "probe", why);
 }
 
-static const struct peer_conn_owner owner = {
-    .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
+static const struct peer_conn_owner owner = {.opened = on_opened,
+                                             .response = on_response,
+                                             .body = on_body,
+                                             .fetched = on_fetched,
+                                             .closed = on_closed};
 
 static void run(struct probe *self)
 {
@@ -160,5 +179,6 @@ void probe_done(struct probe *self)
 {
     io_loop_timer_stop(self->peer->peers->loop, &self->timer);
     stop_link(self);
+    peer_metrics_forget_probe(self->peer->metrics);
     buf_done(&self->answer);
 }

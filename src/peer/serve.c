@@ -332,7 +332,8 @@ static void serve_probe(struct peers *self, struct http_exchange *exchange)
     char text[TIME_TEXT_BYTES + 32];
     time_text_format(clock_wall_ns(), now);
     int n = snprintf(text, sizeof(text), "{\"OK\":true,\"Now\":\"%s\"}\n", now);
-    peer_serve_body(self, exchange, 200, TEXT_PLAIN, bytes_of(text, (size_t)n));
+    peer_serve_body_at(self, exchange, self->handler.view(self->ctx)->applied_index, TEXT_PLAIN,
+                       bytes_of(text, (size_t)n));
 }
 
 static void http_request(void *ctx, struct http_exchange *exchange, struct bytes body)

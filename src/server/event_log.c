@@ -51,7 +51,7 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
     enum log_level level = level_of(notice->kind);
     if (!log_enabled(level))
         return;
-    struct log_field fields[14];
+    struct log_field fields[16];
     unsigned count = 0;
     fields[count++] = LOG_HEX("local-member-id", member_id);
     if (notice->peer)
@@ -67,8 +67,14 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
         fields[count++] = LOG_NS("clock-difference", notice->difference_ns);
         fields[count++] = LOG_NS("rtt", (int64_t)notice->round_trip_ns);
     }
-    if (notice->kind == PEER_NOTICE_CLUSTER_MISMATCH)
+    if (notice->urls.len)
+        fields[count++] = LOG_BYTES("remote-peer-urls", notice->urls);
+    if (notice->kind == PEER_NOTICE_CLUSTER_MISMATCH) {
         fields[count++] = LOG_HEX("remote-peer-cluster-id", notice->theirs);
+        fields[count++] = LOG_STR("hint",
+                                  "that member belongs to another cluster: it first started with "
+                                  "another --initial-cluster-token or --initial-cluster");
+    }
     if (notice->index)
         fields[count++] = LOG_UINT("snapshot-index", notice->index);
     if (notice->bytes)
@@ -260,6 +266,29 @@ static void watch_version(struct member_watch *self, const struct replica_view *
     self->version = view->version;
 }
 
+static void watch_no_space(struct member_watch *self, const struct replica_view *view)
+{
+    uint64_t raised_for = 0;
+    for (size_t i = 0; i < view->alarms->count; i++)
+        if (view->alarms->items[i].type == ALARM_NOSPACE)
+            raised_for = view->alarms->items[i].member_id;
+    if (raised_for && !self->no_space)
+        LOGE(
+            "the alarm NOSPACE is raised: the quota is reached or disks are full; writes that need "
+            "room are refused",
+            LOG_HEX("alarm-member-id", raised_for),
+            LOG_INT("bytes-in-use", view->size_in_use_bytes + view->unwritten_bytes),
+            LOG_INT("quota-bytes", config_quota_bytes(self->config)),
+            LOG_INT("revision", view->mvcc->revision),
+            LOG_STR("hint",
+                    "for the quota: delete keys that you do not need and run `etcdctl compact "
+                    "REVISION`, or raise --quota-backend-bytes; then run `etcdctl alarm disarm`. "
+                    "For full disks: free space"));
+    else if (!raised_for && self->no_space)
+        LOGI("the alarm NOSPACE is over; writes are accepted again");
+    self->no_space = raised_for != 0;
+}
+
 static void watch_corrupt(struct member_watch *self, const struct replica_view *view)
 {
     bool corrupt = false;
@@ -293,6 +322,7 @@ void member_watch_view(struct member_watch *self, const struct replica_view *vie
              LOG_HEX("local-member-id", self->member_id), LOG_HEX("cluster-id", self->cluster_id));
     }
     watch_corrupt(self, view);
+    watch_no_space(self, view);
     if (view->disk_stalled != self->stalled) {
         self->stalled = view->disk_stalled;
         if (self->stalled)

@@ -31,7 +31,7 @@ struct member_watch {
     uint64_t leader_id, term;
     bool had_leader; /* since the start */
     struct cluster_version version;
-    bool published, ready, stalled, corrupt;
+    bool published, ready, stalled, corrupt, no_space;
     uint64_t stop_deadline_ms;
 };
 

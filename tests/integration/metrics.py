@@ -73,6 +73,8 @@ def check_names(wanted, pages):
     seen = set()
     for page in pages:
         for name, kind in page.types.items():
+            if name.startswith("coracle_"):
+                continue
             assert name in wanted, "%s is none of etcd's" % name
             want_kind, want_labels, buckets = wanted[name]
             assert kind == want_kind, (name, kind, want_kind)
