@@ -315,10 +315,15 @@ void replica_flush_done(struct replica *self, const struct replica_flushed *flus
         mvcc_store_synced(state_store(self->state), flushed->synced_seq);
         self->sweep.more = true;
     }
-    self->flush.size_bytes = flushed->size_bytes;
-    self->flush.size_in_use_bytes = flushed->size_in_use_bytes;
     self->cluster.store_full = flushed->disk_full;
-    state_set_size(self->state, flushed->size_in_use_bytes);
+    replica_store_resized(self, flushed->size_bytes, flushed->size_in_use_bytes);
+}
+
+void replica_store_resized(struct replica *self, int64_t size_bytes, int64_t size_in_use_bytes)
+{
+    self->flush.size_bytes = size_bytes;
+    self->flush.size_in_use_bytes = size_in_use_bytes;
+    state_set_size(self->state, size_in_use_bytes);
 }
 
 /* --- the end ----------------------------------------------------------------------------- */

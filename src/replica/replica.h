@@ -222,6 +222,9 @@ struct replica_flushed {
 };
 void replica_flush_done(struct replica *self, const struct replica_flushed *flushed,
                         uint64_t now_ms);
+/* A compaction has freed room without a flush. Without this call, the quota would count that room
+ * until the next write. */
+void replica_store_resized(struct replica *self, int64_t size_bytes, int64_t size_in_use_bytes);
 /* The log found no room for another segment, or found it again. As with a full store, this member
  * leaves it to the others to lead and to write; if those with room are no quorum, an alarm makes
  * all members refuse what needs room, and what the log still holds is for raft's own records. */

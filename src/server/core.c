@@ -275,6 +275,10 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
     if (effects->floor_seq > self->floor_seq) {
         self->floor_seq = effects->floor_seq;
         storage_store_swept(config->store, effects->floor_seq);
+        struct revlog_sizes sizes;
+        revlog_sizes(config->revlog, &sizes);
+        replica_store_resized(config->replica, (int64_t)sizes.size_bytes,
+                              (int64_t)sizes.in_use_bytes);
     }
     if (effects->stopped && !self->told_stopped) {
         self->told_stopped = true;
