@@ -40,6 +40,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/command.c',
   'etcdctl/command_completion.c',
   'etcdctl/commands.c',
+  'etcdctl/complete_values.c',
   'etcdctl/ctl.c',
   'etcdctl/endpoint.c',
   'etcdctl/exec.c',

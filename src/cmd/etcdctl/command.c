@@ -1,5 +1,7 @@
 #include "etcdctl/command.h"
 
+#include "etcdctl/complete_values.h"
+
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -239,6 +241,11 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
     struct strings rest;
     bool help = false;
     const char *why = NULL;
+    const char *partial = NULL; /* the word that a shell wants completed */
+    if (args.count >= 2 && strcmp(args.items[0], "__complete") == 0) {
+        partial = args.items[args.count - 1];
+        args = (struct strings){args.items + 1, args.count - 2};
+    }
     root = program;
     flag_set_init(&ctl->flags, root->flags, &ctl->options, &ctl->arena);
     sets[0] = ctl->flags;
@@ -265,6 +272,8 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
     ctl->flags = sets[0];
     if (!err_ok(e))
         return usage_error(self, why);
+    if (partial)
+        return complete_values(ctl, self, rest.count, partial);
     if (help || self->children) {
         command_help(stdout, self);
         return CTL_OK;

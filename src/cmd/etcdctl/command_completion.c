@@ -1,5 +1,7 @@
 /* completion: scripts by which shells complete commands and flags, made from the tree of commands.
- * The bash script also serves zsh, through its bashcompinit. */
+ * The bash script also serves zsh, through its bashcompinit. Values come from the cluster
+ * (complete_values.h); anybody may have written them, so the scripts never let a shell expand them.
+ */
 #include "etcdctl/command.h"
 
 #include <string.h>
@@ -38,7 +40,7 @@ static void put_valued(const struct flag *flags)
 
 static void put_case(const char *group, const struct command *self, const struct flag *more)
 {
-    (void)printf("    \"%s %s\"*) words=\"$words", group, self->name);
+    (void)printf("    \"%s %s\"*) names=\"$names", group, self->name);
     put_flags(self->flags);
     put_flags(more);
     (void)puts("\" ;;");
@@ -54,7 +56,7 @@ static void put_cases(const struct command *root)
             if (built(&child->children[j]))
                 put_case(group, &child->children[j], child->flags);
         if (child->children) {
-            (void)printf("    \"%s\"*) words=\"$words", group);
+            (void)printf("    \"%s\"*) names=\"$names", group);
             put_names(child);
             put_flags(child->flags);
             (void)puts("\" ;;");
@@ -62,7 +64,7 @@ static void put_cases(const struct command *root)
             put_case("", child, NULL);
         }
     }
-    (void)printf("    \"\") words=\"$words");
+    (void)printf("    \"\") names=\"$names");
     put_names(root);
     (void)puts("\" ;;");
 }
@@ -78,12 +80,12 @@ static void put_all_valued(const struct command *root)
     }
 }
 
-static void put_bash(const struct command *root)
+static void put_names_function(const struct command *root)
 {
     const char *name = root->name;
-    (void)printf("# bash completion for %s\n\n__%s_complete()\n{\n", name, name);
+    (void)printf("__%s_complete()\n{\n", name);
     (void)printf(
-        "    local current=${COMP_WORDS[COMP_CWORD]} path=\"\" words=\"\" i\n"
+        "    local current=${COMP_WORDS[COMP_CWORD]} trail=\"\" names=\"\" i\n"
         "    local valued=\"");
     put_all_valued(root);
     (void)printf(
@@ -91,25 +93,66 @@ static void put_bash(const struct command *root)
         "    for ((i = 1; i < COMP_CWORD; i++)); do\n"
         "        case ${COMP_WORDS[i]} in\n"
         "        -*) [[ $valued == *\" ${COMP_WORDS[i]} \"* ]] && ((i++)) ;;\n"
-        "        *) path+=\" ${COMP_WORDS[i]}\" ;;\n"
+        "        *) trail+=\" ${COMP_WORDS[i]}\" ;;\n"
         "        esac\n"
         "    done\n"
-        "    words=\"--help");
+        "    names=\"--help");
     put_flags(root->flags);
-    (void)printf("\"\n    case $path in\n");
+    (void)printf("\"\n    case $trail in\n");
     put_cases(root);
     (void)printf(
         "    esac\n"
-        "    COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))\n"
-        "}\n"
-        "complete -o default -F __%s_complete %s\n",
-        name, name);
+        "    COMPREPLY=($(compgen -W \"$names\" -- \"$current\"))\n"
+        "}\n");
 }
 
+/* bash splits COMP_WORDS at ":" and "=", which URLs and keys contain. So the script splits the line
+ * again, and offers only the part of a value that bash is going to replace ($2). */
+static void put_bash(const struct command *root)
+{
+    (void)printf("# bash completion for %s\n\n", root->name);
+    put_names_function(root);
+    (void)printf(
+        "\n"
+        "__%1$s_values()\n"
+        "{\n"
+        "    local COMP_WORDS COMP_CWORD partial replaced value rest\n"
+        "    read -a COMP_WORDS <<<\"${COMP_LINE:0:COMP_POINT}.\"\n"
+        "    read replaced <<<\"$2.\"\n"
+        "    COMP_CWORD=$((${#COMP_WORDS[@]} - 1))\n"
+        "    partial=${COMP_WORDS[COMP_CWORD]}\n"
+        "    COMP_WORDS[COMP_CWORD]=${partial%%.}\n"
+        "    COMPREPLY=()\n"
+        "    while IFS=$'\\t' read -r value rest; do\n"
+        "        [[ $value == */ ]] && compopt -o nospace\n"
+        "        printf -v value %%q \"${value:${#partial}-${#replaced}}\"\n"
+        "        COMPREPLY+=(\"$value\")\n"
+        "    done < <([[ $partial == *[\\\"\\']* ]] ||\n"
+        "        \"$1\" __complete \"${COMP_WORDS[@]:1}\" </dev/null 2>/dev/null)\n"
+        "    ((${#COMPREPLY[@]})) || __%1$s_complete\n"
+        "}\n"
+        "complete -o default -F __%1$s_values %1$s\n",
+        root->name);
+}
+
+/* Works both if it is sourced and if compinit loads it at the first tab. */
 static void put_zsh(const struct command *root)
 {
     (void)printf("#compdef %s\n\nautoload -U +X bashcompinit && bashcompinit\n\n", root->name);
-    put_bash(root);
+    put_names_function(root);
+    (void)printf(
+        "\n"
+        "_%1$s()\n"
+        "{\n"
+        "    local -a values=(${(f)\"$($words[1] __complete \"${(@Q)words[2,CURRENT]}\" \\\n"
+        "        </dev/null 2>/dev/null | cut -f1)\"})\n"
+        "    (($#values)) || { _bash_complete -o default -F __%1$s_complete; return }\n"
+        "    compadd -S '' -- ${(M)values:#*/}\n"
+        "    compadd -- ${values:#*/}\n"
+        "}\n"
+        "compdef _%1$s %1$s\n"
+        "[[ $funcstack[1] != _%1$s ]] || _%1$s\n",
+        root->name);
 }
 
 /* ── fish ───────────────────────────────────────────────────────────────────────────────────── */
@@ -153,6 +196,13 @@ static void put_fish(const struct command *root)
 {
     const char *name = root->name;
     (void)printf("# fish completion for %s\n\n", name);
+    (void)printf(
+        "function __%1$s_values\n"
+        "    set -l partial (commandline -ct | string unescape)\n"
+        "    %1$s __complete (commandline -opc)[2..] \"$partial\" </dev/null 2>/dev/null\n"
+        "end\n"
+        "complete -c %1$s -a '(__%1$s_values)'\n",
+        name);
     fish_flags(name, NULL, root->flags);
     for (unsigned i = 0; i < root->child_count; i++) {
         const struct command *child = &root->children[i];

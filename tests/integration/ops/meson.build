@@ -1,0 +1,11 @@
+# What an operator uses around the store. Each row: name, arguments after the build folder, suite.
+foreach t : [
+  ['backups', [], 'integration'],
+  ['completions', [], 'integration'],
+  ['patroni_failover', [], 'long'],
+]
+  test('ops-' + t[0].replace('_', '-'), debian_python,
+    args: [files(t[0] + '.py'), meson.project_build_root()] + t[1], suite: t[2],
+    timeout: t[2] == 'long' ? 2400 : 300,
+    depends: [etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault])
+endforeach
