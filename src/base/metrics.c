@@ -54,7 +54,7 @@ void metric_register(struct metric *self)
     }
 }
 
-static double bucket_bound(const struct metric *self, unsigned bucket)
+double metric_bucket_bound(const struct metric *self, unsigned bucket)
 {
     if (self->bounds)
         return self->bounds[bucket];
@@ -189,7 +189,7 @@ static err put_histogram(struct buf *out, const struct metric *m)
     uint64_t count = 0;
     for (unsigned i = 0; i < m->bucket_count; i++) {
         count += atomic_load_explicit(&m->buckets[i], memory_order_relaxed);
-        number_text(bucket_bound(m, i), le);
+        number_text(metric_bucket_bound(m, i), le);
         number_text((double)count, value);
         TRY(put_sample(out, m, "_bucket", le, value));
     }

@@ -43,6 +43,8 @@ static inline void metric_set(struct metric *self, int64_t n)
 void metric_observe_ns(struct metric *self, uint64_t ns);
 /* count of them that took so long all together, as if each had taken its share. */
 void metric_observe_many_ns(struct metric *self, uint64_t ns, uint64_t count);
+/* The upper bound of a histogram's bucket, in seconds. */
+double metric_bucket_bound(const struct metric *self, unsigned bucket);
 /* Called before text is made, to refresh gauges that are read from elsewhere. A later ctx of the
  * same function takes the place of the one before. */
 void metrics_on_collect(void (*fn)(void *ctx), void *ctx);

@@ -2,6 +2,7 @@
 
 #include "api/services.h"
 #include "front/call_metrics.h"
+#include "status/status_page.h"
 #include "v2/v2.h"
 
 void member_services_register(const struct config *config)
@@ -17,6 +18,7 @@ void member_services_register(const struct config *config)
     services_register(&election_service);
     services_register(&health_service);
     services_register(&info_pages_service);
+    services_register(&status_page_service);
     services_register(&watch_hub_service);
     services_register(&snapshot_workers_service);
     services_register(&v2_members_service);
