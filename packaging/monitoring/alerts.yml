@@ -1,0 +1,151 @@
+# Alert rules for Prometheus. docs/monitoring.md says what to do when one fires.
+# They expect one job for each cluster, with "etcd" in its name.
+groups:
+  - name: coracle
+    rules:
+      - alert: EtcdMemberDown
+        expr: up{job=~".*etcd.*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot reach {{ $labels.instance }}."
+
+      - alert: EtcdMajorityDown
+        expr: sum by (job) (up{job=~".*etcd.*"}) <= count by (job) (up{job=~".*etcd.*"}) / 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Half or more of the members of {{ $labels.job }} are down."
+
+      - alert: EtcdNoLeader
+        expr: etcd_server_has_leader{job=~".*etcd.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader and cannot serve writes."
+
+      - alert: EtcdPeerUnreachable
+        expr: etcd_network_active_peers{job=~".*etcd.*"} == 0 and etcd_network_known_peers{job=~".*etcd.*"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot exchange messages with member {{ $labels.Remote }}."
+
+      - alert: EtcdLeaderChangesOften
+        expr: increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m]) > 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.job }} keeps changing."
+
+      - alert: EtcdMemberBehind
+        expr: max by (job, To) (coracle_peer_lag_entries{job=~".*etcd.*"}) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.To }} is {{ $value }} entries behind."
+
+      - alert: EtcdRequestsFailing
+        expr: |
+          sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type="unary",
+            grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|DataLoss"}[5m]))
+          / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type="unary"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
+
+      - alert: EtcdRequestsSlow
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, le) (
+            rate(etcd_server_request_duration_seconds_bucket{job=~".*etcd.*", type=~"Range|Put|DeleteRange|.*Txn"}[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)."
+
+      - alert: EtcdDiskSlow
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*etcd.*"}[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Disk syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)."
+
+      - alert: EtcdDiskStalled
+        expr: coracle_disk_stalled{job=~".*etcd.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} does not answer."
+
+      - alert: EtcdDiskFull
+        expr: coracle_disk_full{job=~".*etcd.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full."
+
+      - alert: EtcdQuotaNearlyUsed
+        expr: |
+          etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"}
+          / (etcd_server_quota_backend_bytes{job=~".*etcd.*"} > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
+
+      - alert: EtcdNoSpace
+        expr: max by (job) (etcd_debugging_server_alarms{job=~".*etcd.*", alarm_type="NOSPACE"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes because of the alarm NOSPACE."
+
+      - alert: EtcdCorruption
+        expr: max by (job, server_id) (etcd_debugging_server_alarms{job=~".*etcd.*", alarm_type="CORRUPT"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data of member {{ $labels.server_id }} differs from the majority's."
+
+      - alert: EtcdClockDrift
+        expr: abs(coracle_peer_clock_offset_seconds{job=~".*etcd.*"}) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and member {{ $labels.To }} differ."
+
+      - alert: EtcdCertificateExpiring
+        expr: coracle_tls_certificate_expiry_seconds{job=~".*etcd.*", certificate!="remote"} < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+
+      - alert: EtcdCertificateRefused
+        expr: coracle_tls_files_stale{job=~".*etcd.*"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its new {{ $labels.side }} certificate files."
+
+      - alert: EtcdFileDescriptorsLow
+        expr: process_open_fds{job=~".*etcd.*"} / process_max_fds{job=~".*etcd.*"} > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
+
+      - alert: EtcdBackupFailed
+        expr: coracle_backup_last_run_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup on {{ $labels.instance }} failed."
+
+      - alert: EtcdBackupTooOld
+        expr: time() - coracle_backup_last_success_timestamp_seconds > coracle_backup_max_age_seconds
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest backup on {{ $labels.instance }} is too old."
