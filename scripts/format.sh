@@ -12,5 +12,5 @@ if [ $# -gt 0 ]; then
     exec clang-format-14 $mode "$@"
 fi
 # tests/gates holds samples that are bad on purpose.
-find src tests bench -name gates -prune -o -name '*.[ch]' -type f -print0 |
+find src tests bench examples -name gates -prune -o -name '*.[ch]' -type f -print0 |
     xargs -0 clang-format-14 $mode

@@ -1,0 +1,31 @@
+/* What the examples share: they connect with etcdctl's environment variables. */
+#pragma once
+
+#include <coracle.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static void check(enum coracle_status status)
+{
+    if (status == CORACLE_OK)
+        return;
+    fprintf(stderr, "error: %s\n", coracle_error());
+    exit(1);
+}
+
+static struct coracle *connect_from_environment(void)
+{
+    const struct coracle_options options = {
+        .size = sizeof(options),
+        .endpoints = getenv("ETCDCTL_ENDPOINTS"),
+        .ca_file = getenv("ETCDCTL_CACERT"),
+        .cert_file = getenv("ETCDCTL_CERT"),
+        .key_file = getenv("ETCDCTL_KEY"),
+        .user = getenv("ETCDCTL_USER"), /* the name alone */
+        .password = getenv("ETCDCTL_PASSWORD"),
+        .request_timeout_ms = 30000,
+    };
+    struct coracle *client;
+    check(coracle_open(&options, &client));
+    return client;
+}

@@ -1,0 +1,56 @@
+# Sourced by the package scripts, in the project's root. Sets $version, $arch, $cross (the prefix of
+# binutils) and $work (a temporary folder). CORACLE_ARCH=arm64 selects the cross build.
+umask 022
+version=$(sed -n "s/^  version: '\(.*\)',/\1/p" meson.build)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+fail() {
+    echo "${0##*/}: $*" >&2
+    exit 1
+}
+
+arch=$(dpkg --print-architecture 2>/dev/null || uname -m)
+cross=
+if [ "${CORACLE_ARCH:-$arch}" != "$arch" ]; then
+    [ "$CORACLE_ARCH" = arm64 ] || fail "CORACLE_ARCH must be $arch or arm64"
+    arch=arm64
+    cross=aarch64-linux-gnu-
+    sysroot=$(scripts/sysroot-arm64.sh)
+fi
+
+# These three set $build.
+build_in() { # folder, options for meson
+    build=$1
+    [ -f "$build/build.ninja" ] || meson setup "$@" -Dtests=false --buildtype=release -Db_pie=true
+    ninja -C "$build"
+}
+
+build_release() {
+    if [ -n "$cross" ]; then
+        scripts/deps.sh --arm64
+        build_in build-arm64 --cross-file "$sysroot/cross.ini"
+    else
+        scripts/deps.sh
+        build_in build-release
+    fi
+}
+
+build_static() {
+    [ -z "$cross" ] || fail "static programs cannot be cross-built"
+    scripts/deps.sh --static
+    build_in build-static -Dstatic=true
+}
+
+# Prints the Debian packages whose libraries the files need. The paths must be absolute.
+deb_depends() {
+    if [ -n "$cross" ]; then
+        # dpkg does not know the sysroot. A line of shlibs: name, soname version, dependency.
+        readelf -d "$@" | sed -n 's/.*(NEEDED).*\[\(.*\)\.so\.\(.*\)\]/^\1 \2 /p' >"$work/needed"
+        grep -f "$work/needed" "$sysroot/shlibs" | cut -d ' ' -f 3- | sort -u | paste -s -d ,
+    else
+        mkdir -p "$work/debian"
+        : >"$work/debian/control"
+        (cd "$work" && dpkg-shlibdeps -O --ignore-missing-info "$@" 2>/dev/null) | sed 's/^shlibs:Depends=//'
+    fi
+}

@@ -1,0 +1,14 @@
+library_inc = declare_dependency(compile_args: '-I' + inc_root / 'library')
+library_deps = [client_dep]
+library_src = files('connection.c', 'keys.c', 'lease.c', 'lock.c', 'monitor.c', 'result.c', 'status.c',
+  'watch.c')
+library_lib = static_library('library', library_src, dependencies: library_deps + [library_inc])
+library_dep = declare_dependency(link_with: library_lib, dependencies: library_deps + [library_inc])
+
+# scripts/package-library.sh installs this, and makes libcoracle.a from the static libraries.
+libcoracle = []
+if not static
+  libcoracle = shared_library('coracle', link_whole: library_lib, dependencies: library_deps,
+    soversion: 1, link_depends: 'libcoracle.map',
+    link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'libcoracle.map')
+endif

@@ -1,0 +1,58 @@
+/* Turns the results of calls into the library's statuses and error texts. */
+#include "library/library_internal.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+static _Thread_local char last_error[LIBRARY_ERROR_BYTES];
+
+const char *coracle_error(void)
+{
+    return last_error;
+}
+
+enum coracle_status library_fail(enum coracle_status status, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(last_error, sizeof(last_error), format, args);
+    va_end(args);
+    return status;
+}
+
+static enum coracle_status classify(const struct client_result *result)
+{
+    /* etcd gives these errors a general code, or in a cancelled watch no code at all. */
+    static const struct {
+        const char *text;
+        enum coracle_status status;
+    } by_text[] = {
+        {"etcdserver: authentication failed", CORACLE_DENIED},
+        {"etcdserver: user name is empty", CORACLE_DENIED},
+        {"etcdserver: permission denied", CORACLE_DENIED},
+        {"etcdserver: requested lease not found", CORACLE_LEASE_LOST},
+    };
+    static const enum coracle_status by_code[] = {
+        [GRPC_DEADLINE_EXCEEDED] = CORACLE_TIMEOUT, [GRPC_UNAVAILABLE] = CORACLE_UNAVAILABLE,
+        [GRPC_INVALID_ARGUMENT] = CORACLE_INVALID,  [GRPC_OUT_OF_RANGE] = CORACLE_INVALID,
+        [GRPC_PERMISSION_DENIED] = CORACLE_DENIED,  [GRPC_RESOURCE_EXHAUSTED] = CORACLE_EXHAUSTED,
+        [GRPC_UNAUTHENTICATED] = CORACLE_DENIED,
+    };
+    for (size_t i = 0; result->text.len && i < sizeof(by_text) / sizeof(by_text[0]); i++)
+        if (memmem(result->text.data, result->text.len, by_text[i].text, strlen(by_text[i].text)))
+            return by_text[i].status;
+    size_t code = result->status;
+    return code < sizeof(by_code) / sizeof(by_code[0]) && by_code[code] ? by_code[code]
+                                                                        : CORACLE_FAILED;
+}
+
+enum coracle_status library_status(const struct client_result *result)
+{
+    if (result->status == GRPC_OK)
+        return CORACLE_OK;
+    struct bytes text = result->text.len ? result->text : BYTES_LIT("the request failed");
+    if (!result->detail.len)
+        return library_fail(classify(result), "%.*s", (int)text.len, text.data);
+    return library_fail(classify(result), "%.*s: %.*s", (int)text.len, text.data,
+                        (int)result->detail.len, result->detail.data);
+}
