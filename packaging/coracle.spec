@@ -87,6 +87,10 @@ exit 0
 %{_mandir}/man5/etcd.conf.5.gz
 %{_mandir}/man8/etcd.8.gz
 %{_mandir}/man8/etcd-backup.8.gz
+%{_datadir}/coracle
+%{_datadir}/zsh/site-functions/_etcd
+%{_datadir}/fish/vendor_completions.d/etcd.fish
+%{_datadir}/bash-completion/completions/etcd
 %{_datadir}/bash-completion/completions/etcdctl
 %{_datadir}/bash-completion/completions/etcdutl
 %{_datadir}/zsh/site-functions/_etcdctl

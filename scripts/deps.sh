@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs from Debian 12 what building needs; with --test also what the gates,
 # the tests and the load generator's comparison need, with --static what static
-# programs need. What is there already is
+# programs need, with --arm64 the cross compiler, with --long all that the long
+# tests need. What is there already is
 # left alone, so that a second run needs neither root nor a network.
 set -eu
 
@@ -12,15 +13,20 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
     etcd-client etcd-server python3 python3-etcd3 python3-grpcio python3-pip mypy
     openssl python3-cryptography
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
-static_packages="nasm make"
+test_packages="$test_packages make chromium chromium-driver python3-selenium"
+static_packages="nasm make ca-certificates"
+arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
+long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish"
 
 wanted=$build_packages
 case "${1:-}" in
 "") ;;
 --test) wanted="$wanted $test_packages" ;;
 --static) wanted="$wanted $static_packages" ;;
+--arm64) wanted="$wanted $arm64_packages" ;;
+--long) wanted="$wanted $test_packages $static_packages $arm64_packages $long_packages" ;;
 *)
-    echo "usage: scripts/deps.sh [--test | --static]" >&2
+    echo "usage: scripts/deps.sh [--test | --static | --arm64 | --long]" >&2
     exit 2
     ;;
 esac

@@ -6,25 +6,13 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
 dest=${1:-dist}
 build=${2:-}
-if [ -z "$build" ]; then
-    build=build-release
-    scripts/deps.sh
-    [ -f $build/build.ninja ] ||
-        meson setup $build -Dtests=false --buildtype=release -Db_pie=true
-    ninja -C $build
-fi
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+. scripts/package-common.sh
+[ -n "$build" ] || build_release
+[ -z "$cross" ] || export STRIP="${cross}strip" STAGE_EMULATOR=qemu-aarch64 QEMU_LD_PREFIX="$sysroot"
 tree=$work/tree
 scripts/package-stage.sh "$build" "$tree" /lib/systemd/system
-version=${3:-$(sed -n "s/^  version: '\(.*\)',/\1/p" meson.build)}
-arch=$(dpkg --print-architecture)
-
-# The packages that own the libraries which the programs ask for.
-mkdir -p "$work/debian"
-: >"$work/debian/control"
-depends=$(cd "$work" && dpkg-shlibdeps -O --ignore-missing-info tree/usr/bin/* 2>/dev/null |
-    sed 's/^shlibs:Depends=//')
+version=${3:-$version}
+depends=$(deb_depends "$tree"/usr/bin/*)
 
 flags=$(sed -n 's/^#\?ETCD\(_[A-Z0-9_]*\)=.*/-\1/p' "$tree/etc/etcd/etcd.conf" | tr 'A-Z_\n' 'a-z\- ')
 script() { # name, folder

@@ -18,9 +18,16 @@ put() { # mode, source, target
     install -D -m "$1" "$2" "$dest$3"
 }
 
+ask() { # tool, arguments; cross-built programs need STAGE_EMULATOR
+    program=$bin/$1
+    shift
+    ${STAGE_EMULATOR:-} "$program" "$@"
+}
+
 tools="etcd etcdctl etcdutl"
 for tool in $tools; do
-    strip -o "$work/$tool" "$bin/$tool"
+    # The symbol table stays: profiles name functions by it.
+    "${STRIP:-strip}" --strip-debug -o "$work/$tool" "$bin/$tool"
     put 755 "$work/$tool" "/usr/bin/$tool"
 done
 put 755 "$packaging/etcd-backup" /usr/libexec/etcd-backup
@@ -33,7 +40,7 @@ put 644 "$packaging/systemd/etcd.tmpfiles" /usr/lib/tmpfiles.d/etcd.conf
 put 644 "$packaging/firewalld/etcd.xml" /usr/lib/firewalld/services/etcd.xml
 
 # "  --flag 'default'" and, below it, what it means.
-"$bin/etcd" --help >"$work/help"
+ask etcd --help >"$work/help"
 awk -v conf="$packaging/conf/etcd.conf" '
 BEGIN {
     while ((getline line <conf) > 0)
@@ -67,7 +74,7 @@ put 644 "$packaging/conf/backup.conf" /etc/etcd/backup.conf
 # ── Man pages ────────────────────────────────────────────────────────────────────────────────
 
 date=$(git -C "$root" log -1 --format=%cd --date=format:'%B %-d, %Y' 2>/dev/null || date '+%B %-d, %Y')
-etcd_version=$("$bin/etcd" --version | sed -n 's/^etcd Version: //p')
+etcd_version=$(ask etcd --version | sed -n 's/^etcd Version: //p')
 
 # Text that begins a line or holds a backslash, made harmless for roff.
 roff='function roff(text) { gsub(/\\/, "\\e", text); gsub(/-/, "\\-", text); if (text ~ /^[.\047]/) text = "\\&" text; return text }'
@@ -115,10 +122,10 @@ man_page() { # section, name
 
 # The help of each command, one below the other.
 commands_of() { # tool
-    "$bin/$1" help | awk '/^  [a-z]/ && !/\[command\]/ { print $1 }' >"$work/names"
+    ask "$1" help | awk '/^  [a-z]/ && !/\[command\]/ { print $1 }' >"$work/names"
     while read -r name; do
         printf '.Ss %s\n.Bd -literal\n' "$name"
-        "$bin/$1" help "$name" | awk "$roff"'/^Use "/ { next } { print roff($0) }'
+        ask "$1" help "$name" | awk "$roff"'/^Use "/ { next } { print roff($0) }'
         echo .Ed
     done <"$work/names"
 }
@@ -162,14 +169,19 @@ man_page 1 etcdutl
 # ── Completions ──────────────────────────────────────────────────────────────────────────────
 
 for tool in etcdctl etcdutl; do
-    "$bin/$tool" completion bash >"$work/bash"
+    ask "$tool" completion bash >"$work/bash"
     put 644 "$work/bash" "/usr/share/bash-completion/completions/$tool"
-    "$bin/$tool" completion zsh >"$work/zsh"
+    ask "$tool" completion zsh >"$work/zsh"
     put 644 "$work/zsh" "/usr/share/zsh/vendor-completions/_$tool"
-    "$bin/$tool" completion fish >"$work/fish"
+    ask "$tool" completion fish >"$work/fish"
     put 644 "$work/fish" "/usr/share/fish/vendor_completions.d/$tool.fish"
 done
+put 644 "$packaging/completions/etcd.bash" /usr/share/bash-completion/completions/etcd
+put 644 "$packaging/completions/etcd.zsh" /usr/share/zsh/vendor-completions/_etcd
+put 644 "$packaging/completions/etcd.fish" /usr/share/fish/vendor_completions.d/etcd.fish
 
+install -D -m 644 -t "$dest/usr/share/coracle/monitoring" "$packaging"/monitoring/*
+install -D -m 644 -t "$dest/usr/share/doc/coracle/docs/images" "$root"/docs/images/*
 for doc in README.md LICENSE; do
     put 644 "$root/$doc" "/usr/share/doc/coracle/$doc"
 done

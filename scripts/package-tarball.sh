@@ -6,18 +6,10 @@ set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
 dest=${1:-dist}
+. scripts/package-common.sh
 build=${2:-}
-if [ -z "$build" ]; then
-    build=build-static
-    scripts/deps.sh --static
-    [ -f $build/build.ninja ] ||
-        meson setup $build -Dstatic=true -Dtests=false --buildtype=release -Db_pie=true
-    ninja -C $build
-fi
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+[ -n "$build" ] || build_static
 scripts/package-stage.sh "$build" "$work/tree"
-version=$(sed -n "s/^  version: '\(.*\)',/\1/p" meson.build)
 arch=$(uname -m)
 [ "$arch" = x86_64 ] && arch=amd64
 name=etcd-v$version-linux-$arch

@@ -2,10 +2,15 @@
 foreach t : [
   ['backups', [], 'integration'],
   ['completions', [], 'integration'],
+  ['monitoring', [], 'integration'],
+  ['alerts', [], 'long'],
+  ['arm64', [], 'long'],
+  ['containers', [], 'long'],
+  ['repository', [], 'long'],
   ['patroni_failover', [], 'long'],
 ]
   test('ops-' + t[0].replace('_', '-'), debian_python,
     args: [files(t[0] + '.py'), meson.project_build_root()] + t[1], suite: t[2],
     timeout: t[2] == 'long' ? 2400 : 300,
-    depends: [etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault])
+    depends: [etcd_exe, etcdctl_exe, etcdutl_exe, bench_exe, disk_fault, libcoracle])
 endforeach

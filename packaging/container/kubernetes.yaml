@@ -1,0 +1,124 @@
+# Three members with storage and TLS. docs/containers.md shows how to make the Secret etcd-tls.
+apiVersion: v1
+kind: Service
+metadata: {name: etcd}
+spec:
+  clusterIP: None
+  # Members must find each other before any of them can be ready.
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: coracle}
+  ports:
+    - {name: peer, port: 2380}
+    - {name: metrics, port: 2381}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: etcd-client}
+spec:
+  selector: {app.kubernetes.io/name: coracle}
+  ports:
+    - {name: client, port: 2379}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: etcd}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: coracle}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: etcd}
+data:
+  # Change this to "existing" before you replace a member.
+  ETCD_INITIAL_CLUSTER_STATE: new
+  ETCD_INITIAL_CLUSTER: etcd-0=https://etcd-0.etcd:2380,etcd-1=https://etcd-1.etcd:2380,etcd-2=https://etcd-2.etcd:2380
+  ETCD_DATA_DIR: /var/lib/etcd/data
+  ETCD_AUTO_COMPACTION_RETENTION: 1h
+  ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379
+  ETCD_LISTEN_PEER_URLS: https://0.0.0.0:2380
+  ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
+  ETCD_CERT_FILE: /etc/etcd/tls/member.crt
+  ETCD_KEY_FILE: /etc/etcd/tls/member.key
+  ETCD_TRUSTED_CA_FILE: /etc/etcd/tls/ca.crt
+  ETCD_CLIENT_CERT_AUTH: "true"
+  ETCD_PEER_CERT_FILE: /etc/etcd/tls/member-peer.crt
+  ETCD_PEER_KEY_FILE: /etc/etcd/tls/member-peer.key
+  ETCD_PEER_TRUSTED_CA_FILE: /etc/etcd/tls/peer-ca.crt
+  ETCD_PEER_CLIENT_CERT_AUTH: "true"
+  # For `kubectl exec etcd-0 -- etcdctl ...`.
+  ETCDCTL_ENDPOINTS: https://127.0.0.1:2379
+  ETCDCTL_CACERT: /etc/etcd/tls/ca.crt
+  ETCDCTL_CERT: /etc/etcd/tls/root.crt
+  ETCDCTL_KEY: /etc/etcd/tls/root.key
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: etcd}
+spec:
+  serviceName: etcd
+  replicas: 3
+  # The first member cannot become ready alone.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app.kubernetes.io/name: coracle}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: coracle}
+    spec:
+      # Service links would add variables such as ETCD_CLIENT_PORT, which look like settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: coracle}
+      containers:
+        - name: etcd
+          image: localhost/coracle:0.1.0
+          envFrom:
+            - configMapRef: {name: etcd}
+          env:
+            - {name: ETCD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: "$(NAMESPACE)"}
+            - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "https://$(ETCD_NAME).etcd:2380"}
+            - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "https://$(ETCD_NAME).etcd.$(NAMESPACE).svc:2379"}
+          ports:
+            - {name: client, containerPort: 2379}
+            - {name: peer, containerPort: 2380}
+            - {name: metrics, containerPort: 2381}
+          # /livez needs no quorum, so a member is not restarted because the others are down.
+          startupProbe: {httpGet: {path: /livez, port: 2381}, periodSeconds: 2, failureThreshold: 300}
+          livenessProbe: {httpGet: {path: /livez, port: 2381}, timeoutSeconds: 10, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: 2381}, timeoutSeconds: 5, periodSeconds: 5}
+          resources:
+            requests: {cpu: 200m, memory: 256Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/etcd}
+            - {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: etcd-tls, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}

@@ -1,0 +1,42 @@
+#!/bin/sh
+# Makes the container image: dist/coracle-VERSION-image.tar, for `docker load` or `podman load`.
+#   scripts/package-image.sh [DEST [BUILD]]     BUILD: static programs that are built already
+# Without buildah it only prepares DEST/image, for any other builder.
+set -eu
+cd "$(dirname "$0")/.."
+. scripts/package-common.sh
+dest=${1:-dist}
+build=${2:-}
+[ -n "$build" ] || build_static
+
+rootfs=$dest/image/rootfs
+rm -rf "$rootfs"
+install -d "$rootfs/usr/local/bin" "$rootfs/var/etcd" "$rootfs/var/lib/etcd"
+install -d -m 1777 "$rootfs/tmp"
+for tool in etcd etcdctl etcdutl; do
+    ! readelf -d "$build/src/cmd/$tool" | grep -q NEEDED || fail "$build/src/cmd/$tool is not static"
+    strip --strip-debug -o "$rootfs/usr/local/bin/$tool" "$build/src/cmd/$tool"
+done
+install -D -m 644 LICENSE "$rootfs/usr/share/doc/coracle/LICENSE"
+# Debian's public authorities, without those that were added on the build host.
+install -d "$rootfs/etc/ssl/certs"
+awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$rootfs/etc/ssl/certs/ca-certificates.crt"
+printf '%s:x:%s::/:/sbin/nologin\n' root 0:0 nonroot 65532:65532 nobody 65534:65534 >"$rootfs/etc/passwd"
+printf '%s:x:%s:\n' root 0 nonroot 65532 nobody 65534 >"$rootfs/etc/group"
+echo 'hosts: files dns' >"$rootfs/etc/nsswitch.conf"
+cp packaging/container/Containerfile "$dest/image/Dockerfile"
+
+name=localhost/coracle:$version
+if ! command -v buildah >/dev/null; then
+    echo "buildah is not installed; run: docker build -t $name $dest/image"
+    exit
+fi
+builder() {
+    buildah --root "$work/storage" --runroot "$work/run" --storage-driver vfs "$@" >&2
+}
+archive=$dest/coracle-$version-image.tar
+rm -f "$archive"
+# OCI's own manifest format has no field for HEALTHCHECK. OCI runtimes read Docker's format too.
+builder build --quiet --pull-never --isolation chroot --format docker --timestamp 0 -t "$name" "$dest/image"
+builder push --quiet "$name" "docker-archive:$archive:$name"
+echo "$archive"

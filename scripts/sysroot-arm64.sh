@@ -1,0 +1,50 @@
+#!/bin/sh
+# Prints the path of a folder with Debian's arm64 libraries and meson's cross.ini. If the folder is
+# missing, the libraries are downloaded and unpacked. The machine's own packages are not touched.
+set -eu
+root=$(cd "$(dirname "$0")/.." && pwd)
+sysroot=$root/.deps/arm64
+if [ ! -d "$sysroot" ]; then
+    mkdir -p "$root/.deps"
+    work=$(mktemp -d "$sysroot.XXXXXX")
+    trap 'rm -rf "$work"' EXIT
+    mkdir -p "$work/lists/partial" "$work/archives/partial" "$work/root"
+    : >"$work/status"
+    # Of the machine's configuration for apt, leave out the hooks: they act on the machine's state.
+    printf '#clear APT::Update::%s;\n' Post-Invoke Post-Invoke-Success >"$work/apt.conf"
+    apt() {
+        apt-get -qq -c "$work/apt.conf" -o APT::Architecture=arm64 -o APT::Architectures=arm64 \
+            -o Dir::State="$work" -o Dir::State::status="$work/status" -o Dir::Cache="$work" \
+            -o APT::Sandbox::User=root "$@" >&2
+    }
+    apt update
+    apt install --download-only --no-install-recommends \
+        $(sed -n '/^build_packages=/,/"$/p' "$root/scripts/deps.sh" | grep -o '[a-z0-9.-]*-dev')
+    for deb in "$work"/archives/*.deb; do
+        dpkg-deb -x "$deb" "$work/root"
+        dpkg-deb -I "$deb" shlibs >>"$work/root/shlibs" 2>/dev/null || true
+    done
+    # An absolute link would lead out of the sysroot.
+    find "$work/root" -type l -lname '/*' | while read -r link; do
+        ln -sfnr "$work/root$(readlink "$link")" "$link"
+    done
+    cat >"$work/root/cross.ini" <<END
+[binaries]
+c = ['aarch64-linux-gnu-gcc', '--sysroot=$sysroot']
+ar = 'aarch64-linux-gnu-ar'
+strip = 'aarch64-linux-gnu-strip'
+pkgconfig = 'pkg-config'
+
+[properties]
+sys_root = '$sysroot'
+pkg_config_libdir = '$sysroot/usr/lib/aarch64-linux-gnu/pkgconfig'
+
+[host_machine]
+system = 'linux'
+cpu_family = 'aarch64'
+cpu = 'aarch64'
+endian = 'little'
+END
+    mv -T "$work/root" "$sysroot"
+fi
+echo "$sysroot"
