@@ -22,11 +22,13 @@ import time
 import clients
 import live
 import plain
+import secure
 import users
 from measure import ROOT, Bench, Figures
 
 MODULES = [
     plain,
+    secure,
     live,
     clients,
     users,

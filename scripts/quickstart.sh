@@ -2,6 +2,7 @@
 # Installs what building needs, builds, and starts a cluster of three members on
 # this machine's loopback, with their data under quickstart.data.
 #   scripts/quickstart.sh          build, start, try it out, leave it running
+#   scripts/quickstart.sh --tls    the same with TLS and certificates on every connection
 #   scripts/quickstart.sh stop     stop it; the data stays, a start goes on with it
 #   scripts/quickstart.sh clean    stop it and remove the data
 set -eu
@@ -10,6 +11,13 @@ cd "$root"
 data=$root/quickstart.data
 etcd=$root/build/src/cmd/etcd
 etcdctl=$root/build/src/cmd/etcdctl
+etcdutl=$root/build/src/cmd/etcdutl
+certs=$data/certs
+scheme=http
+# A cluster that was made with TLS keeps it: its members know each other by https URLs.
+if [ "${1:-}" = --tls ] || [ "${2:-}" = --tls ] || [ -d "$certs" ]; then
+    scheme=https
+fi
 start_deadline_s=60
 stop_deadline_s=15
 
@@ -21,7 +29,7 @@ for member in $members; do
     name=${member%%:*}
     ports=${member#*:}
     endpoints="$endpoints${endpoints:+,}127.0.0.1:${ports%:*}"
-    cluster="$cluster${cluster:+,}$name=http://127.0.0.1:${ports#*:}"
+    cluster="$cluster${cluster:+,}$name=$scheme://127.0.0.1:${ports#*:}"
 done
 
 # The process that the pid file names, if it is still the member that we started.
@@ -83,14 +91,23 @@ give_up() { # message
 }
 
 start() { # name, client port, peer port
-    setsid "$etcd" --name="$1" --data-dir="$data/$1" \
-        --listen-client-urls="http://127.0.0.1:$2" \
-        --advertise-client-urls="http://127.0.0.1:$2" \
-        --listen-peer-urls="http://127.0.0.1:$3" \
-        --initial-advertise-peer-urls="http://127.0.0.1:$3" \
+    name=$1
+    set -- --name="$1" --data-dir="$data/$1" \
+        --listen-client-urls="$scheme://127.0.0.1:$2" \
+        --advertise-client-urls="$scheme://127.0.0.1:$2" \
+        --listen-peer-urls="$scheme://127.0.0.1:$3" \
+        --initial-advertise-peer-urls="$scheme://127.0.0.1:$3" \
         --initial-cluster="$cluster" --initial-cluster-token=quickstart \
-        --initial-cluster-state=new >>"$data/$1.log" 2>&1 </dev/null &
-    echo $! >"$data/$1.pid"
+        --initial-cluster-state=new
+    if [ $scheme = https ]; then
+        set -- "$@" --cert-file="$certs/$name.crt" --key-file="$certs/$name.key" \
+            --client-cert-auth --trusted-ca-file="$certs/ca.crt" --client-crl-file="$certs/ca.crl" \
+            --peer-cert-file="$certs/$name-peer.crt" --peer-key-file="$certs/$name-peer.key" \
+            --peer-client-cert-auth --peer-trusted-ca-file="$certs/peer-ca.crt" \
+            --peer-crl-file="$certs/peer-ca.crl"
+    fi
+    setsid "$etcd" "$@" >>"$data/$name.log" 2>&1 </dev/null &
+    echo $! >"$data/$name.pid"
 }
 
 show() { # command as people type it
@@ -100,7 +117,7 @@ show() { # command as people type it
 }
 
 case "${1:-start}" in
-start) ;;
+start | --tls) ;;
 stop)
     stop
     echo "stopped; the data is in $data"
@@ -113,7 +130,7 @@ clean)
     exit
     ;;
 *)
-    echo "usage: scripts/quickstart.sh [start | stop | clean]" >&2
+    echo "usage: scripts/quickstart.sh [start | --tls | stop | clean]" >&2
     exit 2
     ;;
 esac
@@ -125,13 +142,27 @@ for member in $members; do
     fi
 done
 
+if [ $scheme = https ] && [ -d "$data/infra1" ] && [ ! -d "$certs" ]; then
+    echo "quickstart: $data holds a cluster without TLS; scripts/quickstart.sh clean removes it" >&2
+    exit 1
+fi
+
 echo "--- what is needed"
 scripts/deps.sh
 echo "--- build"
 scripts/build.sh
 echo "--- start of three members"
 mkdir -p "$data"
-unset ETCDCTL_API ETCDCTL_ENDPOINTS
+unset ETCDCTL_API ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
+tls_advice=""
+if [ $scheme = https ]; then
+    "$etcdutl" cert create "$certs" infra1=127.0.0.1 infra2=127.0.0.1 infra3=127.0.0.1 --clients root
+    export ETCDCTL_CACERT="$certs/ca.crt" ETCDCTL_CERT="$certs/root.crt" ETCDCTL_KEY="$certs/root.key"
+    tls_advice="
+    export ETCDCTL_CACERT='$ETCDCTL_CACERT'
+    export ETCDCTL_CERT='$ETCDCTL_CERT'
+    export ETCDCTL_KEY='$ETCDCTL_KEY'"
+fi
 for member in $members; do
     name=${member%%:*}
     ports=${member#*:}
@@ -152,7 +183,7 @@ cat <<END
 
 Three members are running. To use them:
     alias etcdctl=$etcdctl
-    export ETCDCTL_ENDPOINTS=$endpoints
+    export ETCDCTL_ENDPOINTS=$endpoints$tls_advice
     etcdctl put key value
 Their logs and data: $data
 To stop them: scripts/quickstart.sh stop      and to remove the data: scripts/quickstart.sh clean

@@ -96,7 +96,7 @@ etcd_exe = executable('etcd', 'etcd/allocator.c', files('etcd/main.c'), dependen
   include_directories: include_directories('.'), install: true)
 
 # The load generator, but for its main, so that its tests can link it.
-bench_deps = [base_dep, wire_dep, io_dep, rpc_dep]
+bench_deps = [base_dep, wire_dep, io_dep, tls_dep, rpc_dep]
 bench_lib = static_library('bench',
   files('bench/histogram.c', 'bench/load.c', 'bench/procs.c', 'bench/watchers.c',
     'bench/work.c'),

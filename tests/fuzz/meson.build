@@ -18,6 +18,7 @@ endforeach
 fuzz_targets += {'raft_conf_change': [files('raft_conf_change.c'), [raft_dep]]}
 fuzz_targets += {'credentials_token': [files('credentials_token.c'), [credentials_test_dep]]}
 fuzz_targets += {'raft_step': [files('raft_step.c'), [raft_dep]]}
+fuzz_targets += {'tls_certificate': [files('tls_certificate.c'), [tls_dep]]}
 fuzz_targets += {'wire_decode': [files('wire_decode.c'), [wire_test_dep]]}
 fuzz_targets += {'wire_json': [files('wire_json.c'), [wire_test_dep]]}
 fuzz_targets += {'wal_codec': [files('wal_codec.c'), [wal_dep]]}

@@ -20,6 +20,7 @@ import urllib.request
 
 SKIP = 77  # the exit code that the test runner counts as skipped
 FIRST_PORT = 10000
+secure_ports = {}  # the https address of each member with TLS, by its plain one
 port_locks = []  # held while this process lives
 
 
@@ -112,6 +113,7 @@ class Member:
         self.client = "127.0.0.1:%d" % client_port
         self.tls = getattr(cluster, "tls", None)
         self.secure_client = "127.0.0.1:%d" % free_ports(1)[0] if self.tls else None
+        secure_ports[self.client] = self.secure_client
         self.peer_url = "%s://127.0.0.1:%d" % ("https" if self.tls else "http", peer_port)
         self.listen_peer_url = self.peer_url
         self.dir = os.path.join(cluster.dir, name + ".data")

@@ -15,6 +15,7 @@
 #define CONNECT_TIMEOUT_MS 60000 /* many watchers take their time to be made */
 #define PATIENCE_MS        15000 /* for what is open at the end */
 #define READ_BYTES         (256 << 10)
+#define HOST_BYTES_MAX     64
 #define WRITE_IOVECS       64
 #define NS_PER_MS          1000000
 #define NS_PER_S           1000000000.0
@@ -289,12 +290,21 @@ static void client_active(void *ctx, struct rpc_client *client)
 
 static const struct rpc_client_handler client_handler = {.active = client_active};
 
+static void note_tls_failure(const struct conn *self)
+{
+    struct load_report *report = self->load->report;
+    const char *failure = tls_socket_failure(&self->socket);
+    if (failure && !report->first_error[0])
+        (void)snprintf(report->first_error, sizeof(report->first_error), "%s", failure);
+}
+
 static void conn_close(struct conn *self)
 {
     struct load *load = self->load;
     if (self->closed)
         return;
     self->closed = true;
+    note_tls_failure(self);
     io_socket_close(&self->socket);
     list_remove(&self->output_node);
     rpc_client_read_end(self->client, io_loop_now_ms(load->loop));
@@ -391,6 +401,7 @@ static void conn_opened(struct conn *self)
 {
     struct load *load = self->load;
     struct rpc_client_config config = {.protocol = RPC_CLIENT_HTTP2,
+                                       .tls = load->config->tls != NULL,
                                        .authority = bytes_str(self->endpoint)};
     self->client = rpc_client_new(load->pool, &config, &client_handler, self);
     load->alive++;
@@ -427,6 +438,7 @@ static bool run_input(void *ctx)
         unsigned ready = socket->ready;
         socket->ready = 0;
         if (ready & IO_READY_FAILED) {
+            note_tls_failure(conn);
             fail(self, ERR_UNREACHABLE);
             return false;
         }
@@ -445,8 +457,8 @@ static void conn_write(struct conn *self)
 {
     struct iovec iov[WRITE_IOVECS];
     unsigned count;
-    size_t wrote = 0;
     for (size_t bytes; (bytes = rpc_client_output(self->client, iov, WRITE_IOVECS, &count)) > 0;) {
+        size_t wrote = 0;
         err e = io_socket_write(&self->socket, iov, count, &wrote);
         rpc_client_wrote(self->client, wrote);
         if (!err_ok(e) && !err_is(e, ERR_AGAIN)) {
@@ -470,19 +482,19 @@ static bool run_output(void *ctx)
 
 /* ---- the whole -------------------------------------------------------------------------- */
 
-static err endpoint_parse(const char *endpoint, struct io_address *ret_address)
+static err endpoint_parse(const char *endpoint, char ret_host[HOST_BYTES_MAX],
+                          struct io_address *ret_address)
 {
-    char host[64];
     const char *colon = strrchr(endpoint, ':');
-    if (!colon || colon == endpoint || (size_t)(colon - endpoint) >= sizeof(host))
+    if (!colon || colon == endpoint || (size_t)(colon - endpoint) >= HOST_BYTES_MAX)
         return ERR_SYNTAX;
     char *rest;
     unsigned long port = strtoul(colon + 1, &rest, 10);
     if (*rest || port == 0 || port > UINT16_MAX)
         return ERR_SYNTAX;
-    memcpy(host, endpoint, (size_t)(colon - endpoint));
-    host[colon - endpoint] = 0;
-    return io_address_parse(host, (uint16_t)port, ret_address);
+    memcpy(ret_host, endpoint, (size_t)(colon - endpoint));
+    ret_host[colon - endpoint] = 0;
+    return io_address_parse(ret_host, (uint16_t)port, ret_address);
 }
 
 static err conns_open(struct load *self)
@@ -501,9 +513,14 @@ static err conns_open(struct load *self)
             conn->free_slots = slot;
         }
         conn->socket.fd = -1;
-        TRY(endpoint_parse(conn->endpoint, &address));
+        char host[HOST_BYTES_MAX];
+        TRY(endpoint_parse(conn->endpoint, host, &address));
         TRY(io_socket_connect(&conn->socket, self->loop, &address, 0, &self->ready));
         conn->socket.owner = conn;
+        if (config->tls)
+            tls_socket_dial(
+                &conn->socket,
+                &(struct tls_dial){.context = config->tls, .host = host, .http2 = true});
     }
     return OK;
 }

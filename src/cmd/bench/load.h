@@ -14,6 +14,7 @@
 #include "bench/procs.h"
 #include "bench/watchers.h"
 #include "bench/work.h"
+#include "tls/socket.h"
 
 #define LOAD_ENDPOINTS_MAX 16
 #define LOAD_PIDS_MAX      16
@@ -21,6 +22,7 @@
 struct load_config {
     const char *endpoints[LOAD_ENDPOINTS_MAX]; /* "127.0.0.1:2379"; connections take turns */
     unsigned endpoint_count;
+    struct tls_context *tls;   /* NULL: plain text */
     pid_t pids[LOAD_PIDS_MAX]; /* whose processor time and memory to measure */
     unsigned pid_count;
     uint32_t connections;

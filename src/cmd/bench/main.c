@@ -13,6 +13,7 @@ struct option {
 };
 
 static bool json;
+static struct tls_settings tls;
 
 static bool number(const char *text, uint64_t max, uint64_t *ret_number)
 {
@@ -112,10 +113,16 @@ SETTER(set_users, (config->work.users = text) != NULL)
 SETTER(set_seed, number(text, UINT64_MAX, &config->work.seed))
 SETTER(set_serializable, (config->work.serializable = true))
 SETTER(set_sequential, (config->work.sequential = true))
+SETTER(set_cacert, (tls.ca_file = text))
+SETTER(set_cert, (tls.cert_file = text))
+SETTER(set_key, (tls.key_file = text))
 SETTER(set_json, (json = true))
 
 static const struct option options[] = {
     {"endpoints", "HOST:PORT,…", set_endpoints, "connections take turns [127.0.0.1:2379]"},
+    {"cacert", "FILE", set_cacert, "use TLS, and trust these authorities"},
+    {"cert", "FILE", set_cert, "use TLS, and show this certificate"},
+    {"key", "FILE", set_key, "the certificate's key"},
     {"kind", "KIND", set_kind, "put, range, list, txn, mixed, grant, login [put]"},
     {"connections", "N", set_connections, "[50]"},
     {"streams", "N", set_streams, "calls at once on each connection [20]"},
@@ -272,12 +279,17 @@ int main(int argc, char **argv)
     if (!config.watchers.count)
         config.watchers.connections = 0;
     const char *reason = work_config_check(&config.work);
+    struct tls_refusal refusal;
+    if (!reason && (tls.ca_file || tls.cert_file || tls.key_file) &&
+        !err_ok(tls_context_new(&tls, &config.tls, &refusal)))
+        reason = refusal.reason.text;
     if (reason) {
         (void)fprintf(stderr, "etcd-bench: %s\n", reason);
         return 2;
     }
     static struct load_report report;
     err e = load_run(&config, &report);
+    tls_context_free(config.tls);
     if (!err_ok(e)) {
         (void)fprintf(stderr, "etcd-bench: %s%s%s\n", err_text(e),
                       report.first_error[0] ? "; " : "", report.first_error);

@@ -99,9 +99,10 @@ def ctl(endpoint, *args, cert=USER, ca=CA, program=ETCDCTL, **how):
                *identity(cert, ca), *args, **how)
 
 
-def client_context(cert=USER, ca=CA, alpn=None, version=None):
+def client_context(cert=USER, ca=CA, alpn=None, version=None, curve="prime256v1"):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.set_ciphers("ALL:@SECLEVEL=0")
+    context.set_ecdh_curve(curve)  # a system may prefer one that takes ten times as long
     if ca:
         context.load_verify_locations(ca.file)
     else:

@@ -97,7 +97,7 @@ def key_types():
         cert = Cert("both", Cert("middle", CA, ca=True), ["127.0.0.1"], key=key)
         with Server(trusted_ca_file=CA.file, **pair(cert)) as server:
             for version in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.TLSv1_2):
-                has(outcome(server.at["client"], cert, version=version), "200")
+                has(outcome(server.at["client"], cert, version=version, curve="secp521r1"), "200")
 
 
 def allowed_names():

@@ -1,0 +1,79 @@
+"""TLS on the client and peer ports, with certificates at both ends (ECDSA and ECDHE on P-256, TLS 1.3)."""
+import os
+import socket
+import ssl
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from measure import Bench, Cluster, Figures, Group, Member, Row
+
+from cluster import make_certificates
+
+ROWS = [
+    Row("tls_put_cpu", "TLS: Put, CPU a request", "µs", ratio=0.25),
+    Row("tls_put_added", "… more than on the member's plain port", "µs"),
+    Row("tls_range_cpu", "TLS: linearizable Range, CPU a request", "µs", ratio=0.25),
+    Row("tls_range_added", "… more than on the member's plain port", "µs"),
+    Row("tls_three_rate", "TLS: three members, 1,000 Puts outstanding", "/s", ratio=5, more_is_better=True),
+    Row("tls_handshake_cpu", "TLS: CPU of a new connection with one request", "µs", ratio=0.5),
+    Row("tls_handshake_rate", "… connections made, of 1,000 a second that were due", "/s"),
+]
+
+CONNECTIONS_A_SECOND = 1000
+DIALLERS = 4
+
+
+def connect_at_a_pace(member: Member, folder: str, seconds: int) -> Figures:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it shares the cores with the server
+    context.set_ecdh_curve("prime256v1")  # whatever the system's openssl.cnf prefers
+    context.load_cert_chain(os.path.join(folder, "root.crt"), os.path.join(folder, "root.key"))
+    host, port = str(member.secure_client).split(":")
+    count, begin, cpu_before = seconds * CONNECTIONS_A_SECOND, time.monotonic(), member.cpu_seconds()
+
+    def connect(number: int) -> None:
+        time.sleep(max(0, begin + number / CONNECTIONS_A_SECOND - time.monotonic()))
+        with socket.create_connection((host, int(port)), 30) as plain:
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with context.wrap_socket(plain) as connection:
+                # Only an answer shows that the server has accepted the certificate.
+                connection.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
+                assert connection.recv(4096).startswith(b"HTTP/1.1 200")
+
+    with ThreadPoolExecutor(DIALLERS) as pool:
+        list(pool.map(connect, range(count)))
+    return {"tls_handshake_cpu": (member.cpu_seconds() - cpu_before) * 1e6 / count,
+            "tls_handshake_rate": count / (time.monotonic() - begin)}
+
+
+def certificates(bench: Bench) -> str:
+    return str(make_certificates(os.path.join(os.path.dirname(bench.ctl), "etcdutl")))
+
+
+def over_tls(cluster: Cluster, folder: str) -> dict[str, str]:
+    """Options of the load generator."""
+    return {"endpoints": ",".join(str(m.secure_client) for m in cluster.members), "cacert": folder + "/ca.crt",
+            "cert": folder + "/root.crt", "key": folder + "/root.key"}
+
+
+def group_tls(binary: str, bench: Bench, quick: bool) -> Figures:
+    folder, figures = certificates(bench), {}
+    with Cluster(binary, 1, tls=folder) as cluster:
+        bench.run(cluster.members, kind="put", sequential=True, total=10000, warm_up=0)
+        for kind in ("range", "put"):
+            secure = bench.run(cluster.members, kind=kind, **over_tls(cluster, folder))["cpu_us"]
+            figures["tls_%s_cpu" % kind] = secure
+            figures["tls_%s_added" % kind] = secure - bench.run(cluster.members, kind=kind)["cpu_us"]
+    with Cluster(binary, 3, tls=folder) as cluster:
+        report = bench.run(cluster.members, kind="put", connections=51, streams=20, **over_tls(cluster, folder))
+        figures["tls_three_rate"] = report["per_second"]
+    return figures
+
+
+def group_handshakes(binary: str, bench: Bench, quick: bool) -> Figures:
+    folder = certificates(bench)
+    with Cluster(binary, 1, tls=folder) as cluster:
+        return connect_at_a_pace(cluster.members[0], folder, bench.seconds)
+
+
+GROUPS: dict[str, Group] = {"tls": group_tls, "handshakes": group_handshakes}

@@ -1,0 +1,41 @@
+/* Any bytes as a file of certificates or revocations, and as the certificate of the other end. That
+ * certificate is trusted here, so that the checks behind the chain see it. */
+#include "base/check.h"
+#include "tls/verify.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void judge(STACK_OF(X509) * shown, const char *host)
+{
+    static const char *const names[] = {"m", NULL}, *const hosts[] = {"::1", "b.a.test", NULL};
+    static const struct tls_settings settings = {.allowed_names = names, .allowed_hosts = hosts};
+    const struct tls_rules rules = {.settings = &settings, .trusted = shown, .host = host};
+    STACK_OF(X509) *chain = NULL;
+    struct tls_reason reason = {""};
+    struct io_address from;
+    CHECK(err_ok(io_address_parse("127.0.0.2", 1, &from)));
+    if (tls_verify(&rules, shown, &chain, &reason) != X509_V_OK ||
+        err_is(tls_verify_address(sk_X509_value(shown, 0), &from, false, &reason), ERR_USAGE))
+        CHECK(reason.text[0] && !strpbrk(reason.text, "\r\n\033"));
+    sk_X509_pop_free(chain, X509_free);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    if (size == 0)
+        return 0;
+    const struct tls_file file = {.path = "file", .data = (uint8_t *)(uintptr_t)data, .len = size};
+    struct tls_contents AUTO(tls_contents_done) contents = {0};
+    struct tls_reason reason;
+    if (err_ok(tls_contents_parse_crls(&contents, &file, &reason)))
+        return 0;
+    if (!err_ok(tls_contents_parse_certs(&contents, &file, &reason))) {
+        X509 *cert = d2i_X509(NULL, &data, (long)size);
+        if (!cert)
+            return 0;
+        CHECK(sk_X509_unshift(contents.certs, cert));
+    }
+    judge(contents.certs, NULL);
+    judge(contents.certs, "b.a.test");
+    return 0;
+}

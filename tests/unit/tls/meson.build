@@ -1,0 +1,2 @@
+test('tls-socket', executable('tls_socket_test', 'socket_test.c',
+  dependencies: [tls_dep, cmocka_dep]), suite: ['unit', 'threads'], timeout: 120)
