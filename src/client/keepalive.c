@@ -91,6 +91,10 @@ static void on_done(void *ctx, const struct client_result *result)
     struct client_keepalive *self = ctx;
     self->call = NULL;
     self->open = false;
+    if (result->tls_failed && self->request.refused && !self->over && !self->freed) {
+        self->over = true;
+        self->request.refused(self->request.ctx, result);
+    }
     if (self->freed)
         keepalive_delete(self);
     else if (!self->over && !self->client->closing)

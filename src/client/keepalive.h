@@ -19,6 +19,9 @@ struct client_keepalive_request {
     void (*renewed)(void *ctx, const Etcdserverpb__LeaseKeepAliveResponse *response);
     /* At most once; nothing follows. It is still to be freed, not from inside an event. */
     void (*lost)(void *ctx);
+    /* In place of `lost`, if the client has given up by client_config.fail_if_refused; may be
+     * NULL. */
+    void (*refused)(void *ctx, const struct client_result *result);
     void *ctx;
 };
 

@@ -52,7 +52,7 @@ static void part_read(struct io_poll *poll);
 /* Only the kernel's events wake the loop, and the owner's turn in this pass may be over. */
 static void mark_buffered(struct io_socket *self)
 {
-    if (!(self->want & IO_READY_READ)) {
+    if (!(self->want & IO_READY_READ) && !self->broken) {
         self->ready &= ~(unsigned)IO_READY_READ;
         return;
     }
@@ -63,7 +63,7 @@ static void mark_buffered(struct io_socket *self)
 void io_socket_set_buffered(struct io_socket *self, bool buffered)
 {
     self->buffered = buffered;
-    if (buffered)
+    if (buffered || self->broken) /* the kernel does not report a broken socket again */
         mark_buffered(self);
 }
 

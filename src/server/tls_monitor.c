@@ -26,8 +26,8 @@ static const char *const side_names[TLS_SIDES] = {"client", "peer"};
 
 /* What has been logged of a group of files. */
 struct told {
-    uint64_t loads;
-    uint64_t faulty_polls; /* in a row */
+    uint64_t loads, changes;
+    uint64_t faulty_polls; /* in a row, of the same files */
     int64_t next_warning_s;
 };
 
@@ -89,13 +89,16 @@ static bool poll_group(struct tls_monitor *self, enum tls_group which)
             LOGW("all users can read the key file", LOG_STR("path", status.key_file));
         *told = (struct told){.loads = status.loads};
     }
+    if (status.changes != told->changes)
+        told->faulty_polls = 0;
+    told->changes = status.changes;
     told->faulty_polls = status.fault.text[0] ? told->faulty_polls + 1 : 0;
     if (told->faulty_polls == FAULTY_POLLS_BEFORE_WARNING)
         LOGW("cannot use the new TLS file; the old one stays in force", LOG_STR("side", side),
              LOG_STR("error", status.fault.text));
     if (status.file && which != TLS_GROUP_CRL)
         watch_expiry(self, which, &status);
-    return told->faulty_polls >= FAULTY_POLLS_BEFORE_WARNING;
+    return told->faulty_polls > 0;
 }
 
 static void poll_all(struct tls_monitor *self)

@@ -6,6 +6,8 @@
 #include "tls/verify.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 
 #define DEADLINE_MS    10000
 #define HANDSHAKES_MAX 512
@@ -172,6 +174,9 @@ static void on_handshake_end(struct arrival *self)
         reject(self, e, failure ? failure : "EOF");
         return;
     }
+    /* Nothing answers the client's last handshake message. A client with Nagle's algorithm would
+     * hold its request back for 40 ms, until the delayed acknowledgement. */
+    (void)setsockopt(self->socket.fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
     X509 *leaf = sk_X509_value(tls_socket_engine(&self->socket)->remote.chain, 0);
     struct tls_reason reason;
     if (leaf && self->port->check_address)

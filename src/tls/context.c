@@ -39,7 +39,7 @@ struct group {
     struct stamp stamps[GROUP_FILES]; /* before the last attempt to read */
     bool settled; /* that attempt came so long after the last change that another one will show */
     uint8_t digests[GROUP_FILES][SHA256_DIGEST_LENGTH]; /* of the version in use */
-    uint64_t loads;
+    uint64_t loads, changes;
     struct tls_reason fault;
     struct version *in_use;
 };
@@ -238,8 +238,10 @@ static void refresh(struct tls_context *self, enum tls_group which, bool thoroug
     const struct stamp stamps[GROUP_FILES] = {stamp_of(group->paths[MAIN_FILE]),
                                               stamp_of(group->paths[KEY_FILE])};
     bool in_doubt = !group->settled || group->fault.text[0];
-    if (memcmp(stamps, group->stamps, sizeof(stamps)) == 0 && !(thorough && in_doubt))
+    bool changed = memcmp(stamps, group->stamps, sizeof(stamps)) != 0;
+    if (!changed && !(thorough && in_doubt))
         return;
+    group->changes += changed;
     memcpy(group->stamps, stamps, sizeof(stamps));
     int64_t old_s = time(NULL) - 2;
     group->settled = stamps[MAIN_FILE].changed_s < old_s && stamps[KEY_FILE].changed_s < old_s;
@@ -276,6 +278,7 @@ void tls_context_poll(struct tls_context *self, enum tls_group which,
         (struct tls_group_status){.file = group->paths[MAIN_FILE],
                                   .key_file = group->paths[KEY_FILE],
                                   .loads = group->loads,
+                                  .changes = group->changes,
                                   .fault = group->fault,
                                   .key_is_exposed = group->stamps[KEY_FILE].mode & S_IROTH};
     if (group->loads > 0 && which != TLS_GROUP_CRL) {

@@ -54,6 +54,7 @@ void tls_context_free(struct tls_context *self);
 struct tls_group_status {
     const char *file, *key_file; /* the context's texts; NULL: not set */
     uint64_t loads;              /* how often files were taken into use; 1 after the start */
+    uint64_t changes;            /* how often the files were found changed */
     struct tls_reason fault;     /* why the files on the disk are not in use; "": they are */
     bool key_is_exposed;         /* all users of the machine may read the key file */
     int64_t not_after_s;         /* Unix time at which the first certificate in use expires */

@@ -200,7 +200,7 @@ static err on_read(struct io_socket *socket, void *to, size_t cap, size_t *ret_l
     uint8_t input[BATCH_BYTES];
     size_t len = 0;
     if (atomic_load_explicit(&self->engine.remote.revoked, memory_order_relaxed)) {
-        io_socket_set_buffered(socket, false);
+        socket->buffered = false;
         return ERR_ACCESS;
     }
     if (!socket->buffered)
@@ -213,10 +213,6 @@ static err on_read(struct io_socket *socket, void *to, size_t cap, size_t *ret_l
         io_socket_set_buffered(socket, tls_engine_has_input(&self->engine));
     else
         socket->buffered = true;
-    if (socket->broken && !socket->buffered) { /* the kernel will not report it again */
-        socket->ready |= IO_READY_READ;
-        io_socket_requeue(socket);
-    }
     return e;
 }
 

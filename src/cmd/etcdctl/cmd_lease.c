@@ -318,6 +318,13 @@ static void on_lost(void *ctx)
     io_loop_stop(self->ctl->loop);
 }
 
+static void on_refused(void *ctx, const struct client_result *result)
+{
+    struct keeping *self = ctx;
+    self->code = ctl_fail(CTL_BAD_CONNECTION, "%s", ctl_error_text(self->ctl, result));
+    io_loop_stop(self->ctl->loop);
+}
+
 static int keep(struct ctl *ctl, int64_t lease)
 {
     struct keeping keeping = {.ctl = ctl};
@@ -329,6 +336,7 @@ static int keep(struct ctl *ctl, int64_t lease)
         .patience_ms = (uint64_t)ctl->options.dial_timeout_ns / 1000000 + 1000,
         .renewed = on_renewed,
         .lost = on_lost,
+        .refused = on_refused,
         .ctx = &keeping,
     };
     io_loop_refresh(ctl->loop);

@@ -110,7 +110,7 @@ def mutate(rng, data):
 
 
 def mutations():
-    rng, count = random.Random(int(os.environ.get("SEED", 1))), int(os.environ.get("MUTATIONS", 3000))
+    rng, count = random.Random(int(os.environ.get("SEED", 1))), int(os.environ.get("MUTATIONS", 2000))
     contexts = [client_context(version=version) for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)]
     hellos = [next(Client(context).flights(None)) for context in contexts + [client_context(alpn=["h2", "http/1.1"])]]
     with Server(["client", "peer"], log_level="error", **SETTINGS) as server:

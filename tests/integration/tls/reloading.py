@@ -32,6 +32,9 @@ def bad_files_change_nothing():
         write(files["client_crl_file"], CA.crl(revoked))
         as_before()
         server.wait_line(KEPT, "private key does not match")
+        write(files["trusted_ca_file"], b"")
+        server.wait_line(KEPT, files["trusted_ca_file"])
+        assert len(server.lines(KEPT)) == 2, "the first fault was logged again meanwhile"
         for name, contents in (("cert_file", (b"", new.pem[:300], expired.pem)),
                                ("trusted_ca_file", (b"", USER.pem + CA.pem[:300], Cert("other").pem + CA.pem[:8])),
                                ("client_crl_file", (b"", CA.crl()[:-1]))):
@@ -43,8 +46,8 @@ def bad_files_change_nothing():
             os.mkfifo(files[name])
             as_before()
             os.unlink(files[name])
-        server.wait_line(KEPT, count=3)
-        assert len(server.lines(KEPT)) == 3 and server.metric(STALE) == 1
+        server.wait_line(KEPT, "no such file", count=3)
+        assert server.metric(STALE) == 1
 
         for path, content in zip(files.values(), (new.pem, new.key_pem, CA.pem, CA.crl()), strict=True):
             write(path, content)
@@ -88,7 +91,7 @@ def hundred_exchanges():
         address = server.at["client"]
 
         def on_one_connection(connection):
-            while not over.is_set():
+            while not over.wait(0.001):
                 assert connection.ask(*PUT)[0] == 200
 
         def on_new_connections():
