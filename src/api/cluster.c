@@ -150,7 +150,9 @@ err cluster_new_member(struct arena *arena, char *const *urls, size_t count, boo
 void cluster_member_change(struct request *request, enum member_change_kind kind,
                            const struct member *member, request_reply_fn *on_reply)
 {
-    const struct front_member_request what = {.change = {kind, *member}};
+    struct front_member_request what = {.change = {.kind = kind, .member = *member}};
+    if (request->access.stamp) /* only a token that has been checked is fit for a header */
+        what.change.auth_token = arena_copy(&request->arena, access_token(request));
     front_member_request(request->front, request, &what, on_reply);
 }
 
@@ -166,6 +168,15 @@ static void cluster_member_add(struct request *request, const ProtobufCMessage *
     }
     note_change(request, (struct changed){.added = member});
     cluster_member_change(request, MEMBER_ADD, member, answer_after);
+}
+
+/* As in etcd, bad URLs are reported before a lack of permission. */
+static void refuse_add(struct request *request, const ProtobufCMessage *message, err why)
+{
+    const Etcdserverpb__MemberAddRequest *add = (const void *)message;
+    struct text_list urls;
+    err e = read_urls(&request->arena, add->peerurls, add->n_peerurls, &urls);
+    request_fail(request, e.code ? e : why);
 }
 
 static void cluster_member_remove(struct request *request, const ProtobufCMessage *message)
@@ -227,25 +238,31 @@ static void cluster_member_promote(struct request *request, const ProtobufCMessa
 
 static const struct method methods[] = {
     {.name = "MemberAdd",
-     METHOD_TYPES(etcdserverpb__member_add_request, etcdserverpb__member_add_response),
+     METHOD_TYPES(etcdserverpb__member_add_request, etcdserverpb__member_add_response,
+                  AUTH_RULE_ROOT),
      .run = cluster_member_add,
+     .refuse = refuse_add,
      .gateway = "/v3/cluster/member/add",
      .keeps = true},
     {.name = "MemberRemove",
-     METHOD_TYPES(etcdserverpb__member_remove_request, etcdserverpb__member_remove_response),
+     METHOD_TYPES(etcdserverpb__member_remove_request, etcdserverpb__member_remove_response,
+                  AUTH_RULE_ROOT),
      .run = cluster_member_remove,
      .gateway = "/v3/cluster/member/remove"},
     {.name = "MemberUpdate",
-     METHOD_TYPES(etcdserverpb__member_update_request, etcdserverpb__member_update_response),
+     METHOD_TYPES(etcdserverpb__member_update_request, etcdserverpb__member_update_response,
+                  AUTH_RULE_ROOT),
      .run = cluster_member_update,
      .gateway = "/v3/cluster/member/update",
      .keeps = true},
     {.name = "MemberList",
-     METHOD_TYPES(etcdserverpb__member_list_request, etcdserverpb__member_list_response),
+     METHOD_TYPES(etcdserverpb__member_list_request, etcdserverpb__member_list_response,
+                  AUTH_RULE_IDENTIFIED),
      .run = cluster_member_list,
      .gateway = "/v3/cluster/member/list"},
     {.name = "MemberPromote",
-     METHOD_TYPES(etcdserverpb__member_promote_request, etcdserverpb__member_promote_response),
+     METHOD_TYPES(etcdserverpb__member_promote_request, etcdserverpb__member_promote_response,
+                  AUTH_RULE_ROOT),
      .run = cluster_member_promote,
      .gateway = "/v3/cluster/member/promote"},
     {0},

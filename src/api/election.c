@@ -213,12 +213,23 @@ static void observe_send(struct request *request, int64_t revision, struct bytes
     request_send(request, parts, leader_parts(request, revision, kv, head, parts));
 }
 
-/* Takes up another key; false: its bytes make no sense. */
+/* etcd ends the stream as if all were well. A stream that has been served is told why it ends. */
+static void observe_refuse(struct request *request, const ProtobufCMessage *message, err why)
+{
+    if (request->data)
+        request_fail(request, why);
+    else
+        request_finish(request);
+}
+
+/* Follows another key. False: the request has failed. */
 static bool observe_leader(struct request *request, int64_t revision, struct bytes blob)
 {
     struct observer *self = request->data;
     struct mvcc_kv kv;
     err e = mvcc_kv_decode(blob, &kv);
+    if (err_ok(e))
+        e = access_recheck(request, front_view(request->front));
     if (e.code) {
         request_fail(request, e);
         return false;
@@ -329,30 +340,37 @@ static void election_observe(struct request *request, const ProtobufCMessage *me
 
 static const struct method methods[] = {
     {.name = "Campaign",
-     METHOD_TYPES(v3electionpb__campaign_request, v3electionpb__campaign_response),
+     METHOD_TYPES(v3electionpb__campaign_request, v3electionpb__campaign_response,
+                  AUTH_RULE_CAMPAIGN),
      .run = election_campaign,
+     .refuse = lock_queue_refuse,
      .gateway = "/v3/election/campaign",
      .keeps = true,
      .blocks = true},
     {.name = "Proclaim",
-     METHOD_TYPES(v3electionpb__proclaim_request, v3electionpb__proclaim_response),
+     METHOD_TYPES(v3electionpb__proclaim_request, v3electionpb__proclaim_response,
+                  AUTH_RULE_PROCLAIM),
      .run = election_proclaim,
+     .refuse = lock_queue_refuse,
      .gateway = "/v3/election/proclaim",
      .keeps = true},
     {.name = "Leader",
-     METHOD_TYPES(v3electionpb__leader_request, v3electionpb__leader_response),
+     METHOD_TYPES(v3electionpb__leader_request, v3electionpb__leader_response, AUTH_RULE_LEADER),
      .run = election_leader,
+     .refuse = lock_queue_refuse,
      .gateway = "/v3/election/leader",
      .keeps = true},
     {.name = "Observe",
-     METHOD_TYPES(v3electionpb__leader_request, v3electionpb__leader_response),
+     METHOD_TYPES(v3electionpb__leader_request, v3electionpb__leader_response, AUTH_RULE_LEADER),
      .run = election_observe,
+     .refuse = observe_refuse,
      .gateway = "/v3/election/observe",
      .server_streams = true,
      .keeps = true},
     {.name = "Resign",
-     METHOD_TYPES(v3electionpb__resign_request, v3electionpb__resign_response),
+     METHOD_TYPES(v3electionpb__resign_request, v3electionpb__resign_response, AUTH_RULE_RESIGN),
      .run = election_resign,
+     .refuse = lock_queue_refuse,
      .gateway = "/v3/election/resign",
      .keeps = true},
     {0},

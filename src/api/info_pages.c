@@ -92,9 +92,9 @@ static void serve_vars(struct request *request, struct bytes request_body)
 }
 
 static const struct page pages[] = {
-    {.path = "/version", .serve = serve_version, .allow = "GET"},
-    {.path = "/metrics", .serve = serve_metrics, .on_metrics = true},
-    {.path = "/debug/vars", .serve = serve_vars, .allow = "GET"},
+    {.path = "/version", .serve = serve_version, .rule = AUTH_RULE_OPEN, .allow = "GET"},
+    {.path = "/metrics", .serve = serve_metrics, .rule = AUTH_RULE_OPEN, .on_metrics = true},
+    {.path = "/debug/vars", .serve = serve_vars, .rule = AUTH_RULE_OPEN, .allow = "GET"},
     {0},
 };
 

@@ -256,37 +256,74 @@ static void *page_counts_open(struct front *front)
     return counts;
 }
 
+/* ── Refusals ────────────────────────────────────────────────────────────────────────────────── */
+
+/* As in etcd, an error in the request itself comes before a lack of permission. */
+static void refuse(struct request *request, err malformed, err why)
+{
+    request_fail(request, malformed.code ? malformed : why);
+}
+
+static void refuse_range(struct request *request, const ProtobufCMessage *message, err why)
+{
+    refuse(request, kv_check_range((const void *)message), why);
+}
+
+static void refuse_put(struct request *request, const ProtobufCMessage *message, err why)
+{
+    refuse(request, kv_check_put((const void *)message), why);
+}
+
+static void refuse_delete(struct request *request, const ProtobufCMessage *message, err why)
+{
+    refuse(request, kv_check_delete((const void *)message), why);
+}
+
+static void refuse_txn(struct request *request, const ProtobufCMessage *message, err why)
+{
+    uint64_t ops_max = request->front->config.max_txn_ops;
+    refuse(request, kv_check_txn(&request->arena, (const void *)message, ops_max), why);
+}
+
 static const struct method methods[] = {
     {.name = "Range",
-     METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_response),
+     METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_response, AUTH_RULE_RANGE),
      .run = kv_range,
+     .refuse = refuse_range,
      .gateway = "/v3/kv/range",
      .keeps = true,
      .on_learner = true,
      .duration_label = "Range"},
     {.name = "RangeStream",
-     METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_stream_response),
+     METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_stream_response,
+                  AUTH_RULE_RANGE),
      .run = kv_range_stream,
+     .refuse = refuse_range,
      .server_streams = true,
      .keeps = true},
     {.name = "Put",
-     METHOD_TYPES(etcdserverpb__put_request, etcdserverpb__put_response),
+     METHOD_TYPES(etcdserverpb__put_request, etcdserverpb__put_response, AUTH_RULE_PUT),
      .run = kv_put,
+     .refuse = refuse_put,
      .gateway = "/v3/kv/put",
      .duration_label = "Put"},
     {.name = "DeleteRange",
-     METHOD_TYPES(etcdserverpb__delete_range_request, etcdserverpb__delete_range_response),
+     METHOD_TYPES(etcdserverpb__delete_range_request, etcdserverpb__delete_range_response,
+                  AUTH_RULE_DELETE),
      .run = kv_delete_range,
+     .refuse = refuse_delete,
      .gateway = "/v3/kv/deleterange",
      .duration_label = "DeleteRange"},
     {.name = "Txn",
-     METHOD_TYPES(etcdserverpb__txn_request, etcdserverpb__txn_response),
+     METHOD_TYPES(etcdserverpb__txn_request, etcdserverpb__txn_response, AUTH_RULE_TXN),
      .run = kv_txn,
+     .refuse = refuse_txn,
      .gateway = "/v3/kv/txn",
      .keeps = true,
      .duration_label = "Txn"},
     {.name = "Compact",
-     METHOD_TYPES(etcdserverpb__compaction_request, etcdserverpb__compaction_response),
+     METHOD_TYPES(etcdserverpb__compaction_request, etcdserverpb__compaction_response,
+                  AUTH_RULE_ROOT),
      .run = kv_compact,
      .gateway = "/v3/kv/compaction",
      .duration_label = "Compaction"},

@@ -198,6 +198,18 @@ static struct lease_list *list_new(struct request *request, int64_t lease_id)
     return self;
 }
 
+/* Keys are attached to leases while a list is made, so each slice is judged by its own view.
+ * False: the request has failed. */
+static bool may_list(struct request *request, const struct replica_view *view, int64_t lease_id)
+{
+    err e = access_recheck(request, view);
+    if (err_ok(e))
+        e = auth_decide_read_lease(&view->auth, &request->access.caller, lease_id);
+    if (e.code)
+        request_fail(request, e);
+    return err_ok(e);
+}
+
 static void compose_list(struct answer *answer, void *ctx)
 {
     struct lease_list *self = ctx;
@@ -244,6 +256,8 @@ static bool keys_job(struct request *request)
     const struct replica_view *view = front_view(request->front);
     struct lease_keys at;
     unsigned budget = LIST_BUDGET;
+    if (!may_list(request, view, self->lease_id))
+        return false;
     lease_keys_seek(&at, view->lease_keys, self->lease_id, buf_bytes(&self->next_key));
     for (; budget && lease_keys_valid(&at) && self->body.len <= LIST_BYTES_MAX;
          lease_keys_next(&at)) {
@@ -328,7 +342,10 @@ static bool leases_job(struct request *request)
     mvcc_bucket_cursor_seek(&at, view->mvcc, MVCC_BUCKET_LEASE, bytes_of(key, sizeof(key)));
     for (; budget && mvcc_bucket_cursor_valid(&at); mvcc_bucket_cursor_next(&at), budget--) {
         mvcc_bucket_cursor_key(&at, key);
-        put_status(&self->body, (int64_t)bytes_get_be64(key));
+        int64_t id = (int64_t)bytes_get_be64(key);
+        if (!may_list(request, view, id))
+            return false;
+        put_status(&self->body, id);
         self->next_id = bytes_get_be64(key) + 1;
     }
     if (budget == 0 && self->next_id != 0)
@@ -342,8 +359,11 @@ static void leases_done(struct request *request, const struct replica_reply *rep
 {
     struct lease_list *self = list_new(request, 0);
     if (!reply->result.error.code) {
-        for (size_t i = 0; i < reply->lease.id_count; i++)
+        for (size_t i = 0; i < reply->lease.id_count; i++) {
+            if (!may_list(request, front_view(request->front), reply->lease.ids[i]))
+                return;
             put_status(&self->body, reply->lease.ids[i]);
+        }
         list_send(request);
     } else if (leases_job(request)) {
         front_add_job(request, leases_job);
@@ -358,18 +378,21 @@ static void lease_leases(struct request *request, const ProtobufCMessage *messag
 
 static const struct method methods[] = {
     {.name = "LeaseGrant",
-     METHOD_TYPES(etcdserverpb__lease_grant_request, etcdserverpb__lease_grant_response),
+     METHOD_TYPES(etcdserverpb__lease_grant_request, etcdserverpb__lease_grant_response,
+                  AUTH_RULE_IDENTIFIED),
      .run = lease_grant,
      .gateway = "/v3/lease/grant",
      .duration_label = "LeaseGrant"},
     {.name = "LeaseRevoke",
-     METHOD_TYPES(etcdserverpb__lease_revoke_request, etcdserverpb__lease_revoke_response),
+     METHOD_TYPES(etcdserverpb__lease_revoke_request, etcdserverpb__lease_revoke_response,
+                  AUTH_RULE_REVOKE),
      .run = lease_revoke,
      .gateway = "/v3/lease/revoke",
      .gateway_alias = "/v3/kv/lease/revoke",
      .duration_label = "LeaseRevoke"},
     {.name = "LeaseKeepAlive",
-     METHOD_TYPES(etcdserverpb__lease_keep_alive_request, etcdserverpb__lease_keep_alive_response),
+     METHOD_TYPES(etcdserverpb__lease_keep_alive_request, etcdserverpb__lease_keep_alive_response,
+                  AUTH_RULE_KEEP_ALIVE),
      .run = lease_keep_alive,
      .gateway = "/v3/lease/keepalive",
      .client_streams = true,
@@ -378,12 +401,13 @@ static const struct method methods[] = {
      .failure_label = "lease-keepalive"},
     {.name = "LeaseTimeToLive",
      METHOD_TYPES(etcdserverpb__lease_time_to_live_request,
-                  etcdserverpb__lease_time_to_live_response),
+                  etcdserverpb__lease_time_to_live_response, AUTH_RULE_TIME_TO_LIVE),
      .run = lease_time_to_live,
      .gateway = "/v3/lease/timetolive",
      .gateway_alias = "/v3/kv/lease/timetolive"},
     {.name = "LeaseLeases",
-     METHOD_TYPES(etcdserverpb__lease_leases_request, etcdserverpb__lease_leases_response),
+     METHOD_TYPES(etcdserverpb__lease_leases_request, etcdserverpb__lease_leases_response,
+                  AUTH_RULE_IDENTIFIED),
      .run = lease_leases,
      .gateway = "/v3/lease/leases",
      .gateway_alias = "/v3/kv/lease/leases"},

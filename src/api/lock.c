@@ -89,14 +89,16 @@ static void lock_unlock(struct request *request, const ProtobufCMessage *message
 
 static const struct method methods[] = {
     {.name = "Lock",
-     METHOD_TYPES(v3lockpb__lock_request, v3lockpb__lock_response),
+     METHOD_TYPES(v3lockpb__lock_request, v3lockpb__lock_response, AUTH_RULE_LOCK),
      .run = lock_lock,
+     .refuse = lock_queue_refuse,
      .gateway = "/v3/lock/lock",
      .keeps = true,
      .blocks = true},
     {.name = "Unlock",
-     METHOD_TYPES(v3lockpb__unlock_request, v3lockpb__unlock_response),
+     METHOD_TYPES(v3lockpb__unlock_request, v3lockpb__unlock_response, AUTH_RULE_UNLOCK),
      .run = lock_unlock,
+     .refuse = lock_queue_refuse,
      .gateway = "/v3/lock/unlock",
      .keeps = true},
     {0},

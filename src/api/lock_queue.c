@@ -102,8 +102,10 @@ static void take_key_away(struct request *request)
     struct bytes body =
         wire_encode_arena(self->only_own_create ? &what.txn.base : &what.del.base, &arena);
     uint64_t id = front_next_id(front);
-    size_t size = state_request_size(field, body.len, id, BYTES_NONE, 0);
-    state_request_write(front_propose_unasked(front, id, size), field, body, id, BYTES_NONE, 0);
+    const struct auth_caller author = AUTH_CALLER_SERVER;
+    size_t size = state_request_size(field, body.len, id, author.name, author.revision);
+    state_request_write(front_propose_unasked(front, id, size), field, body, id, author.name,
+                        author.revision);
     arena_done(&arena);
 }
 
@@ -422,7 +424,11 @@ static void older_found(struct request *request, uint64_t seq)
 static void look(struct request *request)
 {
     struct contender *self = request->data;
-    search(request, self->create - 1, older_found);
+    err e = access_recheck(request, front_view(request->front));
+    if (e.code)
+        lock_queue_fail(request, e);
+    else
+        search(request, self->create - 1, older_found);
 }
 
 void lock_queue_wait(struct request *request, void (*then)(struct request *request))
@@ -430,4 +436,10 @@ void lock_queue_wait(struct request *request, void (*then)(struct request *reque
     struct contender *self = request->data;
     self->waited = then;
     look(request);
+}
+
+void lock_queue_refuse(struct request *request, const ProtobufCMessage *message, err why)
+{
+    request->hides_codes = true;
+    request_fail(request, why);
 }

@@ -84,3 +84,5 @@ void lock_queue_find_first(struct request *request,
                            void (*found)(struct request *request, uint64_t seq));
 /* From inside a job or a local watch: runs as soon as the request may do anything again. */
 void lock_queue_later(struct request *request, void (*then)(struct request *request));
+/* The `refuse` hook of locks and elections. A key that waits goes when the request is freed. */
+void lock_queue_refuse(struct request *request, const ProtobufCMessage *message, err why);

@@ -2,6 +2,9 @@ api_inc = declare_dependency(compile_args: '-I' + inc_root / 'api')
 api_deps = [front_dep]
 api_src = files(
   'auth.c',
+  'auth_change.c',
+  'auth_passwords.c',
+  'auth_read.c',
   'cluster.c',
   'election.c',
   'health.c',

@@ -1,19 +1,29 @@
 #include "api/propose.h"
 
 #include "state/request.h"
+#include "wire/utf8.h"
+
+/* A name from a certificate or a JWT may be any bytes, and a member of etcd stops at an entry
+ * whose header is not UTF-8. No user has such a name, so nothing is lost by leaving it out. */
+static struct auth_caller author_of(const struct request *request)
+{
+    struct auth_caller caller = request->access.caller;
+    return caller.revision && utf8_valid(caller.name) ? caller : (struct auth_caller){0};
+}
 
 void propose_body(struct request *request, unsigned field, struct bytes body,
                   request_reply_fn *on_reply)
 {
     struct front *front = request->front;
     uint64_t id = front_next_id(front);
-    size_t size = state_request_size(field, body.len, id, BYTES_NONE, 0);
+    const struct auth_caller author = author_of(request);
+    size_t size = state_request_size(field, body.len, id, author.name, author.revision);
     if (size > front->config.max_request_bytes) {
         request_fail(request, ERR_REQUEST_TOO_LARGE);
         return;
     }
     uint8_t *at = front_propose(front, request, id, size, on_reply);
-    state_request_write(at, field, body, id, BYTES_NONE, 0);
+    state_request_write(at, field, body, id, author.name, author.revision);
 }
 
 void propose_request(struct request *request, unsigned field, request_reply_fn *on_reply)

@@ -90,6 +90,68 @@ static void work_begin(struct watch_client *self)
     watch_front_wake(watch);
 }
 
+/* ── Permissions that are withdrawn ──────────────────────────────────────────────────────────── */
+
+/* Clients compare the whole text, to decide whether to log in again. */
+static const char *refusal_text(err why)
+{
+    if (err_is(why, ERR_PERMISSION_DENIED))
+        return "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+    if (err_is(why, ERR_INVALID_AUTH_TOKEN))
+        return "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+    if (err_is(why, ERR_USER_EMPTY))
+        return "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";
+    if (err_is(why, ERR_AUTH_OLD_REVISION))
+        return "rpc error: code = InvalidArgument desc = etcdserver: revision of auth store is old";
+    return err_text(why);
+}
+
+static err judge_again(const struct watch_client *self, const struct mvcc_span *span)
+{
+    const struct replica_view *view = front_view(self->request->front);
+    if (view->auth_standing.serves_nobody)
+        return ERR_AUTH_STATE_INCOMPLETE;
+    if (auth_view_stamp(&view->auth) == self->first_stamp)
+        return OK;
+    struct auth_caller caller = access_waiting_caller(self->request, view);
+    return auth_decide_read(&view->auth, &caller, span);
+}
+
+static void review_begin(struct watch_owner *owner)
+{
+    struct watch_client *self = (struct watch_client *)owner;
+    self->reviews = true;
+    self->review_place = 0;
+    work_begin(self);
+}
+
+/* Cancels the watchers that are no longer permitted. No event depends on this being quick or
+ * complete: each delivery is judged too, and one that is refused starts a review. */
+static void review_run(struct watch_client *self, unsigned *budget)
+{
+    struct watch_hub *hub = self->owner.watch->hub;
+    for (; *budget; (*budget)--) {
+        struct watch_head head = {.revision = current_revision(self), .canceled = true};
+        struct mvcc_span span;
+        uint32_t next = self->review_place;
+        if (!watch_stream_step(hub, self->owner.stream, &next, &head.watch_id, &span)) {
+            self->reviews = false;
+            watch_stream_ready(hub, self->owner.stream);
+            watch_front_wake(self->owner.watch);
+            return;
+        }
+        err e = span.key.len ? judge_again(self, &span) : OK;
+        if (e.code && watch_cancel(hub, self->owner.stream, head.watch_id)) {
+            head.reason = refusal_text(e);
+            send_control(self, &head); /* another watcher may have moved to this place */
+        } else {
+            self->review_place = next;
+        }
+    }
+}
+
+/* ── Deliveries ──────────────────────────────────────────────────────────────────────────────── */
+
 static bool client_deliver(void *owner, const struct watch_delivery *delivery)
 {
     struct watch_client *self = owner;
@@ -97,6 +159,11 @@ static bool client_deliver(void *owner, const struct watch_delivery *delivery)
     struct watch_front *watch = self->owner.watch;
     if (request->state != REQUEST_OPEN || self->parts || !request_writable(request))
         return false;
+    if (judge_again(self, &delivery->reader.span).code) {
+        if (!self->reviews)
+            review_begin(&self->owner);
+        return false;
+    }
     if (goes_in_parts(self, delivery)) {
         self->parts = watch_parts_new(request, delivery, part_limit(self));
         settle_reading(self);
@@ -165,7 +232,13 @@ static bool client_work(struct watch_owner *owner, unsigned *budget)
         } else if (done) {
             parts_done(self);
         }
-        return e.code || waits || (done && !self->notifies);
+        return e.code || waits || (done && !self->notifies && !self->reviews);
+    }
+    if (self->reviews) {
+        if (!request_writable(self->request))
+            return true;
+        review_run(self, budget);
+        return !self->reviews && !self->notifies;
     }
     if (!request_writable(self->request)) {
         self->notifies = true; /* until on_writable */
@@ -226,7 +299,7 @@ static void client_writable(struct request *request)
         return;
     if (!self->parts)
         watch_stream_ready(watch_front_of(request->front)->hub, self->owner.stream);
-    if (self->parts || self->notifies)
+    if (self->parts || self->notifies || self->reviews)
         work_begin(self);
     watch_front_wake(watch_front_of(request->front));
 }
@@ -246,6 +319,8 @@ static struct watch_client *client_new(struct request *request)
     list_init(&self->owner.busy_node);
     io_timer_init(&self->timer, notify_timer, self);
     self->owner.work = client_work;
+    self->owner.auth_changed = review_begin;
+    self->first_stamp = auth_view_stamp(&front_view(request->front)->auth);
     watch_owner_init(&self->owner, watch_front_of(request->front));
     request->data = self;
     request->release = client_release;
@@ -273,7 +348,8 @@ static unsigned flags_of(const Etcdserverpb__WatchCreateRequest *create)
     return flags;
 }
 
-static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCreateRequest *create)
+static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCreateRequest *create,
+                         err refused)
 {
     struct front *front = self->request->front;
     struct watch_spec spec = {.key = bytes_pb(create->key),
@@ -282,12 +358,14 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
                               .id = create->watch_id,
                               .flags = flags_of(create)};
     struct watch_head head = {.revision = current_revision(self), .created = true};
-    err e = watch_create(watch_front_of(front)->hub, self->owner.stream, &spec,
+    err e = refused;
+    if (err_ok(e))
+        e = watch_create(watch_front_of(front)->hub, self->owner.stream, &spec,
                          front_view(front)->mvcc, &head.watch_id);
     if (e.code) {
         head.watch_id = WATCH_ID_ALL;
         head.canceled = true;
-        head.reason = err_text(e);
+        head.reason = refusal_text(e);
     } else if (create->progress_notify) {
         notify_arm(self);
     }
@@ -302,7 +380,9 @@ static void serve_cancel(struct watch_client *self, int64_t id)
                            .revision = current_revision(self), .watch_id = id, .canceled = true});
 }
 
-static void watch_serve(struct request *request, const ProtobufCMessage *message)
+/* A refusal concerns only the watcher that was to be created. The stream goes on, and a client
+ * whose token has expired can still cancel watchers and ask for progress. */
+static void serve_message(struct request *request, const ProtobufCMessage *message, err refused)
 {
     const Etcdserverpb__WatchRequest *watch = (const void *)message;
     err e = request_rest(request);
@@ -315,7 +395,7 @@ static void watch_serve(struct request *request, const ProtobufCMessage *message
         return; /* it is ending */
     switch (watch->request_union_case) {
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
-        serve_create(self, watch->create_request);
+        serve_create(self, watch->create_request, refused);
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         serve_cancel(self, watch->cancel_request->watch_id);
@@ -333,10 +413,16 @@ static void watch_serve(struct request *request, const ProtobufCMessage *message
     settle_reading(self);
 }
 
+static void watch_serve(struct request *request, const ProtobufCMessage *message)
+{
+    serve_message(request, message, OK);
+}
+
 static const struct method methods[] = {
     {.name = "Watch",
-     METHOD_TYPES(etcdserverpb__watch_request, etcdserverpb__watch_response),
+     METHOD_TYPES(etcdserverpb__watch_request, etcdserverpb__watch_response, AUTH_RULE_WATCH),
      .run = watch_serve,
+     .refuse = serve_message,
      .gateway = "/v3/watch",
      .client_streams = true,
      .server_streams = true,

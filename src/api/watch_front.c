@@ -143,6 +143,18 @@ static void arm(struct watch_front *self, uint64_t leader_ms)
                      leader_ms < due_ms ? leader_ms : due_ms);
 }
 
+static void note_auth_change(struct watch_front *self, const struct auth_view *auth)
+{
+    if (self->auth_stamp == auth_view_stamp(auth))
+        return;
+    self->auth_stamp = auth_view_stamp(auth);
+    LIST_FOREACH (node, &self->owners) {
+        struct watch_owner *owner = LIST_ENTRY(node, struct watch_owner, node);
+        if (owner->auth_changed)
+            owner->auth_changed(owner);
+    }
+}
+
 static bool run(void *ctx)
 {
     struct watch_front *self = ctx;
@@ -158,6 +170,7 @@ static bool run(void *ctx)
     uint64_t begin_ns = clock_mono_ns();
     uint64_t idle_ms = io_loop_now_ms(front->config.loop) - self->ran_ms;
     bool more = false;
+    note_auth_change(self, &view->auth);
     if (watch_hub_has_work(self->hub, view->mvcc) || idle_ms >= WATCH_HUB_IDLE_MS) {
         more = run_hub(self, view->mvcc, begin_ns);
         if (watch_hub_fault(self->hub).code)
@@ -185,10 +198,12 @@ static void view_changed(void *state, const struct replica_view *view)
         return;
     /* A compaction tells watchers nothing, but it waits for the hub's pin to move on. */
     if (self->told_revision == view->mvcc->revision && self->told_leader == view->leader_id &&
-        self->told_compact == view->mvcc->compact_revision)
+        self->told_compact == view->mvcc->compact_revision &&
+        self->told_auth == auth_view_stamp(&view->auth))
         return;
     self->told_revision = view->mvcc->revision;
     self->told_compact = view->mvcc->compact_revision;
+    self->told_auth = auth_view_stamp(&view->auth);
     self->told_leader = view->leader_id;
     watch_front_wake(self);
 }

@@ -19,6 +19,8 @@ struct watch_owner {
     void (*lost)(struct watch_owner *self, err why);
     /* A slice of work, while it is in watch_front.busy. True: done, or waiting for its client. */
     bool (*work)(struct watch_owner *self, unsigned *budget);
+    /* Users or roles have changed. May be NULL. */
+    void (*auth_changed)(struct watch_owner *self);
     struct list busy_node;
     struct watch_front *watch;
     struct watch_stream *stream; /* NULL: lost */
@@ -38,7 +40,8 @@ struct watch_front {
     uint64_t told_responses, told_events; /* in the run of the hub that goes on */
     _Atomic bool wanted;                  /* has streams: new views matter */
     int64_t told_revision, told_compact;  /* the core's: the last view that it woke the front for */
-    uint64_t told_leader;
+    uint64_t told_leader, told_auth;
+    uint64_t auth_stamp; /* for which auth_changed has been called */
 };
 
 struct watch_front *watch_front_of(const struct front *front);
@@ -68,6 +71,9 @@ struct watch_client {
     struct io_timer timer; /* of progress; armed where a watcher wants it */
     uint64_t notify_ms;
     uint32_t notify_place;
+    uint64_t first_stamp; /* auth_view_stamp when the stream began */
+    uint32_t review_place;
+    bool reviews; /* its watchers are being judged again */
     bool notifies;
     bool paused; /* its requests are not read until it takes answers */
 };

@@ -65,6 +65,12 @@ void arena_reset(struct arena *self)
     self->used_bytes = 0;
 }
 
+void arena_wipe(struct arena *self)
+{
+    for (struct arena_block *block = self->blocks; block; block = block->older)
+        explicit_bzero(block->data, block->cap);
+}
+
 void arena_done(struct arena *self)
 {
     free(arena_free_all_but_one(self));

@@ -20,6 +20,8 @@ void arena_init(struct arena *self, size_t block_bytes);
 /* Keeps one block of block_bytes for reuse. */
 void arena_reset(struct arena *self);
 void arena_done(struct arena *self);
+/* Overwrites all its memory with zeros, for an arena that has held a secret. */
+void arena_wipe(struct arena *self);
 /* Zeroed, aligned to 16. n = 0 gives a valid pointer. */
 void *arena_alloc(struct arena *self, size_t n);
 /* Not zeroed, aligned to 1. */

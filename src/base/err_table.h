@@ -61,8 +61,13 @@ X(ERR_TIMEOUT_DUE_TO_CONNECTION_LOST, 14,
 X(ERR_TIMEOUT_WAIT_APPLIED_INDEX, 14,
   "etcdserver: request timed out, waiting for the applied index took too long")
 X(ERR_UNHEALTHY, 14, "etcdserver: unhealthy cluster")
-X(ERR_AUTH_NOT_CHECKED, 14,
-  "etcdserver: authentication is enabled, and this member cannot check it")
+X(ERR_AUTH_MEMBER_UNFIT, 9,
+  "etcdserver: a member is too old to check permissions, or cannot be reached; upgrade or start it")
+X(ERR_AUTH_STATE_INCOMPLETE, 14,
+  "etcdserver: this member has missed changes of users and roles, and waits for a new store")
+X(ERR_VERIFY_ONLY_KEY, 2, "auth: token signing attempted with verify-only key")
+X(ERR_PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")
+X(ERR_PASSWORD_ZERO_BYTE, 3, "bcrypt: password holds a zero byte")
 X(ERR_CORRUPT_CLUSTER, 15, "etcdserver: corrupt cluster")
 X(ERR_NOT_SUPPORTED_FOR_LEARNER, 9, "etcdserver: rpc not supported for learner")
 X(ERR_BAD_LEADER_TRANSFEREE, 9, "etcdserver: bad leader transferee")
@@ -92,6 +97,7 @@ X(ERR_TORN, 15, "stored data ends in a torn write")
 X(ERR_IO, 13, "input/output error")
 X(ERR_DISK_FULL, 8, "no space left on device")
 X(ERR_ACCESS, 7, "access denied by the system")
+X(ERR_READ_ONLY, 13, "read-only file system")
 X(ERR_NOT_FOUND, 5, "not found")
 X(ERR_EXISTS, 6, "already exists")
 X(ERR_AGAIN, 14, "not now")

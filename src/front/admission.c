@@ -78,7 +78,8 @@ void request_count_as(struct request *self, enum request_credit credit)
 {
     count(self, -1);
     self->credit = credit;
-    self->bytes = REQUEST_BYTES + self->arena.used_bytes + (self->kept ? self->message_bytes : 0);
+    self->bytes = REQUEST_BYTES + self->arena.used_bytes + self->held.len +
+                  (self->kept ? self->message_bytes : 0);
     count(self, 1);
 }
 
@@ -111,8 +112,6 @@ static bool utf8_plain(struct bytes text)
 
 err request_admissible(struct request *self, const struct replica_view *view)
 {
-    if (view->auth_enabled)
-        return ERR_AUTH_NOT_CHECKED;
     if (view->is_learner && !(self->method && self->method->on_learner))
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
     if (!self->call)

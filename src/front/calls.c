@@ -86,6 +86,7 @@ static void serve_message(struct request *request, struct bytes raw)
     if (e.code) {
         call_metrics_stream_failed(method, false);
         request_fail_text(request, GRPC_INTERNAL, unmarshalling_text(e));
+        dispatch_wipe_input(request, raw);
         return;
     }
     request->message = message;
@@ -94,7 +95,8 @@ static void serve_message(struct request *request, struct bytes raw)
     if (e.code)
         request_fail(request, e);
     else
-        method->run(request, message);
+        dispatch_message(request, message, raw, serve_message);
+    dispatch_wipe_input(request, raw);
 }
 
 /* Keeps the message until there is credit for it. */
@@ -117,6 +119,8 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
     request->message_bytes = raw.len;
     if (request->credit == CREDIT_NONE && !admission_has_credit(request->front)) {
         wait_for_credit(request);
+        if (request->raw.data != raw.data)
+            dispatch_wipe_input(request, raw);
         return;
     }
     serve_message(request, raw);

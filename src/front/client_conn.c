@@ -49,6 +49,9 @@ void client_conn_read(struct client_conn *self)
     self->read_bytes += len;
     set->read_count++;
     rpc_conn_read(self->rpc, bytes_of(set->read_buffer, len), now_ms);
+    if (set->read_secret)
+        explicit_bzero(set->read_buffer, sizeof(set->read_buffer));
+    set->read_secret = false;
     client_conn_update_want(self);
 }
 

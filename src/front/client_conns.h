@@ -49,6 +49,7 @@ struct client_conns {
     struct large_messages large;
     struct slow_clients slow;
     struct heap_trim heap;
+    bool read_secret; /* set by a handler: read_buffer is wiped once its bytes are handled */
     uint8_t read_buffer[IO_READ_BYTES_MAX];
 };
 

@@ -19,7 +19,19 @@ void front_guard_leave(struct front *self)
 const struct replica_view *front_view(struct front *self)
 {
     CHECK(self->guard_depth > 0);
-    return replica_view_get(self->config.replica);
+    return self->held_view ? self->held_view : replica_view_get(self->config.replica);
+}
+
+const struct replica_view *front_hold_view(struct front *self)
+{
+    const struct replica_view *outer = self->held_view;
+    self->held_view = front_view(self);
+    return outer;
+}
+
+void front_release_view(struct front *self, const struct replica_view *outer)
+{
+    self->held_view = outer;
 }
 
 bool front_slice_over(struct front *self, uint64_t begin_ns)

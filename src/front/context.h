@@ -54,6 +54,8 @@ struct front {
     struct io_timer ready_timer;
     uint64_t stage_begin_ns; /* when the running stage began */
     unsigned guard_depth;
+    const struct replica_view *held_view; /* NULL: none */
+    struct identity identity;
     unsigned leader_wishes; /* requests with wants_leader */
     struct mvcc_range_room sort_room;
     struct buf scratch;                 /* for small answers */
@@ -65,7 +67,8 @@ struct front {
  * service's own timers and stages enter one themselves. */
 void front_guard_enter(struct front *self);
 void front_guard_leave(struct front *self);
-/* The newest view. Valid until the outermost guard is left. */
+/* The newest view; for a handler that has just been permitted, the view that permitted it.
+ * Valid until the outermost guard is left. */
 const struct replica_view *front_view(struct front *self);
 
 /* True if more than FRONT_SLICE_NS have passed since begin_ns. */

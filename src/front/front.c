@@ -118,6 +118,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     };
     client_conns_init(&self->conns, &conns);
     to_core_init(self);
+    identity_init(&self->identity, &config->identity);
     list_init(&self->admission.waiting);
     list_init(&self->jobs);
     buf_init(&self->scratch, 0);
@@ -138,6 +139,7 @@ void front_close(struct front *self)
     client_conns_close(&self->conns);
     requests_done(self);
     services_close(self);
+    identity_done(&self->identity);
     front_guard_leave(self);
     (void)to_core_take_replies(self); /* what is the core's goes back to it */
     to_core_flush(self);
@@ -174,14 +176,11 @@ void front_shutdown(struct front *self)
 
 void front_end_streams(struct front *self)
 {
-    front_guard_enter(self);
-    err why = front_view(self)->auth_enabled ? ERR_AUTH_NOT_CHECKED : ERR_STOPPED;
-    front_guard_leave(self);
     for (uint32_t i = 0; i < self->requests.slot_cap; i++) {
         struct request *request = self->requests.slots[i];
         if (request && (request->call || request->streaming) && request->method &&
             request->method->server_streams && request->state == REQUEST_OPEN)
-            request_fail(request, why);
+            request_fail(request, ERR_STOPPED);
     }
     (void)run_output(self);
 }

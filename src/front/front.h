@@ -15,6 +15,7 @@
 #pragma once
 
 #include "front/core_queue.h"
+#include "front/identity.h"
 #include "io/address.h"
 #include "io/worker.h"
 #include "mvcc/revlog.h"
@@ -71,6 +72,7 @@ struct front_config {
     int64_t quota_bytes;        /* shown by Status */
     uint64_t watch_progress_ms; /* between two timed progress reports */
     uint64_t seed;              /* of hashes over what clients choose; secret */
+    struct identity_config identity;
     bool gateway;
     const char *const *cors;           /* NULL-terminated; "*" allows all */
     const char *const *host_whitelist; /* the same */

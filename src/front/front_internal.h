@@ -5,6 +5,10 @@
 #include "front/service.h"
 
 /* ── context.c ── */
+/* Between these two, front_view keeps returning the same view. They nest: pass the second what the
+ * first has returned. */
+const struct replica_view *front_hold_view(struct front *self);
+void front_release_view(struct front *self, const struct replica_view *outer);
 /* Runs jobs in turn for one slice. */
 void front_run_jobs(struct front *self);
 
@@ -51,6 +55,10 @@ void request_begin_json(struct request *self, uint64_t length);
 void request_end_json(struct request *self);
 void request_break_json(struct request *self, err why);
 
+/* ── access.c ── */
+/* Calls on_reply. After a read barrier, the request is judged again first. */
+void access_deliver_reply(struct request *request, const struct replica_reply *reply);
+
 /* ── to_core.c ── */
 void to_core_init(struct front *self);
 void to_core_done(struct front *self);
@@ -58,6 +66,14 @@ void to_core_done(struct front *self);
 void to_core_flush(struct front *self);
 /* The stage that takes the core's replies; ctx is the front. */
 bool to_core_take_replies(void *ctx);
+
+/* ── dispatch.c ── */
+/* Judges the message, which was decoded from `input`, and runs the handler or refuses. If the
+ * verdict has to wait, `again` is called later with a copy of `input`. */
+void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
+                      request_input_fn *again);
+/* Overwrites input that has been decoded, if the method's messages hold a password. */
+void dispatch_wipe_input(const struct request *request, struct bytes input);
 
 /* ── pages.c ── */
 void pages_serve(struct request *request, struct bytes body);

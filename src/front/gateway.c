@@ -1,6 +1,7 @@
 #include "front/gateway.h"
 
 #include "front/front_internal.h"
+#include "front/pages.h"
 #include "wire/encode.h"
 #include "wire/json.h"
 
@@ -56,6 +57,8 @@ static bool is_blank(struct bytes text)
     return true;
 }
 
+static void serve_stream(struct request *request, struct bytes body);
+
 /* The messages of a client's stream, one object after the other, until one of them has to wait for
  * its answer; then the rest waits too, for gateway_resume. kept: the body is in the arena. */
 static void run_messages(struct request *request, struct bytes body, bool kept)
@@ -69,8 +72,8 @@ static void run_messages(struct request *request, struct bytes body, bool kept)
             request_fail_text(request, GRPC_INVALID_ARGUMENT, bad_body);
             return;
         }
+        dispatch_message(request, message, body, serve_stream);
         body = bytes_skip(body, consumed);
-        method->run(request, message);
     }
     if (request->state == REQUEST_AT_CORE)
         request->raw = kept ? body : arena_copy(&request->arena, body);
@@ -94,29 +97,9 @@ static void serve_stream(struct request *request, struct bytes body)
         run_messages(request, body, false);
 }
 
-void gateway_serve(struct request *request, struct bytes body)
+static void serve_unary(struct request *request, struct bytes body)
 {
-    const struct method *method = method_find_gateway(canonical_path(request));
-    if (!method) {
-        request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
-        return;
-    }
-    if (!bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("POST"))) {
-        request_fail_text(request, GRPC_UNIMPLEMENTED, BYTES_LIT("Method Not Allowed"));
-        return;
-    }
-    if (!method->run) {
-        request_fail_text(request, GRPC_UNIMPLEMENTED,
-                          BYTES_LIT("not supported by this server yet"));
-        return;
-    }
-    request->method = method;
-    call_metrics_started(method);
-    call_metrics_client(method, BYTES_NONE);
-    if (method->client_streams) {
-        serve_stream(request, body);
-        return;
-    }
+    const struct method *method = request->method;
     /* The parsed message lives in the arena; its bytes, which writes propose, are made anew. */
     ProtobufCMessage *message;
     if (body.len == 0)
@@ -138,5 +121,48 @@ void gateway_serve(struct request *request, struct bytes body)
     if (e.code)
         request_fail(request, e);
     else
-        method->run(request, message);
+        dispatch_message(request, message, body, serve_unary);
+}
+
+/* As etcd does, the gateway refuses a certificate that names a user, so that the client does not
+ * believe that it acts as that user. */
+static bool refuse_certificate(struct request *request)
+{
+    struct bytes name;
+    if (!front_view(request->front)->auth.enabled || !access_certificate_name(request, &name) ||
+        name.len == 0)
+        return false;
+    http_response(request->exchange, 400, PAGE_TEXT_PLAIN,
+                  BYTES_LIT("CommonName of client sending a request against gateway will be "
+                            "ignored and not used as expected\n"));
+    request->state = REQUEST_ANSWERED;
+    return true;
+}
+
+void gateway_serve(struct request *request, struct bytes body)
+{
+    if (refuse_certificate(request))
+        return;
+    const struct method *method = method_find_gateway(canonical_path(request));
+    if (!method) {
+        request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
+        return;
+    }
+    if (!bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("POST"))) {
+        request_fail_text(request, GRPC_UNIMPLEMENTED, BYTES_LIT("Method Not Allowed"));
+        return;
+    }
+    if (!method->run) {
+        request_fail_text(request, GRPC_UNIMPLEMENTED,
+                          BYTES_LIT("not supported by this server yet"));
+        return;
+    }
+    request->method = method;
+    call_metrics_started(method);
+    call_metrics_client(method, BYTES_NONE);
+    if (method->client_streams)
+        serve_stream(request, body);
+    else
+        serve_unary(request, body);
+    dispatch_wipe_input(request, body);
 }

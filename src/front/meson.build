@@ -1,6 +1,7 @@
 front_inc = declare_dependency(compile_args: '-I' + inc_root / 'front')
-front_deps = [rpc_dep, io_dep, tls_dep, replica_dep]
+front_deps = [rpc_dep, io_dep, tls_dep, replica_dep, credentials_dep]
 front_src = files(
+  'access.c',
   'admission.c',
   'answer.c',
   'answer_json.c',
@@ -10,9 +11,11 @@ front_src = files(
   'client_conn.c',
   'client_conns.c',
   'context.c',
+  'dispatch.c',
   'front.c',
   'gateway.c',
   'heap.c',
+  'identity.c',
   'large_messages.c',
   'pages.c',
   'request.c',

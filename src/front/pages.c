@@ -75,6 +75,16 @@ static bool refuse_host(struct request *request)
     return true;
 }
 
+static enum auth_rule rule_of(const struct request *request, const struct page *page)
+{
+    if (page->rule == AUTH_RULE_OPEN)
+        return AUTH_RULE_OPEN;
+    if (page->rule != AUTH_RULE_IDENTIFIED ||
+        !method_allowed(http_exchange_method(request->exchange), "GET"))
+        return AUTH_RULE_ROOT;
+    return page->for_v2 && request->front->config.identity.serves_v2 ? AUTH_RULE_OPEN : page->rule;
+}
+
 void pages_serve(struct request *request, struct bytes body)
 {
     struct bytes target = http_exchange_target(request->exchange);
@@ -96,8 +106,10 @@ void pages_serve(struct request *request, struct bytes body)
     const struct page *page = page_find(request->path);
     if (page && metrics_only && !page->on_metrics)
         page = NULL;
-    if ((!page || page->subtree) && !metrics_only && front_view(request->front)->auth_enabled)
-        request_fail(request, ERR_AUTH_NOT_CHECKED);
+    err refused =
+        page ? access_check(request, front_view(request->front), rule_of(request, page), NULL) : OK;
+    if (refused.code)
+        request_fail(request, refused);
     else if (page && !method_allowed(method, page->allow))
         pages_refuse_method(request, page->allow);
     else if (page)

@@ -72,6 +72,15 @@ struct request *request_new(struct front *front, struct front_conn *conn)
     return self;
 }
 
+static void wipe(struct request *self)
+{
+    if (self->kept && self->state == REQUEST_WAITING)
+        explicit_bzero((void *)(uintptr_t)self->raw.data, self->raw.len);
+    if (self->held.len)
+        explicit_bzero(self->held.data, self->held.len);
+    arena_wipe(&self->arena);
+}
+
 void request_free(struct request *self)
 {
     struct front *front = self->front;
@@ -84,7 +93,11 @@ void request_free(struct request *self)
     list_remove(&self->node);
     list_remove(&self->conn_node);
     request_set_credit(self, CREDIT_NONE);
+    if (self->method && self->method->has_password)
+        wipe(self);
     free(self->kept);
+    free(self->access.long_name);
+    buf_done(&self->held);
     front->requests.slots[self->slot] = NULL;
     front->requests.generations[self->slot]++;
     front->requests.free_slots[front->requests.free_count++] = self->slot;

@@ -5,6 +5,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "etcdserverpb.pb-c.h"
+#include "front/access.h"
 #include "front/large_messages.h"
 #include "replica/effects.h"
 #include "replica/view.h"
@@ -31,6 +32,9 @@ enum request_credit {
 
 /* Takes the core's reply, which is valid during the call. Runs inside a guard. */
 typedef void request_reply_fn(struct request *request, const struct replica_reply *reply);
+
+/* Decodes and serves what a client has sent. */
+typedef void request_input_fn(struct request *request, struct bytes input);
 
 /* Something that a request waits for and that must be cancelled if the request ends first. */
 struct request_wait {
@@ -66,6 +70,9 @@ struct request {
     struct bytes path; /* of an exchange, without the query */
     const ProtobufCMessage *message;
     struct arena arena;
+    struct request_access access;
+    struct buf held;              /* input that is judged again after a barrier (dispatch.c) */
+    request_input_fn *serve_held; /* set until then */
     request_reply_fn *on_reply;
     bool (*job)(struct request *request); /* see front_add_job */
     bool job_is_new;                      /* added since its last slice began */

@@ -11,12 +11,17 @@
 struct method {
     const char *name;
     const ProtobufCMessageDescriptor *input, *output;
+    enum auth_rule rule; /* who may call it while authentication is enabled; see access.h */
     /* Called for each message, which lies in the request's arena. NULL: answers Unimplemented. */
     void (*run)(struct request *request, const ProtobufCMessage *message);
+    /* Called instead of `run` if the rule refuses the caller. NULL: the request fails with `why`.
+     */
+    void (*refuse)(struct request *request, const ProtobufCMessage *message, err why);
     const char *gateway;       /* path at the JSON gateway; NULL: none */
     const char *gateway_alias; /* an older path that is also served */
     bool client_streams, server_streams;
     bool keeps;         /* the handler uses the message's bytes after it has returned */
+    bool has_password;  /* the front wipes the request's memory after use */
     bool on_learner;    /* a learner serves it too (the handler may still refuse) */
     bool blocks;        /* unary, but may wait for ever: aborted if an HTTP client half-closes */
     bool ends_if_empty; /* the stream ends if the client half-closes before its first message */
@@ -28,8 +33,9 @@ struct method {
     struct method_metrics *metrics;
 };
 
-/* Fills in a method's input and output. */
-#define METHOD_TYPES(in, out) .input = &in##__descriptor, .output = &out##__descriptor
+/* Fills in a method's input, output and rule. A row that leaves out the rule does not compile. */
+#define METHOD_TYPES(in, out, who) \
+    .input = &in##__descriptor, .output = &out##__descriptor, .rule = (who)
 
 struct page {
     const char *path;
@@ -37,6 +43,10 @@ struct page {
     void (*serve)(struct request *request, struct bytes body);
     /* If set, only GET and HEAD are served, and this is the Allow header of the refusal. */
     const char *allow;
+    /* While authentication is enabled: AUTH_RULE_OPEN lets anybody send any request, and
+     * AUTH_RULE_IDENTIFIED lets any user GET the page. Everything else is for root alone. */
+    enum auth_rule rule;
+    bool for_v2;     /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
     bool subtree;    /* also serves every path below path + "/" */
     bool on_metrics; /* also served on --listen-metrics-urls */
 };

@@ -165,7 +165,7 @@ static void take_replies(struct front *self, struct replica_replies *replies)
         if (!request->call && !request->exchange)
             request_free(request); /* its client had left */
         else
-            request->on_reply(request, reply);
+            access_deliver_reply(request, reply);
     }
     mailbox_post(&self->config.core->replies_back, &replies->node);
 }

@@ -407,6 +407,19 @@ static void answer_wishes(struct watch_hub *self)
     }
 }
 
+bool watch_stream_step(struct watch_hub *hub, const struct watch_stream *stream, uint32_t *place,
+                       int64_t *ret_id, struct mvcc_span *ret_span)
+{
+    uint32_t number;
+    if (!watch_table_step(&stream->table, place, &number))
+        return false;
+    const struct watcher *watcher = number ? watcher_at(hub, number) : NULL;
+    *ret_id = watcher ? watcher->id : 0;
+    *ret_span = watcher ? watch_range_span(watch_ranges_at(&hub->ranges, watcher->range))
+                        : (struct mvcc_span){0};
+    return true;
+}
+
 bool watch_stream_notify(struct watch_hub *hub, struct watch_stream *self, uint32_t *place,
                          unsigned *budget)
 {

@@ -163,3 +163,8 @@ MUST err watch_create(struct watch_hub *hub, struct watch_stream *stream,
 #define WATCHERS_MAX (UINT32_C(1) << 26)
 /* False: the stream has no such watcher. */
 bool watch_cancel(struct watch_hub *hub, struct watch_stream *stream, int64_t id);
+/* Goes over a stream's watchers, one a call, starting with *place 0. False: there are no more.
+ * Watchers may be missed if others are created or cancelled meanwhile. The span is valid until the
+ * watcher is cancelled. Its key is empty if there is no watcher at this place. */
+bool watch_stream_step(struct watch_hub *hub, const struct watch_stream *stream, uint32_t *place,
+                       int64_t *ret_id, struct mvcc_span *ret_span);

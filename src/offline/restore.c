@@ -6,7 +6,6 @@
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
 #include "server/founding.h"
-#include "state/auth.h"
 #include "state/ids.h"
 #include "storage/log.h"
 #include "storage/store_build.h"
@@ -110,13 +109,7 @@ static err check_empty(struct restoring *self, const char *path, const char *wha
 
 static err check_snapshot(struct restoring *self)
 {
-    bool judged = false; /* clients, by permissions */
     TRY(snapshot_file_open(&self->file, self->options->snapshot, self->arena, self->ret_reason));
-    TRY(snapshot_auth_is_enabled(&self->file.bolt, &judged, NULL));
-    if (judged && !self->options->for_etcd) {
-        *self->ret_reason = arena_printf(self->arena, "%s: " AUTH_REFUSED, self->options->snapshot);
-        return ERR_UNSUPPORTED;
-    }
     if (self->options->skip_hash_check)
         return OK;
     return snapshot_file_verify(&self->file, self->arena, self->ret_reason);

@@ -124,6 +124,8 @@ struct peers_handler {
      * pass are in use. */
     void (*report)(void *ctx, uint64_t peer, enum replica_peer_event event,
                    struct cluster_version version);
+    /* As replica_auth_report. May be NULL. */
+    void (*auth_report)(void *ctx, uint64_t peer, const struct auth_report *report);
     /* A member asks about a lease (keep alive or time to live): peers_lease_reply answers. */
     void (*lease_asked)(void *ctx, uint64_t number, enum replica_lease_kind kind, int64_t lease_id);
     /* As replica_lease_answered. Called in the input stage only. */
@@ -131,7 +133,7 @@ struct peers_handler {
                            const struct replica_lease_answer *answer);
     /* A member asks that one be promoted, or whether a downgrade is under way, for which it wants
      * a barrier: peers_question_reply answers. All three NULL: such questions are refused. */
-    void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id);
+    void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id, struct bytes token);
     void (*read_asked)(void *ctx, uint64_t number);
     /* As replica_promotion_answered. Called in the input stage only. */
     void (*promotion_answered)(void *ctx, uint64_t ask, err error);

@@ -9,6 +9,7 @@
  *     questions.c promotions, downgrades */
 #pragma once
 
+#include "peer/auth_report.h"
 #include "peer/peer_conn.h"
 #include "peer/peer_metrics.h"
 #include "peer/peers.h"
@@ -96,7 +97,8 @@ struct probe {
     struct buf answer;
     uint64_t round_trip_ns;
     int64_t difference_ns;
-    uint64_t clock_said_ms; /* 0: never */
+    struct auth_report auth; /* from the head of the answer */
+    uint64_t clock_said_ms;  /* 0: never */
 };
 
 struct peer {

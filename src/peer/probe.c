@@ -11,6 +11,8 @@
 #define CLOCK_DIFFERENCE_NS_MAX INT64_C(1000000000)
 /* How often a clock that goes wrong is said, as etcd does. */
 #define CLOCK_SAID_MS 30000
+/* The interval while a peer reports other users than ours. `auth enable` may be waiting. */
+#define AUTH_DIFFERS_MS 250
 
 static void ask(struct probe *self, enum probe_step step, const char *path)
 {
@@ -42,6 +44,8 @@ static void stop_link(struct probe *self)
 static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
 {
     struct probe *self = ctx;
+    self->auth = auth_report_read(peer_conn_header(conn, AUTH_REPORT_HEADER),
+                                  peer_conn_header(conn, "X-Server-Version"));
     if (self->conn != conn || self->step != PROBE_CLOCK)
         return;
     uint64_t applied = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
@@ -76,6 +80,19 @@ static void clock_answered(struct probe *self)
     }
 }
 
+static void report_auth(struct probe *self)
+{
+    struct peers *peers = self->peer->peers;
+    if (!peers->handler.auth_report)
+        return;
+    self->auth.version = self->peer->version;
+    peers->handler.auth_report(peers->ctx, self->peer->id, &self->auth);
+    if (self->auth.kind == AUTH_PEER_REPORTING &&
+        (self->auth.incomplete ||
+         self->auth.revision != peers->handler.view(peers->ctx)->auth.revision))
+        io_loop_timer_after(peers->loop, &self->timer, AUTH_DIFFERS_MS);
+}
+
 static void version_answered(struct probe *self)
 {
     struct peer *peer = self->peer;
@@ -89,6 +106,7 @@ static void version_answered(struct probe *self)
     peer->version = version;
     peer_metrics_set_version(peer->metrics, result.server_version);
     peer->report_version = true;
+    report_auth(self);
     peers_reports_later(peer->peers);
 }
 

@@ -31,7 +31,7 @@ struct asked {
     struct replica_promote_forward what;
     struct peer_conn *conn;
     size_t url_at;
-    struct buf answer;
+    struct buf token, answer;
     err error;
 };
 
@@ -55,6 +55,7 @@ static void asked_free(struct asked *self)
 {
     list_remove(&self->node);
     peer_conn_close(TAKE(self->conn));
+    buf_done(&self->token);
     buf_done(&self->answer);
     free(self);
 }
@@ -74,16 +75,19 @@ static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct asked *self = ctx;
     struct peers *peers = self->questions->peers;
-    struct http_header headers[REQUEST_HEADERS_MAX];
+    struct http_header headers[REQUEST_HEADERS_MAX + 1];
+    size_t count = peer_request_headers(peers, NULL, NULL, headers);
+    if (self->token.len)
+        headers[count++] =
+            (struct http_header){BYTES_LIT("Authorization"), buf_bytes(&self->token)};
     char path[PATH_BYTES];
     snprintf(path, sizeof(path), PROMOTE_PATH "%" PRIu64, self->what.member_id);
-    err e = peer_conn_fetch(
-        conn,
-        &(struct http_fetch_start){.method = BYTES_LIT("POST"),
-                                   .target = bytes_str(path),
-                                   .headers = headers,
-                                   .header_count = peer_request_headers(peers, NULL, NULL, headers),
-                                   .timeout_ms = peers->dial_timeout_ms + peers->read_timeout_ms});
+    err e = peer_conn_fetch(conn, &(struct http_fetch_start){.method = BYTES_LIT("POST"),
+                                                             .target = bytes_str(path),
+                                                             .headers = headers,
+                                                             .header_count = count,
+                                                             .timeout_ms = peers->dial_timeout_ms +
+                                                                           peers->read_timeout_ms});
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
@@ -143,6 +147,7 @@ void peers_ask_promotions(struct peers *self, const struct replica_promote_forwa
         CHECK(asked);
         asked->questions = questions;
         asked->what = asks[i];
+        CHECK(err_ok(buf_append(&asked->token, asks[i].auth_token)));
         buf_init(&asked->answer, REFUSAL_MAX);
         list_push(&questions->asked, &asked->node);
         questions->asked_count++;
@@ -212,7 +217,8 @@ static void serve_promotion(struct peers *self, struct http_exchange *exchange, 
     }
     uint64_t number = keep(self, exchange, true);
     if (number)
-        self->handler.promotion_asked(self->ctx, number, id);
+        self->handler.promotion_asked(self->ctx, number, id,
+                                      http_exchange_header(exchange, "authorization"));
 }
 
 static void serve_downgrade(struct peers *self, struct http_exchange *exchange)

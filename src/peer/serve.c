@@ -56,6 +56,11 @@ static void respond(struct peers *self, struct http_exchange *exchange, unsigned
         (struct http_header){BYTES_LIT("X-Etcd-Cluster-ID"), bytes_str(self->cluster_text)};
     headers[n++] =
         (struct http_header){BYTES_LIT("X-Server-Version"), bytes_str(self->server_version_text)};
+    char report[AUTH_REPORT_TEXT_BYTES];
+    if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/version")))
+        headers[n++] =
+            (struct http_header){BYTES_LIT(AUTH_REPORT_HEADER),
+                                 auth_report_write(self->handler.view(self->ctx), report)};
     if (content_type)
         headers[n++] = (struct http_header){BYTES_LIT("Content-Type"), bytes_str(content_type)};
     if (is_error)

@@ -34,6 +34,7 @@ struct raft_progress {
     bool flow_paused;
     bool probe_out; /* a probe with entries was sent, and nothing has come back */
     bool no_room;   /* on its disk, as it said with its last heartbeat */
+    bool renews;    /* see raft_renew_peer */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
     bool append_due_empty; /* even without entries */

@@ -241,6 +241,11 @@ void raft_set_no_room(struct raft *self, bool no_room);
 bool raft_quorum_has_room(const struct raft *self, bool without_self);
 /* Leader: the member has said that it has no room. */
 bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
+/* Sends a follower a snapshot although its log is complete, because its state is wrong. It takes
+ * only a snapshot that is ahead of its log, so it gets no entries until the others have committed
+ * an empty entry that this call proposes.
+ * Fails: ERR_AGAIN if the others are no quorum, or while another member waits for a snapshot. */
+MUST err raft_renew_peer(struct raft *self, uint64_t peer);
 /* While held, this member does not campaign, whatever times out (its disk is stalled). */
 void raft_hold_elections(struct raft *self, bool hold);
 /* While set, a member with an empty log is sent a snapshot, even if the whole log is still here. */

@@ -43,10 +43,41 @@ static bool send_snapshot(struct raft *self, struct raft_progress *peer)
     return true;
 }
 
+err raft_renew_peer(struct raft *self, uint64_t id)
+{
+    struct raft_progress *renewed = raft_tracker_get(&self->tracker, id);
+    if (self->role != RAFT_LEADER || !renewed || renewed->state != RAFT_REPLICATE ||
+        !raft_tracker_quorum_lately(&self->tracker, id))
+        return ERR_AGAIN;
+    RAFT_TRACKER_FOREACH(peer, &self->tracker)
+    {
+        if (peer->renews || (peer->state != RAFT_REPLICATE && raft_progress_active_lately(peer)))
+            return ERR_AGAIN;
+    }
+    renewed->renews = true;
+    err e = raft_propose(self, BYTES_NONE, NULL);
+    renewed->renews = renewed->renews && err_ok(e);
+    return e;
+}
+
+static bool send_renewal(struct raft *self, struct raft_progress *peer)
+{
+    if (!raft_tracker_quorum_lately(&self->tracker, peer->id)) { /* it is needed for commits */
+        peer->renews = false;
+        return false;
+    }
+    if (self->log.applied < peer->next)
+        return false;
+    peer->renews = false;
+    return send_snapshot(self, peer);
+}
+
 bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool even_empty)
 {
     if (raft_progress_paused(peer) || (peer->no_room && raft_quorum_has_room(self, false)))
         return false;
+    if (peer->renews)
+        return send_renewal(self, peer);
     uint64_t before = peer->next - 1;
     uint64_t before_term;
     if ((before == 0 && self->first_entry_withheld) ||

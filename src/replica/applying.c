@@ -206,6 +206,7 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
 {
     if (!self->applying.entry_begun) {
         self->applying.entry_id = state_begin(self->state, entry->data);
+        state_place_entry(self->state, entry->index, self->now_ms);
         self->applying.entry_begun = true;
         self->applying.entry_begin_ms = self->now_ms;
         self->applying.entry_passes = 0;
@@ -229,12 +230,10 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
     return true;
 }
 
-/* Not behind the entry that enables authentication: members of etcd judge all later ones by their
- * author's permissions, which this version cannot. */
 static bool may_apply(const struct replica *self)
 {
     return err_ok(self->failure) && self->applying.committed_at < self->applying.committed_count &&
-           !tail_is_full(self->tail) && !state_auth_is_enabled(self->state);
+           !tail_is_full(self->tail);
 }
 
 bool applying_run(struct replica *self)

@@ -384,9 +384,8 @@ static void watch_disk(struct replica *self)
     uint64_t limit = election_ms(self);
     self->cluster.stalled =
         self->appends.first && self->now_ms > self->appends.first->issued_ms + limit;
-    bool cannot_apply = state_auth_is_enabled(self->state);
-    bool is_unfit = self->cluster.stalled || self->cluster.unreadable || cannot_apply;
-    raft_hold_elections(self->raft, self->cluster.stalled || self->stopping || cannot_apply);
+    bool is_unfit = self->cluster.stalled || self->cluster.unreadable;
+    raft_hold_elections(self->raft, self->cluster.stalled || self->stopping);
     if (!(is_unfit || cluster_is_full(self)) || !self->leading)
         return;
     if (self->cluster.stall_transfer_ms &&

@@ -128,6 +128,7 @@ struct replica_promote_forward {
     uint64_t ask;
     uint64_t leader_id;
     uint64_t member_id;
+    struct bytes auth_token; /* of the client; may be empty */
 };
 
 struct replica_effects {

@@ -232,8 +232,8 @@ static err propose_revoke(struct replica *self, int64_t id)
 {
     struct arena arena;
     arena_init(&arena, 256);
-    err e =
-        cluster_propose_own(self, request_lease_revoke(&arena, request_ids_take(self->ids, 1), id));
+    err e = cluster_propose_own(self, request_lease_revoke(&arena, request_ids_take(self->ids, 1),
+                                                           id, state_auth(self->state).enabled));
     arena_done(&arena);
     return e;
 }

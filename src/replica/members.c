@@ -87,6 +87,7 @@ struct promotion {
     struct list node; /* replica.promotions */
     uint64_t token;
     uint64_t id;
+    struct buf auth_token;
     bool from_member;
     uint64_t number; /* of a forward; 0: not away */
     uint64_t start_ms;
@@ -105,6 +106,7 @@ void members_promoted(struct replica *self, err error)
 static void promotion_free(struct promotion *self)
 {
     list_remove(&self->node);
+    buf_done(&self->auth_token);
     free(self);
 }
 
@@ -140,8 +142,11 @@ static void forward(struct replica *self, struct promotion *p)
     self->promotions.forwards =
         array_grow(self->promotions.forwards, self->promotions.forward_count,
                    &self->promotions.forward_cap, sizeof(self->promotions.forwards[0]));
-    self->promotions.forwards[self->promotions.forward_count++] = (struct replica_promote_forward){
-        .ask = p->number, .leader_id = self->leader, .member_id = p->id};
+    self->promotions.forwards[self->promotions.forward_count++] =
+        (struct replica_promote_forward){.ask = p->number,
+                                         .leader_id = self->leader,
+                                         .member_id = p->id,
+                                         .auth_token = buf_bytes(&p->auth_token)};
 }
 
 /* True: it is over. */
@@ -212,6 +217,7 @@ void replica_change_members(struct replica *self, uint64_t token,
                                 .from_member = from_member,
                                 .start_ms = now_ms,
                                 .wait_index = raft_commit(self->raft)};
+        CHECK(err_ok(buf_append(&p->auth_token, change->auth_token)));
         list_push(&self->promotions.waiting, &p->node);
         return;
     }

@@ -1,6 +1,6 @@
 replica_inc = declare_dependency(compile_args: '-I' + inc_root / 'replica')
 replica_deps = [raft_dep, state_dep]
-replica_src = files('appends.c', 'applying.c', 'barriers.c', 'cluster.c', 'compactor.c', 'leases.c',
+replica_src = files('appends.c', 'applying.c', 'auth_peers.c', 'barriers.c', 'cluster.c', 'compactor.c', 'leases.c',
   'log_cache.c', 'members.c', 'proposals.c',
   'publish.c', 'replica.c', 'snapshots.c')
 if replica_src.length() > 0

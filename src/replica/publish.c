@@ -64,13 +64,16 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .is_published = cluster_is_published(self),
         .disk_stalled = self->cluster.stalled,
         .disk_full = self->cluster.log_full || self->cluster.store_full,
-        .auth_enabled = state_auth_is_enabled(self->state),
+        .auth = state_auth(self->state),
+        .auth_standing = auth_peers_standing(self),
     };
 }
 
 static bool view_equal(const struct replica_view *a, const struct replica_view *b)
 {
     return a->mvcc == b->mvcc && a->members == b->members && a->alarms == b->alarms &&
+           a->auth.tokens == b->auth.tokens &&
+           memcmp(&a->auth_standing, &b->auth_standing, sizeof(a->auth_standing)) == 0 &&
            a->leader_id == b->leader_id && a->term == b->term &&
            a->commit_index == b->commit_index && a->applied_index == b->applied_index &&
            a->size_bytes == b->size_bytes && a->size_in_use_bytes == b->size_in_use_bytes &&

@@ -293,6 +293,8 @@ static void pass_tick(struct replica *self)
     raft_tick(self->raft);
     cluster_tick(self);
     compactor_tick(self);
+    auth_peers_tick(self);
+    self->published.stale |= state_sweep_tokens(self->state, self->now_ms);
     proposals_expire(self);
     barriers_expire(self);
 }

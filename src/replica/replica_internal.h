@@ -60,6 +60,7 @@ struct replica {
     struct epoch *epoch;
     struct raft *raft;
     struct state *state;
+    struct auth_peers auth_peers;
     struct tail *tail;
     struct log_cache log;
 

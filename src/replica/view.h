@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/epoch.h"
+#include "replica/auth_peers.h"
 #include "state/members.h"
 #include "state/state.h"
 
@@ -23,6 +24,8 @@ struct replica_view {
     const struct alarms *alarms;        /* sorted by member and type */
     const struct tree_node *lease_keys; /* for state/lease.h */
     size_t lease_count;
+    struct auth_view auth;
+    struct auth_standing auth_standing;
     uint64_t cluster_id;
     uint64_t member_id;
     uint64_t leader_id; /* 0: none known */
@@ -56,7 +59,6 @@ struct replica_view {
     bool is_published; /* its name and client URLs are in the applied membership */
     bool disk_stalled; /* the oldest append is older than an election timeout */
     bool disk_full;
-    bool auth_enabled; /* this member can neither judge clients nor apply what came later */
 };
 
 /* A leader that has stood for so long makes a member ready that could not publish itself: in a

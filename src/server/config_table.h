@@ -156,9 +156,9 @@ X(STRS, cors, "cors", "*", NULL, LIVE, "origins allowed to use the JSON gateway"
 X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted on plain HTTP")
 X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, LIVE, "TLS1.2 or TLS1.3")
 X(STR, tls_max_version, "tls-max-version", "", NULL, LIVE, "TLS1.2, TLS1.3 or empty")
-X(STR, auth_token, "auth-token", "simple", NULL, LATER, "kind of authentication token")
-X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LATER, "cost of password hashes")
-X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LATER, "life of simple tokens in s")
+X(STR, auth_token, "auth-token", "simple", NULL, LIVE, "kind of authentication token")
+X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes")
+X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE, "life of simple tokens in s")
 
 /* watching over itself */
 X(BOOL, enable_pprof, "enable-pprof", "false", NULL, LATER, "runtime profiles over HTTP")

@@ -79,6 +79,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .quota_bytes = config_quota_bytes(config),
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
+        .identity = *shared->identity,
         .gateway = config->enable_gateway,
         .cors = self->cors,
         .host_whitelist = self->hosts};

@@ -24,6 +24,7 @@ struct fronts {
 /* What all of them share; borrowed until fronts_free. */
 struct fronts_config {
     const struct config *config;
+    const struct identity_config *identity;
     struct io_loop *loop; /* the core's */
     struct epoch *epoch;
     struct epoch_slot *epoch_slot; /* of the core's loop */

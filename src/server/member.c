@@ -9,6 +9,7 @@
 #include "base/seed.h"
 #include "io/worker.h"
 #include "observe/runtime_metrics.h"
+#include "server/auth_settings.h"
 #include "server/boot.h"
 #include "server/core.h"
 #include "server/corruption.h"
@@ -24,7 +25,6 @@
 #include "server/peer_bridge.h"
 #include "server/services.h"
 #include "server/supervisor.h"
-#include "state/auth.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -54,6 +54,7 @@ struct member_run {
     struct io_workers *bulk; /* for what takes long: states that are sent and received */
     struct request_ids ids;
     struct boot boot;
+    struct auth_settings auth;
     struct arena reasons; /* of refusals that come before the boot */
     struct core *core;
     struct replica *replica;
@@ -68,7 +69,6 @@ struct member_run {
     int signal_number;
     struct replica_compaction compaction;
     bool stopping, core_stopped;
-    bool refuses_clients; /* authentication was enabled while it ran */
     uint64_t leave_at_ms; /* it was removed from the cluster; 0: it was not */
     struct member_watch watch;
     struct member_changes changes;
@@ -139,6 +139,7 @@ static err open_peer_bridge(struct member_run *self)
         .config = self->config, .fs = &self->fs, .seed = seed_new(), .fatal = storage_fatal};
     const struct storage_build_config build = boot_build_config(&self->boot, &boot);
     const struct peer_bridge_config bridge = {.config = self->config,
+                                              .identity = &self->auth.identity,
                                               .loop = self->loop,
                                               .workers = self->workers,
                                               .bulk = self->bulk,
@@ -246,15 +247,9 @@ static void core_view_changed(void *ctx)
         fronts_wake(&self->fronts);
     fronts_view_changed(&self->fronts, view);
     corruption_view_changed(self->corruption);
+    auth_settings_note_view(&self->auth, view);
     if (view->is_removed)
         leave_soon(self);
-    if (view->auth_enabled && !self->refuses_clients) {
-        self->refuses_clients = true;
-        LOGE(
-            "authentication was enabled in the cluster, which this member cannot check: it serves "
-            "no client any more, and applies nothing that came later");
-        fronts_tell(&self->fronts, front_end_streams);
-    }
 }
 
 /* Time alone may make a member ready. */
@@ -497,6 +492,7 @@ static void take_down(struct member_run *self)
     }
     if (self->workers)
         io_workers_free(self->workers);
+    auth_settings_close(&self->auth);
     struct storage_store *store = self->boot.store.storage;
     boot_done(&self->boot);
     fronts_free(&self->fronts);
@@ -586,6 +582,7 @@ static err make_replica(struct member_run *self, const char **ret_reason)
 static err make_fronts(struct member_run *self)
 {
     const struct fronts_config fronts = {.config = self->config,
+                                         .identity = &self->auth.identity,
                                          .loop = self->loop,
                                          .epoch = &self->epoch,
                                          .epoch_slot = self->slot,
@@ -606,6 +603,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(config_compaction(self->config, &self->reasons, &period_ns, &revisions, ret_reason));
     self->compaction = (struct replica_compaction){
         .period_ms = ((uint64_t)period_ns + NS_PER_MS - 1) / NS_PER_MS, .revisions = revisions};
+    TRY(auth_settings_open(&self->auth, self->config, &self->reasons, ret_reason));
     *ret_reason = "out of descriptors or threads";
     TRY(io_loop_new(&self->loop));
     TRY(open_listeners(self, ret_reason));
@@ -629,10 +627,6 @@ static err set_up(struct member_run *self, const char **ret_reason)
                                .seed = seed_new(),
                                .fatal = storage_fatal};
     TRY(boot_open(&self->boot, &boot, ret_reason));
-    if (state_auth_is_enabled(self->boot.store.state)) {
-        *ret_reason = arena_printf(&self->reasons, "%s: " AUTH_REFUSED, self->config->data_dir);
-        return ERR_UNSUPPORTED;
-    }
     request_ids_init(&self->ids, self->boot.member_id, clock_wall_ns() / 1000000);
     fronts_init(&self->fronts);
     TRY(make_replica(self, ret_reason));

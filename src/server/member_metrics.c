@@ -29,6 +29,8 @@
       view->proposals_pending)                                                                     \
     X(size, "etcd_mvcc_db_total_size_in_bytes", "Size of the store.", view->size_bytes)            \
     X(in_use, "etcd_mvcc_db_total_size_in_use_in_bytes", "Of it in use.", view->size_in_use_bytes) \
+    X(auth_revision, "etcd_debugging_auth_revision", "Revision of users and roles.",               \
+      (int64_t)view->auth.revision)                                                                \
     X(revision, "etcd_debugging_mvcc_current_revision", "Current revision.", view->mvcc->revision) \
     X(compacted, "etcd_debugging_mvcc_compact_revision", "Compacted revision.",                    \
       view->mvcc->compact_revision)                                                                \

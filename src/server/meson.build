@@ -1,6 +1,7 @@
 server_inc = declare_dependency(compile_args: '-I' + inc_root / 'server')
 server_deps = [api_dep, v2_dep, status_dep, peer_dep, storage_dep, client_dep, observe_dep, yaml_dep]
 server_src = files(
+  'auth_settings.c',
   'boot.c',
   'cluster_list.c',
   'config.c',

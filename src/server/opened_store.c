@@ -1,6 +1,7 @@
 #include "server/opened_store.h"
 
 #include "base/log.h"
+#include "server/auth_settings.h"
 
 #include <string.h>
 
@@ -62,6 +63,7 @@ static err state_load(struct opened_store *self, const struct storage_store_conf
                                  .member_id = stage_config->owner.member_id,
                                  .learners_max = (unsigned)config->max_learners,
                                  .quota_bytes = config_quota_bytes(config),
+                                 .auth = auth_settings_of_state(config),
                                  .lease_ttl_min_s = config_lease_ttl_min_s(config),
                                  .store_checkpoints =
                                      config->feature_gates.on[GATE_LeaseCheckpointPersist]};

@@ -26,6 +26,12 @@ static void report(void *ctx, uint64_t peer, enum replica_peer_event event,
     replica_peer_report(self->replica, peer, event, version, now_ms(self));
 }
 
+static void auth_report(void *ctx, uint64_t peer, const struct auth_report *what)
+{
+    struct peer_bridge *self = ctx;
+    replica_auth_report(self->replica, peer, what);
+}
+
 static const struct replica_view *view(void *ctx)
 {
     struct peer_bridge *self = ctx;
@@ -65,9 +71,23 @@ static void lease_answered(void *ctx, uint64_t ask, err error,
     replica_lease_answered(self->replica, ask, error, answer, now_ms(self));
 }
 
-static void promotion_asked(void *ctx, uint64_t number, uint64_t member_id)
+static err check_root(struct peer_bridge *self, struct bytes token)
+{
+    const struct auth_view *auth = &view(self)->auth;
+    struct auth_caller caller = {0};
+    if (auth->enabled && token.data)
+        TRY(identity_of_token(&self->identity, auth, identity_token(token), now_ms(self), &caller));
+    return auth_decide(auth, &caller, AUTH_RULE_ROOT, NULL);
+}
+
+static void promotion_asked(void *ctx, uint64_t number, uint64_t member_id, struct bytes token)
 {
     struct peer_bridge *self = ctx;
+    err refused = check_root(self, token);
+    if (refused.code) {
+        peers_question_reply(self->peers, number, refused);
+        return;
+    }
     const struct member_change change = {MEMBER_PROMOTE, {.id = member_id}};
     replica_change_members(self->replica, token_of(self, number), &change, true, now_ms(self));
     core_wake(self->core);
@@ -135,6 +155,7 @@ void peer_bridge_give_up_states(struct peer_bridge *self)
 
 static const struct peers_handler handler = {.step = step,
                                              .report = report,
+                                             .auth_report = auth_report,
                                              .lease_asked = lease_asked,
                                              .lease_answered = lease_answered,
                                              .promotion_asked = promotion_asked,
@@ -162,6 +183,7 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
                                  .removed = config->removed,
                                  .ctx = config->ctx};
     CHECK(self->urls);
+    identity_init(&self->identity, config->identity);
     state_out_init(&self->state_out, config->replica, config->epoch, config->pins);
     self->state_in = state_in_new(&(struct state_in_config){.loop = config->loop,
                                                             .bulk = config->bulk,
@@ -195,6 +217,7 @@ void peer_bridge_close(struct peer_bridge *self)
     state_in_free(self->state_in);
     self->state_in = NULL;
     state_out_done(&self->state_out);
+    identity_done(&self->identity);
     free(self->urls);
     self->urls = NULL;
 }

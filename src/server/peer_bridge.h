@@ -2,6 +2,7 @@
  * Thread: the core's loop.  Owns: the peers. */
 #pragma once
 
+#include "front/identity.h"
 #include "peer/peers.h"
 #include "server/config.h"
 #include "server/core.h"
@@ -14,6 +15,7 @@ struct peer_bridge {
     struct core *core;
     struct replica *replica;
     struct peers *peers;
+    struct identity identity;
     struct corruption *corruption; /* set before the loop runs */
     struct state_out state_out;
     struct state_in *state_in;
@@ -26,6 +28,7 @@ struct peer_bridge {
 
 struct peer_bridge_config {
     const struct config *config;
+    const struct identity_config *identity;
     struct io_loop *loop;
     struct io_workers *workers;
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "bolt/reader.h"
 #include "server/log_replay.h"
-#include "state/auth.h"
 #include "state/ids.h"
 #include "state/members_v2.h"
 #include "state/snapshot_load.h"
@@ -155,10 +154,6 @@ static err open_once(struct staging *self)
     struct opened_store store;
     err e =
         opened_store_open(&store, &storage, NULL, self->what->config, self->arena, self->reason);
-    if (err_ok(e) && state_auth_is_enabled(store.state)) {
-        *self->reason = AUTH_REFUSED;
-        e = ERR_UNSUPPORTED;
-    }
     opened_store_close(&store);
     epoch_done(&epoch);
     storage_store_free(store.storage);

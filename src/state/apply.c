@@ -2,7 +2,6 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "etcdserverpb_v2.pb-c.h"
-#include "state/auth.h"
 #include "state/ids.h"
 #include "state/op_metrics.h"
 #include "state/state_internal.h"
@@ -24,6 +23,7 @@ uint64_t state_begin(struct state *self, struct bytes data)
     self->started = false;
     self->over_quota = false;
     self->in_progress = true;
+    self->entry_index++;
     if (data.len == 0)
         return 0;
     /* What members of etcd have agreed on is never too deep or too odd for us. */
@@ -46,6 +46,12 @@ uint64_t state_begin(struct state *self, struct bytes data)
     }
     self->v2 = v2;
     return v2->id;
+}
+
+void state_place_entry(struct state *self, uint64_t index, uint64_t now_ms)
+{
+    self->entry_index = index;
+    self->entry_ms = now_ms;
 }
 
 /* --- v2 ---------------------------------------------------------------------------------- */
@@ -122,6 +128,27 @@ err state_check_alarms(const struct state *self, int64_t cost)
     return OK;
 }
 
+err state_check_caller(struct state *self, enum auth_rule rule, const ProtobufCMessage *message)
+{
+    if (!self->auth.enabled || (BUG(auth_check_left_out) && rule == AUTH_RULE_DELETE))
+        return OK;
+    const Etcdserverpb__RequestHeader *header = self->request->header;
+    struct auth_caller caller = {0};
+    if (header) {
+        caller.name = wire_string_bytes(&self->arena, header->username);
+        caller.revision = header->auth_revision;
+    }
+    struct auth_view view = BUG(auth_old_view) ? self->auth.published : state_auth_now(self);
+    return auth_decide(&view, &caller, rule, message);
+}
+
+err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,
+                      const ProtobufCMessage *message)
+{
+    TRY(state_check_alarms(self, cost));
+    return state_check_caller(self, rule, message);
+}
+
 void state_finish(struct state *self, int64_t revision)
 {
     self->result.revision = revision;
@@ -141,7 +168,7 @@ static err apply_put(struct state *self, const Etcdserverpb__PutRequest *request
     };
     struct state_result *result = &self->result;
     result->op.kind = STATE_PUT;
-    result->error = state_check_alarms(self, put_cost(request));
+    result->error = state_check_write(self, put_cost(request), AUTH_RULE_PUT, &request->base);
     if (err_ok(result->error) && put.lease != 0 && !lease_table_find(self->leases, put.lease))
         result->error = ERR_LEASE_NOT_FOUND;
     if (err_ok(result->error) && put.key.len == 0)
@@ -173,7 +200,7 @@ static bool apply_delete(struct state *self, const Etcdserverpb__DeleteRangeRequ
     struct state_result *result = &self->result;
     if (!self->started) {
         result->op.kind = STATE_DELETE_RANGE;
-        result->error = state_check_alarms(self, 0);
+        result->error = state_check_write(self, 0, AUTH_RULE_DELETE, &request->base);
         if (err_ok(result->error) && request->key.len == 0)
             result->error = ERR_EMPTY_KEY;
         if (!err_ok(result->error))
@@ -210,7 +237,7 @@ static err apply_txn(struct state *self, const Etcdserverpb__TxnRequest *request
     if (!self->started) {
         int64_t cost = txn_cost(request);
         result->op.kind = STATE_TXN;
-        result->error = state_check_alarms(self, cost);
+        result->error = state_check_write(self, cost, AUTH_RULE_TXN, &request->base);
         if (!err_ok(result->error)) {
             *ret_done = true;
             return OK;
@@ -281,10 +308,19 @@ static bool run_members(struct state *self, const Etcdserverpb__InternalRaftRequ
     return true;
 }
 
+static void note_author(struct state *self, const Etcdserverpb__RequestHeader *header)
+{
+    if (header && header->auth_revision > self->auth.revision &&
+        header->auth_revision != AUTH_REVISION_ANY &&
+        !shared_table_find(shared_table_root(self->auth.index.users), BYTES_LIT(AUTH_ROOT)))
+        self->auth.missed_users = true;
+}
+
 static err run_request(struct state *self, unsigned *budget, bool *ret_done)
 {
     const Etcdserverpb__InternalRaftRequest *r = self->request;
     *ret_done = true;
+    note_author(self, r->header);
     if (run_members(self, r))
         return OK;
     if (r->put)
@@ -304,7 +340,7 @@ static err run_request(struct state *self, unsigned *budget, bool *ret_done)
     else if (r->alarm)
         state_apply_alarm(self, r->alarm);
     else /* or a range, a downgrade test, nothing that this version knows: no effect */
-        return state_apply_auth(self, r);
+        return state_apply_auth(self, budget, ret_done);
     return OK;
 }
 
@@ -324,7 +360,7 @@ bool state_is_long(const struct state *self)
         return r->delete_range->range_end.len != 0;
     if (r->lease_revoke)
         return state_lease_revoke_is_long(self, r->lease_revoke);
-    return r->txn && txn_is_long(r->txn);
+    return r->auth_role_delete || (r->txn && txn_is_long(r->txn));
 }
 
 err state_run(struct state *self, unsigned *budget, bool *ret_done)

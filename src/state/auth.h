@@ -1,28 +1,22 @@
-/* Users, roles and the switch of authentication, as entries of the log change them. They live in
- * the store's buckets auth, authUsers and authRoles, in etcd's own form, so that snapshots and
- * members of etcd carry the same ones.
+/* Users and roles as they are stored: in the buckets authUsers and authRoles, in etcd's own form,
+ * so that snapshots and members of etcd carry the same ones. auth.c also applies the entries that
+ * change them. Requests are judged by the faster form in auth_view.h.
  *
- * Nothing here judges a client. A member that cannot judge clients must not serve them once
- * authentication is enabled, nor apply later entries: etcd's members refuse some of those by their
- * author's permissions, and applying them here would make the members' keys differ.
- *
- * Thread: the core's. */
+ * Thread: any, under the guard of the view. */
 #pragma once
 
-#include "bolt/reader.h"
-#include "etcdserverpb_internal.pb-c.h"
+#include "authpb.pb-c.h"
+#include "base/arena.h"
+#include "mvcc/view.h"
 
-/* Why a store or snapshot in which authentication is enabled is refused. */
-#define AUTH_REFUSED                                                                          \
-    "authentication is enabled in it, which this version cannot check: it would serve every " \
-    "client. Go on with etcd, or disable authentication there first"
+/* The result is a copy in the arena.
+ * Fails: ERR_USER_NOT_FOUND or ERR_ROLE_NOT_FOUND; ERR_CORRUPT if the record cannot be read. */
+MUST err auth_read_user(const struct mvcc_view *view, struct bytes name, struct arena *arena,
+                        Authpb__User **ret_user);
+MUST err auth_read_role(const struct mvcc_view *view, struct bytes name, struct arena *arena,
+                        Authpb__Role **ret_role);
 
-struct state;
-
-/* Applies a request of the Auth service; any other has no effect. The result is the state's result.
- * Fails: ERR_CORRUPT if a stored user or role cannot be read. */
-MUST err state_apply_auth(struct state *self, const Etcdserverpb__InternalRaftRequest *request);
-
-/* Is it enabled in this snapshot or database file of etcd? */
-MUST err snapshot_auth_is_enabled(const struct bolt_file *file, bool *ret_enabled,
-                                  struct bolt_fault *fault);
+/* Replaces *name by the next name in the bucket, copied into the arena. Start with BYTES_NONE.
+ * Returns false after the last name. */
+bool auth_next_name(const struct mvcc_view *view, enum mvcc_bucket bucket, struct arena *arena,
+                    struct bytes *name);

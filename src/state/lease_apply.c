@@ -125,7 +125,7 @@ bool state_apply_lease_revoke(struct state *self, const Etcdserverpb__LeaseRevok
     struct state_result *result = &self->result;
     if (!self->started) {
         result->op.kind = STATE_LEASE_REVOKE;
-        result->error = state_check_alarms(self, 0);
+        result->error = state_check_write(self, 0, AUTH_RULE_REVOKE_KEYS, &request->base);
         if (err_ok(result->error) && !lease_table_find(self->leases, request->id))
             result->error = ERR_LEASE_NOT_FOUND;
         if (!err_ok(result->error))

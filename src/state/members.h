@@ -53,7 +53,8 @@ enum member_change_kind { MEMBER_ADD, MEMBER_REMOVE, MEMBER_UPDATE, MEMBER_PROMO
 
 struct member_change {
     enum member_change_kind kind;
-    struct member member; /* remove, promote: only id counts */
+    struct member member;    /* remove, promote: only id counts */
+    struct bytes auth_token; /* promote: the caller's, which the leader checks again */
 };
 
 /* Limits of what is read from entries: beyond them an entry's change is refused, equally on all.

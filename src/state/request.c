@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "etcdserverpb_internal.pb-c.h"
 #include "etcdserverpb_v2.pb-c.h"
+#include "state/auth_decide.h"
 #include "state/ids.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
@@ -57,13 +58,19 @@ static struct bytes v2_put(struct arena *arena, uint64_t request_id, char *path,
     return wire_encode_arena(&r.base, arena);
 }
 
+static struct bytes wrapped_as(struct arena *arena, unsigned field, struct bytes body,
+                               uint64_t request_id, struct auth_caller caller)
+{
+    size_t len = state_request_size(field, body.len, request_id, caller.name, caller.revision);
+    uint8_t *out = arena_alloc_bytes(arena, len);
+    state_request_write(out, field, body, request_id, caller.name, caller.revision);
+    return bytes_of(out, len);
+}
+
 static struct bytes wrapped(struct arena *arena, unsigned field, struct bytes body,
                             uint64_t request_id)
 {
-    size_t len = state_request_size(field, body.len, request_id, BYTES_NONE, 0);
-    uint8_t *out = arena_alloc_bytes(arena, len);
-    state_request_write(out, field, body, request_id, BYTES_NONE, 0);
-    return bytes_of(out, len);
+    return wrapped_as(arena, field, body, request_id, (struct auth_caller){0});
 }
 
 struct bytes request_attributes(struct arena *arena, uint64_t request_id, enum request_form form,
@@ -119,11 +126,13 @@ struct bytes request_alarm(struct arena *arena, uint64_t request_id, uint64_t me
     return wrapped(arena, FIELD_ALARM, wire_encode_arena(&alarm.base, arena), request_id);
 }
 
-struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int64_t lease_id)
+struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int64_t lease_id,
+                                  bool as_root)
 {
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     revoke.id = lease_id;
-    return wrapped(arena, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, arena), request_id);
+    return wrapped_as(arena, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, arena), request_id,
+                      as_root ? AUTH_CALLER_SERVER : (struct auth_caller){0});
 }
 
 struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,

@@ -41,8 +41,10 @@ struct bytes request_cluster_version(struct arena *arena, uint64_t request_id,
 struct bytes request_alarm(struct arena *arena, uint64_t request_id, uint64_t member_id,
                            enum alarm_type type, bool raise);
 
-/* Entry data that revokes a lease, and that notes what remains of some; they lie in the arena. */
-struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int64_t lease_id);
+/* Entry data that revokes a lease, and that notes what remains of some; they lie in the arena.
+ * While authentication is enabled, members refuse to revoke a lease with keys without `as_root`. */
+struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int64_t lease_id,
+                                  bool as_root);
 struct lease_note {
     int64_t lease_id;
     int64_t remaining_s; /* 0: all of it */

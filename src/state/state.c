@@ -15,6 +15,35 @@ static void retire_replaced(struct state *self)
     state_retire_alarms(self);
 }
 
+struct auth_view state_auth_now(const struct state *self)
+{
+    const struct state_auth *auth = &self->auth;
+    return (struct auth_view){.enabled = auth->enabled,
+                              .revision = auth->revision,
+                              .users = shared_table_root(auth->index.users),
+                              .roles = shared_table_root(auth->index.roles),
+                              .slots = auth->index.slots,
+                              .lease_keys = lease_table_root(self->leases),
+                              .tokens = shared_table_root(auth->tokens.table),
+                              .disabled_index = auth->disabled_index,
+                              .token_ttl_ms = auth->tokens.ttl_ms};
+}
+
+static void publish_tables(struct state *self)
+{
+    self->lease_keys = lease_table_publish(self->leases);
+    auth_index_publish(&self->auth.index);
+    shared_table_publish(self->auth.tokens.table);
+    self->auth.published = state_auth_now(self);
+}
+
+static void retire_tables(struct state *self)
+{
+    lease_table_retire(self->leases);
+    auth_index_retire(&self->auth.index);
+    shared_table_retire(self->auth.tokens.table);
+}
+
 /* --- life -------------------------------------------------------------------------------- */
 
 err state_new(const struct state_config *config, struct state **ret_state)
@@ -29,6 +58,9 @@ err state_new(const struct state_config *config, struct state **ret_state)
     self->lease_ttl_min_s = config->lease_ttl_min_s;
     self->store_checkpoints = config->store_checkpoints;
     self->leases = lease_table_new(config->epoch);
+    self->auth.config = config->auth;
+    auth_index_init(&self->auth.index, config->epoch);
+    auth_tokens_init(&self->auth.tokens, config->epoch, config->auth.token_ttl_ms);
     buf_init(&self->revoke_key, 0);
     self->members = membership_new();
     self->alarms = calloc(1, sizeof(*self->alarms));
@@ -39,14 +71,15 @@ err state_new(const struct state_config *config, struct state **ret_state)
         e = state_load_alarms(self);
     if (err_ok(e))
         e = state_load_leases(self);
-    state_load_auth(self);
+    if (err_ok(e))
+        e = state_load_auth(self);
     if (!err_ok(e)) {
         state_free_keeping_store(self);
         return e;
     }
     arena_reset(&self->arena);
-    self->lease_keys = lease_table_publish(self->leases);
-    lease_table_retire(self->leases);
+    publish_tables(self);
+    retire_tables(self);
     *ret_state = self;
     return OK;
 }
@@ -65,6 +98,8 @@ void state_free(struct state *self)
     membership_free(self->members);
     free(self->alarms);
     lease_table_free(self->leases);
+    auth_index_done(&self->auth.index);
+    auth_tokens_done(&self->auth.tokens);
     buf_done(&self->revoke_key);
     arena_done(&self->arena);
     free(self);
@@ -79,14 +114,14 @@ void state_free_keeping_store(struct state *self)
 const struct mvcc_view *state_publish(struct state *self)
 {
     CHECK(!state_is_busy(self));
-    self->lease_keys = lease_table_publish(self->leases);
+    publish_tables(self);
     return mvcc_store_publish(self->store);
 }
 
 void state_retire(struct state *self)
 {
     mvcc_store_retire(self->store);
-    lease_table_retire(self->leases);
+    retire_tables(self);
     retire_replaced(self);
 }
 
@@ -115,6 +150,21 @@ void state_watch_leases(struct state *self, void (*on_removed)(void *ctx, struct
 const struct tree_node *state_lease_keys(const struct state *self)
 {
     return self->lease_keys;
+}
+
+struct auth_view state_auth(const struct state *self)
+{
+    return self->auth.published;
+}
+
+bool state_has_missed_users(const struct state *self)
+{
+    return self->auth.missed_users;
+}
+
+bool state_sweep_tokens(struct state *self, uint64_t now_ms)
+{
+    return !self->in_progress && auth_tokens_sweep(&self->auth.tokens, now_ms);
 }
 
 void state_set_size(struct state *self, int64_t in_use_bytes)

@@ -14,8 +14,8 @@
  * 2. All checks of an entry run before its first effect, on the state before it.
  * 3. An entry is applied in slices of a counted budget, on a root that nobody sees; it is
  *    published whole. So state_publish is legal only between entries.
- * 4. Users and roles are kept as entries change them, but nobody is judged by them here. Once an
- *    entry has enabled authentication no later entry may be applied (auth.h).
+ * 4. While authentication is enabled, a write is judged by the permissions that its author has
+ *    when the entry is applied (auth_decide.h).
  * 5. Where stored bytes that an entry needs are corrupt here, this member cannot go on: other
  *    members apply the entry, so none of its errors may stand for it.
  *
@@ -30,6 +30,7 @@
 #include "base/bytes.h"
 #include "base/epoch.h"
 #include "base/err.h"
+#include "state/auth_view.h"
 #include "state/members.h"
 
 struct lease_table;
@@ -81,6 +82,7 @@ struct state_result {
     uint64_t seq_min;           /* the oldest seq that an op reads at; 0: nothing is promised */
     const struct alarm *alarms; /* STATE_ALARM: for the response */
     size_t alarm_count;
+    uint64_t login_index; /* STATE_AUTH: the index of a login's entry, for its token */
 };
 
 /* Raised alarms, sorted by member and type: an immutable value like the membership. */
@@ -88,6 +90,17 @@ struct alarms {
     struct epoch_item retired;
     size_t count;
     struct alarm items[];
+};
+
+#define STATE_SALT_BYTES 16
+
+struct state_auth_config {
+    uint64_t token_ttl_ms; /* of simple tokens; 0: five minutes */
+    unsigned bcrypt_cost;
+    /* Hashes a password that a member of etcd 3.4 has put into the log. If this is NULL or returns
+     * no bytes, no password matches the user's. */
+    struct bytes (*hash_password)(struct bytes password, unsigned cost,
+                                  const uint8_t salt[STATE_SALT_BYTES], struct arena *arena);
 };
 
 struct state_config {
@@ -99,6 +112,7 @@ struct state_config {
                               * ERR_NO_SPACE */
     int64_t lease_ttl_min_s; /* shorter leases are granted this much; equal on all members */
     bool store_checkpoints;  /* what remains of a lease is stored whatever the cluster version */
+    struct state_auth_config auth;
 };
 
 /* Takes the small buckets (members, removed, cluster version, alarms, leases) from the store, and
@@ -112,6 +126,9 @@ void state_free_keeping_store(struct state *self);
 /* Starts an entry and gives the id that its proposer knows it by (0: none). data stays as it is
  * until the entry is done. No entry may be in progress. */
 uint64_t state_begin(struct state *self, struct bytes data);
+/* After state_begin: the entry's index in the log (otherwise one more than the last entry's), and
+ * the time from which the lifetime of a token that it creates is counted. */
+void state_place_entry(struct state *self, uint64_t index, uint64_t now_ms);
 /* Between state_begin and the first state_run: may this entry take more than one slice? The caller
  * then publishes what came before it first. */
 bool state_is_long(const struct state *self);
@@ -147,7 +164,13 @@ struct mvcc_store *state_store(struct state *self);
 /* Both live until replaced, and then as long as the guards of then. */
 const struct membership *state_members(const struct state *self);
 const struct alarms *state_alarms(const struct state *self);
-bool state_auth_is_enabled(const struct state *self);
+/* Users, roles and tokens as of the last publish. What it points to lives like the view. */
+struct auth_view state_auth(const struct state *self);
+/* True once an entry has come from a user at a revision that this state has not reached, while it
+ * lacks even the user root. A release that skipped the Auth service has written this store. */
+bool state_has_missed_users(const struct state *self);
+/* Frees some expired tokens. True: there is something to publish. */
+bool state_sweep_tokens(struct state *self, uint64_t now_ms);
 /* For the core's own thread. */
 struct lease_table *state_leases(const struct state *self);
 /* on_removed is called while an entry is applied, before a lease is freed. */

@@ -5,9 +5,24 @@
 #include "etcdserverpb_internal.pb-c.h"
 #include "mvcc/range.h"
 #include "mvcc/store.h"
+#include "state/auth_decide.h"
+#include "state/auth_index.h"
+#include "state/auth_tokens.h"
 #include "state/lease_table.h"
 #include "state/state.h"
 #include "state/txn.h"
+
+struct state_auth {
+    struct state_auth_config config;
+    bool enabled;
+    bool missed_users; /* see state_has_missed_users */
+    uint64_t revision;
+    uint64_t disabled_index;
+    struct auth_index index;
+    struct auth_tokens tokens;
+    struct bytes visited_user; /* how far the deletion of a role has come */
+    struct auth_view published;
+};
 
 struct state {
     struct mvcc_store *store;
@@ -20,7 +35,7 @@ struct state {
     bool store_checkpoints;
     struct membership *members;
     struct alarms *alarms;
-    bool auth_enabled;
+    struct state_auth auth;
     struct lease_table *leases;
     const struct tree_node *lease_keys; /* published */
     void (*on_lease_removed)(void *ctx, struct lease *lease);
@@ -30,6 +45,7 @@ struct state {
     struct epoch_item *replaced_alarms;
 
     /* the entry in progress, or done last */
+    uint64_t entry_index, entry_ms;
     struct arena arena;
     const Etcdserverpb__InternalRaftRequest *request; /* NULL: none in progress */
     const Etcdserverpb__Request *v2;
@@ -61,6 +77,12 @@ MUST err state_load_members(struct state *self);
 
 /* What stands before any write: the alarms, CORRUPT first. */
 MUST err state_check_alarms(const struct state *self, int64_t cost);
+/* Judges the author of the entry in progress. Fails: as auth_decide. */
+MUST err state_check_caller(struct state *self, enum auth_rule rule,
+                            const ProtobufCMessage *message);
+/* Both checks, in the order in which etcd makes them. */
+MUST err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,
+                           const ProtobufCMessage *message);
 bool state_is_over_quota(const struct state *self, int64_t cost);
 /* The entry in progress has done what it was to do. */
 void state_finish(struct state *self, int64_t revision);
@@ -84,7 +106,11 @@ MUST err state_load_leases(struct state *self);
 
 /* --- authentication (auth.c) --------------------------------------------------------------- */
 
-void state_load_auth(struct state *self);
+MUST err state_load_auth(struct state *self);
+/* Applies the entry in progress if it is a request of the Auth service. Fails: ERR_CORRUPT. */
+MUST err state_apply_auth(struct state *self, unsigned *budget, bool *ret_done);
+/* Users and roles with all changes so far, published or not. */
+struct auth_view state_auth_now(const struct state *self);
 
 /* --- alarms ------------------------------------------------------------------------------ */
 

@@ -56,7 +56,7 @@ static void serve_js(struct request *request, struct bytes body)
 static void serve_data(struct request *request, struct bytes body)
 {
     const struct replica_view *view = front_view(request->front);
-    if (view->auth_enabled) {
+    if (view->auth.enabled) {
         answer(request, 401, "WWW-Authenticate", "Bearer", BYTES_LIT("Sign in first\n"));
         return;
     }

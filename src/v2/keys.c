@@ -55,7 +55,7 @@ static void serve_keys(struct request *request, struct bytes body)
 }
 
 static const struct page pages[] = {
-    {.path = "/v2/keys", .serve = serve_keys, .subtree = true},
+    {.path = "/v2/keys", .serve = serve_keys, .rule = AUTH_RULE_OPEN, .subtree = true},
     {0},
 };
 

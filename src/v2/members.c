@@ -319,8 +319,16 @@ static void serve_v2_machines(struct request *request, struct bytes request_body
 }
 
 static const struct page pages[] = {
-    {.path = "/v2/members", .serve = serve_members, .subtree = true},
-    {.path = "/v2/machines", .serve = serve_v2_machines, .allow = "GET,HEAD"},
+    {.path = "/v2/members",
+     .serve = serve_members,
+     .rule = AUTH_RULE_IDENTIFIED,
+     .for_v2 = true,
+     .subtree = true},
+    {.path = "/v2/machines",
+     .serve = serve_v2_machines,
+     .rule = AUTH_RULE_IDENTIFIED,
+     .for_v2 = true,
+     .allow = "GET,HEAD"},
     {0},
 };
 

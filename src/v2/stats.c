@@ -160,9 +160,21 @@ static void serve_leader(struct request *request, struct bytes request_body)
 }
 
 static const struct page pages[] = {
-    {.path = "/v2/stats/self", .serve = serve_self, .allow = "GET"},
-    {.path = "/v2/stats/store", .serve = serve_store, .allow = "GET"},
-    {.path = "/v2/stats/leader", .serve = serve_leader, .allow = "GET"},
+    {.path = "/v2/stats/self",
+     .serve = serve_self,
+     .rule = AUTH_RULE_IDENTIFIED,
+     .for_v2 = true,
+     .allow = "GET"},
+    {.path = "/v2/stats/store",
+     .serve = serve_store,
+     .rule = AUTH_RULE_IDENTIFIED,
+     .for_v2 = true,
+     .allow = "GET"},
+    {.path = "/v2/stats/leader",
+     .serve = serve_leader,
+     .rule = AUTH_RULE_IDENTIFIED,
+     .for_v2 = true,
+     .allow = "GET"},
     {0},
 };
 

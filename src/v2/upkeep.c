@@ -49,9 +49,10 @@ struct v2_upkeep {
 static void propose(struct v2_upkeep *self, unsigned field, struct bytes body)
 {
     uint64_t id = front_next_id(self->front);
-    size_t size = state_request_size(field, body.len, id, BYTES_NONE, 0);
+    const struct auth_caller author = AUTH_CALLER_SERVER;
+    size_t size = state_request_size(field, body.len, id, author.name, author.revision);
     uint8_t *at = front_propose_unasked(self->front, id, size);
-    state_request_write(at, field, body, id, BYTES_NONE, 0);
+    state_request_write(at, field, body, id, author.name, author.revision);
 }
 
 /* ── The history ────────────────────────────────────────────────────────────────────────────── */

@@ -58,9 +58,10 @@ static void propose(struct v2_write *self, unsigned field, struct bytes body,
 {
     struct request *request = self->request;
     uint64_t id = front_next_id(request->front);
-    size_t size = state_request_size(field, body.len, id, BYTES_NONE, 0);
+    const struct auth_caller author = AUTH_CALLER_SERVER;
+    size_t size = state_request_size(field, body.len, id, author.name, author.revision);
     uint8_t *at = front_propose(request->front, request, id, size, on_reply);
-    state_request_write(at, field, body, id, BYTES_NONE, 0);
+    state_request_write(at, field, body, id, author.name, author.revision);
 }
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */

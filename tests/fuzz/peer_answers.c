@@ -1,5 +1,6 @@
 /* What members answer: /members, /version, and the texts in headers. */
 #include "base/check.h"
+#include "peer/auth_report.h"
 #include "peer/fetch.h"
 #include "peer/peers.h"
 
@@ -30,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct peer_hash hash = {0};
     if (err_ok(peer_hash_parse(in, &hash)))
         CHECK(size > 1);
+    CHECK(auth_report_read(in, BYTES_LIT("3.7.1")).kind != AUTH_PEER_ETCD);
     arena_done(&arena);
     return 0;
 }

@@ -1,6 +1,7 @@
 # Programs against programs, on loopback. Each exits 77 (skipped) where what it compares with is
 # not installed. Debian's python3 has the client libraries.
 debian_python = find_program('/usr/bin/python3')
+subdir('auth')
 subdir('login')
 subdir('tls')
 integration_tests = [

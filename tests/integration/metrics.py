@@ -15,11 +15,6 @@ from cluster import Cluster, http_get, wait_for
 from members import add, ctl, grpc, id_of, leader_of, new_member, rpc
 from quota import Client
 
-# What etcd prints and this server does not, each with its reason (docs/operations.md says the same).
-LEFT_OUT = {
-    "etcd_debugging_auth_revision": "no users and roles yet",
-}
-
 
 class Page:
     """One look at a member's page."""
@@ -85,8 +80,8 @@ def check_names(wanted, pages):
                 check_buckets(name, page, buckets)
             seen.add(name)
     missing = set(wanted) - seen
-    assert missing == set(LEFT_OUT), sorted(missing ^ set(LEFT_OUT))
-    print("%d names, %d left out" % (len(seen), len(missing)))
+    assert not missing, sorted(missing)
+    print("%d names" % len(seen))
 
 
 # ── One member ───────────────────────────────────────────────────────────────────────────────

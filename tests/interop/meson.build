@@ -78,10 +78,6 @@ foreach version : ['3.4', '3.5', '3.6', '3.7']
     args: [files('snapshot_mixed.py'), etcd_exe, bench_exe, etcdctl_exe, meson.current_build_dir(), version])
 endforeach
 
-test('auth-guard', debian_python, suite: 'interop', timeout: 300,
-  depends: [etcd_exe, etcdctl_exe, etcdutl_exe],
-  args: [files('auth_guard.py'), etcd_exe, etcdctl_exe, etcdutl_exe, meson.current_build_dir()])
-
 # A cluster of theirs becomes one of ours, one member at a time, and goes back.
 foreach kind : ['3.4', '3.5', '3.6', '3.7']
   test('rolling-' + kind, debian_python, suite: 'interop', timeout: 600,

@@ -64,6 +64,7 @@ static void propose(struct clients *self, struct op *op, struct node *member,
 {
     Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
     op->request_id = header.id = member_request_id(member);
+    auth_request_sign(self, op, &header);
     request->header = &header;
     struct bytes data = wire_encode_arena(&request->base, &self->arena);
     life_asked(self, op);
@@ -307,7 +308,7 @@ static enum op_kind kind_of(struct sim *sim)
         [OP_LINEAR] = plan->weight_linear,     [OP_SERIAL] = plan->weight_serial,
         [OP_PAST] = plan->weight_past,         [OP_GRANT] = plan->weight_lease / 3,
         [OP_REVOKE] = plan->weight_lease / 10, [OP_KEEP] = plan->weight_lease,
-        [OP_LIST] = plan->weight_list};
+        [OP_LIST] = plan->weight_list,         [OP_AUTH] = plan->weight_auth};
     unsigned sum = 0;
     for (size_t i = 0; i < sizeof(weights) / sizeof(weights[0]); i++)
         sum += weights[i];

@@ -21,6 +21,7 @@ enum op_kind {
     OP_REVOKE,
     OP_KEEP,
     OP_LIST,
+    OP_AUTH,
     OP_DISARM,
     OP_MOVE,
     OP_CHANGE
@@ -89,6 +90,13 @@ uint64_t token_of(const struct clients *self, const struct op *op);
 
 /* request.c: what is to be written, in the clients' arena. */
 void request_make(struct clients *self, struct op *op, Etcdserverpb__InternalRaftRequest *request);
+ProtobufCBinaryData key_data(struct clients *self, unsigned key);
+
+/* client_auth.c */
+void auth_request_make(struct clients *self, const struct op *op,
+                       Etcdserverpb__InternalRaftRequest *request);
+void auth_request_sign(struct clients *self, const struct op *op,
+                       Etcdserverpb__RequestHeader *header);
 
 /* client_life.c */
 void lives_init(struct clients *self);

@@ -4,7 +4,7 @@ sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbr
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
   'member_boot.c', 'member_join.c', 'member_ask.c', 'change.c', 'roster.c', 'quorum.c',
   'network.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
-  'request.c', 'oracle.c', 'model.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', sim_commit,
+  'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep])
 
 # Those that once failed, and a share of seeds that are this commit's own; a failure prints the seed.

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "etcdserverpb_internal.pb-c.h"
+#include "model_auth.h"
 #include "model_hash.h"
 #include "sim.h"
 #include "wire/decode.h"
@@ -356,8 +357,12 @@ static bool misses_lease(struct model *self, const Etcdserverpb__InternalRaftReq
 static bool apply_request(struct model *self, const Etcdserverpb__InternalRaftRequest *request,
                           struct model_result *result)
 {
+    err denied = model_auth_judge(self->sim->auth, request);
     if (is_refused(self, request)) {
         result->code = ERR_NO_SPACE.code;
+    } else if (denied.code) {
+        result->code = denied.code;
+        self->sim->counts->writes_denied++;
     } else if (misses_lease(self, request)) {
         result->code = ERR_LEASE_NOT_FOUND.code;
     } else if (request->lease_grant) {
@@ -379,10 +384,10 @@ static bool apply_request(struct model *self, const Etcdserverpb__InternalRaftRe
     } else if (request->compaction) {
         apply_compaction(self, request->compaction->revision, result);
     } else {
-        return false;
+        result->code = model_auth_apply(self->sim->auth, result->index, request).code;
     }
     result->revision = self->revision;
-    return true;
+    return result->code != ERR_UNKNOWN_METHOD.code;
 }
 
 void model_apply(struct model *self, const struct raft_entry *entry)
@@ -397,12 +402,12 @@ void model_apply(struct model *self, const struct raft_entry *entry)
         sim_fail(self->sim, "entry %llu does not decode", (unsigned long long)entry->index);
     struct model_result *result = calloc(1, sizeof(*result));
     CHECK(result);
+    result->index = entry->index;
     if (!apply_request(self, request, result)) {
         free(result);
         return;
     }
     result->request_id = request->header ? request->header->id : 0;
-    result->index = entry->index;
     sim_say(self->sim, "entry %llu term %llu: %s, request %llx, revision %lld",
             (unsigned long long)entry->index, (unsigned long long)entry->term,
             request->put            ? "put"
@@ -411,7 +416,8 @@ void model_apply(struct model *self, const struct raft_entry *entry)
             : request->delete_range ? "delete"
             : request->txn          ? "txn"
             : request->alarm        ? "alarm"
-                                    : "compaction",
+            : request->compaction   ? "compaction"
+                                    : "auth",
             (unsigned long long)result->request_id, (long long)result->revision);
     if (map_get(&self->by_id, result->request_id))
         sim_fail(self->sim, "request %llx is applied twice, at %llu again",

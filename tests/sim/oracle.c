@@ -22,6 +22,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "member_internal.h"
+#include "model_auth.h"
 #include "model_hash.h"
 #include "mvcc/hash.h"
 #include "quorum.h"
@@ -437,6 +438,7 @@ static void check_view(struct oracle *self, struct node *member, const struct re
     if (view->mvcc->revision < self->shown[member->at])
         sim_fail(self->sim, "m%u: revision goes back", member->at);
     self->shown[member->at] = view->mvcc->revision;
+    model_auth_compare(self->sim->auth, member, view);
 }
 
 static void look_heard(struct oracle *self, const struct node *member)

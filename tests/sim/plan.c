@@ -359,6 +359,7 @@ static void plan_steps(struct sim *sim)
     uint64_t slice_us = 500 + sim_below(sim, 20 * MS);
     bool slices = sim_chance(sim, 400);
     unsigned forget = sometimes(sim, 250, 300, 5000);
+    unsigned auth = sometimes(sim, 300, 10, 40);
     sim->prng = saved;
     const struct sim_script *script = sim->options.script;
     if (sim->options.crash.on)
@@ -371,6 +372,8 @@ static void plan_steps(struct sim *sim)
     }
     if (!script || !script->calm[HARDSHIP_forget])
         plan->rate_ms[HIT_forget] = forget;
+    if (!script || !script->calm[HARDSHIP_auth])
+        plan->weight_auth = auth;
 }
 
 /* Each seed leaves some faults out and makes others frequent: what all of them together would

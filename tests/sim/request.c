@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "model_hash.h"
 
-static ProtobufCBinaryData key_data(struct clients *self, unsigned key)
+ProtobufCBinaryData key_data(struct clients *self, unsigned key)
 {
     char name[8];
     model_key_name(key, name);
@@ -145,6 +145,8 @@ void request_make(struct clients *self, struct op *op, Etcdserverpb__InternalRaf
         request->alarm->action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
         request->alarm->memberid = model_alarm(sim->model);
         request->alarm->alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    } else if (op->kind == OP_AUTH) {
+        auth_request_make(self, op, request);
     } else if (op->kind == OP_PUT) {
         request->put = put_of(self, op->key);
     } else if (op->kind == OP_TXN) {

@@ -1,6 +1,7 @@
 #include "sim.h"
 
 #include "base/check.h"
+#include "model_auth.h"
 #include "roster.h"
 
 #include <stdarg.h>
@@ -179,6 +180,7 @@ static void start(struct sim *sim)
         crash_plan(sim);
     sim->oracle = oracle_new(sim);
     sim->model = model_new(sim);
+    sim->auth = model_auth_new(sim);
     for (unsigned i = 0; i < sim->slots; i++) {
         sim->members[i] = member_new(sim, i);
         if (sim->members[i]->state == MEMBER_DOWN)
@@ -278,6 +280,7 @@ static void finish(struct sim *sim)
     changes_free(sim);
     clients_free(sim->clients);
     oracle_free(sim->oracle);
+    model_auth_free(sim->auth);
     model_free(sim->model);
     free(sim->heap);
 }

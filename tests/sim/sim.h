@@ -127,6 +127,9 @@
     X(reads_serial)    \
     X(reads_past)      \
     X(compactions)     \
+    X(auth_changes)    \
+    X(writes_denied)   \
+    X(tokens_accepted) \
     X(lists)           \
     X(leases_asked)    \
     X(leases_ended)    \
@@ -234,6 +237,7 @@ enum sim_hit {
     X(passes)   /* of the core end after a few steps */                                 \
     X(slices)   /* of the store's idle work are small and take long, bulk pieces too */ \
     X(forget)   /* the disk forgets what waits for a sync */                            \
+    X(auth)     /* users and roles change, and requests are judged by them */           \
     X(far)      /* a seed may take this profile, */                                     \
     X(handover) /* or this one, */                                                      \
     X(clean)    /* or this */
@@ -319,7 +323,7 @@ struct sim_plan {
     unsigned value_bytes_max, large_permille;
     unsigned keys;
     unsigned weight_put, weight_txn, weight_delete, weight_linear, weight_serial, weight_past,
-        weight_compact, weight_lease, weight_list;
+        weight_compact, weight_lease, weight_list, weight_auth;
     struct sim_flags flags;
     bool drift, flags_change;
     unsigned relapse_permille; /* of those that start again end soon after */
@@ -352,6 +356,7 @@ struct sim {
     struct node *members[SIM_MEMBERS_MAX];
     struct oracle *oracle;
     struct model *model;
+    struct model_auth *auth;
     struct clients *clients;
     bool cut[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX]; /* from, to */
     bool linked[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX];

@@ -124,16 +124,16 @@ static void test_enabling(void **unused)
     assert_fails(user_add(f, "root"), OK);
     assert_int_equal(revision(f), 2);
     assert_fails(enable(f), ERR_ROOT_ROLE_NOT_EXIST);
-    assert_false(state_auth_is_enabled(f->state));
+    assert_false(state_auth(f->state).enabled);
     assert_fails(role_add(f, "root"), OK);
     assert_fails(grant(f, "root", "root"), OK);
     assert_fails(grant(f, "root", "root"), OK);
     assert_int_equal(revision(f), 4);
     assert_fails(enable(f), OK);
     assert_int_equal(revision(f), 4);
-    assert_true(state_auth_is_enabled(f->state));
+    assert_true(state_auth(f->state).enabled);
     assert_true(bytes_equal(stored(f, MVCC_BUCKET_AUTH, "authEnabled"), BYTES_LIT("\1")));
-    assert_fails(role_delete(f, "root"), ERR_INVALID_AUTH_MGMT);
+    assert_fails(role_delete(f, "root"), ERR_USER_EMPTY);
     fixture_end(f);
 }
 

@@ -1,0 +1,128 @@
+#include "front/access.h"
+
+#include "base/check.h"
+#include "front/front_internal.h"
+#include "tls/socket.h"
+
+#include <stdlib.h>
+
+struct bytes access_token(const struct request *request)
+{
+    struct bytes value = BYTES_NONE;
+    if (request->call) {
+        value = rpc_call_metadata(request->call, RPC_METADATA_TOKEN);
+        if (!value.data)
+            value = rpc_call_metadata(request->call, RPC_METADATA_AUTHORIZATION);
+    } else if (request->exchange) {
+        value = http_exchange_header(request->exchange, "grpc-metadata-token");
+        if (!value.data)
+            value = http_exchange_header(request->exchange, "authorization");
+    }
+    return identity_token(value);
+}
+
+bool access_certificate_name(const struct request *request, struct bytes *ret_name)
+{
+    return request->front->config.identity.certificates && request->conn &&
+           tls_socket_common_name(&request->conn->base.socket, ret_name);
+}
+
+void access_set_caller(struct request *request, struct auth_caller caller)
+{
+    struct request_access *self = &request->access;
+    uint8_t *name = self->short_name;
+    if (caller.name.len > sizeof(self->short_name)) {
+        free(self->long_name);
+        name = self->long_name = malloc(caller.name.len);
+        CHECK(name);
+    }
+    if (caller.name.len)
+        memcpy(name, caller.name.data, caller.name.len);
+    self->caller = (struct auth_caller){bytes_of(name, caller.name.len), caller.revision};
+}
+
+/* A browser shows its certificate for any site that makes it send a request. Over HTTP a
+ * certificate therefore only lets its holder read pages; the gateway takes nothing but POST. */
+static bool certificate_counts(const struct request *request)
+{
+    return !request->exchange ||
+           bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("GET"));
+}
+
+/* A certificate is noted while authentication is disabled too, so that a write does not fail if it
+ * is enabled before the write is applied. A bad token never falls back to the certificate. */
+static err identify(struct request *request, const struct auth_view *auth)
+{
+    struct front *front = request->front;
+    struct bytes token = auth->enabled ? access_token(request) : BYTES_NONE;
+    struct auth_caller caller = {.revision = auth->revision};
+    if (token.data)
+        TRY(identity_of_token(&front->identity, auth, token, io_loop_now_ms(front->config.loop),
+                              &caller));
+    else if (!access_certificate_name(request, &caller.name) || !certificate_counts(request))
+        return OK;
+    access_set_caller(request, caller);
+    return OK;
+}
+
+err access_check(struct request *request, const struct replica_view *view, enum auth_rule rule,
+                 const ProtobufCMessage *message)
+{
+    const struct auth_caller *caller = &request->access.caller;
+    if (rule == AUTH_RULE_OPEN)
+        return OK;
+    if (view->auth_standing.serves_nobody)
+        return ERR_AUTH_STATE_INCOMPLETE;
+    TRY(identify(request, &view->auth));
+    TRY(auth_decide(&view->auth, caller, rule, message));
+    /* The caller's JWT knows of a change that this view lacks, which may have been a revocation. */
+    if (view->auth.enabled && caller->revision > view->auth.revision &&
+        (rule == AUTH_RULE_RANGE || rule == AUTH_RULE_TXN))
+        return ERR_AUTH_OLD_REVISION;
+    request->access.stamp = auth_view_stamp(&view->auth);
+    return OK;
+}
+
+struct auth_caller access_waiting_caller(struct request *request, const struct replica_view *view)
+{
+    const struct auth_caller *caller = &request->access.caller;
+    if (caller->revision == 0) /* it began before authentication was enabled; a failure leaves 0 */
+        (void)identify(request, &view->auth).code;
+    return (struct auth_caller){caller->name, caller->revision ? AUTH_REVISION_ANY : 0};
+}
+
+err access_recheck(struct request *request, const struct replica_view *view)
+{
+    enum auth_rule rule = request->method->rule;
+    if (request->access.stamp == auth_view_stamp(&view->auth))
+        return OK;
+    if (request->credit != CREDIT_RESTS)
+        return access_check(request, view, rule, request->message);
+    struct auth_caller caller = access_waiting_caller(request, view);
+    return auth_decide(&view->auth, &caller, rule, request->message);
+}
+
+void access_refuse(struct request *request, const ProtobufCMessage *message, err why)
+{
+    if (request->method->refuse)
+        request->method->refuse(request, message, why);
+    else
+        request_fail(request, why);
+}
+
+void access_deliver_reply(struct request *request, const struct replica_reply *reply)
+{
+    struct front *front = request->front;
+    if (reply->kind != REPLY_READ || reply->result.error.code || !request->method ||
+        request->serve_held) {
+        request->on_reply(request, reply);
+        return;
+    }
+    const struct replica_view *outer = front_hold_view(front);
+    err e = access_recheck(request, front_view(front));
+    if (e.code)
+        access_refuse(request, request->message, e);
+    else
+        request->on_reply(request, reply);
+    front_release_view(front, outer);
+}

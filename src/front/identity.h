@@ -1,0 +1,33 @@
+/* From a token to the user that it stands for.
+ * Thread: one for each `struct identity`, under the guard of the view. */
+#pragma once
+
+#include "credentials/jwt.h"
+#include "state/auth_decide.h"
+
+struct password_pool;
+
+/* The same for all threads of a member. The pointers are borrowed. */
+struct identity_config {
+    enum token_kind token_kind;
+    const struct jwt *jwt; /* with TOKEN_KIND_JWT */
+    struct password_pool *passwords;
+    unsigned bcrypt_cost;
+    bool certificates; /* --client-cert-auth: a certificate's common name is a user's name */
+    bool serves_v2;    /* --enable-v2: there are clients that know nothing of these tokens */
+};
+
+struct identity {
+    enum token_kind token_kind;
+    struct jwt_verifier *verifier;
+};
+
+void identity_init(struct identity *self, const struct identity_config *config);
+void identity_done(struct identity *self);
+
+/* The token in a header's value, which may begin with "Bearer ". */
+struct bytes identity_token(struct bytes value);
+/* The caller's name is valid until the next call, or until the guard is left.
+ * Fails: ERR_INVALID_AUTH_TOKEN. */
+MUST err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
+                           uint64_t now_ms, struct auth_caller *ret_caller);

@@ -1,0 +1,83 @@
+#include "server/auth_settings.h"
+
+#include "base/log.h"
+#include "credentials/password_pool.h"
+
+_Static_assert(STATE_SALT_BYTES == PASSWORD_SALT_BYTES, "the state supplies bcrypt's salt");
+
+static unsigned bcrypt_cost(const struct config *config)
+{
+    bool valid =
+        config->bcrypt_cost >= PASSWORD_COST_MIN && config->bcrypt_cost <= PASSWORD_COST_MAX;
+    return valid ? (unsigned)config->bcrypt_cost : PASSWORD_COST_DEFAULT;
+}
+
+err auth_settings_open(struct auth_settings *self, const struct config *config, struct arena *arena,
+                       const char **ret_reason)
+{
+    AUTO(buf_done) struct buf why = {0};
+    struct token_options options;
+    err e = token_options_parse(config->auth_token, &why, &options);
+    if (err_ok(e) && options.kind == TOKEN_KIND_JWT)
+        e = jwt_new(&options, &why, &self->jwt);
+    if (e.code) {
+        *ret_reason = arena_copy_str(arena, buf_bytes(&why));
+        return e;
+    }
+    if (options.unknown.len)
+        LOGW("ignoring an unknown option of --auth-token",
+             LOG_STR("option", arena_copy_str(arena, options.unknown)));
+    if (bcrypt_cost(config) != config->bcrypt_cost)
+        LOGW("--bcrypt-cost must be from 4 to 31; using the default",
+             LOG_UINT("given-cost", config->bcrypt_cost),
+             LOG_UINT("default-cost", PASSWORD_COST_DEFAULT));
+    self->identity =
+        (struct identity_config){.token_kind = options.kind,
+                                 .jwt = self->jwt,
+                                 .passwords = password_pool_new(0, PASSWORD_POOL_JOBS_DEFAULT),
+                                 .bcrypt_cost = bcrypt_cost(config),
+                                 .certificates = config->client_cert_auth,
+                                 .serves_v2 = config->enable_v2};
+    return OK;
+}
+
+void auth_settings_close(struct auth_settings *self)
+{
+    password_pool_free(self->identity.passwords);
+    jwt_free(self->jwt);
+}
+
+/* etcd 3.4 takes a password of any length, and uses its beginning. */
+static struct bytes hash_password(struct bytes password, unsigned cost,
+                                  const uint8_t salt[STATE_SALT_BYTES], struct arena *arena)
+{
+    struct password_hash hash;
+    if (password.len > PASSWORD_BYTES_MAX)
+        password.len = PASSWORD_BYTES_MAX;
+    if (!err_ok(password_hash(password, cost, salt, &hash)))
+        return BYTES_NONE;
+    return arena_copy(arena, bytes_str(hash.text));
+}
+
+struct state_auth_config auth_settings_of_state(const struct config *config)
+{
+    uint64_t ttl_s = config->auth_token_ttl_s;
+    return (struct state_auth_config){.token_ttl_ms =
+                                          ttl_s > UINT64_MAX / 1000 ? UINT64_MAX : ttl_s * 1000,
+                                      .bcrypt_cost = bcrypt_cost(config),
+                                      .hash_password = hash_password};
+}
+
+void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view)
+{
+    if (view->auth.enabled != self->said_enabled)
+        LOGI(view->auth.enabled ? "enabled authentication" : "disabled authentication");
+    if (view->auth_standing.incomplete && !self->said_incomplete)
+        LOGW(
+            "this member's store lacks changes of users and roles; a leader that runs Coracle will "
+            "send it a new one. If the cluster has no such member, or only two voters, remove this "
+            "member and add it again",
+            LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody));
+    self->said_enabled = view->auth.enabled;
+    self->said_incomplete = view->auth_standing.incomplete;
+}

@@ -1,0 +1,24 @@
+/* Turns --auth-token, --auth-token-ttl, --bcrypt-cost and --client-cert-auth into what the state
+ * and the fronts need. Thread: the starting one. Owns: the JWT key and the password pool. */
+#pragma once
+
+#include "front/identity.h"
+#include "replica/view.h"
+#include "server/config.h"
+
+struct auth_settings {
+    struct identity_config identity;
+    struct jwt *jwt;
+    bool said_enabled, said_incomplete;
+};
+
+/* Reads the key files. Fails: ERR_SYNTAX, with *ret_reason (in the arena) for the operator. */
+MUST err auth_settings_open(struct auth_settings *self, const struct config *config,
+                            struct arena *arena, const char **ret_reason);
+/* After the fronts are closed and the workers have ended, while the loops still exist. */
+void auth_settings_close(struct auth_settings *self);
+
+struct state_auth_config auth_settings_of_state(const struct config *config);
+
+/* Logs what the operator should know of a new view. Thread: the core's. */
+void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view);

@@ -1,0 +1,89 @@
+"""Authentication in a cluster of etcd and ours, and in data that moves from one to the other.
+
+    with_etcd.py ETCD ETCDUTL BUILD_DIR VERSION
+"""
+import os
+import shutil
+import sys
+
+from callers import (DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, move_leader, number_of, run)
+from cluster import Cluster, http_get, leave, wait_for
+from mixed import binary_of
+
+
+def wait_version(member, version):
+    wait_for(lambda: '"etcdcluster":"%s' % version in http_get("http://%s/version" % member.client)[1],
+             "the cluster's version", 60)
+
+
+def state_of(root):
+    users, roles = root.names("Auth/UserList"), root.names("Auth/RoleList")
+    return ({user: root.names("Auth/UserGet", user) for user in users},
+            {role: root.names("Auth/RoleGet", role) for role in roles if role != b"root"},
+            root.names("KV/Range", "\0", "\0"), root.member.metric("etcd_debugging_auth_revision"))
+
+
+def one_cluster(ours, theirs, version):
+    with Cluster([ours, theirs, ours], flags=FLAGS) as cluster:
+        for member in cluster.members:
+            wait_version(member, version)
+        first = lock_up(cluster.members[0])
+        roots = [first.at(member) for member in cluster.members]
+        for root in roots[:2]:  # each kind leads, adds users and issues tokens once
+            move_leader(roots, root)
+            root.add_user("team", (READWRITE, "team/", "team0"))
+            root.must("Auth/UserAdd", "zero\0byte of " + root.member.name, "x")
+            foreign = root.lease("secret")
+            for team in [check_team(member) for member in cluster.members]:
+                for member in cluster.members:
+                    root.at(member).get("caught up")
+                    expect(team.at(member).error("KV/Put", "team/x", "v"), None)
+                    expect(team.at(member).error("Lease/LeaseRevoke", foreign), DENIED)
+            root.lease("mortal", ttl_s=4)
+            for other in roots:
+                wait_for(lambda other=other: other.get("mortal") is None, "the lease ends everywhere", 60)
+                expect(state_of(other), state_of(root))
+            root.must("Auth/RoleDelete", "team")
+            root.must("Auth/UserDelete", "team")
+
+
+def restart(member, binary):
+    member.binary = binary
+    member.start().wait_healthy(60)
+    check_team(member)
+    return Caller(member).log_in("root")
+
+
+def there_and_back(ours, etcdutl, theirs, version):
+    with Cluster(theirs, flags=FLAGS) as cluster:
+        member = cluster.members[0]
+        wait_version(member, version)
+        lock_up(member).add_user("team", (READWRITE, "team/", "team0"))
+        member.stop()
+        cluster.flags = FLAGS + ["--cluster-version-max=" + version]
+        root = restart(member, ours)
+        root.add_user("later")
+        snapshot = os.path.join(cluster.dir, "snapshot.db")
+        with open(snapshot, "wb") as file:
+            file.writelines(number_of(piece, 3, b"") for piece in root.start("Maintenance/Snapshot"))
+        member.stop()
+
+        cluster.flags = FLAGS
+        run(etcdutl, "export", "--data-dir=" + member.dir)
+        restart(member, theirs).log_in("later")
+        member.stop()
+
+        shutil.rmtree(member.dir)
+        run(etcdutl, "snapshot", "restore", snapshot, "--data-dir=" + member.dir, "--name=" + member.name,
+            "--initial-cluster=" + cluster.initial_cluster(), "--initial-advertise-peer-urls=" + member.peer_url)
+        restart(member, ours).log_in("later")
+
+
+def main(ours, etcdutl, build_dir, version):
+    theirs = binary_of(version, ours, build_dir)
+    one_cluster(ours, theirs, version)
+    there_and_back(ours, etcdutl, theirs, version)
+
+
+if __name__ == "__main__":
+    leave(main(*sys.argv[1:]))
