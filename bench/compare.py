@@ -23,6 +23,7 @@ import clients
 import live
 import plain
 import secure
+import proxied
 import users
 from measure import ROOT, Bench, Figures
 
@@ -31,6 +32,7 @@ MODULES = [
     secure,
     live,
     clients,
+    proxied,
     users,
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]

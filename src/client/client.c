@@ -195,7 +195,22 @@ static void service(void *ctx)
 
 /* ---- birth and death -------------------------------------------------------------------- */
 
-static struct rpc_limits limits_of(const struct client_config *config)
+struct endpoint_conn_config client_conn_config_of(const struct client_config *config)
+{
+    return (struct endpoint_conn_config){
+        .protocol = RPC_CLIENT_HTTP2,
+        .tls = config->tls,
+        .dial_timeout_ms = config->dial_timeout_ms ? config->dial_timeout_ms : DIAL_TIMEOUT_MS,
+        .ping_interval_ms =
+            config->keepalive_time_ms && config->keepalive_time_ms < KEEPALIVE_MS_MIN
+                ? KEEPALIVE_MS_MIN
+                : config->keepalive_time_ms,
+        .ping_timeout_ms =
+            config->keepalive_timeout_ms ? config->keepalive_timeout_ms : KEEPALIVE_TIMEOUT_MS,
+    };
+}
+
+struct rpc_limits client_limits_of(const struct client_config *config)
 {
     struct rpc_limits limits = rpc_limits_default();
     limits.receive_bytes_max =
@@ -226,7 +241,7 @@ static err endpoints_parse(const struct client_config *config, struct endpoint *
 static void client_begin(struct client *self, struct io_loop *loop,
                          const struct client_config *config)
 {
-    const struct rpc_limits limits = limits_of(config);
+    const struct rpc_limits limits = client_limits_of(config);
     io_loop_refresh(loop);
     hub_init(&self->hub, loop, &limits, service, self);
     login_init(&self->login, config);
@@ -239,18 +254,9 @@ static void client_begin(struct client *self, struct io_loop *loop,
     self->eager = config->eager;
     self->fail_if_refused = config->fail_if_refused;
     self->user_agent = config->user_agent ? strdup(config->user_agent) : NULL;
-    self->conn_config = (struct endpoint_conn_config){
-        .protocol = RPC_CLIENT_HTTP2,
-        .tls = config->tls,
-        .user_agent = self->user_agent ? bytes_str(self->user_agent) : BYTES_NONE,
-        .dial_timeout_ms = config->dial_timeout_ms ? config->dial_timeout_ms : DIAL_TIMEOUT_MS,
-        .ping_interval_ms =
-            config->keepalive_time_ms && config->keepalive_time_ms < KEEPALIVE_MS_MIN
-                ? KEEPALIVE_MS_MIN
-                : config->keepalive_time_ms,
-        .ping_timeout_ms =
-            config->keepalive_timeout_ms ? config->keepalive_timeout_ms : KEEPALIVE_TIMEOUT_MS,
-    };
+    self->conn_config = client_conn_config_of(config);
+    if (self->user_agent)
+        self->conn_config.user_agent = bytes_str(self->user_agent);
 }
 
 err client_new(struct io_loop *loop, const struct client_config *config, struct client **ret_client)

@@ -62,3 +62,7 @@ struct endpoint_conn *client_pick(struct client *self, int endpoint);
 const struct endpoint_conn *client_failed_conn(const struct client *self, int endpoint);
 /* Whether calls to the endpoint are to fail at once, by client_config.fail_if_refused. */
 bool client_is_refused(const struct client *self, int endpoint);
+
+/* The settings with their defaults filled in; without the user agent. */
+struct endpoint_conn_config client_conn_config_of(const struct client_config *config);
+struct rpc_limits client_limits_of(const struct client_config *config);

@@ -229,6 +229,7 @@ static void greet(struct endpoint_conn *self)
         .authority = bytes_str(self->endpoint.authority),
         .user_agent = self->config->user_agent,
         .tls = self->endpoint.tls,
+        .window_bytes = self->config->window_bytes,
         .ping_interval_ms = self->config->ping_interval_ms,
         .ping_timeout_ms = self->config->ping_timeout_ms,
     };

@@ -29,6 +29,7 @@ struct endpoint_conn_config {
     enum rpc_client_protocol protocol;
     struct bytes user_agent;
     struct tls_context *tls; /* for endpoints with TLS; NULL: the hub's default */
+    uint32_t window_bytes;   /* as rpc_client_config's */
     uint64_t dial_timeout_ms;
     uint64_t ping_interval_ms;
     uint64_t ping_timeout_ms;

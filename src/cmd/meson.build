@@ -2,9 +2,14 @@
 configure_file(output: 'version.h',
   configuration: {'CORACLE_VERSION': '"' + meson.project_version() + '"'})
 
+# No program: how the programs read flags and quote text.
+cli_deps = [base_dep]
+cli_dep = declare_dependency(dependencies: cli_deps, link_with: static_library('cli',
+  files('cli/flags.c', 'cli/flags_print.c', 'cli/text.c'), dependencies: cli_deps))
+
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')
-etcdctl_deps = [client_dep, offline_dep, jsonc_dep, m_dep]
+etcdctl_deps = [cli_dep, client_dep, offline_dep, jsonc_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
@@ -44,8 +49,6 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/ctl.c',
   'etcdctl/endpoint.c',
   'etcdctl/exec.c',
-  'etcdctl/flags.c',
-  'etcdctl/flags_print.c',
   'etcdctl/load.c',
   'etcdctl/member_json.c',
   'etcdctl/password.c',
@@ -56,8 +59,8 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/session.c',
   'etcdctl/snapshot_digest.c',
   'etcdctl/snapshot_output.c',
+  'etcdctl/srv_endpoints.c',
   'etcdctl/table.c',
-  'etcdctl/text.c',
   'etcdctl/txn_text.c',
   'etcdctl/v2.c',
   'etcdctl/v2_auth.c',
@@ -90,8 +93,14 @@ etcdutl_exe = executable('etcdutl', files(
   'etcdutl/main.c',
 ), dependencies: etcdutl_deps, include_directories: include_directories('.'), install: true)
 
-etcd_deps = [server_dep]
-etcd_exe = executable('etcd', 'etcd/allocator.c', files('etcd/main.c'), dependencies: etcd_deps,
+etcd_deps = [cli_dep, proxy_dep, server_dep]
+etcd_exe = executable('etcd', files(
+  'etcd/allocator.c',
+  'etcd/cmd_gateway.c',
+  'etcd/cmd_grpc_proxy.c',
+  'etcd/main.c',
+  'etcd/proxy_command.c',
+), dependencies: etcd_deps,
   link_args: '-Wl,--wrap=malloc,--wrap=calloc,--wrap=aligned_alloc,--wrap=realloc,--wrap=free',
   include_directories: include_directories('.'), install: true)
 

@@ -73,6 +73,17 @@ static void work(struct io_job *job)
     self->result = self->count ? OK : ERR_NOT_FOUND;
 }
 
+err io_lookup_first(const char *host, uint16_t port, struct io_address *ret_address)
+{
+    struct io_lookup lookup = {.port = port};
+    if (snprintf(lookup.host, sizeof(lookup.host), "%s", host) >= (int)sizeof(lookup.host))
+        return ERR_NOT_FOUND;
+    work(&lookup.job);
+    TRY(lookup.result);
+    *ret_address = lookup.addresses[0];
+    return OK;
+}
+
 static void done(struct io_job *job)
 {
     struct io_lookup *self = LIST_ENTRY(job, struct io_lookup, job);

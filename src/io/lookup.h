@@ -26,6 +26,8 @@ struct addrinfo;
 MUST err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_found);
 /* Likewise, the name of an IP address. Fails: ERR_NOT_FOUND. */
 MUST err io_lookup_name_now(const struct io_address *address, char ret_host[256]);
+/* io_lookup_now for the host's first address alone. */
+MUST err io_lookup_first(const char *host, uint16_t port, struct io_address *ret_address);
 
 /* `done` is always called later, never from here. Fails: ERR_LIMIT, the host is too long. */
 MUST err io_lookup_start(struct io_lookup *self, struct io_workers *workers, struct io_loop *loop,

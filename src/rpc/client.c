@@ -31,7 +31,7 @@ struct rpc_client *rpc_client_new(struct rpc_pool *pool, const struct rpc_client
     pool_timer_init(&self->timer, timer_fire);
     pool->connection_count++;
     if (self->protocol == RPC_CLIENT_HTTP2)
-        h2_client_new(self);
+        h2_client_new(self, config->window_bytes);
     else
         h1_client_new(self);
     return self;

@@ -30,6 +30,7 @@ struct rpc_client_config {
     bool tls;                  /* :scheme https */
     struct bytes authority;    /* :authority or Host; copied */
     struct bytes user_agent;   /* empty: none; copied */
+    uint32_t window_bytes;     /* HTTP/2: of each call; 0: 1 MiB */
     uint64_t ping_interval_ms; /* HTTP/2 PING after so long without input while calls are open;
                                   0: never */
     uint64_t ping_timeout_ms;  /* then closed */
@@ -61,6 +62,9 @@ unsigned rpc_client_open_count(const struct rpc_client *self);
 struct rpc_client_call_handler {
     /* Response headers have come (not for trailers-only answers). */
     void (*headers)(void *ctx, struct rpc_client_call *call);
+    /* A message of so many bytes, more than the window, begins to arrive. If the handler cancels
+     * the call, no memory is taken for it. */
+    void (*large)(void *ctx, struct rpc_client_call *call, size_t bytes);
     /* One whole message, valid during the event. */
     void (*message)(void *ctx, struct rpc_client_call *call, struct bytes message);
     void (*writable)(void *ctx, struct rpc_client_call *call);

@@ -31,7 +31,7 @@ struct rpc_client {
 void client_touch(struct rpc_client *self);
 void client_timer_by(struct rpc_client *self, uint64_t due_ms);
 
-void h2_client_new(struct rpc_client *self);
+void h2_client_new(struct rpc_client *self, uint32_t window_bytes);
 void h2_client_free(struct rpc_client *self);
 void h2_client_read(struct rpc_client *self, struct bytes in);
 void h2_client_deliver(struct rpc_client *self);

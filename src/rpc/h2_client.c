@@ -218,7 +218,7 @@ void h2_client_callbacks(nghttp2_session_callbacks *callbacks)
 
 #define STREAM_WINDOW_BYTES (1 << 20)
 
-void h2_client_new(struct rpc_client *self)
+void h2_client_new(struct rpc_client *self, uint32_t window_bytes)
 {
     struct rpc_pool *pool = self->link.pool;
     CHECK(nghttp2_session_client_new3(&self->link.session, pool->client_callbacks, self,
@@ -227,7 +227,7 @@ void h2_client_new(struct rpc_client *self)
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)pool->limits.header_list_bytes_max},
     };
-    h2_window_init(&self->link, settings, 2, STREAM_WINDOW_BYTES);
+    h2_window_init(&self->link, settings, 2, window_bytes ? window_bytes : STREAM_WINDOW_BYTES);
 }
 
 void h2_client_cut(struct rpc_client *self)
@@ -251,6 +251,18 @@ void h2_client_read(struct rpc_client *self, struct bytes in)
 
 /* ---- delivery --------------------------------------------------------------------------- */
 
+static void admit_large(struct rpc_client_call *self)
+{
+    size_t bytes;
+    (void)inbox_rest(&self->stream.inbox, &bytes);
+    if (self->handler->large)
+        self->handler->large(self->ctx, self, bytes);
+    if (self->over)
+        return;
+    inbox_grant(&self->stream.inbox);
+    h2_stream_expect(&self->stream);
+}
+
 static void deliver_messages(struct rpc_client_call *self)
 {
     struct h2_stream *stream = &self->stream;
@@ -266,11 +278,8 @@ static void deliver_messages(struct rpc_client_call *self)
             end_and_reset(self, bad.status, self->bad_text);
             return;
         } else {
-            /* The caller bounds what it asks for, so there is room. */
-            if (!h2_stream_expect(stream)) {
-                inbox_grant(&stream->inbox);
-                h2_stream_expect(stream);
-            }
+            if (!h2_stream_expect(stream))
+                admit_large(self);
             return;
         }
     }

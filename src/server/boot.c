@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "server/discover.h"
 #include "server/force_new.h"
 #include "server/founding.h"
 #include "server/import.h"
@@ -427,14 +428,18 @@ static err find_log(struct boot *self, const struct boot_config *config, bool ha
     err e = storage_log_exists(config->fs, log_dir(self, settings), &exists);
     if (e.code)
         return refuse(self, ret_reason, e, "cannot access the WAL directory");
-    if (exists)
+    if (exists) {
+        discover_skip(settings);
         return OK; /* --initial-cluster has had its day */
+    }
     if (has_store || has_foreign_store(self, config)) {
         *ret_reason = wal_refusal_text(WAL_REFUSAL_STORE_WITHOUT_LOG);
         return ERR_CORRUPT;
     }
     bool joins = strcmp(settings->initial_cluster_state, "existing") == 0;
-    TRY(joins ? join_members(self, config, ret_reason) : initial_members(self, config, ret_reason));
+    struct boot_config found = *config;
+    TRY(discover_cluster(settings, &self->arena, &found.config, ret_reason));
+    TRY(joins ? join_members(self, &found, ret_reason) : initial_members(self, &found, ret_reason));
     return create_log(self, config, joins, ret_reason);
 }
 

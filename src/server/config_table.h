@@ -65,34 +65,38 @@ X(STR, initial_cluster_token, "initial-cluster-token", "etcd-cluster", NULL, LIV
   "mixed into the ids")
 X(URLS, advertise_client_urls, "advertise-client-urls", "http://localhost:2379", NULL, LIVE,
   "client URLs told to the cluster")
-X(STR, discovery_srv, "discovery-srv", "", NULL, LATER, "DNS domain to bootstrap from")
-X(STR, discovery_srv_name, "discovery-srv-name", "", NULL, LATER, "suffix of the DNS service names")
-X(STRS, discovery_endpoints, "discovery-endpoints", "", "discovery-config.client.endpoints", LATER,
-  "discovery service")
-X(STR, discovery_token, "discovery-token", "", "discovery-config.token", LATER,
-  "token at the discovery service")
+X(STR, discovery_srv, "discovery-srv", "", NULL, LIVE,
+  "DNS domain whose SRV records name the members")
+X(STR, discovery_srv_name, "discovery-srv-name", "", NULL, LIVE, "suffix of the SRV service names")
+X(STRS, discovery_endpoints, "discovery-endpoints", "", "discovery-config.client.endpoints", LIVE,
+  "the cluster that serves as discovery service")
+X(STR, discovery_token, "discovery-token", "", "discovery-config.token", LIVE,
+  "name of the new cluster at the discovery service")
 X(DURATION, discovery_dial_timeout_ns, "discovery-dial-timeout", "2s",
-  "discovery-config.client.dial-timeout", LATER, "discovery service")
+  "discovery-config.client.dial-timeout", LIVE, "for connecting to the discovery service")
 X(DURATION, discovery_request_timeout_ns, "discovery-request-timeout", "5s",
-  "discovery-config.client.request-timeout", LATER, "discovery service")
+  "discovery-config.client.request-timeout", LIVE, "for each request to the discovery service")
 X(DURATION, discovery_keepalive_time_ns, "discovery-keepalive-time", "2s",
-  "discovery-config.client.keepalive-time", LATER, "discovery service")
+  "discovery-config.client.keepalive-time", LIVE,
+  "silence after which the discovery service is pinged")
 X(DURATION, discovery_keepalive_timeout_ns, "discovery-keepalive-timeout", "6s",
-  "discovery-config.client.keepalive-timeout", LATER, "discovery service")
+  "discovery-config.client.keepalive-timeout", LIVE, "for the answer to that ping")
 X(BOOL, discovery_insecure_transport, "discovery-insecure-transport", "true",
-  "discovery-config.client.secure.insecure-transport", LATER, "discovery service")
+  "discovery-config.client.secure.insecure-transport", LIVE,
+  "false: discovery endpoints without a scheme use TLS")
 X(BOOL, discovery_skip_verify, "discovery-insecure-skip-tls-verify", "false",
-  "discovery-config.client.secure.insecure-skip-tls-verify", LATER, "discovery service")
-X(STR, discovery_cert, "discovery-cert", "", "discovery-config.client.secure.cert", LATER,
-  "discovery service")
-X(STR, discovery_key, "discovery-key", "", "discovery-config.client.secure.key", LATER,
-  "discovery service")
-X(STR, discovery_cacert, "discovery-cacert", "", "discovery-config.client.secure.cacert", LATER,
-  "discovery service")
-X(STR, discovery_user, "discovery-user", "", "discovery-config.client.auth.username", LATER,
-  "discovery service")
-X(STR, discovery_password, "discovery-password", "", "discovery-config.client.auth.password", LATER,
-  "discovery service")
+  "discovery-config.client.secure.insecure-skip-tls-verify", LIVE,
+  "accept any certificate of the discovery service")
+X(STR, discovery_cert, "discovery-cert", "", "discovery-config.client.secure.cert", LIVE,
+  "certificate shown to the discovery service")
+X(STR, discovery_key, "discovery-key", "", "discovery-config.client.secure.key", LIVE,
+  "key of that certificate")
+X(STR, discovery_cacert, "discovery-cacert", "", "discovery-config.client.secure.cacert", LIVE,
+  "authorities that vouch for the discovery service")
+X(STR, discovery_user, "discovery-user", "", "discovery-config.client.auth.username", LIVE,
+  "user at the discovery service")
+X(STR, discovery_password, "discovery-password", "", "discovery-config.client.auth.password", LIVE,
+  "password of that user")
 X(STR, discovery_fallback, "discovery-fallback", "exit", "-", INERT,
   "what follows a failed discovery: exit")
 X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,

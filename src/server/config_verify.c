@@ -281,14 +281,25 @@ err config_version_max(const struct config *self, struct cluster_version *ret_ve
     return OK;
 }
 
-err config_verify(struct config *self, const char **ret_reason)
+static err verify_discovery(const struct config *self, const char **ret_reason)
 {
     bool srv = self->discovery_srv[0], endpoints = self->discovery_endpoints.count;
-    if (self->is_set[CONFIG_initial_cluster] + srv + endpoints > 1)
+    if ((self->initial_cluster[0] != '\0') + srv + endpoints > 1)
         return refuse(ret_reason,
                       "multiple discovery or bootstrap flags are set. Choose one of "
                       "\"initial-cluster\", \"discovery-endpoints\" or "
                       "\"discovery-srv\"");
+    if (endpoints != (self->discovery_token[0] != '\0'))
+        return refuse(ret_reason, "both --discovery-token and --discovery-endpoints must be set");
+    for (size_t i = 0; i < self->discovery_endpoints.count; i++)
+        if (!self->discovery_endpoints.items[i][0])
+            return refuse(ret_reason, "--discovery-endpoints must not contain empty endpoints");
+    return OK;
+}
+
+err config_verify(struct config *self, const char **ret_reason)
+{
+    TRY(verify_discovery(self, ret_reason));
     TRY(config_read_log(self, ret_reason));
     TRY(config_verify_tracing(self, ret_reason));
     TRY(verify_urls(self, ret_reason));

@@ -1,5 +1,5 @@
 server_inc = declare_dependency(compile_args: '-I' + inc_root / 'server')
-server_deps = [api_dep, v2_dep, status_dep, peer_dep, storage_dep, client_dep, observe_dep, yaml_dep]
+server_deps = [api_dep, v2_dep, status_dep, peer_dep, storage_dep, client_dep, discovery_dep, observe_dep, yaml_dep]
 server_src = files(
   'auth_settings.c',
   'boot.c',
@@ -12,6 +12,7 @@ server_src = files(
   'core.c',
   'corruption.c',
   'defragment.c',
+  'discover.c',
   'event_log.c',
   'force_new.c',
   'founding.c',

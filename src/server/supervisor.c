@@ -154,6 +154,12 @@ void supervisor_describe(const struct replica_view *view, bool serving,
                        (unsigned long long)view->term);
 }
 
+void supervisor_ready(struct supervisor *self)
+{
+    if (self->fd >= 0)
+        tell_ready(self);
+}
+
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
                      uint64_t now_ms)
 {

@@ -51,6 +51,8 @@ void supervisor_done(struct supervisor *self);
 /* What the view says of the member; serving: clients are served. */
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
                      uint64_t now_ms);
+/* For a proxy, which has no view: it serves. */
+void supervisor_ready(struct supervisor *self);
 void supervisor_stopping(struct supervisor *self);
 /* Extends the start if the process has worked since the last call. The thread's step. */
 void supervisor_extend(struct supervisor *self);

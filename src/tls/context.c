@@ -164,6 +164,11 @@ static err judge_pair(struct tls_context *self, struct group *group,
     if (!usable)
         return TLS_REFUSE(&group->fault, "%s: tls: the certificate cannot be used: %s", path,
                           tls_library_error());
+    struct buf AUTO(buf_done) name = {0};
+    tls_cert_common_name(sk_X509_value(pair->certs, 0), &name);
+    if (self->settings.refuse_common_name && name.len > 0)
+        return TLS_REFUSE(&group->fault, "cert has non empty Common Name (%.*s): %s", (int)name.len,
+                          name.data, path);
     struct tls_reason dates;
     if (group->in_use && !err_ok(tls_cert_check_dates(sk_X509_value(pair->certs, 0), &dates)))
         return TLS_REFUSE(&group->fault, "%s: %s", path, dates.text);
@@ -287,10 +292,6 @@ void tls_context_poll(struct tls_context *self, enum tls_group which,
         ret_status->not_after_s = tls_time_s(X509_get0_notAfter(first));
         (void)snprintf(ret_status->subject, sizeof(ret_status->subject), "%s",
                        tls_name_text(X509_get_subject_name(first)).text);
-        struct buf AUTO(buf_done) name;
-        buf_init(&name, 0);
-        tls_cert_common_name(sk_X509_value(certs, 0), &name);
-        ret_status->has_common_name = name.len > 0;
     }
     pthread_mutex_unlock(&self->files_lock);
 }
@@ -448,6 +449,7 @@ static void keep_settings(struct tls_context *self, const struct tls_settings *s
     self->settings =
         (struct tls_settings){.require_client_cert = settings->require_client_cert ||
                                                      self->groups[TLS_GROUP_CA].paths[MAIN_FILE],
+                              .refuse_common_name = settings->refuse_common_name,
                               .skip_server_verify = settings->skip_server_verify,
                               .server_name = keep_text(self, settings->server_name),
                               .allowed_names = keep_list(self, settings->allowed_names),

@@ -27,6 +27,7 @@ struct tls_settings {
     const char *ca_file; /* not set: the system's authorities. Set: clients need a certificate */
     const char *crl_file;
     bool require_client_cert;         /* even without ca_file */
+    bool refuse_common_name;          /* its own certificate must have none */
     bool skip_server_verify;          /* believe any server that is dialled */
     const char *server_name;          /* expected of servers in place of the host that is dialled */
     const char *const *allowed_names; /* the other end needs one of these common names */
@@ -59,7 +60,6 @@ struct tls_group_status {
     bool key_is_exposed;         /* all users of the machine may read the key file */
     int64_t not_after_s;         /* Unix time at which the first certificate in use expires */
     char subject[256];           /* of that certificate */
-    bool has_common_name;        /* the first certificate of the file has one */
 };
 
 /* Takes the group's files into use if they have changed. A new revocation

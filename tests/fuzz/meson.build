@@ -9,6 +9,8 @@ fuzz_targets += {'base_duration': [files('base_duration.c'), [base_dep]]}
 fuzz_targets += {'client_endpoint': [files('client_endpoint.c'), [client_dep]]}
 fuzz_targets += {'client_snapshot': [files('client_snapshot.c'), [etcdctl_dep]]}
 fuzz_targets += {'client_text': [files('client_text.c'), [etcdctl_dep]]}
+fuzz_targets += {'proxy_messages': [files('proxy_messages.c'), [proxy_dep]]}
+fuzz_targets += {'discovery_srv': [files('discovery_srv.c'), [discovery_dep]]}
 foreach name : ['flags', 'yaml', 'cluster_list']
   fuzz_targets += {'server_' + name: [files('server_' + name + '.c'), [server_dep]]}
 endforeach

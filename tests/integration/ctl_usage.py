@@ -49,7 +49,6 @@ help nosuch | 0 | Unknown help topic [`nosuch`]
 --endpoints= get a | 2 | Error: etcdclient: no available endpoints
 --cert=x get a | 128 | Error: KeyFile and CertFile must both be present[key: , cert: x]
 auth check u watch a | 128 | Error: invalid operation: watch (use get, put or del)
---discovery-srv=x get a | 128 | Error: --discovery-srv is not supported yet
 watch a b --prefix | 128 | Error: `range_end` and `--prefix` are mutually exclusive
 watch a -- | 128 | Error: bad number of arguments (found separator --, but no commands)
 watch -- x | 128 | Error: bad number of arguments

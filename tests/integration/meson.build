@@ -165,6 +165,7 @@ foreach t : article_tests
   test(t[0], debian_python, args: [files(t[1])] + t[2], suite: 'integration', is_parallel: false,
     priority: -1, timeout: 300, depends: [etcd_exe, etcdctl_exe, etcdutl_exe, clock_shift])
 endforeach
+subdir('proxy')
 # The static programs are built for it.
 test('tarball', debian_python, suite: 'long', is_parallel: false, timeout: 900,
   args: [files('article/tarball.py', '../../scripts/package-tarball.sh', 'old_kernel.py')])

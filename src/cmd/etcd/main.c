@@ -1,6 +1,8 @@
 /* etcd: the server. */
+#include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/log.h"
+#include "etcd/proxy_command.h"
 #include "server/config.h"
 #include "server/member.h"
 #include "server/service_checks.h"
@@ -24,11 +26,28 @@ static void print_usage(FILE *to)
     buf_done(&text);
 }
 
+/* Without the value of --discovery-password. */
+static void log_args(int argc, char **argv)
+{
+    const char **shown = calloc((size_t)argc + 1, sizeof(*shown));
+    CHECK(shown);
+    for (int i = 0; i < argc; i++) {
+        struct bytes flag = bytes_str(argv[i] + strspn(argv[i], "-"));
+        shown[i] = argv[i];
+        if (bytes_has_prefix(flag, BYTES_LIT("discovery-password=")))
+            shown[i] = "--discovery-password=(hidden)";
+        else if (bytes_equal(flag, BYTES_LIT("discovery-password")) && i + 1 < argc)
+            shown[++i] = "(hidden)";
+    }
+    LOGI("Running: ", LOG_STRS("args", shown));
+    free(shown);
+}
+
 static void log_first_lines(const struct config *config, int argc, char **argv)
 {
     LOGI("Coracle: a member of an etcd cluster, written anew in C",
          LOG_STR("coracle-version", CORACLE_VERSION), LOG_STR("etcd-version", ETCD_VERSION));
-    LOGI("Running: ", LOG_STRS("args", (const char *const *)argv));
+    log_args(argc, argv);
     for (unsigned i = 0; i < config->notice_count; i++) {
         const struct config_notice *notice = &config->notices[i];
         if (notice->key)
@@ -82,6 +101,10 @@ static int refuse(const struct config *config, enum config_outcome outcome, cons
 
 int main(int argc, char **argv)
 {
+    const struct proxy_command *proxy = argc > 1 ? proxy_command_find(argv[1]) : NULL;
+    if (proxy)
+        return proxy_command_main(
+            proxy, (struct strings){(const char *const *)argv + 2, (unsigned)argc - 2});
     struct config config;
     const char *reason = "";
     enum config_outcome outcome = config_load(&config, argc - 1, argv + 1, environ, &reason);

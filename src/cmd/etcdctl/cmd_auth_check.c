@@ -2,9 +2,9 @@
  * The answer is computed here from the user's roles, so the command works with etcd's servers too.
  */
 #include "base/buf.h"
+#include "cli/text.h"
 #include "etcdctl/auth.h"
 #include "etcdctl/kv.h"
-#include "etcdctl/text.h"
 #include "wire/json.h"
 
 /* [from, to); an empty `to` is the end of all keys. */

@@ -1,6 +1,6 @@
 #include "etcdctl/kv.h"
 
-#include "etcdctl/text.h"
+#include "cli/text.h"
 
 #include <time.h>
 

@@ -1,8 +1,8 @@
 #include "etcdctl/endpoint.h"
 
 #include "base/size.h"
+#include "cli/text.h"
 #include "etcdctl/table.h"
-#include "etcdctl/text.h"
 
 #include <inttypes.h>
 

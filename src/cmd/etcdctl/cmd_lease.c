@@ -3,9 +3,9 @@
 #include "etcdctl/lease.h"
 
 #include "base/check.h"
+#include "cli/text.h"
 #include "client/keepalive.h"
 #include "etcdctl/print.h"
-#include "etcdctl/text.h"
 #include "wire/json.h"
 
 #include <inttypes.h>

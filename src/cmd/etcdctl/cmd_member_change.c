@@ -1,8 +1,8 @@
 /* member add, remove, update, promote: answered with the members as they are then. */
 #include "base/url.h"
+#include "cli/text.h"
 #include "etcdctl/cluster.h"
 #include "etcdctl/member.h"
-#include "etcdctl/text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* role add, delete, get, list, grant-permission, revoke-permission. */
+#include "cli/text.h"
 #include "etcdctl/auth.h"
 #include "etcdctl/kv.h"
-#include "etcdctl/text.h"
 
 #include <string.h>
 #include <strings.h>

@@ -3,9 +3,9 @@
  * stdin is read by a worker, a line at a time: the next when the one before has been done. A
  * command that is run for an event holds everything up until it ends, so that events keep their
  * order and nothing has to be kept. */
+#include "cli/text.h"
 #include "client/watch.h"
 #include "etcdctl/exec.h"
-#include "etcdctl/text.h"
 #include "etcdctl/txn_text.h"
 #include "etcdctl/watch_args.h"
 #include "io/worker.h"

@@ -3,8 +3,8 @@
  * stderr behind an error. */
 #pragma once
 
+#include "cli/flags.h"
 #include "etcdctl/ctl.h"
-#include "etcdctl/flags.h"
 
 enum command_group {
     GROUP_NONE,

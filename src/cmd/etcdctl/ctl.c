@@ -4,6 +4,7 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "etcdctl/prompt.h"
+#include "etcdctl/srv_endpoints.h"
 #include "version.h"
 
 #include <ctype.h>
@@ -36,7 +37,7 @@ const struct flag ctl_flags[] = {
     {"insecure-transport", 0, FLAG_BOOL, "true", offsetof(O, insecure_transport),
      "false: endpoints without a scheme use TLS"},
     {"insecure-discovery", 0, FLAG_BOOL, "true", offsetof(O, insecure_discovery),
-     "accepted: there is no discovery yet"},
+     "accept SRV records of http endpoints"},
     BOOL_FLAG(O, insecure_skip_tls_verify, "insecure-skip-tls-verify",
               "use TLS, and believe any server's certificate"),
     STRING_FLAG(O, cert, "cert", "", "file of the client certificate"),
@@ -49,9 +50,8 @@ const struct flag ctl_flags[] = {
     STRING_FLAG(O, password, "password", "",
                 "password to log in with; --user is then the whole name"),
     {"discovery-srv", 'd', FLAG_STRING, "", offsetof(O, discovery_srv),
-     "domain whose SRV records name the endpoints (not supported yet)"},
-    STRING_FLAG(O, discovery_srv_name, "discovery-srv-name", "",
-                "service name of those records (not supported yet)"),
+     "DNS domain whose SRV records name the endpoints"},
+    STRING_FLAG(O, discovery_srv_name, "discovery-srv-name", "", "suffix of the SRV service names"),
     {0},
 };
 #undef O
@@ -211,15 +211,11 @@ int ctl_format_take(struct ctl *self)
 int ctl_check(struct ctl *self)
 {
     const struct ctl_options *o = &self->options;
-    const struct {
-        const char *name, *value;
-    } later[] = {
-        {"discovery-srv", o->discovery_srv},
-        {"discovery-srv-name", o->discovery_srv_name},
-    };
-    for (size_t i = 0; i < sizeof(later) / sizeof(later[0]); i++)
-        if (later[i].value[0])
-            return ctl_fail(CTL_BAD_ARGS, "--%s is not supported yet", later[i].name);
+    const char *why = NULL;
+    if (o->discovery_srv[0] &&
+        !err_ok(srv_endpoints_find(o->discovery_srv, o->discovery_srv_name, o->insecure_discovery,
+                                   &self->arena, &self->options.endpoints, &why)))
+        return ctl_fail(CTL_ERROR, "%s", why);
     return ctl_format_take(self);
 }
 
@@ -262,9 +258,13 @@ int ctl_tls(struct ctl *self)
     const struct tls_settings settings = {.cert_file = o->cert,
                                           .key_file = o->key,
                                           .ca_file = o->cacert,
+                                          .server_name =
+                                              o->insecure_discovery ? "" : o->discovery_srv,
                                           .skip_server_verify = o->insecure_skip_tls_verify};
+    bool by_domain = settings.server_name[0] && o->endpoints.count &&
+                     bytes_has_prefix(bytes_str(o->endpoints.items[0]), BYTES_LIT("https:"));
     bool wanted = o->cert[0] || o->key[0] || o->cacert[0] || o->insecure_skip_tls_verify ||
-                  !o->insecure_transport;
+                  !o->insecure_transport || by_domain;
     struct tls_refusal refusal;
     if (self->tls || !wanted || err_ok(tls_context_new(&settings, &self->tls, &refusal)))
         return CTL_OK;

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/arena.h"
+#include "cli/flags.h"
 #include "client/client.h"
-#include "etcdctl/flags.h"
 #include "tls/context.h"
 
 #include <limits.h>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "etcdctl/flags.h"
+#include "cli/flags.h"
 
 #include <sys/types.h>
 

@@ -4,9 +4,9 @@
 #include "base/prng.h"
 #include "base/seed.h"
 #include "base/varint.h"
+#include "cli/text.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/print.h"
-#include "etcdctl/text.h"
 
 #include <inttypes.h>
 #include <math.h>

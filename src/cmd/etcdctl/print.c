@@ -1,7 +1,7 @@
 #include "etcdctl/print.h"
 
 #include "base/check.h"
-#include "etcdctl/text.h"
+#include "cli/text.h"
 #include "wire/encode.h"
 #include "wire/json.h"
 

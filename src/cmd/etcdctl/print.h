@@ -5,16 +5,7 @@
 
 #include "etcdctl/ctl.h"
 #include "etcdserverpb.pb-c.h"
-
-static inline struct bytes bytes_of_field(ProtobufCBinaryData field)
-{
-    return bytes_of(field.data, field.len);
-}
-
-static inline ProtobufCBinaryData field_of_bytes(struct bytes bytes)
-{
-    return (ProtobufCBinaryData){.len = bytes.len, .data = (uint8_t *)(uintptr_t)bytes.data};
-}
+#include "wire/binary.h"
 
 /* As they are; of none nothing. */
 void print_bytes(ProtobufCBinaryData what);

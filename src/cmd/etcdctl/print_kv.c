@@ -1,5 +1,5 @@
+#include "cli/text.h"
 #include "etcdctl/print.h"
-#include "etcdctl/text.h"
 
 #include <inttypes.h>
 

@@ -12,7 +12,7 @@
 
 #include "base/arena.h"
 #include "base/err.h"
-#include "etcdctl/flags.h"
+#include "cli/flags.h"
 #include "etcdserverpb.pb-c.h"
 
 /* Fails: ERR_SYNTAX, *ret_why says it in etcdctl's words. */

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/etcd_version.h"
 #include "etcdctl/ctl.h"
+#include "etcdctl/srv_endpoints.h"
 #include "etcdctl/v2_auth.h"
 #include "tls/context.h"
 
@@ -25,8 +26,9 @@ static const struct flag flags[] = {
     STRING_FLAG(O, endpoints, "endpoints", "", "servers to talk to, a comma list of URLs"),
     STRING_FLAG(O, endpoint, "endpoint", "", "the same, older"),
     {"peers", 'C', FLAG_STRING, "", offsetof(O, peers), "the same, oldest"},
-    {"discovery-srv", 'D', FLAG_STRING, "", offsetof(O, discovery_srv), "(not supported yet)"},
-    BOOL_FLAG(O, insecure_discovery, "insecure-discovery", "accepted; changes nothing"),
+    {"discovery-srv", 'D', FLAG_STRING, "", offsetof(O, discovery_srv),
+     "DNS domain whose SRV records name the servers"},
+    BOOL_FLAG(O, insecure_discovery, "insecure-discovery", "accept SRV records of http servers"),
     {"username", 'u', FLAG_STRING, "", offsetof(O, username),
      "name[:password]; prompts for a missing password"},
     STRING_FLAG(O, cert_file, "cert-file", "", "file of the client certificate"),
@@ -92,20 +94,6 @@ static const char *endpoints_text(const struct v2_options *options)
         if (places[i] && places[i][0])
             return places[i];
     return DEFAULT_ENDPOINTS;
-}
-
-/* Names a given option that cannot be served yet; NULL: none. */
-static const char *unsupported(const struct v2_options *options)
-{
-    const struct {
-        const char *name, *value;
-    } later[] = {
-        {"--discovery-srv", options->discovery_srv},
-    };
-    for (size_t i = 0; i < sizeof(later) / sizeof(later[0]); i++)
-        if (later[i].value[0])
-            return later[i].name;
-    return NULL;
 }
 
 /* ---- running ---------------------------------------------------------------------------- */
@@ -191,14 +179,16 @@ static unsigned first_endpoint(unsigned count)
     return count ? (unsigned)(clock_mono_ns() / 1000 % count) : 0;
 }
 
-static int run_with_tls(struct v2 *self, const struct v2_options *options, struct strings args)
+static int run_with_tls(struct v2 *self, const struct v2_options *options, const char *server_name,
+                        struct strings args)
 {
     const struct tls_settings settings = {
+        .server_name = server_name,
         .cert_file = options->cert_file[0] ? options->cert_file : getenv("ETCDCTL_CERT_FILE"),
         .key_file = options->key_file[0] ? options->key_file : getenv("ETCDCTL_KEY_FILE"),
         .ca_file = options->ca_file[0] ? options->ca_file : getenv("ETCDCTL_CA_FILE")};
     struct tls_refusal refusal;
-    if ((settings.cert_file || settings.key_file || settings.ca_file) &&
+    if ((settings.cert_file || settings.key_file || settings.ca_file || server_name) &&
         !err_ok(tls_context_new(&settings, &self->tls, &refusal))) {
         (void)fprintf(stderr, "%s\n", refusal.reason.text);
         return V2_BAD_ARGS;
@@ -206,6 +196,22 @@ static int run_with_tls(struct v2 *self, const struct v2_options *options, struc
     int code = run(self, args);
     tls_context_free(self->tls);
     return code;
+}
+
+static int run_with_endpoints(struct v2 *self, const struct v2_options *options,
+                              struct strings args)
+{
+    const char *domain =
+        options->discovery_srv[0] ? options->discovery_srv : getenv("ETCDCTL_DISCOVERY_SRV");
+    const char *why = NULL;
+    bool by_dns = domain && domain[0], insecure = options->insecure_discovery;
+    if (by_dns &&
+        !err_ok(srv_endpoints_find(domain, "", insecure, self->arena, &self->endpoints, &why))) {
+        (void)fprintf(stderr, "%s\n", why);
+        return V2_BAD_ARGS;
+    }
+    self->pinned = first_endpoint(self->endpoints.count);
+    return run_with_tls(self, options, by_dns && !insecure ? domain : NULL, args);
 }
 
 int v2_main(struct arena *arena, struct strings args)
@@ -231,11 +237,6 @@ int v2_main(struct arena *arena, struct strings args)
         usage(stdout);
         return V2_OK;
     }
-    const char *name = unsupported(&options);
-    if (name) {
-        (void)fprintf(stderr, "%s is not supported yet\n", name);
-        return V2_BAD_ARGS;
-    }
     struct v2 self = {
         .endpoints = strings_split(endpoints_text(&options), arena),
         .output = options.output,
@@ -246,6 +247,5 @@ int v2_main(struct arena *arena, struct strings args)
         .total_timeout_ms = ms_of(options.total_timeout_ns),
         .arena = arena,
     };
-    self.pinned = first_endpoint(self.endpoints.count);
-    return run_with_tls(&self, &options, rest);
+    return run_with_endpoints(&self, &options, rest);
 }

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/arena.h"
+#include "cli/flags.h"
 #include "client/page.h"
-#include "etcdctl/flags.h"
 
 enum v2_exit {
     V2_OK = 0,

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/url.h"
-#include "etcdctl/text.h"
+#include "cli/text.h"
 #include "wire/json.h"
 
 #include <json-c/json.h>

@@ -1,7 +1,7 @@
 #include "etcdctl/watch_args.h"
 
+#include "cli/text.h"
 #include "etcdctl/kv.h"
-#include "etcdctl/text.h"
 
 #include <stdlib.h>
 

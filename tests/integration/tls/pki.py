@@ -49,7 +49,8 @@ class Cert:
 
     def __init__(self, name, issuer=None, hosts=(), days=(-1, 400), usage=None, ca=False, key=None, more=None):
         self.key = key or ec.generate_private_key(ec.SECP256R1())
-        self.subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
+        self.subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name) if name is not None
+                                  else x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "nameless")])
         self.serial = x509.random_serial_number()
         signer, end = issuer or self, day(days[1])
         self.end = end.isoformat() + "Z"

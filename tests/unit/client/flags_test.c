@@ -1,7 +1,7 @@
 /* The command line: what is taken, what is refused and in which words. */
 #include "t.h"
 
-#include "etcdctl/flags.h"
+#include "cli/flags.h"
 
 struct options {
     bool all, quiet;

@@ -2,8 +2,8 @@
 #include "t.h"
 
 #include "base/size.h"
+#include "cli/text.h"
 #include "etcdctl/table.h"
-#include "etcdctl/text.h"
 
 static void sizes_read_as_go_humanize_writes_them(void **state)
 {

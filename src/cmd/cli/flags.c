@@ -1,8 +1,8 @@
-#include "etcdctl/flags.h"
+#include "cli/flags.h"
 
 #include "base/check.h"
 #include "base/duration.h"
-#include "etcdctl/text.h"
+#include "cli/text.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,5 +1,5 @@
 /* The flags' part of a usage text: two spaces, shorthand, name, kind, help, default. */
-#include "etcdctl/flags.h"
+#include "cli/flags.h"
 
 #include <stdlib.h>
 #include <string.h>

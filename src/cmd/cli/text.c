@@ -1,11 +1,11 @@
-#include "etcdctl/text.h"
+#include "cli/text.h"
 
 #include <inttypes.h>
 
 static const struct {
     uint32_t first, last;
 } printable[] = {
-#include "etcdctl/printable_table.h"
+#include "cli/printable_table.h"
 };
 
 static bool rune_printable(uint32_t rune)

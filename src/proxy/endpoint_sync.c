@@ -1,0 +1,43 @@
+#include "proxy/endpoint_sync.h"
+
+#include "base/log.h"
+#include "etcdserverpb.pb-c.h"
+
+#define ENDPOINTS_MAX 256
+
+static void take_members(struct proxy_context *proxy, const Etcdserverpb__MemberListResponse *list)
+{
+    const char *urls[ENDPOINTS_MAX + 1] = {0};
+    unsigned count = 0;
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        for (size_t j = 0; j < member->n_clienturls && count < ENDPOINTS_MAX; j++) {
+            const char *url = member->clienturls[j];
+            /* Clients' tokens must not go in the clear because a member has a plain port too. */
+            bool secure = strncmp(url, "https:", 6) == 0 || strncmp(url, "unixs:", 6) == 0;
+            if (!member->islearner && secure == (proxy->config.members.tls != NULL))
+                urls[count++] = url;
+        }
+    }
+    if (relay_set_endpoints(proxy->relay, urls, count))
+        LOGI("set etcd endpoints by autoSync", LOG_STRS("endpoints", urls));
+}
+
+static void on_list(struct own_call *call, const void *list, struct bytes error)
+{
+    struct endpoint_sync *self = LIST_ENTRY(call, struct endpoint_sync, call);
+    if (list)
+        take_members(self->proxy, list);
+    else
+        LOGW("failed to sync endpoints", LOG_BYTES("error", error));
+    endpoint_sync_start(self, self->proxy);
+}
+
+void endpoint_sync_start(struct endpoint_sync *self, struct proxy_context *proxy)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    request.linearizable = true;
+    self->proxy = proxy;
+    own_call_start(&self->call, proxy, &client_cluster_member_list, &request.base,
+                   proxy->config.sync_interval_ms, on_list);
+}

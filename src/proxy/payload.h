@@ -1,0 +1,32 @@
+/* A member's message, kept once however many clients it is sent to.
+ * Thread: the loop's; there is one proxy in a process.  Owns: its bytes; counted. */
+#pragma once
+
+#include "rpc/call.h"
+
+struct payload {
+    size_t refs;
+    size_t len;
+    uint8_t data[];
+};
+
+struct payload *payload_new(struct bytes message);
+struct payload *payload_ref(struct payload *self);
+/* NULL is legal. */
+void payload_unref(struct payload *self);
+
+static inline struct bytes payload_bytes(const struct payload *self)
+{
+    return bytes_of(self->data, self->len);
+}
+
+/* Sends one message: head, which is copied, and then part, which lies in the payload. Until it is
+ * written, part counts in the held_bytes of the call's client_conn. */
+void payload_send(struct payload *self, struct rpc_call *call, struct bytes head,
+                  struct bytes part);
+/* Answers a unary call with the whole payload. */
+void payload_answer(struct payload *self, struct rpc_call *call);
+
+/* True while all payloads together take more than 256 MiB. The proxy then keeps nothing more for
+ * clients that do not read. */
+bool payload_memory_is_short(void);

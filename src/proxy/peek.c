@@ -1,0 +1,102 @@
+#include "proxy/peek.h"
+
+#include "base/check.h"
+
+enum { HEADER_CLUSTER_ID = 1, HEADER_MEMBER_ID, HEADER_REVISION, HEADER_RAFT_TERM };
+enum { RESPONSE_HEADER = 1, EVENT_KV = 2, KV_MOD_REVISION = 3 };
+
+/* The first such field; zeroed if there is none. */
+static struct wire_field find(struct bytes message, uint32_t number, enum wire_type type)
+{
+    struct wire_field_iter iter = wire_field_iter_of(message);
+    struct wire_field field;
+    while (wire_field_iter_next(&iter, &field))
+        if (field.number == number && field.type == type)
+            return field;
+    return (struct wire_field){0};
+}
+
+struct wire_header peek_header(struct bytes response)
+{
+    struct bytes header = find(response, RESPONSE_HEADER, WIRE_BYTES).bytes;
+    struct wire_field_iter iter = wire_field_iter_of(header);
+    struct wire_field field;
+    uint64_t values[HEADER_RAFT_TERM + 1] = {0};
+    while (wire_field_iter_next(&iter, &field))
+        if (field.type == WIRE_VARINT && field.number <= HEADER_RAFT_TERM)
+            values[field.number] = field.value;
+    return (struct wire_header){.cluster_id = values[HEADER_CLUSTER_ID],
+                                .member_id = values[HEADER_MEMBER_ID],
+                                .revision = (int64_t)values[HEADER_REVISION],
+                                .raft_term = values[HEADER_RAFT_TERM]};
+}
+
+static int64_t revision_of(struct bytes event)
+{
+    return (int64_t)find(find(event, EVENT_KV, WIRE_BYTES).bytes, KV_MOD_REVISION, WIRE_VARINT)
+        .value;
+}
+
+static bool is_revision(int64_t revision)
+{
+    return revision >= 0 && revision < INT64_MAX;
+}
+
+static void take_field(struct watch_reply *reply, const struct wire_field *field)
+{
+    if (field->type == WIRE_BYTES && field->number == WATCH_FIELD_CANCEL_REASON)
+        reply->cancel_reason = field->bytes;
+    if (field->type != WIRE_VARINT)
+        return;
+    if (field->number == WATCH_FIELD_ID)
+        reply->id = (int64_t)field->value;
+    else if (field->number == WATCH_FIELD_CREATED)
+        reply->created = field->value;
+    else if (field->number == WATCH_FIELD_CANCELED)
+        reply->canceled = field->value;
+    else if (field->number == WATCH_FIELD_COMPACT_REVISION)
+        reply->compact_revision = (int64_t)field->value;
+}
+
+err peek_watch_reply(struct bytes response, struct watch_reply *ret_reply)
+{
+    struct watch_reply reply = {.header = peek_header(response)};
+    struct wire_field_iter iter = wire_field_iter_of(response);
+    struct wire_field field;
+    for (const uint8_t *begin = iter.at; wire_field_iter_next(&iter, &field); begin = iter.at) {
+        if (field.number != WATCH_FIELD_EVENTS || field.type != WIRE_BYTES) {
+            take_field(&reply, &field);
+            continue;
+        }
+        int64_t revision = revision_of(field.bytes);
+        if (reply.events.len == 0) {
+            reply.events.data = begin;
+            reply.first_revision = revision;
+        }
+        if (begin != bytes_end(reply.events) || revision < reply.last_revision)
+            return ERR_SYNTAX;
+        reply.events.len += (size_t)(iter.at - begin);
+        reply.last_revision = revision;
+    }
+    if (!err_ok(wire_field_iter_end(&iter)) || !is_revision(reply.header.revision) ||
+        !is_revision(reply.last_revision) || !is_revision(reply.compact_revision))
+        return ERR_SYNTAX;
+    *ret_reply = reply;
+    return OK;
+}
+
+int64_t peek_event(struct bytes *events)
+{
+    struct wire_field_iter iter = wire_field_iter_of(*events);
+    struct wire_field field;
+    CHECK(wire_field_iter_next(&iter, &field));
+    *events = bytes_skip(*events, (size_t)(iter.at - events->data));
+    return revision_of(field.bytes);
+}
+
+struct bytes peek_events_from(struct bytes events, int64_t revision)
+{
+    for (struct bytes rest = events; rest.len > 0 && peek_event(&rest) < revision;)
+        events = rest;
+    return events;
+}

@@ -1,0 +1,39 @@
+/* Reads the few fields of a member's response that the proxy needs, without decoding the rest.
+ * Thread: any.  Owns: nothing; bytes point into the message. */
+#pragma once
+
+#include "wire/splice.h"
+
+/* Fields of WatchResponse. */
+enum {
+    WATCH_FIELD_ID = 2,
+    WATCH_FIELD_CREATED = 3,
+    WATCH_FIELD_CANCELED = 4,
+    WATCH_FIELD_COMPACT_REVISION = 5,
+    WATCH_FIELD_CANCEL_REASON = 6,
+    WATCH_FIELD_FRAGMENT = 7,
+    WATCH_FIELD_EVENTS = 11,
+};
+
+/* The watch_id of a response that concerns the whole stream, or no watch. */
+#define WATCH_ID_NONE (-1)
+
+struct watch_reply {
+    struct wire_header header;
+    int64_t id;
+    bool created, canceled, fragment;
+    int64_t compact_revision;
+    struct bytes cancel_reason;
+    struct bytes events;                   /* the encoded fields, tags included */
+    int64_t first_revision, last_revision; /* of the events */
+};
+
+/* The header of a response; zeroed if it has none. */
+struct wire_header peek_header(struct bytes response);
+/* Fails: ERR_SYNTAX, also if the events do not lie together in the order of their revisions.
+ * All revisions of a good reply are at least 0 and below INT64_MAX. */
+MUST err peek_watch_reply(struct bytes response, struct watch_reply *ret_reply);
+/* Takes the first event off the (not empty) events of a good reply. Returns its revision. */
+int64_t peek_event(struct bytes *events);
+/* Such events without those before the revision. */
+struct bytes peek_events_from(struct bytes events, int64_t revision);

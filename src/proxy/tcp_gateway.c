@@ -1,0 +1,281 @@
+#include "proxy/tcp_gateway.h"
+
+#include "base/buf.h"
+#include "base/check.h"
+#include "base/log.h"
+#include "base/seed.h"
+#include "proxy/tcp_choice.h"
+#include "proxy/tcp_dial.h"
+
+#include <stdlib.h>
+
+#define READ_BYTES       (64 << 10)
+#define SOCKETS_PER_PASS 32
+#define LOOKUP_THREADS   4
+
+struct endpoint_state {
+    bool inactive;
+    bool probed; /* a probe is under way */
+};
+
+struct tcp_gateway {
+    struct tcp_gateway_config config;
+    struct tcp_dialer dialer;
+    struct endpoint_state *states;
+    struct tcp_candidate *candidates; /* scratch space of pick() */
+    struct tcp_choice choice;
+    struct list pipes;
+    struct list ready;
+    struct io_stage stage;
+    struct io_timer retry_timer;
+    uint8_t input[READ_BYTES];
+};
+
+struct side {
+    struct io_socket socket;
+    struct buf unsent; /* read from the other side, not yet taken by this one */
+    bool read_all;     /* its peer sends no more */
+    bool gone;         /* its peer takes no more */
+};
+
+/* A client's connection and the one to its member. A probe is a pipe without a client. */
+struct pipe {
+    struct tcp_gateway *gateway;
+    struct list node;
+    struct side client, member;
+    struct tcp_dial *dial; /* NULL once the member is connected */
+    unsigned endpoint;
+    bool tried[]; /* by endpoint */
+};
+
+static struct pipe *pipe_new(struct tcp_gateway *gateway)
+{
+    struct pipe *self = calloc(1, sizeof(*self) + gateway->config.endpoint_count * sizeof(bool));
+    CHECK(self);
+    self->gateway = gateway;
+    self->client.socket = self->member.socket = (struct io_socket){.fd = -1, .owner = self};
+    list_push(&gateway->pipes, &self->node);
+    return self;
+}
+
+static void pipe_free(struct pipe *self)
+{
+    tcp_dial_cancel(self->dial);
+    io_socket_close(&self->client.socket);
+    io_socket_close(&self->member.socket);
+    buf_done(&self->client.unsent);
+    buf_done(&self->member.unsent);
+    list_remove(&self->node);
+    free(self);
+}
+
+/* ---- copying ---------------------------------------------------------------------------- */
+
+/* Returns how many of the bytes need not be kept. */
+static size_t side_write(struct side *self, struct bytes bytes)
+{
+    const struct iovec iov = {(void *)(uintptr_t)bytes.data, bytes.len};
+    size_t sent = 0;
+    err e = io_socket_write(&self->socket, &iov, 1, &sent);
+    self->gone = !err_ok(e) && !err_is(e, ERR_AGAIN);
+    return self->gone ? bytes.len : sent;
+}
+
+static bool may_read(const struct side *from, const struct side *to)
+{
+    return !from->read_all && !to->gone && to->unsent.len == 0;
+}
+
+static void copy(struct side *from, struct side *to, uint8_t input[READ_BYTES])
+{
+    if (to->unsent.len && (to->socket.ready & IO_READY_WRITE)) {
+        buf_consume(&to->unsent, side_write(to, buf_bytes(&to->unsent)));
+        if (to->unsent.len == 0)
+            buf_done(&to->unsent);
+    }
+    if (!may_read(from, to) || !(from->socket.ready & IO_READY_READ))
+        return;
+    size_t len = 0;
+    from->socket.ready &= ~(unsigned)IO_READY_READ;
+    err e = io_socket_read(&from->socket, input, READ_BYTES, &len);
+    if (err_ok(e)) {
+        size_t sent = side_write(to, bytes_of(input, len));
+        if (sent < len)
+            CHECK(err_ok(buf_append(&to->unsent, bytes_of(input + sent, len - sent))));
+    } else if (!err_is(e, ERR_AGAIN)) {
+        from->read_all = true;
+        io_socket_shutdown(&to->socket);
+    }
+}
+
+static void side_want(struct side *self, const struct side *other)
+{
+    io_socket_want(&self->socket, (may_read(self, other) ? IO_READY_READ : 0) |
+                                      (self->unsent.len ? IO_READY_WRITE : 0));
+}
+
+/* A client that has only stopped sending still gets its answer. The member's end is final. */
+static void pipe_run(struct pipe *self)
+{
+    struct side *client = &self->client, *member = &self->member;
+    copy(client, member, self->gateway->input);
+    copy(member, client, self->gateway->input);
+    if (member->read_all || client->gone || client->socket.broken) {
+        io_socket_part(&client->socket);
+        pipe_free(self);
+        return;
+    }
+    side_want(client, member);
+    side_want(member, client);
+}
+
+/* ---- dialling --------------------------------------------------------------------------- */
+
+static void note_dial(struct tcp_gateway *self, unsigned endpoint, err e, bool probe)
+{
+    struct endpoint_state *state = &self->states[endpoint];
+    const char *address = self->config.endpoints[endpoint].address;
+    if (err_is(e, ERR_LIMIT)) {
+        LOGW("out of file descriptors", LOG_STR("address", address));
+        return; /* not the endpoint's fault */
+    }
+    if (err_ok(e) && state->inactive)
+        LOGI("activated", LOG_STR("address", address));
+    if (!err_ok(e) && (probe || !state->inactive))
+        LOGW(probe ? "failed to activate endpoint (stay inactive for another interval)"
+                   : "deactivated endpoint",
+             LOG_STR("address", address),
+             LOG_NS("interval", (int64_t)self->config.retry_delay_ms * 1000000), LOG_ERR(e));
+    state->inactive = !err_ok(e);
+}
+
+static int pick(struct tcp_gateway *self, const bool *tried, bool inactive)
+{
+    for (unsigned i = 0; i < self->config.endpoint_count; i++)
+        self->candidates[i] =
+            (struct tcp_candidate){.priority = self->config.endpoints[i].priority,
+                                   .weight = self->config.endpoints[i].weight,
+                                   .usable = !tried[i] && self->states[i].inactive == inactive};
+    return tcp_choice_pick(&self->choice, self->candidates, self->config.endpoint_count);
+}
+
+static void dial(struct pipe *self, unsigned endpoint, void (*done)(void *ctx, err e))
+{
+    const struct tcp_endpoint *to = &self->gateway->config.endpoints[endpoint];
+    self->endpoint = endpoint;
+    self->tried[endpoint] = true;
+    self->dial = tcp_dial_start(&self->gateway->dialer, &self->member.socket, to->host, to->port,
+                                done, self);
+}
+
+static void dial_next(struct pipe *self);
+
+static void on_dialled(void *ctx, err e)
+{
+    struct pipe *self = ctx;
+    self->dial = NULL;
+    note_dial(self->gateway, self->endpoint, e, false);
+    if (err_ok(e))
+        pipe_run(self);
+    else
+        dial_next(self);
+}
+
+static void dial_next(struct pipe *self)
+{
+    int endpoint = pick(self->gateway, self->tried, false);
+    if (endpoint < 0)
+        endpoint = pick(self->gateway, self->tried, true);
+    if (endpoint < 0)
+        pipe_free(self);
+    else
+        dial(self, (unsigned)endpoint, on_dialled);
+}
+
+static void on_probed(void *ctx, err e)
+{
+    struct pipe *self = ctx;
+    self->dial = NULL;
+    self->gateway->states[self->endpoint].probed = false;
+    note_dial(self->gateway, self->endpoint, e, true);
+    pipe_free(self);
+}
+
+static void on_retry_timer(void *ctx)
+{
+    struct tcp_gateway *self = ctx;
+    for (unsigned i = 0; i < self->config.endpoint_count; i++) {
+        if (!self->states[i].inactive || self->states[i].probed)
+            continue;
+        self->states[i].probed = true;
+        dial(pipe_new(self), i, on_probed);
+    }
+    io_loop_timer_after(self->dialer.loop, &self->retry_timer, self->config.retry_delay_ms);
+}
+
+/* ---- the gateway ------------------------------------------------------------------------ */
+
+static bool run(void *ctx)
+{
+    struct tcp_gateway *self = ctx;
+    struct io_socket *socket;
+    for (int i = 0; i < SOCKETS_PER_PASS && (socket = io_socket_take_ready(&self->ready)); i++) {
+        struct pipe *pipe = socket->owner;
+        if (!pipe->dial)
+            pipe_run(pipe);
+        else if (socket == &pipe->member.socket)
+            tcp_dial_ready(pipe->dial);
+    }
+    return !list_empty(&self->ready);
+}
+
+void tcp_gateway_accept(struct tcp_gateway *self, int fd)
+{
+    struct pipe *pipe = pipe_new(self);
+    if (!err_ok(io_socket_adopt(&pipe->client.socket, self->dialer.loop, fd, &self->ready))) {
+        pipe_free(pipe);
+        return;
+    }
+    io_socket_want(&pipe->client.socket, 0);
+    dial_next(pipe);
+}
+
+err tcp_gateway_new(struct io_loop *loop, const struct tcp_gateway_config *config,
+                    struct tcp_gateway **ret_gateway)
+{
+    struct io_workers *workers;
+    CHECK(config->endpoint_count > 0 && config->retry_delay_ms > 0);
+    TRY(io_workers_new(LOOKUP_THREADS, &workers));
+    struct tcp_gateway *self = calloc(1, sizeof(*self));
+    CHECK(self);
+    self->config = *config;
+    self->dialer = (struct tcp_dialer){.loop = loop, .workers = workers, .ready = &self->ready};
+    self->states = calloc(config->endpoint_count, sizeof(*self->states));
+    self->candidates = calloc(config->endpoint_count, sizeof(*self->candidates));
+    CHECK(self->states && self->candidates);
+    prng_init(&self->choice.prng, seed_new());
+    list_init(&self->pipes);
+    list_init(&self->ready);
+    self->stage = (struct io_stage){.run = run, .ctx = self};
+    list_init(&self->stage.node);
+    io_loop_stage_add(loop, &self->stage);
+    io_timer_init(&self->retry_timer, on_retry_timer, self);
+    io_loop_timer_after(loop, &self->retry_timer, config->retry_delay_ms);
+    *ret_gateway = self;
+    return OK;
+}
+
+void tcp_gateway_free(struct tcp_gateway *self)
+{
+    if (!self)
+        return;
+    LIST_FOREACH_SAFE (node, after, &self->pipes)
+        pipe_free(LIST_ENTRY(node, struct pipe, node));
+    io_loop_timer_stop(self->dialer.loop, &self->retry_timer);
+    io_loop_stage_remove(self->dialer.loop, &self->stage);
+    io_workers_free(self->dialer.workers);
+    io_loop_run_tasks(self->dialer.loop); /* cancelled dials */
+    free(self->states);
+    free(self->candidates);
+    free(self);
+}
