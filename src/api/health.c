@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "health.pb-c.h"
+#include "rpc/http_target.h"
+#include "wire/encode.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -81,24 +83,10 @@ static void register_metrics(void)
     metric_register(&health_failures);
 }
 
-/* The next name=value of a query. */
-static bool query_next(struct bytes *query, struct bytes *ret_name, struct bytes *ret_value)
-{
-    if (query->len == 0)
-        return false;
-    const uint8_t *end = memchr(query->data, '&', query->len);
-    struct bytes pair = end ? bytes_of(query->data, (size_t)(end - query->data)) : *query;
-    *query = bytes_skip(*query, end ? pair.len + 1 : pair.len);
-    const uint8_t *equals = pair.len ? memchr(pair.data, '=', pair.len) : NULL;
-    *ret_name = equals ? bytes_of(pair.data, (size_t)(equals - pair.data)) : pair;
-    *ret_value = equals ? bytes_skip(pair, ret_name->len + 1) : BYTES_NONE;
-    return true;
-}
-
 static bool excluded(const struct health *self, const char *name)
 {
     struct bytes query = self->query, key, value;
-    while (query_next(&query, &key, &value))
+    while (http_query_next(&query, &key, &value))
         if (bytes_equal(key, BYTES_LIT("exclude")) && bytes_equal(value, bytes_str(name)))
             return true;
     return false;
@@ -229,11 +217,9 @@ static void want_checks(struct health *self, struct bytes path)
 static void health_serve(struct request *request, struct bytes request_body)
 {
     struct health *self = ARENA_NEW(&request->arena, struct health);
-    struct bytes target = http_exchange_target(request->exchange);
-    if (target.len > request->path.len)
-        self->query = bytes_skip(target, request->path.len + 1);
+    self->query = http_target_query(http_exchange_target(request->exchange));
     struct bytes query = self->query, name, value;
-    while (query_next(&query, &name, &value)) {
+    while (http_query_next(&query, &name, &value)) {
         self->verbose |= bytes_equal(name, BYTES_LIT("verbose"));
         self->serializable |=
             bytes_equal(name, BYTES_LIT("serializable")) && bytes_equal(value, BYTES_LIT("true"));
@@ -263,6 +249,25 @@ static void health_check(struct request *request, const ProtobufCMessage *messag
     Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
     response.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
     request_answer_message(request, &response.base);
+}
+
+/* The status never changes, because a member serves also while it defragments. The stream stays
+ * open until the member stops. */
+static void health_watch(struct request *request, const ProtobufCMessage *message)
+{
+    const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;
+    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+    response.status = check->service[0]
+                          ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN
+                          : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    err e = request_rest(request);
+    if (e.code) {
+        request_fail(request, e);
+        return;
+    }
+    struct bytes encoded = wire_encode_arena(&response.base, &request->arena);
+    request_send(request, &encoded, 1);
+    request_forget_message(request);
 }
 
 static void health_list(struct request *request, const ProtobufCMessage *message)
@@ -336,6 +341,7 @@ static const struct method methods[] = {
     {.name = "Watch",
      METHOD_TYPES(grpc__health__v1__health_check_request, grpc__health__v1__health_check_response,
                   AUTH_RULE_OPEN),
+     .run = health_watch,
      .server_streams = true},
     {0},
 };

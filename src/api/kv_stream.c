@@ -167,19 +167,20 @@ static void stream_after_barrier(struct request *request, const struct replica_r
         stream_begin(request);
 }
 
-/* By key upwards is the order of the store. Without an order a target means ascending, as in a
- * unary range; etcd 3.7 lets it pass here, sorts chunk by chunk and sends some keys twice. */
-static bool is_sorted(const Etcdserverpb__RangeRequest *range)
+/* etcd refuses every explicit order except ascending keys. A target without an order passes and
+ * means ascending, as in a unary range. */
+static bool has_custom_order(const Etcdserverpb__RangeRequest *range)
 {
-    return range->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY ||
-           range->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    if (range->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND)
+        return range->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
+    return range->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
 }
 
 void kv_range_stream(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *range = (const void *)message;
     err e = kv_check_range(range);
-    if (err_ok(e) && is_sorted(range))
+    if (err_ok(e) && has_custom_order(range))
         e = ERR_STREAM_SORT;
     if (err_ok(e) && (range->min_mod_revision || range->max_mod_revision ||
                       range->min_create_revision || range->max_create_revision))

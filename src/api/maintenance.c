@@ -22,13 +22,24 @@ const char *alarm_text(enum alarm_type type, char out[ALARM_TEXT_BYTES])
     return out;
 }
 
+/* An AlarmMember in protobuf's text form, which leaves out fields that are zero. */
+static char *alarm_as_error(const struct alarm *alarm, struct arena *arena)
+{
+    char name[ALARM_TEXT_BYTES];
+    const char *member = "", *type = "";
+    if (alarm->member_id)
+        member = arena_printf(arena, "memberID:%llu", (unsigned long long)alarm->member_id);
+    if (alarm->type != ALARM_NONE)
+        type = arena_printf(arena, "alarm:%s", alarm_text(alarm->type, name));
+    return arena_printf(arena, "%s%s%s", member, *member && *type ? " " : "", type);
+}
+
 static void maintenance_status(struct request *request, const ProtobufCMessage *message)
 {
     struct arena *arena = &request->arena;
     const struct replica_view *view = front_view(request->front);
     struct cluster_version target = view->members->downgrade_to;
     char storage[CLUSTER_VERSION_TEXT_MAX], target_text[CLUSTER_VERSION_TEXT_MAX];
-    char name[ALARM_TEXT_BYTES];
     Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
     Etcdserverpb__DowngradeInfo downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
     Etcdserverpb__ResponseHeader header;
@@ -53,9 +64,7 @@ static void maintenance_status(struct request *request, const ProtobufCMessage *
     if (view->leader_id == 0)
         response.errors[response.n_errors++] = (char *)err_text(ERR_NO_LEADER);
     for (size_t i = 0; i < view->alarms->count; i++)
-        response.errors[response.n_errors++] = arena_printf(
-            arena, "memberID:%llu alarm:%s ", (unsigned long long)view->alarms->items[i].member_id,
-            alarm_text(view->alarms->items[i].type, name));
+        response.errors[response.n_errors++] = alarm_as_error(&view->alarms->items[i], arena);
     request_answer_message(request, &response.base);
 }
 

@@ -12,6 +12,7 @@
 
 #include "api/kv.h"
 #include "api/services.h"
+#include "api/tracing.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "wire/encode.h"
@@ -49,6 +50,8 @@ static void send_head(struct watch_client *self, const struct watch_head *head,
 
 static void send_control(struct watch_client *self, const struct watch_head *head)
 {
+    if (head->canceled)
+        span_end(map_remove(&self->spans, (uint64_t)head->watch_id));
     send_head(self, head, WATCH_TIMING_CONTROL);
 }
 
@@ -279,6 +282,9 @@ static void client_release(struct request *request)
     list_remove(&self->owner.busy_node);
     watch_parts_free(self->parts, request->front);
     free(self->held);
+    MAP_FOREACH (slot, &self->spans)
+        span_end(slot->value);
+    map_done(&self->spans);
     watch_owner_done(&self->owner, watch_front_of(request->front));
     free(self);
 }
@@ -348,6 +354,14 @@ static unsigned flags_of(const Etcdserverpb__WatchCreateRequest *create)
     return flags;
 }
 
+static void trace_watch(struct watch_client *self, const Etcdserverpb__WatchCreateRequest *create,
+                        int64_t id)
+{
+    struct span *span = tracing_begin_watch(self->request->trace.call, create);
+    if (span)
+        span_end(map_put(&self->spans, (uint64_t)id, span));
+}
+
 static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCreateRequest *create,
                          err refused)
 {
@@ -369,6 +383,8 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
     } else if (create->progress_notify) {
         notify_arm(self);
     }
+    if (self->request->trace.call)
+        trace_watch(self, create, head.watch_id);
     send_control(self, &head);
 }
 

@@ -7,6 +7,7 @@
  *     watch_local.c    requests of the front that wait for something to happen */
 #pragma once
 
+#include "base/map.h"
 #include "base/metrics.h"
 #include "base/prng.h"
 #include "front/call_metrics.h"
@@ -68,6 +69,7 @@ struct watch_client {
     struct watch_head *held;   /* what is to be said behind them */
     unsigned held_count, held_cap;
     struct request *request;
+    struct map spans;      /* of the watches of a traced stream, by id */
     struct io_timer timer; /* of progress; armed where a watcher wants it */
     uint64_t notify_ms;
     uint32_t notify_place;

@@ -1,7 +1,7 @@
 /* The release of etcd that Coracle is compatible with and introduces itself as. */
 #pragma once
 
-#include "etcd_patch.h" /* ETCD_VERSION_PATCH, from the build option etcd_patch */
+#include <etcd_patch.h> /* ETCD_VERSION_PATCH, from the build option etcd_patch */
 
 #define ETCD_VERSION_MAJOR 3
 #define ETCD_VERSION_MINOR 7

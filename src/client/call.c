@@ -80,12 +80,19 @@ static void on_message(void *ctx, struct rpc_client_call *rpc, struct bytes mess
         self->request.piece(self->request.ctx, decoded);
 }
 
-static bool may_repeat(const struct client_call *self, enum grpc_status status, bool token_refused)
+/* A learner refuses a call before it does anything, so even a write may go to another endpoint. */
+static bool met_a_learner(const struct client_call *self, struct bytes text)
+{
+    return self->request.endpoint == CLIENT_ANY_ENDPOINT && self->client->conn_count > 1 &&
+           bytes_equal(text, bytes_str(err_text(ERR_NOT_SUPPORTED_FOR_LEARNER)));
+}
+
+static bool may_repeat(const struct client_call *self, enum grpc_status status, bool had_no_effect)
 {
     if (self->answered || self->request.opened || self->client->closing ||
         self->attempts >= ATTEMPTS_MAX)
         return false;
-    if (token_refused || rpc_client_call_unprocessed(self->rpc))
+    if (had_no_effect || rpc_client_call_unprocessed(self->rpc))
         return true;
     return status == GRPC_UNAVAILABLE && self->read;
 }
@@ -98,11 +105,13 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
     uint64_t now_ms = io_loop_now_ms(client->hub.loop);
     bool token_refused =
         status != GRPC_OK && login_note_refusal(&client->login, self->token_number, text);
+    bool at_learner = met_a_learner(self, text);
+    client->eager |= at_learner; /* or the learner would stay the only endpoint with a connection */
     if (client->closing || self->cancelled) {
         call_end(self, GRPC_CANCELLED, true, BYTES_LIT("context canceled"));
     } else if (status == GRPC_DEADLINE_EXCEEDED && now_ms >= self->deadline_ms) {
         end_by_deadline(self);
-    } else if (status != GRPC_OK && may_repeat(self, status, token_refused)) {
+    } else if (status != GRPC_OK && may_repeat(self, status, token_refused || at_learner)) {
         self->not_before_ms =
             now_ms + RETRY_MS - RETRY_JITTER_MS / 2 + prng_below(&client->prng, RETRY_JITTER_MS);
         move_to(self, &client->waiting);

@@ -13,6 +13,7 @@
  * What is tried again, within the call's deadline and at most 100 times, 25 ms apart
  * - Everything, while there is no connection: such a call waits for one.
  * - Everything that its server has surely not looked at (refused streams, GOAWAY).
+ * - Calls that a learner refuses, if there are other endpoints.
  * - Reads that end Unavailable. Never writes: they might happen twice.
  * - Everything that was refused because its token had ended, after a new login.
  *

@@ -110,16 +110,32 @@ static bool utf8_plain(struct bytes text)
     return true;
 }
 
+static bool requires_leader(const struct request *self)
+{
+    struct bytes wish = BYTES_NONE;
+    if (self->call)
+        wish = rpc_call_metadata(self->call, RPC_METADATA_HASLEADER);
+    else if (self->exchange)
+        wish = http_exchange_header(self->exchange, "grpc-metadata-hasleader");
+    return bytes_equal(wish, BYTES_LIT("true"));
+}
+
+void request_note_leader_wish(struct request *self)
+{
+    if (!requires_leader(self))
+        return;
+    self->wants_leader = true;
+    self->front->leader_wishes++;
+    services_leader_wanted(self->front);
+}
+
 err request_admissible(struct request *self, const struct replica_view *view)
 {
     if (view->is_learner && !(self->method && self->method->on_learner))
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
-    if (!self->call)
-        return OK;
-    if (!utf8_plain(rpc_call_metadata(self->call, RPC_METADATA_CLIENT_API_VERSION)))
+    if (self->call && !utf8_plain(rpc_call_metadata(self->call, RPC_METADATA_CLIENT_API_VERSION)))
         return ERR_INVALID_CLIENT_API_VERSION;
-    if (bytes_equal(rpc_call_metadata(self->call, RPC_METADATA_HASLEADER), BYTES_LIT("true")) &&
-        view->leader_id == 0)
+    if (view->leader_id == 0 && requires_leader(self))
         return ERR_NO_LEADER;
     return OK;
 }

@@ -17,16 +17,6 @@ static const struct method *conn_method(struct front_conn *self, const struct rp
     return self->last_method;
 }
 
-static void note_leader_wish(struct request *request)
-{
-    struct bytes wish = rpc_call_metadata(request->call, RPC_METADATA_HASLEADER);
-    if (!bytes_equal(wish, BYTES_LIT("true")))
-        return;
-    request->wants_leader = true;
-    request->front->leader_wishes++;
-    services_leader_wanted(request->front);
-}
-
 static bool call_room(void *ctx)
 {
     const struct front_conn *conn = ctx;
@@ -53,10 +43,12 @@ static void call_begin(void *ctx, struct rpc_call *call)
                           BYTES_LIT("not supported by this server yet"));
         return;
     }
+    if (conn->front->config.tracer)
+        call_trace_begin(request);
     if (!method->client_streams)
         rpc_call_set_unary(call);
     if (method->server_streams)
-        note_leader_wish(request);
+        request_note_leader_wish(request);
 }
 
 /* What the Go library says of such a message. */
@@ -90,6 +82,8 @@ static void serve_message(struct request *request, struct bytes raw)
         return;
     }
     request->message = message;
+    if (request->trace.call)
+        call_trace_message(request, message);
     if (!request->data) /* of a stream the first message alone is asked */
         e = request_admissible(request, front_view(front));
     if (e.code)

@@ -19,6 +19,7 @@
 #include "io/address.h"
 #include "io/worker.h"
 #include "mvcc/revlog.h"
+#include "observe/span.h"
 
 enum {
     FRONT_STAGE_REPLIES = 40,
@@ -73,6 +74,10 @@ struct front_config {
     uint64_t watch_progress_ms; /* between two timed progress reports */
     uint64_t seed;              /* of hashes over what clients choose; secret */
     struct identity_config identity;
+    struct tracer *tracer; /* NULL: no call is traced */
+    /* Begins the span of what a traced call's message asks for; returns NULL if there is none. */
+    struct span *(*trace_operation)(const struct span *call, const char *method,
+                                    const ProtobufCMessage *message);
     bool gateway;
     const char *const *cors;           /* NULL-terminated; "*" allows all */
     const char *const *host_whitelist; /* the same */

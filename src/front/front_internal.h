@@ -20,7 +20,18 @@ void services_open(struct front *front);
 void services_close(struct front *front);
 void services_leader_wanted(struct front *front);
 
+/* ── call_trace.c ── */
+/* If the front has a tracer: decides whether the call is traced. */
+void call_trace_begin(struct request *request);
+/* Only for requests with trace.call. */
+void call_trace_message(struct request *request, const ProtobufCMessage *message);
+void call_trace_proposal(struct request *request);
+void call_trace_reply(struct request *request);
+void call_trace_end(struct request *request, unsigned code);
+
 /* ── admission.c ── */
+/* A stream begins: if its client requires a leader, the stream ends when there is none for long. */
+void request_note_leader_wish(struct request *self);
 /* What a request costs beside its message. */
 #define REQUEST_BYTES 1024
 /* True if the member is ready and there is credit for another request. */
@@ -45,6 +56,9 @@ struct request *request_of_token(struct front *front, uint64_t token);
 void requests_done(struct front *front);
 
 /* ── response.c ── */
+/* An exchange's deadline has passed: tells the client, then gives the request up as request_lost.
+ */
+void request_time_out(struct request *self);
 /* Like request_answer, but the bytes are made when the socket takes them. For gRPC calls only. */
 void request_answer_source(struct request *self, const struct rpc_data_source *source);
 /* Appends an encoded response as the gateway's JSON. Fails: ERR_LIMIT of out. */

@@ -1,37 +1,12 @@
 #include "front/gateway.h"
 
+#include "base/check.h"
 #include "front/front_internal.h"
 #include "front/pages.h"
 #include "wire/encode.h"
 #include "wire/json.h"
 
-size_t gateway_cors(struct request *request, struct http_header ret_headers[GATEWAY_CORS_HEADERS])
-{
-    struct bytes origin = http_exchange_header(request->exchange, "origin");
-    const char *const *allowed = request->front->config.cors;
-    for (; *allowed; allowed++) {
-        bool all = strcmp(*allowed, "*") == 0;
-        if (!all && !bytes_equal(bytes_str(*allowed), origin))
-            continue;
-        ret_headers[0] = (struct http_header){BYTES_LIT("Access-Control-Allow-Methods"),
-                                              BYTES_LIT("POST, GET, OPTIONS, PUT, DELETE")};
-        ret_headers[1] = (struct http_header){BYTES_LIT("Access-Control-Allow-Origin"),
-                                              all ? BYTES_LIT("*") : origin};
-        ret_headers[2] = (struct http_header){BYTES_LIT("Access-Control-Allow-Headers"),
-                                              BYTES_LIT("accept, content-type, authorization")};
-        return GATEWAY_CORS_HEADERS;
-    }
-    return 0;
-}
-
-void gateway_preflight(struct request *request)
-{
-    struct http_header headers[GATEWAY_CORS_HEADERS];
-    size_t count = gateway_cors(request, headers);
-    http_response_begin(request->exchange, 200, headers, count, 0);
-    http_response_end(request->exchange);
-    request->state = REQUEST_ANSWERED;
-}
+#include <stdlib.h>
 
 /* The older prefix names the same. */
 static struct bytes canonical_path(struct request *request)
@@ -44,8 +19,48 @@ static struct bytes canonical_path(struct request *request)
                                   (const char *)rest.data));
 }
 
-static const struct bytes bad_body = {(const uint8_t *)"the body is not the JSON of this request",
-                                      40};
+/* NULL if the text is bad; the request has failed then. */
+static ProtobufCMessage *take_message(struct request *request, struct bytes *body)
+{
+    ProtobufCMessage *message;
+    const char *reason;
+    if (wire_json_take(request->method->input, body, &request->arena, &message, &reason).code) {
+        request_fail_text(request, GRPC_INVALID_ARGUMENT, bytes_str(reason));
+        return NULL;
+    }
+    if (request->trace.call)
+        call_trace_message(request, message);
+    return message;
+}
+
+static void deadline_passed(void *ctx)
+{
+    struct request *request = ctx;
+    struct front *front = request->front;
+    front_guard_enter(front);
+    request_time_out(request);
+    front_guard_leave(front);
+}
+
+/* False if the header Grpc-Timeout is bad; the request has failed then. */
+static bool set_deadline(struct request *request)
+{
+    struct bytes text = http_exchange_header(request->exchange, "grpc-timeout");
+    uint64_t timeout_ms;
+    if (text.len == 0)
+        return true;
+    if (grpc_timeout_parse(text, &timeout_ms).code) {
+        const char *why = arena_printf(&request->arena, "invalid grpc-timeout: %s",
+                                       arena_copy_str(&request->arena, text));
+        request_fail_text(request, GRPC_INVALID_ARGUMENT, bytes_str(why));
+        return false;
+    }
+    request->deadline = malloc(sizeof(*request->deadline));
+    CHECK(request->deadline);
+    io_timer_init(request->deadline, deadline_passed, request);
+    io_loop_timer_after(request->front->config.loop, request->deadline, timeout_ms);
+    return true;
+}
 
 static bool is_blank(struct bytes text)
 {
@@ -65,15 +80,11 @@ static void run_messages(struct request *request, struct bytes body, bool kept)
 {
     const struct method *method = request->method;
     while (request->state == REQUEST_OPEN && !is_blank(body)) {
-        ProtobufCMessage *message;
-        size_t consumed;
-        if (!err_ok(
-                wire_json_parse(method->input, body, &request->arena, NULL, &message, &consumed))) {
-            request_fail_text(request, GRPC_INVALID_ARGUMENT, bad_body);
+        struct bytes input = body;
+        const ProtobufCMessage *message = take_message(request, &body);
+        if (!message)
             return;
-        }
-        dispatch_message(request, message, body, serve_stream);
-        body = bytes_skip(body, consumed);
+        dispatch_message(request, message, input, serve_stream);
     }
     if (request->state == REQUEST_AT_CORE)
         request->raw = kept ? body : arena_copy(&request->arena, body);
@@ -99,16 +110,13 @@ static void serve_stream(struct request *request, struct bytes body)
 
 static void serve_unary(struct request *request, struct bytes body)
 {
-    const struct method *method = request->method;
     /* The parsed message lives in the arena; its bytes, which writes propose, are made anew. */
-    ProtobufCMessage *message;
-    if (body.len == 0)
+    if (is_blank(body))
         body = BYTES_LIT("{}");
-    err e = wire_json_parse(method->input, body, &request->arena, NULL, &message, NULL);
-    if (e.code) {
-        request_fail_text(request, GRPC_INVALID_ARGUMENT, bad_body);
+    struct bytes ignored = body; /* what follows the object, as in etcd */
+    const ProtobufCMessage *message = take_message(request, &ignored);
+    if (!message)
         return;
-    }
     request->message = message;
     request->raw = wire_encode_arena(message, &request->arena);
     request->canonical = true;
@@ -117,7 +125,7 @@ static void serve_unary(struct request *request, struct bytes body)
                           BYTES_LIT("grpc: received message larger than max"));
         return;
     }
-    e = request_admissible(request, front_view(request->front));
+    err e = request_admissible(request, front_view(request->front));
     if (e.code)
         request_fail(request, e);
     else
@@ -160,6 +168,12 @@ void gateway_serve(struct request *request, struct bytes body)
     request->method = method;
     call_metrics_started(method);
     call_metrics_client(method, BYTES_NONE);
+    if (request->front->config.tracer)
+        call_trace_begin(request);
+    if (!set_deadline(request))
+        return;
+    if (method->server_streams)
+        request_note_leader_wish(request);
     if (method->client_streams)
         serve_stream(request, body);
     else

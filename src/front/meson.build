@@ -1,5 +1,5 @@
 front_inc = declare_dependency(compile_args: '-I' + inc_root / 'front')
-front_deps = [rpc_dep, io_dep, tls_dep, replica_dep, credentials_dep]
+front_deps = [rpc_dep, io_dep, observe_dep, tls_dep, replica_dep, credentials_dep]
 front_src = files(
   'access.c',
   'admission.c',
@@ -7,6 +7,7 @@ front_src = files(
   'answer_json.c',
   'answer_walk.c',
   'call_metrics.c',
+  'call_trace.c',
   'calls.c',
   'client_conn.c',
   'client_conns.c',
@@ -18,6 +19,7 @@ front_src = files(
   'identity.c',
   'large_messages.c',
   'pages.c',
+  'profile_page.c',
   'request.c',
   'response.c',
   'service.c',

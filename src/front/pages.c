@@ -3,6 +3,7 @@
 
 #include "front/front_internal.h"
 #include "front/gateway.h"
+#include "rpc/http_target.h"
 
 void pages_answer(struct request *request, unsigned status, const char *type, struct bytes body)
 {
@@ -85,11 +86,37 @@ static enum auth_rule rule_of(const struct request *request, const struct page *
     return page->for_v2 && request->front->config.identity.serves_v2 ? AUTH_RULE_OPEN : page->rule;
 }
 
+static void allow_origin(struct request *request)
+{
+    const char *const *allowed = request->front->config.cors;
+    struct bytes origin = http_exchange_header(request->exchange, "origin");
+    if (list_has(allowed, BYTES_LIT("*")))
+        http_exchange_allow_origin(request->exchange, BYTES_LIT("*"));
+    else if (list_has(allowed, origin))
+        http_exchange_allow_origin(request->exchange, origin);
+}
+
+/* Scripts that join an endpoint and a path often ask for //v3/kv/range. A browser reads a backslash
+ * as a slash, so a path with one could send it to another host and is left alone. */
+static bool redirect_to_clean_path(struct request *request)
+{
+    struct arena *arena = &request->arena;
+    struct bytes clean = http_path_clean(request->path, arena);
+    if (bytes_equal(clean, request->path) || memchr(clean.data, '\\', clean.len))
+        return false;
+    struct bytes rest = bytes_skip(http_exchange_target(request->exchange), request->path.len);
+    const char *target =
+        arena_printf(arena, "%s%s", arena_copy_str(arena, clean), arena_copy_str(arena, rest));
+    const struct http_header location = {BYTES_LIT("Location"), bytes_str(target)};
+    http_response_begin(request->exchange, 307, &location, 1, 0);
+    http_response_end(request->exchange);
+    request->state = REQUEST_ANSWERED;
+    return true;
+}
+
 void pages_serve(struct request *request, struct bytes body)
 {
-    struct bytes target = http_exchange_target(request->exchange);
-    const uint8_t *query = target.len ? memchr(target.data, '?', target.len) : NULL;
-    request->path = query ? bytes_of(target.data, (size_t)(query - target.data)) : target;
+    request->path = http_target_path(http_exchange_target(request->exchange));
     struct bytes method = http_exchange_method(request->exchange);
     if (request->conn->kind == FRONT_GRPC) {
         pages_answer(request, 415, PAGE_TEXT_PLAIN,
@@ -98,12 +125,16 @@ void pages_serve(struct request *request, struct bytes body)
     }
     if (refuse_host(request))
         return;
+    if (request->conn->kind != FRONT_METRICS)
+        allow_origin(request);
     if (bytes_equal(method, BYTES_LIT("OPTIONS"))) {
-        gateway_preflight(request);
+        pages_answer(request, 200, NULL, BYTES_NONE);
         return;
     }
     bool metrics_only = request->conn->kind == FRONT_METRICS;
     const struct page *page = page_find(request->path);
+    if (!page && redirect_to_clean_path(request))
+        return;
     if (page && metrics_only && !page->on_metrics)
         page = NULL;
     err refused =

@@ -95,6 +95,10 @@ void request_free(struct request *self)
     request_set_credit(self, CREDIT_NONE);
     if (self->method && self->method->has_password)
         wipe(self);
+    if (self->deadline) {
+        io_loop_timer_stop(front->config.loop, self->deadline);
+        free(self->deadline);
+    }
     free(self->kept);
     free(self->access.long_name);
     buf_done(&self->held);
@@ -116,8 +120,23 @@ void request_free(struct request *self)
     }
 }
 
+/* A call that ends without an answer is counted too, or dashboards would show it as open for ever.
+ */
+static void count_unanswered(struct request *self)
+{
+    uint64_t now_ms = io_loop_now_ms(self->front->config.loop);
+    bool is_late = self->call ? rpc_call_deadline_ms(self->call) <= now_ms
+                              : self->deadline && !self->deadline->deadline.armed;
+    unsigned code = is_late ? GRPC_DEADLINE_EXCEEDED : GRPC_CANCELLED;
+    call_metrics_handled(self->method, code, clock_mono_ns() - self->begin_ns);
+    if (self->trace.call)
+        call_trace_end(self, code);
+}
+
 void request_lost(struct request *self)
 {
+    if (self->method && self->state != REQUEST_ANSWERED && (self->call || self->exchange))
+        count_unanswered(self);
     large_messages_release(&self->large);
     self->call = NULL;
     self->exchange = NULL;

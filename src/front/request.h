@@ -7,6 +7,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "front/access.h"
 #include "front/large_messages.h"
+#include "observe/span.h"
 #include "replica/effects.h"
 #include "replica/view.h"
 #include "wire/splice.h"
@@ -57,7 +58,7 @@ struct request {
     bool wants_leader;   /* a stream that ends if there is no leader for long */
     bool streaming;      /* an exchange whose response has begun */
     bool until_swept;    /* a physical compaction: answered when it has finished */
-    bool hides_codes;    /* errors keep their texts but have the code Unknown */
+    bool hides_codes;    /* errors other than a passed deadline have the code Unknown */
     bool asked;          /* it has been at the core at least once */
     bool only_reads;     /* a transaction that writes nothing */
     bool canonical;      /* raw is exactly as our encoder would write it */
@@ -73,6 +74,11 @@ struct request {
     struct request_access access;
     struct buf held;              /* input that is judged again after a barrier (dispatch.c) */
     request_input_fn *serve_held; /* set until then */
+    struct io_timer *deadline;    /* of an exchange with Grpc-Timeout; else NULL */
+    struct {
+        struct span *call, *operation; /* NULL: not traced */
+        bool has_proposed;
+    } trace;
     request_reply_fn *on_reply;
     bool (*job)(struct request *request); /* see front_add_job */
     bool job_is_new;                      /* added since its last slice began */

@@ -35,6 +35,8 @@ static void count_end(struct request *self, unsigned code)
         if (self->range_ns)
             call_metrics_range(code == GRPC_OK, now_ns - self->range_ns);
         tell_slow(self, code, took_ns);
+        if (self->trace.call)
+            call_trace_end(self, code);
     }
     self->state = REQUEST_ANSWERED;
     request_set_credit(self, CREDIT_UNREAD);
@@ -71,6 +73,18 @@ static void exchange_fail(struct request *self, unsigned code, struct bytes text
     buf_done(&body);
 }
 
+void request_time_out(struct request *self)
+{
+    if (!self->exchange || self->state == REQUEST_ANSWERED)
+        return;
+    if (http_response_has_begun(self->exchange) && !self->streaming)
+        http_exchange_abort(self->exchange);
+    else
+        exchange_fail(self, GRPC_DEADLINE_EXCEEDED, BYTES_LIT("context deadline exceeded"));
+    http_exchange_set_data(self->exchange, NULL);
+    request_lost(self);
+}
+
 void request_fail_text(struct request *self, enum grpc_status status, struct bytes text)
 {
     count_end(self, status);
@@ -87,7 +101,9 @@ void request_fail(struct request *self, err e)
             self->fail(self, e);
         return;
     }
-    enum grpc_status status = self->hides_codes ? GRPC_UNKNOWN : (enum grpc_status)err_grpc_code(e);
+    enum grpc_status status = (enum grpc_status)err_grpc_code(e);
+    if (self->hides_codes && status != GRPC_DEADLINE_EXCEEDED)
+        status = GRPC_UNKNOWN;
     request_fail_text(self, status, bytes_str(err_text(e)));
 }
 

@@ -115,6 +115,8 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
                                               .data = bytes_of(NULL, len),
                                               .until_swept = request->until_swept};
     uint8_t *at = propose(self, &proposal);
+    if (request->trace.call)
+        call_trace_proposal(request);
     wait_for_core(request, on_reply);
     return at;
 }
@@ -162,6 +164,8 @@ static void take_replies(struct front *self, struct replica_replies *replies)
         if (!request || request->state != REQUEST_AT_CORE)
             continue;
         request->state = REQUEST_OPEN;
+        if (request->trace.call)
+            call_trace_reply(request);
         if (!request->call && !request->exchange)
             request_free(request); /* its client had left */
         else

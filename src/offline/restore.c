@@ -1,6 +1,7 @@
 #include "offline/restore.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "base/seed.h"
 #include "offline/export.h"
 #include "offline/files.h"
@@ -372,6 +373,7 @@ static err restore(struct restoring *self)
     if (!options->member)
         TRY(check_snapshot(self));
     TRY(set_owner(self));
+    LOGI("restoring snapshot", LOG_STR("path", options->snapshot), LOG_STR("data-dir", self->data));
     err e = make_all(self);
     if (e.code)
         discard(self);
@@ -382,11 +384,28 @@ static err restore(struct restoring *self)
     return export_run(&etcd, self->arena, self->ret_reason);
 }
 
+/* Scripts start the member as soon as they read one of these lines, so all of them come last. */
+static void log_restored(const struct restoring *self)
+{
+    const struct membership *members = self->founding.members;
+    for (size_t i = 0; i < members->count; i++)
+        LOGI("added member", LOG_HEX("cluster-id", self->founding.cluster_id),
+             LOG_HEX("added-peer-id", members->members[i].id));
+    if (self->options->bump_revision) {
+        LOGI("bumping latest revision", LOG_UINT("bump-amount", self->options->bump_revision));
+        LOGI("marking revision compacted");
+    }
+    LOGI("restored snapshot", LOG_STR("path", self->options->snapshot),
+         LOG_STR("data-dir", self->data));
+}
+
 err restore_run(const struct restore_options *options, struct arena *arena, const char **ret_reason)
 {
     struct restoring self = {.options = options, .arena = arena, .ret_reason = ret_reason};
     *ret_reason = NULL;
     err e = restore(&self);
+    if (err_ok(e))
+        log_restored(&self);
     if (e.code && !*ret_reason)
         *ret_reason = err_text(e);
     snapshot_file_close(&self.file);

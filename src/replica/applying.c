@@ -298,6 +298,7 @@ void applying_sweep(struct replica *self)
     if (budget < self->settings.sweep_rows_max || mvcc_store_seq(store) != seq)
         self->published.stale = true;
     if (mvcc_store_is_swept(store)) {
+        self->published.stale |= !replica_view_get(self)->is_swept;
         proposals_sweep_done(self);
         note_compaction(self);
     }

@@ -2,12 +2,21 @@
  * All have the same time to live, so the list by age is the order of arrival. */
 #include "base/bug.h"
 #include "replica/replica_internal.h"
+#include "state/request.h"
 
 #include <stdlib.h>
 
 /* What is kept of others' proposals during a handover; more is lost, as in etcd all are. */
 #define HELD_MESSAGES_MAX 4096
 #define HELD_BYTES_MAX    ((size_t)16 << 20)
+
+static bool backlog_refuses(const struct replica *self, struct bytes data)
+{
+    uint64_t backlog = raft_commit(self->raft) - self->applied_index;
+    uint64_t max = self->settings.backlog_max;
+    bool has_priority = self->settings.revoke_has_priority && request_is_lease_revoke(data);
+    return backlog > (has_priority ? 2 * max : max);
+}
 
 static void pending_free(struct replica *self, struct pending *p)
 {
@@ -20,12 +29,13 @@ static void pending_free(struct replica *self, struct pending *p)
 
 /* unsent: which of the two lists. NULL: refused, and answered. */
 static struct pending *pending_new(struct replica *self, uint64_t token, uint64_t request_id,
-                                   enum replica_reply_kind kind, struct list *unsent)
+                                   enum replica_reply_kind kind, struct list *unsent,
+                                   struct bytes data)
 {
     err refused = OK;
     if (self->stopping || cluster_stands_back(self))
         refused = ERR_STOPPED;
-    else if (raft_commit(self->raft) - self->applied_index > self->settings.backlog_max)
+    else if (backlog_refuses(self, data))
         refused = ERR_REQUEST_TOO_MANY_REQUESTS;
     else if (map_get(&self->proposals.pending, request_id))
         refused = ERR_EXISTS;
@@ -51,8 +61,8 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
     self->now_ms = now_ms;
     for (size_t i = 0; i < count; i++) {
         const struct replica_proposal *from = &proposals[i];
-        struct pending *p =
-            pending_new(self, from->token, from->request_id, REPLY_RESULT, &self->proposals.unsent);
+        struct pending *p = pending_new(self, from->token, from->request_id, REPLY_RESULT,
+                                        &self->proposals.unsent, from->data);
         if (!p)
             continue;
         p->kind = PENDING_ENTRY;
@@ -87,7 +97,7 @@ void proposals_change_members(struct replica *self, uint64_t token,
         [MEMBER_PROMOTE] = RAFT_ADD_NODE,
     };
     struct pending *p = pending_new(self, token, request_ids_take(self->ids, 1), REPLY_MEMBER,
-                                    &self->proposals.unsent_changes);
+                                    &self->proposals.unsent_changes, BYTES_NONE);
     if (!p)
         return;
     bool learner = change->kind == MEMBER_ADD && change->member.learner;

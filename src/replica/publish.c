@@ -1,5 +1,6 @@
 /* What leaves the core besides messages and batches: views, replies, flushes. */
 #include "base/bug.h"
+#include "mvcc/segment.h"
 #include "replica/replica_internal.h"
 
 #include <stdlib.h>
@@ -41,7 +42,8 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .versions = self->cluster.versions,
         .storage_version = storage_version(members->version),
         .size_bytes = self->flush.size_bytes,
-        .size_in_use_bytes = self->flush.size_in_use_bytes,
+        .size_in_use_bytes =
+            self->flush.size_in_use_bytes ? self->flush.size_in_use_bytes : SEGMENT_HEADER_BYTES,
         .unwritten_bytes = (int64_t)tail_unwritten_bytes(self->tail),
         .leader_since_ms = self->leader_since_ms,
         .leaderless_since_ms = self->leaderless_since_ms,
@@ -57,6 +59,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .leases_expired = self->leases.expired,
         .compacted_count = mvcc_store_swept_count(state_store(self->state)),
         .compaction_done_ms = self->sweep.compaction_done_ms,
+        .is_swept = mvcc_store_is_swept(state_store(self->state)),
         .is_learner = own && own->learner,
         .is_member = old ? old->is_member
                          : membership_find(state_members(self->state), self->member_id) != NULL,

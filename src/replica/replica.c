@@ -63,6 +63,7 @@ static void take_config(struct replica *self, const struct replica_config *confi
     self->settings.election_ticks = config->election_ticks;
     self->settings.apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
     self->settings.sweep_rows_max = SWEEP_ROWS;
+    self->settings.revoke_has_priority = config->revoke_has_priority;
     self->settings.backlog_max = config->backlog_max ? config->backlog_max : 5000;
     self->settings.front_count = config->front_count;
     self->settings.flush_bytes = config->flush_bytes ? config->flush_bytes : (size_t)1 << 20;

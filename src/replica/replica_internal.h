@@ -38,6 +38,7 @@ struct replica_settings {
     unsigned apply_ops_max;
     unsigned sweep_rows_max; /* in one slice of what a compaction leaves */
     unsigned backlog_max;
+    bool revoke_has_priority;
     unsigned front_count;
     size_t flush_bytes;
     unsigned flush_ms;

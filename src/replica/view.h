@@ -36,8 +36,8 @@ struct replica_view {
     struct cluster_version version; /* of the cluster */
     struct cluster_version storage_version;
     struct replica_versions versions;
-    int64_t size_bytes; /* dbSize, never 0 */
-    int64_t size_in_use_bytes;
+    int64_t size_bytes;           /* dbSize, never 0 */
+    int64_t size_in_use_bytes;    /* never 0 either: JSON would leave the field out */
     int64_t unwritten_bytes;      /* changes that neither of them counts yet */
     uint64_t leader_since_ms;     /* when this leader was first seen; 0 while there is none */
     uint64_t leaderless_since_ms; /* 0 while there is a leader */
@@ -53,6 +53,7 @@ struct replica_view {
     uint64_t leases_expired;
     uint64_t compacted_count;    /* changes that compactions have let go */
     uint64_t compaction_done_ms; /* when the last one had done so; 0: none since the start */
+    bool is_swept;               /* no compaction has work left */
     bool is_learner;
     bool is_member;    /* it is in the applied membership: until then it catches up */
     bool is_removed;   /* this member has applied its own removal */

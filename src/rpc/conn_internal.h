@@ -59,6 +59,7 @@ enum head_field {
     HEAD_HASLEADER,
     HEAD_CLIENT_API_VERSION,
     HEAD_USER_AGENT,
+    HEAD_TRACEPARENT,
     HEAD_METHOD,
     HEAD_PATH,
     HEAD_AUTHORITY,
@@ -115,6 +116,7 @@ struct http_exchange {
     enum h2_kind kind;
     struct rpc_conn *conn;
     struct bytes method, target, host;
+    struct bytes allowed_origin; /* data NULL: none */
     struct http_header *headers; /* pool memory, the names and values too */
     size_t header_count;
     uint8_t *header_bytes;

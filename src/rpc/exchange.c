@@ -350,6 +350,34 @@ static void h2_response_begin(struct http_exchange *self, unsigned status,
     pool_release(pool, fields);
 }
 
+bool http_response_has_begun(const struct http_exchange *self)
+{
+    return self->responding;
+}
+
+void http_exchange_allow_origin(struct http_exchange *self, struct bytes origin)
+{
+    self->allowed_origin = origin;
+}
+
+/* A copy in the pool. */
+static struct http_header *with_cors(struct http_exchange *self, const struct http_header *headers,
+                                     size_t *count)
+{
+    const struct http_header cors[] = {
+        {BYTES_LIT("Access-Control-Allow-Headers"),
+         BYTES_LIT("accept, content-type, authorization")},
+        {BYTES_LIT("Access-Control-Allow-Methods"), BYTES_LIT("POST, GET, OPTIONS, PUT, DELETE")},
+        {BYTES_LIT("Access-Control-Allow-Origin"), self->allowed_origin},
+    };
+    struct http_header *all = pool_alloc(self->conn->pool, *count * sizeof(*all) + sizeof(cors));
+    for (size_t i = 0; i < *count; i++)
+        all[i] = headers[i];
+    memcpy(all + *count, cors, sizeof(cors));
+    *count += sizeof(cors) / sizeof(cors[0]);
+    return all;
+}
+
 void http_response_begin(struct http_exchange *self, unsigned status,
                          const struct http_header *headers, size_t header_count, uint64_t length)
 {
@@ -359,10 +387,14 @@ void http_response_begin(struct http_exchange *self, unsigned status,
     self->responding = true;
     self->length = length;
     self->no_body |= status_without_body(status);
+    struct http_header *copy = NULL;
+    if (self->allowed_origin.data)
+        headers = copy = with_cors(self, headers, &header_count);
     if (self->version == 2)
         h2_response_begin(self, status, headers, header_count);
     else
         h1_response_begin(self, status, headers, header_count);
+    pool_release(self->conn->pool, copy);
     conn_touch(self->conn);
 }
 

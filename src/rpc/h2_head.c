@@ -18,6 +18,7 @@ static enum head_field head_field_of(struct bytes name)
         {"hasleader", 9, HEAD_HASLEADER},
         {":authority", 10, HEAD_AUTHORITY},
         {"user-agent", 10, HEAD_USER_AGENT},
+        {"traceparent", 11, HEAD_TRACEPARENT},
         {"content-type", 12, HEAD_CONTENT_TYPE},
         {"grpc-timeout", 12, HEAD_TIMEOUT},
         {"authorization", 13, HEAD_AUTHORIZATION},

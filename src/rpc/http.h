@@ -49,12 +49,17 @@ void http_exchange_stream_body(struct http_exchange *self);
 void http_exchange_pause(struct http_exchange *self);
 void http_exchange_resume(struct http_exchange *self);
 
+/* The response, whatever it is, will carry the CORS headers that let scripts of this origin read
+ * it. origin is borrowed for the life of the exchange. */
+void http_exchange_allow_origin(struct http_exchange *self, struct bytes origin);
+
 /* Length unknown: chunked in HTTP/1.1, or until the connection closes for HTTP/1.0. */
 #define HTTP_LENGTH_UNKNOWN UINT64_MAX
 /* Head of the response. Headers are copied; never name Content-Length, Transfer-Encoding,
  * Connection or Date among them (rpc writes the first three). */
 void http_response_begin(struct http_exchange *self, unsigned status,
                          const struct http_header *headers, size_t header_count, uint64_t length);
+bool http_response_has_begun(const struct http_exchange *self);
 /* A piece of body, copied; endless streams flush with each. For HEAD it is dropped. */
 void http_response_body(struct http_exchange *self, struct bytes piece);
 /* Takes the data source over in every case. */

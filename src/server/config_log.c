@@ -1,6 +1,7 @@
 /* The settings of the log and of tracing. */
 #include "server/config_internal.h"
 
+#include "client/endpoint.h"
 #include "observe/span.h"
 
 static err refuse(const char **ret_reason, const char *text)
@@ -50,8 +51,15 @@ err config_read_log(struct config *self, const char **ret_reason)
 
 err config_verify_tracing(struct config *self, const char **ret_reason)
 {
-    if (!self->distributed_tracing ||
-        (self->tracing_rate >= 0 && self->tracing_rate <= TRACER_RATE_ALL))
+    if (!self->distributed_tracing)
+        return OK;
+    AUTO(endpoint_done) struct endpoint collector = {0};
+    if (endpoint_parse(bytes_str(self->tracing_address), &collector).code || collector.tls)
+        return refuse(ret_reason,
+                      arena_printf(&self->arena,
+                                   "--distributed-tracing-address \"%s\" must be \"host:port\"",
+                                   self->tracing_address));
+    if (self->tracing_rate >= 0 && self->tracing_rate <= TRACER_RATE_ALL)
         return OK;
     /* The spelling is etcd's. */
     return refuse(

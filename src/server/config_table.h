@@ -165,16 +165,16 @@ X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes")
 X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE, "life of simple tokens in s")
 
 /* watching over itself */
-X(BOOL, enable_pprof, "enable-pprof", "false", NULL, LATER, "runtime profiles over HTTP")
+X(BOOL, enable_pprof, "enable-pprof", "false", NULL, LIVE, "runtime profiles over HTTP")
 X(STR, metrics, "metrics", "basic", NULL, LIVE, "basic or extensive")
-X(BOOL, distributed_tracing, "enable-distributed-tracing", "false", NULL, LATER,
+X(BOOL, distributed_tracing, "enable-distributed-tracing", "false", NULL, LIVE,
   "OpenTelemetry traces")
-X(STR, tracing_address, "distributed-tracing-address", "localhost:4317", NULL, LATER,
+X(STR, tracing_address, "distributed-tracing-address", "localhost:4317", NULL, LIVE,
   "where traces go")
-X(STR, tracing_service, "distributed-tracing-service-name", "etcd", NULL, LATER,
+X(STR, tracing_service, "distributed-tracing-service-name", "etcd", NULL, LIVE,
   "service name in traces")
-X(STR, tracing_instance, "distributed-tracing-instance-id", "", NULL, LATER, "instance in traces")
-X(INT, tracing_rate, "distributed-tracing-sampling-rate", "0", NULL, LATER,
+X(STR, tracing_instance, "distributed-tracing-instance-id", "", NULL, LIVE, "instance in traces")
+X(INT, tracing_rate, "distributed-tracing-sampling-rate", "0", NULL, LIVE,
   "traces sampled of a million")
 X(STR, logger, "logger", "zap", NULL, LIVE, "kind of logger; zap")
 X(STRS, log_outputs, "log-outputs", "default", NULL, LIVE,

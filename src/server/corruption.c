@@ -64,6 +64,7 @@ struct corruption {
     bool came;                              /* came_timer runs */
     uint64_t came_looks_ms[CAME_LOOKS_MAX]; /* when the last ones were; a ring */
     unsigned came_looks;
+    int64_t logged_revision;
     int64_t agreed_revision;        /* of the newest compaction that all members agree on */
     uint64_t suspects[MEMBERS_MAX]; /* the odd ones, until the second look has ended */
     unsigned suspect_count;
@@ -188,11 +189,17 @@ static void check_end(struct corruption *self)
              LOG_INT("compact-revision", check->compact_revision),
              LOG_INT("went-on-from-revision", check->base_revision),
              LOG_UINT("hash", check->voices[0].hash), LOG_UINT("number-of-members", comparable));
-    if (check->full || comparable < view_of(self)->members->count)
+    /* A member that has restarted has no hash of the compaction. It is asked again each time, and
+     * the result without it is logged once. */
+    bool is_complete = comparable >= view_of(self)->members->count;
+    if (check->full || (!is_complete && self->logged_revision == check->revision))
         return;
-    self->agreed_revision = check->revision;
-    LOGI("finished compaction hash check", LOG_INT("revision", check->revision),
-         LOG_INT("compact-revision", check->compact_revision),
+    self->logged_revision = check->revision;
+    if (is_complete)
+        self->agreed_revision = check->revision;
+    LOGI(is_complete ? "finished compaction hash check"
+                     : "finished compaction hash check without some members",
+         LOG_INT("revision", check->revision), LOG_INT("compact-revision", check->compact_revision),
          LOG_UINT("hash", check->voices[0].hash), LOG_UINT("number-of-members", comparable));
 }
 

@@ -4,6 +4,7 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "base/size.h"
+#include "mvcc/view.h"
 #include "server/cluster_list.h"
 #include "server/member_metrics.h"
 #include "state/ids.h"
@@ -97,8 +98,10 @@ void event_log_start(const struct config *config, struct boot *boot)
     if (boot->imported_from)
         LOGI("took over the store of another etcd", LOG_STR("path", boot->imported_from),
              LOG_UINT("index", boot->store_index));
-    if (boot->installed_index)
+    if (boot->installed_index) {
+        LOGI("applySnapshot: opened snapshot backend");
         LOGI("applied snapshot", LOG_UINT("incoming-leader-snapshot-index", boot->installed_index));
+    }
     LOGI("starting etcd server", LOG_HEX("local-member-id", boot->member_id),
          LOG_STR("local-server-version", ETCD_VERSION),
          LOG_STR("cluster-version", "to_be_decided"));
@@ -289,6 +292,16 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
     self->no_space = raised_for != 0;
 }
 
+static void watch_compaction(struct member_watch *self, const struct replica_view *view)
+{
+    if (!view->is_swept || view->mvcc->compact_revision <= self->compact_revision)
+        return;
+    self->compact_revision = view->mvcc->compact_revision;
+    LOGI("finished scheduled compaction", LOG_INT("compact-revision", self->compact_revision),
+         LOG_INT("current-db-size-bytes", view->size_bytes),
+         LOG_INT("current-db-size-in-use-bytes", view->size_in_use_bytes));
+}
+
 static void watch_corrupt(struct member_watch *self, const struct replica_view *view)
 {
     bool corrupt = false;
@@ -321,6 +334,7 @@ void member_watch_view(struct member_watch *self, const struct replica_view *vie
         LOGI("published local member to cluster through raft",
              LOG_HEX("local-member-id", self->member_id), LOG_HEX("cluster-id", self->cluster_id));
     }
+    watch_compaction(self, view);
     watch_corrupt(self, view);
     watch_no_space(self, view);
     if (view->disk_stalled != self->stalled) {

@@ -32,6 +32,7 @@ struct member_watch {
     bool had_leader; /* since the start */
     struct cluster_version version;
     bool published, ready, stalled, corrupt, no_space;
+    int64_t compact_revision;
     uint64_t stop_deadline_ms;
 };
 

@@ -1,7 +1,9 @@
 #include "server/fronts.h"
 
+#include "api/tracing.h"
 #include "base/check.h"
 #include "server/event_log.h"
+#include "server/trace_export.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -80,6 +82,8 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
         .identity = *shared->identity,
+        .tracer = trace_export_tracer(self->traces),
+        .trace_operation = tracing_begin_operation,
         .gateway = config->enable_gateway,
         .cors = self->cors,
         .host_whitelist = self->hosts};
@@ -90,6 +94,8 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
 
 err fronts_open(struct fronts *self, const struct fronts_config *config)
 {
+    if (config->config->distributed_tracing)
+        TRY(trace_export_new(config->config, &self->traces));
     self->cors = list_of(&config->config->cors);
     self->hosts = list_of(&config->config->host_whitelist);
     for (unsigned i = 0; i < self->count; i++)
@@ -225,6 +231,7 @@ void fronts_loops_free(struct fronts *self)
 {
     for (unsigned i = 0; self->apart && i < self->count; i++)
         io_loop_free(self->loops[i]);
+    trace_export_free(self->traces);
     free(self->cors);
     free(self->hosts);
 }

@@ -559,6 +559,7 @@ static err make_replica(struct member_run *self, const char **ret_reason)
         .kept_entries = (unsigned)config->snapshot_catchup_entries,
         .release_log = true,
         .lease_checkpoints = config->feature_gates.on[GATE_LeaseCheckpoint],
+        .revoke_has_priority = config->feature_gates.on[GATE_PriorityRequest],
         .clock_ns = clock_mono_ns,
         .compaction = self->compaction,
         .seed = seed_new(),

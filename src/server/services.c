@@ -2,6 +2,7 @@
 
 #include "api/services.h"
 #include "front/call_metrics.h"
+#include "front/profile_page.h"
 #include "status/status_page.h"
 #include "v2/v2.h"
 
@@ -23,6 +24,11 @@ void member_services_register(const struct config *config)
     services_register(&snapshot_workers_service);
     services_register(&v2_members_service);
     services_register(&v2_stats_service);
+    services_register(&log_level_service);
+    if (config->enable_pprof || config->log.level == LOG_DEBUG) {
+        profile_page_enable();
+        services_register(&profiles_service);
+    }
     if (config->enable_v2) {
         services_register(&v2_keys_service);
         services_register(&v2_upkeep_service);

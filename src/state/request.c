@@ -154,6 +154,11 @@ struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
                    request_id);
 }
 
+bool request_is_lease_revoke(struct bytes data)
+{
+    return data.len && data.data[0] == (FIELD_LEASE_REVOKE << 3 | WIRE_BYTES);
+}
+
 struct bytes request_compaction(struct arena *arena, uint64_t request_id, int64_t revision)
 {
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;

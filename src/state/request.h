@@ -52,6 +52,9 @@ struct lease_note {
 struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
                                       const struct lease_note *notes, size_t count);
 
+/* For entry data that this member has encoded. */
+bool request_is_lease_revoke(struct bytes data);
+
 /* Entry data that compacts up to a revision; lies in the arena. */
 struct bytes request_compaction(struct arena *arena, uint64_t request_id, int64_t revision);
 

@@ -61,5 +61,4 @@ static const struct page pages[] = {
 
 const struct service v2_keys_service = {
     .pages = pages,
-    .register_metrics = v2_metrics_init,
 };

@@ -180,4 +180,5 @@ static const struct page pages[] = {
 
 const struct service v2_stats_service = {
     .pages = pages,
+    .register_metrics = v2_metrics_init,
 };

@@ -52,3 +52,7 @@ MUST err wire_json_write_base64(struct bytes what, struct buf *out);
 MUST err wire_json_parse(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
                          struct arena *arena, const struct wire_decode_opts *opts,
                          ProtobufCMessage **ret_msg, size_t *ret_consumed);
+/* Reads the first object of a client's text and takes it off the text.
+ * Fails: as above; *ret_reason, in the arena, names the place, the field and the value. */
+MUST err wire_json_take(const ProtobufCMessageDescriptor *descriptor, struct bytes *text,
+                        struct arena *arena, ProtobufCMessage **ret_msg, const char **ret_reason);

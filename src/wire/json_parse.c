@@ -148,7 +148,11 @@ static err parse_into(struct json_scan *self, ProtobufCMessage *msg,
         field_put_scalar(field, value, (uint64_t)name->value);
         return OK;
     }
-    return parse_value(self, field, value, depth);
+    const uint8_t *begin = self->at;
+    err e = parse_value(self, field, value, depth);
+    if (e.code && field->type != PROTOBUF_C_TYPE_MESSAGE)
+        self->fault = (struct json_fault){JSON_FAULT_VALUE, begin, field};
+    return e;
 }
 
 static err parse_list(struct json_scan *self, ProtobufCMessage *msg,
@@ -164,7 +168,13 @@ static err parse_list(struct json_scan *self, ProtobufCMessage *msg,
     return OK;
 }
 
-static err parse_field(struct json_scan *self, ProtobufCMessage *msg,
+static err refuse(struct json_scan *self, struct json_fault fault)
+{
+    self->fault = fault;
+    return ERR_SYNTAX;
+}
+
+static err parse_field(struct json_scan *self, const uint8_t *name_at, ProtobufCMessage *msg,
                        const ProtobufCFieldDescriptor *field, unsigned depth)
 {
     uint8_t next;
@@ -174,7 +184,7 @@ static err parse_field(struct json_scan *self, ProtobufCMessage *msg,
     if (field_is_repeated(field))
         return parse_list(self, msg, field, depth);
     if (field_is_oneof(field) && *field_case(msg, field))
-        return ERR_SYNTAX;
+        return refuse(self, (struct json_fault){JSON_FAULT_ONEOF, name_at, field});
     return parse_into(self, msg, field, depth);
 }
 
@@ -190,6 +200,7 @@ static err parse_message(struct json_scan *self, ProtobufCMessage *msg, unsigned
     TRY(json_first(self, '}', &more));
     while (more) {
         struct bytes key;
+        const uint8_t *name_at = self->at;
         TRY(json_string(self, &key));
         TRY(json_take(self, ':'));
         const ProtobufCFieldDescriptor *field = find_field(descriptor, key);
@@ -198,9 +209,9 @@ static err parse_message(struct json_scan *self, ProtobufCMessage *msg, unsigned
         } else {
             uint64_t bit = (uint64_t)1 << (field - descriptor->fields);
             if (seen & bit)
-                return ERR_SYNTAX;
+                return refuse(self, (struct json_fault){JSON_FAULT_DUPLICATE, name_at, field});
             seen |= bit;
-            TRY(parse_field(self, msg, field, depth));
+            TRY(parse_field(self, name_at, msg, field, depth));
         }
         TRY(json_more(self, '}', &more));
     }
@@ -235,4 +246,17 @@ err wire_json_parse(const ProtobufCMessageDescriptor *descriptor, struct bytes t
     if (ret_consumed)
         *ret_consumed = (size_t)(scan.at - text.data);
     return OK;
+}
+
+err wire_json_take(const ProtobufCMessageDescriptor *descriptor, struct bytes *text,
+                   struct arena *arena, ProtobufCMessage **ret_msg, const char **ret_reason)
+{
+    struct builder builder = builder_of(arena, NULL, text->len);
+    struct json_scan scan = {text->data, bytes_end(*text), &builder};
+    err e = parse_one(&scan, descriptor, ret_msg);
+    if (e.code)
+        *ret_reason = json_explain(&scan, text->data, e);
+    else
+        *text = bytes_skip(*text, (size_t)(scan.at - text->data));
+    return e;
 }

@@ -6,11 +6,23 @@
 
 #include "wire/build.h"
 
+/* What the parser knows of a failure beyond the place where the scan stopped. */
+struct json_fault {
+    enum { JSON_FAULT_TOKEN, JSON_FAULT_VALUE, JSON_FAULT_DUPLICATE, JSON_FAULT_ONEOF } kind;
+    const uint8_t *at; /* the value or the name; NULL for JSON_FAULT_TOKEN */
+    const ProtobufCFieldDescriptor *field;
+};
+
 struct json_scan {
     const uint8_t *at;
     const uint8_t *end;
     struct builder *builder;
+    struct json_fault fault;
 };
+
+/* Describes the failure e of a scan that started at `begin`. The text lies in the builder's arena.
+ */
+const char *json_explain(const struct json_scan *self, const uint8_t *begin, err e);
 
 /* Whether a token could go on with this byte: letters that run together are no two tokens. */
 static inline bool json_is_word(uint8_t c)

@@ -19,6 +19,8 @@ foreach name : ['append', 'message', 'post', 'answers', 'snapshot']
 endforeach
 fuzz_targets += {'raft_conf_change': [files('raft_conf_change.c'), [raft_dep]]}
 fuzz_targets += {'credentials_token': [files('credentials_token.c'), [credentials_test_dep]]}
+fuzz_targets += {'observe_text': [files('observe_text.c'), [observe_dep]]}
+fuzz_targets += {'rpc_target': [files('rpc_target.c'), [rpc_dep]]}
 fuzz_targets += {'raft_step': [files('raft_step.c'), [raft_dep]]}
 fuzz_targets += {'tls_certificate': [files('tls_certificate.c'), [tls_dep]]}
 fuzz_targets += {'wire_decode': [files('wire_decode.c'), [wire_test_dep]]}

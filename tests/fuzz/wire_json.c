@@ -21,6 +21,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t consumed;
     err whole = wire_json_parse(descriptor, in, &arena, NULL, &msg, NULL);
     err part = wire_json_parse(descriptor, in, &arena, NULL, &back, &consumed);
+    struct bytes rest = in;
+    const char *reason = NULL;
+    CHECK(err_is(wire_json_take(descriptor, &rest, &arena, &back, &reason), part));
+    CHECK(err_ok(part) ? rest.len == in.len - consumed : strlen(reason) < 512);
     CHECK(!err_ok(whole) || err_ok(part));
     CHECK(!err_ok(part) || (consumed <= in.len && in.data[consumed - 1] == '}'));
     if (err_ok(whole)) {

@@ -206,7 +206,7 @@ def healthy_members_are_left_alone(ours):
             looks = looks_at_all(cluster)[count:]
             return sum(look["went-on-from-revision"] > 0 for look in looks) > 3
         wait_for(has_gone_on, "hashes go on from those before", 20)
-        compared = "finished compaction hash check"
+        compared = '"finished compaction hash check"'
         leader = leader_first(clients)[0]
         before = log_of(leader.member).count(compared)
 

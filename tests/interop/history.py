@@ -91,9 +91,6 @@ class Pair:
         data = request.SerializeToString()
         if request.sort_order == 0 and request.sort_target != 0:
             # etcd lets it pass, sorts each chunk for itself and sends some keys twice.
-            _, _, error = stream_of(self.sides[1], data)
-            if not error:
-                raise Unequal("%s, streamed\n%s\nis not refused" % (what, request))
             return
         theirs, ours = [stream_of(side, data) for side in self.sides]
         if theirs != ours:

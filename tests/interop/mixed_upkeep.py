@@ -15,7 +15,7 @@ from etcd3 import etcdrpc as rpc
 
 FLAGS = ["--compact-hash-check-time", "1s", "--corrupt-check-time", "2s",
          "--feature-gates", "CompactHashCheck=true,InitialCorruptCheck=true"]
-COMPARED = {True: "finished compaction hash check",  # by ours
+COMPARED = {True: '"finished compaction hash check"',  # by ours
             False: "successfully checked hash on whole cluster"}
 
 

@@ -126,7 +126,6 @@ static void print_fields(const struct ctl *ctl, const struct endpoint_answer *an
     (void)printf("\"Leader\" : %" PRIu64 "\n", s->leader);
     (void)printf("\"IsLearner\" : %s\n", s->islearner ? "true" : "false");
     (void)printf("\"RaftIndex\" : %" PRIu64 "\n", s->raftindex);
-    (void)printf("\"RaftTerm\" : %" PRIu64 "\n", s->raftterm);
     (void)printf("\"RaftAppliedIndex\" : %" PRIu64 "\n", s->raftappliedindex);
     (void)printf("\"Errors\" : [");
     for (size_t i = 0; i < s->n_errors; i++)

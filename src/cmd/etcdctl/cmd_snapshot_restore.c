@@ -1,5 +1,7 @@
 #include "etcdctl/snapshot.h"
 
+#include "etcdctl/tool_log.h"
+
 #define O struct snapshot_restore_options
 const struct flag snapshot_restore_flags[] = {
     STRING_FLAG(O, data_dir, "data-dir", "", "where to make the data directory; NAME.etcd"),
@@ -50,6 +52,8 @@ int command_run_snapshot_restore(struct ctl *ctl, const void *opaque, struct str
         .bump_revision = (uint64_t)options->bump_revision,
         .for_etcd = options->for_etcd,
     };
+    tool_log_begin(LOG_CONSOLE);
     err e = restore_run(&restore, &ctl->arena, &why);
+    log_done();
     return e.code ? ctl_fail(CTL_ERROR, "%s", why) : CTL_OK;
 }

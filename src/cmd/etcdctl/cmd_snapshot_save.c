@@ -6,8 +6,8 @@
 #include "etcdctl/snapshot_output.h"
 
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/size.h"
+#include "etcdctl/tool_log.h"
 #include "etcdserverpb.pb-c.h"
 
 #include <unistd.h>
@@ -77,11 +77,17 @@ static const char *check(struct saving *self)
 
 static const char *save(struct saving *self)
 {
+    const char *endpoint =
+        self->ctl->options.endpoints.count ? self->ctl->options.endpoints.items[0] : "";
+    TOOL_LOG(LOG_JSON, LOG_INFO, "created temporary db file",
+             LOG_STR("path", self->output.scratch));
+    TOOL_LOG(LOG_JSON, LOG_INFO, "fetching snapshot", LOG_STR("endpoint", endpoint));
     const char *why = receive(self);
     if (!why)
         why = check(self);
     if (why)
         return why;
+    TOOL_LOG(LOG_JSON, LOG_INFO, "fetched snapshot", LOG_STR("endpoint", endpoint));
     err e = snapshot_output_check(&self->output, self->offset, &self->ctl->arena, &self->revision);
     if (err_is(e, ERR_MISMATCH))
         return arena_printf(&self->ctl->arena,
@@ -97,12 +103,9 @@ static const char *save(struct saving *self)
 /* For people and the mail of cron: what was saved, how large, at which revision. */
 static void tell(struct saving *self, uint64_t begin_ns)
 {
-    static const int fds[] = {STDERR_FILENO};
-    const struct log_config config = {
-        .level = LOG_INFO, .format = LOG_JSON, .fds = fds, .fd_count = 1};
     char size[SIZE_TEXT_MAX];
     size_text(self->offset, size);
-    log_init(&config);
+    tool_log_begin(LOG_JSON);
     LOGI("saved", LOG_STR("path", self->path), LOG_STR("size", size),
          LOG_INT("revision", self->revision),
          LOG_NS("took", (int64_t)(clock_mono_ns() - begin_ns)));

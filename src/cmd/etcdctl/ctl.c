@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/etcd_version.h"
-#include "base/log.h"
 #include "etcdctl/prompt.h"
 #include "etcdctl/srv_endpoints.h"
+#include "etcdctl/tool_log.h"
 #include "version.h"
 
 #include <ctype.h>
@@ -74,14 +74,6 @@ int ctl_format_unsupported(const struct ctl *self)
     return ctl_fail(CTL_BAD_FEATURE, "%s not supported as output format", self->options.write_out);
 }
 
-static void log_begin(void)
-{
-    static const int fds[] = {STDERR_FILENO};
-    const struct log_config config = {
-        .level = LOG_WARN, .format = LOG_JSON, .fds = fds, .fd_count = 1};
-    log_init(&config);
-}
-
 const char *ctl_error_text(struct ctl *self, const struct client_result *result)
 {
     const char *text = arena_copy_str(&self->arena, result->text);
@@ -111,7 +103,7 @@ void ctl_log_failure(struct ctl *self, const char *method, const struct client_r
     const char *error = arena_printf(&self->arena, "rpc error: code = %s desc = %s%.*s%s",
                                      grpc_status_name(result->status), before, (int)text.len,
                                      (const char *)text.data, after);
-    log_begin();
+    tool_log_begin(LOG_JSON);
     LOG_AT(LOG_WARN, "etcd-client", "retrying of unary invoker failed",
            LOG_STRS("endpoints", self->options.endpoints.items), LOG_STR("method", method),
            LOG_STR("error", error));
@@ -157,14 +149,14 @@ static int environment_take(struct ctl *self, const char *entry, uint64_t *taken
     if (!ctl_flags[index].name || !equals || !equals[1]) {
         if (name_known(name, len))
             return CTL_OK;
-        log_begin();
+        tool_log_begin(LOG_JSON);
         LOGW("unrecognized environment variable", LOG_STR("environment-variable", entry));
         log_done();
         return CTL_OK;
     }
     if (self->flags.given >> index & 1) {
         const char *full = arena_copy_str(&self->arena, bytes_of(entry, (size_t)(equals - entry)));
-        log_begin();
+        tool_log_begin(LOG_JSON);
         LOGF(
             "conflicting environment variable is shadowed by corresponding command-line flag "
             "(either unset environment variable or disable flag))",

@@ -1,6 +1,8 @@
 #include "etcdutl/etcdutl.h"
 
+#include "base/clock.h"
 #include "base/size.h"
+#include "etcdctl/tool_log.h"
 #include "offline/rewrite.h"
 
 #define NS_PER_MS 1000000
@@ -39,12 +41,20 @@ int etcdutl_run_defrag(struct ctl *ctl, const void *opaque, struct strings args)
         return ctl_fail(CTL_ERROR, "required flag(s) \"data-dir\" not set");
     if (data_dir_kind(options->data_dir, &ctl->arena, &kind, &why).code)
         return ctl_fail(CTL_ERROR, "%s", why);
+    uint64_t begin_ns = clock_mono_ns();
+    int code = CTL_OK;
+    TOOL_LOG(LOG_CONSOLE, LOG_INFO, "defragmenting", LOG_STR("path", options->data_dir));
     if (kind == DATA_DIR_OF_ETCD)
-        return etcdutl_rewrite(ctl, options->data_dir, NULL);
-    (void)fprintf(
-        stderr,
-        "%s: nothing to do. This server's store has no free pages: it cleans itself while "
-        "it runs, and at once when asked by `etcdctl defrag`.\n",
-        options->data_dir);
-    return CTL_OK;
+        code = etcdutl_rewrite(ctl, options->data_dir, NULL);
+    else
+        (void)fprintf(
+            stderr,
+            "%s: nothing to do. This server's store has no free pages: it cleans itself while "
+            "it runs, and at once when asked by `etcdctl defrag`.\n",
+            options->data_dir);
+    if (code == CTL_OK)
+        TOOL_LOG(LOG_CONSOLE, LOG_INFO, "finished defragmenting directory",
+                 LOG_STR("path", options->data_dir),
+                 LOG_NS("took", (int64_t)(clock_mono_ns() - begin_ns)));
+    return code;
 }

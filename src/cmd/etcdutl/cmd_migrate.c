@@ -1,7 +1,9 @@
 #include "etcdutl/etcdutl.h"
 
 #include "base/etcd_version.h"
+#include "etcdctl/tool_log.h"
 #include "offline/rewrite.h"
+#include "offline/snapshot_file.h"
 #include "state/members.h"
 
 static const struct cluster_version oldest = {3, 5};
@@ -19,17 +21,42 @@ const struct flag migrate_flags[] = {
 };
 #undef O
 
-static int target_of(struct ctl *ctl, const char *text, struct cluster_version *ret_version)
+static int refuse_target(const char *text)
 {
-    if (!err_ok(cluster_version_parse(bytes_str(text), ret_version)))
+    const char *dot = strchr(text, '.');
+    if (!dot || strchr(dot + 1, '.'))
         return ctl_fail(CTL_BAD_ARGS, "wrong target version format, expected \"X.Y\", got \"%s\"",
                         text);
+    const char *bad = dot > text && text + strspn(text, "0123456789") == dot ? dot + 1 : text;
+    return ctl_fail(
+        CTL_BAD_ARGS,
+        "failed to parse target version: strconv.ParseInt: parsing \"%.*s\": invalid syntax",
+        (int)strcspn(bad, "."), bad);
+}
+
+static int target_of(const char *text, bool force, struct cluster_version *ret_version)
+{
+    if (!err_ok(cluster_version_parse(bytes_str(text), ret_version)))
+        return refuse_target(text);
     if (cluster_version_compare(*ret_version, oldest) < 0)
         return ctl_fail(CTL_BAD_ARGS, "target version \"%s\" not supported. Minimal \"3.5\"", text);
-    if (cluster_version_compare(*ret_version, newest) > 0)
+    if (cluster_version_compare(*ret_version, newest) > 0 && !force)
         return ctl_fail(CTL_ERROR, "target version \"%s\" not supported. Maximal \"%s\"", text,
                         ETCD_API_VERSION);
     return CTL_OK;
+}
+
+static bool store_has_version(struct ctl *ctl, const char *data_dir, const char *version)
+{
+    struct snapshot_file file;
+    struct snapshot_status status;
+    const char *why, *path = arena_printf(&ctl->arena, "%s/member/snap/db", data_dir);
+    if (snapshot_file_open(&file, path, &ctl->arena, &why).code)
+        return false; /* the rewrite reports it */
+    bool has = err_ok(snapshot_file_status(&file, &status, &why)) &&
+               bytes_equal(status.version, bytes_str(version));
+    snapshot_file_close(&file);
+    return has;
 }
 
 int etcdutl_run_migrate(struct ctl *ctl, const void *opaque, struct strings args)
@@ -42,11 +69,20 @@ int etcdutl_run_migrate(struct ctl *ctl, const void *opaque, struct strings args
     if (!*options->data_dir || !*options->target)
         return ctl_fail(CTL_ERROR, "required flag(s) \"%s\" not set",
                         *options->data_dir ? "target-version" : "data-dir");
-    int code = target_of(ctl, options->target, &target);
+    int code = target_of(options->target, options->force, &target);
     if (code)
         return code;
     if (data_dir_kind(options->data_dir, &ctl->arena, &kind, &why).code)
         return ctl_fail(CTL_ERROR, "%s", why);
+    const char *stored = cluster_version_compare(target, first_stored) >= 0
+                             ? cluster_version_text(target, text)
+                             : "";
+    const struct log_field version = LOG_STR("storage-version", options->target);
+    if (kind == DATA_DIR_OURS ? cluster_version_compare(target, newest) == 0
+                              : store_has_version(ctl, options->data_dir, stored)) {
+        TOOL_LOG(LOG_CONSOLE, LOG_INFO, "storage version up-to-date", version);
+        return CTL_OK;
+    }
     if (kind == DATA_DIR_OURS)
         return ctl_fail(CTL_ERROR,
                         "%s is this server's own: its storage version follows the cluster's. "
@@ -57,7 +93,11 @@ int etcdutl_run_migrate(struct ctl *ctl, const void *opaque, struct strings args
                         "the log may hold entries that %s cannot read, and is not looked at: "
                         "--force passes over that",
                         options->target);
-    bool stored = cluster_version_compare(target, first_stored) >= 0;
-    return etcdutl_rewrite(ctl, options->data_dir,
-                           stored ? cluster_version_text(target, text) : "");
+    code = etcdutl_rewrite(ctl, options->data_dir, stored);
+    if (code)
+        return code;
+    if (cluster_version_compare(target, newest) != 0)
+        TOOL_LOG(LOG_CONSOLE, LOG_WARN, "forcefully set storage version", version);
+    TOOL_LOG(LOG_CONSOLE, LOG_INFO, "updated storage version", version);
+    return CTL_OK;
 }

@@ -246,7 +246,7 @@ static void backlog_refuses_with_too_many_requests(void **ctx)
     struct world w;
     world_begin(&w, 1, 11);
     w.apply_ops_max = 1;
-    w.backlog_max = 10;
+    w.backlog_max = 60;
     w.log_delay_ms = 0;
     boot_all(&w);
     struct node *n = world_lead(&w);
@@ -255,8 +255,13 @@ static void backlog_refuses_with_too_many_requests(void **ctx)
         (void)node_put(n, "a", "1");
     world_step(&w);
     world_step(&w);
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    request.lease_revoke = &revoke;
+    uint64_t with_priority = node_propose(n, &request);
     uint64_t token = node_put(n, "a", "2");
     assert_int_equal(world_await(&w, token, 10)->result.error.code, ERR_REQUEST_TOO_MANY_REQUESTS_);
+    assert_int_equal(world_await(&w, with_priority, 200)->result.error.code, ERR_LEASE_NOT_FOUND_);
     world_run(&w, 200);
     assert_int_equal(world_await(&w, node_put(n, "a", "3"), 100)->result.error.code, 0);
     world_end(&w);

@@ -162,6 +162,7 @@ err world_try(struct world *w, unsigned at)
         .lease_checkpoints = w->lease_checkpoints,
         .compaction = w->compaction,
         .backlog_max = w->backlog_max,
+        .revoke_has_priority = true,
         .state = n->state,
         .tail = n->tail,
         .log = {n, disk_log_entries, disk_log_term, disk_log_first, disk_log_first_within},

@@ -1,0 +1,101 @@
+/* Pages for looking into a running member: its log level and its profiles. */
+#include "api/services.h"
+
+#include "base/log.h"
+#include "front/pages.h"
+#include "front/profile_page.h"
+#include "wire/json.h"
+
+#include <json-c/json.h>
+#include <strings.h>
+
+#define LEVEL_BODY_BYTES_MAX 1024
+
+/* ── PUT /config/local/log {"Level":"DEBUG"} ────────────────────────────────────────────────── */
+
+/* NULL if the body is not such an object. */
+static const char *level_name_in(struct bytes body, struct arena *arena)
+{
+    if (body.len > LEVEL_BODY_BYTES_MAX)
+        return NULL;
+    struct json_object *root = json_tokener_parse(arena_copy_str(arena, body)), *level;
+    const char *name = NULL;
+    if ((json_object_object_get_ex(root, "Level", &level) ||
+         json_object_object_get_ex(root, "level", &level)) &&
+        json_object_is_type(level, json_type_string))
+        name = arena_copy_str(arena, bytes_str(json_object_get_string(level)));
+    json_object_put(root);
+    return name;
+}
+
+/* The page dates from etcd's first logger, which had three more levels. */
+static const char *present_name(const char *name)
+{
+    static const char *const renamed[][2] = {
+        {"trace", "debug"}, {"notice", "info"}, {"critical", "panic"}};
+    for (size_t i = 0; i < sizeof(renamed) / sizeof(renamed[0]); i++)
+        if (strcasecmp(name, renamed[i][0]) == 0)
+            return renamed[i][1];
+    return name;
+}
+
+static err write_message(const char *message, struct buf *out)
+{
+    TRY(buf_append(out, BYTES_LIT("{\"message\":")));
+    TRY(wire_json_write_string(bytes_str(message), WIRE_JSON_GO, out));
+    return buf_append(out, BYTES_LIT("}"));
+}
+
+static void refuse(struct request *request, const char *message)
+{
+    struct buf body = {0};
+    err e = write_message(message, &body);
+    pages_answer_buf(request, 400, "application/json", &body, e);
+}
+
+static void serve_log_level(struct request *request, struct bytes body)
+{
+    enum log_level level;
+    const char *name = level_name_in(body, &request->arena);
+    if (!bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("PUT"))) {
+        pages_refuse_method(request, "PUT");
+    } else if (!name) {
+        refuse(request, "Invalid json body");
+    } else if (!log_level_parse(present_name(name), &level)) {
+        refuse(request, arena_printf(&request->arena, "Invalid log level %s", name));
+    } else {
+        log_set_level(LOG_INFO); /* the change itself is logged at every level */
+        LOGI("set log level", LOG_STR("log-level", name));
+        log_set_level(level);
+        pages_answer(request, 204, NULL, BYTES_NONE);
+    }
+}
+
+const struct service log_level_service = {
+    .pages = (const struct page[]){{.path = "/config/local/log", .serve = serve_log_level}, {0}},
+};
+
+/* ── /debug/pprof ───────────────────────────────────────────────────────────────────────────── */
+
+static void release_profile(struct request *request)
+{
+    profile_page_free(request->data);
+}
+
+static void serve_profile(struct request *request, struct bytes body)
+{
+    err e = request_rest(request); /* a client that leaves then cancels its profile */
+    if (e.code) {
+        request_fail(request, e);
+        return;
+    }
+    request->data = profile_page_serve(request->front->config.loop, request->exchange);
+    request->release = release_profile;
+}
+
+const struct service profiles_service = {
+    .pages =
+        (const struct page[]){
+            {.path = PROFILE_PAGE_PATH, .serve = serve_profile, .allow = "GET", .subtree = true},
+            {0}},
+};
