@@ -109,6 +109,9 @@ static void take_start(struct replica *self, const struct replica_config *config
     };
     self->flush.asked = self->flush.next;
     self->flush.written_seq = self->flush.synced_seq = self->flush.asked.seq;
+    /* An opened store is durable. Without this, an interrupted compaction would wait for a write.
+     */
+    mvcc_store_synced(state_store(self->state), self->flush.synced_seq);
     self->flush.written_index = self->flush.synced_index = start->applied_index;
     self->flush.synced =
         (struct frame_note){start->applied_index, start->applied_term, start->conf};
