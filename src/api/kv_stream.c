@@ -46,6 +46,8 @@ static err add_item(struct range_stream *self, const struct mvcc_view *view, uns
                                  .create_revision = kv.create,
                                  .mod_revision = kv.mod,
                                  .version = kv.version};
+        if (self->range.options.target == MVCC_TARGET_VALUE) /* as in a unary range */
+            plain.lease = kv.lease;
         inner = wire_kv_size(&plain);
     }
     size_t size = wire_message_field_size(2, inner);

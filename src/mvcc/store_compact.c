@@ -9,7 +9,8 @@
  *    A snapshot's pin may lie below a floor that was reached before, for the sake of the tombstones
  *    at the compacted revision (dump.h): rows above the oldest pin are not looked at.
  * 3. Only one compaction is carried out at a time; of those that arrive meanwhile the newest
- *    follows it and leaves no hash, as etcd's leaves none when the one before had not finished.
+ *    follows it. It leaves its hash like any other: a member without that hash would answer HashKV
+ *    at the compacted revision differently from members that were quicker.
  * 4. Nothing is marked on the strength of a compaction whose own note is not yet synced: marks
  *    outlive a crash by checkpoints and dead bits, and would then lie above the compaction that the
  *    store knows of, until the log has replayed the newer one.
@@ -63,14 +64,12 @@ err mvcc_store_compact(struct mvcc_store *self, int64_t revision)
         return ERR_FUTURE_REV;
     uint64_t seq;
     TRY(revlog_find_revision(self->log, revision, self->seq, &seq, NULL));
-    /* A sweep that only repeats what had finished before the store was opened does not count. */
-    bool finished = self->phase == COMPACT_IDLE || !self->note_finish;
     struct store_compaction compaction = {
         .revision = revision,
         .seq = seq,
         .previous_revision = self->compact_revision,
         .previous_seq = self->compact_seq,
-        .hashed = finished && self->next.revision == STORE_NO_COMPACTION,
+        .hashed = true,
     };
     if (compaction.seq < self->compact_seq)
         compaction.seq = self->compact_seq;
