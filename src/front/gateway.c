@@ -78,7 +78,6 @@ static void serve_stream(struct request *request, struct bytes body);
  * its answer; then the rest waits too, for gateway_resume. kept: the body is in the arena. */
 static void run_messages(struct request *request, struct bytes body, bool kept)
 {
-    const struct method *method = request->method;
     while (request->state == REQUEST_OPEN && !is_blank(body)) {
         struct bytes input = body;
         const ProtobufCMessage *message = take_message(request, &body);
@@ -170,13 +169,10 @@ void gateway_serve(struct request *request, struct bytes body)
     call_metrics_client(method, BYTES_NONE);
     if (request->front->config.tracer)
         call_trace_begin(request);
-    if (!set_deadline(request))
-        return;
     if (method->server_streams)
         request_note_leader_wish(request);
-    if (method->client_streams)
-        serve_stream(request, body);
-    else
-        serve_unary(request, body);
+    request_input_fn *serve = method->client_streams ? serve_stream : serve_unary;
+    if (set_deadline(request))
+        serve(request, body);
     dispatch_wipe_input(request, body);
 }

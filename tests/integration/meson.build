@@ -4,6 +4,7 @@ debian_python = find_program('/usr/bin/python3')
 subdir('auth')
 subdir('login')
 subdir('tls')
+subdir('operating')
 integration_tests = [
   ['kv-history-1', 'kv_history.py', [etcd_exe, '--seed', '1', '--calls', '4000'], 120],
   ['lease-history', 'lease_history.py', [etcd_exe, '--seed', '1', '--calls', '3000'], 120],

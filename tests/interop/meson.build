@@ -47,6 +47,12 @@ foreach seed : ['2', '3']
       '--calls', '20000', '--hostile', '10000'])
 endforeach
 
+all_services = [files('all_services.py'), etcd_exe, proto_descriptor_set, meson.current_build_dir()]
+test('all-services-3.7', debian_python, suite: 'interop', timeout: 900,
+  args: [all_services, '--calls', '600'])
+test('all-services-3.7-hour', debian_python, suite: 'long', timeout: 4800,
+  args: [all_services, '--seed', '2', '--calls', '3000', '--seconds', '3600'])
+
 test('snapshot-3.7', debian_python, suite: 'interop', timeout: 900,
   depends: [etcd_exe, etcdctl_exe, etcdutl_exe],
   args: [files('../integration/snapshot_tools.py'), etcd_exe, etcdctl_exe, etcdutl_exe,

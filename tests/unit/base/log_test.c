@@ -259,7 +259,8 @@ static void levels_have_names(void **state)
     assert_int_equal(level, LOG_WARN);
     assert_true(log_level_parse("fatal", &level));
     assert_int_equal(level, LOG_FATAL);
-    assert_false(log_level_parse("warning", &level));
+    assert_true(log_level_parse("warning", &level));
+    assert_int_equal(level, LOG_WARN);
     assert_false(log_level_parse("", &level));
     assert_int_equal(level, LOG_FATAL);
 }
