@@ -138,7 +138,9 @@ static void health_run(struct request *request, const struct health *self)
                       arena_printf(&request->arena, "ALARM %s", is_known ? name : "UNKNOWN"));
         return;
     }
-    if (self->serializable || view->is_learner)
+    if (view->auth_standing.serves_nobody)
+        health_answer(request, err_text(ERR_AUTH_STATE_INCOMPLETE));
+    else if (self->serializable || view->is_learner)
         health_answer(request, "");
     else if (view->leader_id == 0)
         health_answer(request, "RAFT NO LEADER");
@@ -159,6 +161,8 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
     case CHECK_SERIALIZABLE:
         return NULL; /* the view is there, and with it every key */
     case CHECK_LINEARIZABLE:
+        if (view->auth_standing.serves_nobody)
+            return err_text(ERR_AUTH_STATE_INCOMPLETE);
         if (view->disk_stalled)
             return "the disk of the write-ahead log stalls";
         return barrier.code ? err_text(barrier) : NULL;

@@ -8,6 +8,9 @@
 static struct auth_caller author_of(const struct request *request)
 {
     struct auth_caller caller = request->access.caller;
+    /* No change of users withdraws a certificate, so none needs to fail the writes under way. */
+    if (request->access.by_certificate)
+        caller.revision = AUTH_REVISION_ANY;
     return caller.revision && utf8_valid(caller.name) ? caller : (struct auth_caller){0};
 }
 

@@ -62,6 +62,7 @@ static err identify(struct request *request, const struct auth_view *auth)
     else if (!access_certificate_name(request, &caller.name) || !certificate_counts(request))
         return OK;
     access_set_caller(request, caller);
+    request->access.by_certificate = !token.data;
     return OK;
 }
 

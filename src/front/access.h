@@ -19,8 +19,9 @@ struct request;
 struct request_access {
     struct auth_caller caller; /* valid until the request is freed; empty if nobody is identified */
     uint64_t stamp;            /* auth_view_stamp of the view that last permitted the request */
-    uint8_t short_name[24];    /* the name lies here if it fits, */
-    uint8_t *long_name;        /* or else here */
+    bool by_certificate;
+    uint8_t short_name[24]; /* the name lies here if it fits, */
+    uint8_t *long_name;     /* or else here */
 };
 
 /* The token that came with the request. data is NULL if there is none. */

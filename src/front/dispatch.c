@@ -24,9 +24,10 @@ static bool should_catch_up(const struct request *request, const struct replica_
         return false;
     if (verdict.code)
         return view->leader_id || needs_quorum(request->method->rule, message);
+    if (view->auth.enabled)
+        return request->method->judged_fresh;
     /* A token from an entry yet to come: this member may not know that authentication is on. */
-    return !view->auth.enabled && view->leader_id &&
-           auth_token_is_ahead(access_token(request), view->applied_index);
+    return view->leader_id && auth_token_is_ahead(access_token(request), view->applied_index);
 }
 
 static void caught_up(struct request *request, const struct replica_reply *reply)

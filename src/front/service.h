@@ -20,7 +20,10 @@ struct method {
     const char *gateway;       /* path at the JSON gateway; NULL: none */
     const char *gateway_alias; /* an older path that is also served */
     bool client_streams, server_streams;
-    bool keeps;         /* the handler uses the message's bytes after it has returned */
+    bool keeps; /* the handler uses the message's bytes after it has returned */
+    /* It changes the cluster but is not judged at apply, so it is judged after a read barrier.
+     * Otherwise a member that is behind would obey a root whose role has been revoked. */
+    bool judged_fresh;
     bool has_password;  /* the front wipes the request's memory after use */
     bool on_learner;    /* a learner serves it too (the handler may still refuse) */
     bool blocks;        /* unary, but may wait for ever: aborted if an HTTP client half-closes */

@@ -40,6 +40,7 @@ static err apply_request(const struct raft_entry *entry, enum log_replay_scope s
                          struct state *state)
 {
     (void)state_begin(state, entry->data);
+    state_place_entry(state, entry->index, 0);
     if (scope == LOG_REPLAY_OUTSIDE_BACKEND) {
         state_run_outside_backend(state);
         return OK;

@@ -1,4 +1,5 @@
 """The holes that etcd has published advisories for, each as a test.
+Those about certificates are in certificates.py and ../tls/verification.py.
 
     advisories.py ETCD
 """

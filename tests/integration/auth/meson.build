@@ -1,6 +1,7 @@
 # Authentication in the server.
 foreach name, args : {
   'auth-advisories': [files('advisories.py'), etcd_exe],
+  'auth-certificates': [files('certificates.py'), etcd_exe],
   'auth-revocation': [files('revocation.py'), etcd_exe],
   'auth-repair': [files('upgrade.py'), 'restored', etcd_exe, etcdutl_exe],
 }

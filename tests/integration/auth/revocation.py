@@ -69,16 +69,18 @@ def tokens_end(root, follower):
 
 def member_that_is_behind(root, follower):
     """It neither refuses a new token, nor honours a revoked role."""
-    root.add_user("former", (READ, "k"))
+    root.add_user("former")
+    root.must("Auth/UserGrantRole", "former", "root")
     former = root.log_in("former").at(follower)
     expect(former.error("KV/Range", "k"), None)
     follower.signal(signal.SIGSTOP)
-    root.must("Auth/RoleDelete", "former")
+    root.must("Auth/UserRevokeRole", "former", "root")
     root.add_user("new", (READWRITE, "k"))
     new = Caller(follower, root.log_in("new").token, former.side)
-    calls = [former.start("KV/Range", "k"), new.start("KV/Put", "k", "v"), new.start("Lease/LeaseKeepAlive", 1)]
+    calls = [former.start("KV/Range", "k"), former.start("KV/Compact", 1),
+             new.start("KV/Put", "k", "v"), new.start("Lease/LeaseKeepAlive", 1)]
     follower.signal(signal.SIGCONT)
-    expect([error_at_end(call) for call in calls], [DENIED, None, None])
+    expect([error_at_end(call) for call in calls], [DENIED, DENIED, None, None])
 
     body = b'{"create_request":{"key":"eg=="}} {"create_request":{"key":"aw=="}}'
     request = urllib.request.Request("http://%s/v3/watch" % follower.client, body,

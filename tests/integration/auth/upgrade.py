@@ -35,7 +35,7 @@ def restored(etcd, etcdutl):
         root.add_user("team", (READWRITE, "team/", "team0"))
         with_users = snapshot_of(root)
     cluster = Cluster(etcd, 3, FLAGS)
-    for member, snapshot in zip(cluster.members, [without_users, without_users, with_users]):
+    for member, snapshot in zip(cluster.members, [without_users, without_users, with_users], strict=True):
         with open(member.dir + ".db", "wb") as file:
             file.write(snapshot)
         run(etcdutl, "snapshot", "restore", file.name, "--data-dir=" + member.dir, "--name=" + member.name,

@@ -3,12 +3,15 @@
 #include "fixture.h"
 
 #include "authpb.pb-c.h"
-#include "state/auth.h"
+#include "base/prng.h"
+#include "state/auth_decide.h"
+#include "state/auth_tokens.h"
 #include "wire/decode.h"
 
 #include <stdio.h>
 
-#define HASHED "JDJhJDEwJHg=" /* $2a$10$x */
+#define OPEN_END "..."          /* stands for one zero byte */
+#define HASHED   "JDJhJDEwJHg=" /* $2a$10$x */
 
 static struct bytes stored(struct fixture *f, enum mvcc_bucket bucket, const char *key)
 {
@@ -80,7 +83,9 @@ static err enable(struct fixture *f)
 
 static ProtobufCBinaryData binary(const char *text)
 {
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
+    bool is_open = strcmp(text, OPEN_END) == 0;
+    return (ProtobufCBinaryData){is_open ? 1 : strlen(text),
+                                 (uint8_t *)(uintptr_t)(is_open ? "" : text)};
 }
 
 static err permit(struct fixture *f, const char *role, const char *key, const char *end, int type)
@@ -198,12 +203,156 @@ static void test_permissions(void **unused)
     fixture_end(f);
 }
 
+/* The user ann holds the roles r0 and r1. Authentication is ready to be enabled. */
+static void begin_with_ann(struct fixture *f)
+{
+    fixture_begin(f, NULL);
+    assert_fails(user_add(f, "root"), OK);
+    assert_fails(grant(f, "root", "root"), OK);
+    assert_fails(user_add(f, "ann"), OK);
+    assert_fails(role_add(f, "r0"), OK);
+    assert_fails(role_add(f, "r1"), OK);
+    assert_fails(grant(f, "ann", "r0"), OK);
+    assert_fails(grant(f, "ann", "r1"), OK);
+}
+
+/* A range of the keys a to f, with the pieces that it covers: bit 2n is the nth key, and the next
+ * bit is everything between that key and the next. */
+struct piece_range {
+    const char *key, *end;
+    unsigned pieces;
+};
+
+static struct piece_range random_range(struct prng *prng)
+{
+    static const char *const bounds[] = {"a", "b", "c", "d", "e", "f", OPEN_END};
+    unsigned from = (unsigned)prng_below(prng, 6), to = from + (unsigned)prng_below(prng, 7 - from);
+    if (to == from)
+        return (struct piece_range){bounds[from], "", 1U << 2 * from};
+    return (struct piece_range){bounds[from], bounds[to], (1U << 2 * to) - (1U << 2 * from)};
+}
+
+static void test_ranges_join_only_without_a_gap(void **unused)
+{
+    const struct auth_caller ann = {BYTES_LIT("ann"), AUTH_REVISION_ANY};
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (unsigned round = 0; round < 300; round++) {
+        struct fixture f_, *f = &f_;
+        unsigned readable = 0;
+        begin_with_ann(f);
+        for (unsigned i = 0; i < round % 7; i++) {
+            struct piece_range granted = random_range(&prng);
+            assert_fails(permit(f, i % 3 ? "r0" : "r1", granted.key, granted.end, 0), OK);
+            readable |= granted.pieces;
+        }
+        assert_fails(permit(f, "r0", "0", OPEN_END, 1), OK);
+        assert_fails(permit(f, "r1", "0", OPEN_END, 7), OK); /* an unknown type */
+        assert_fails(enable(f), OK);
+        const struct auth_view view = state_auth(f->state);
+        for (unsigned i = 0; i < 50; i++) {
+            struct piece_range asked = random_range(&prng);
+            Etcdserverpb__RangeRequest *range = range_of(f, asked.key, NULL, 0);
+            range->range_end = binary(asked.end);
+            assert_fails(auth_decide(&view, &ann, AUTH_RULE_RANGE, &range->base),
+                         asked.pieces & ~readable ? ERR_PERMISSION_DENIED : OK);
+        }
+        fixture_end(f);
+    }
+}
+
+/* Members of etcd propose whatever they are sent, so the front's check alone is not enough. */
+static void test_entries_are_judged_at_apply(void **unused)
+{
+    struct fixture f_, *f = &f_;
+    begin_with_ann(f);
+    assert_fails(permit(f, "r0", "own", "", 1), OK);
+    assert_fails(enable(f), OK);
+    const struct {
+        char *user, *key;
+        uint64_t revision;
+        err outcome;
+    } rows[] = {
+        {"", "own", 0, ERR_USER_EMPTY},
+        {"ann", "own", revision(f) - 1, ERR_AUTH_OLD_REVISION},
+        {"bob", "own", revision(f), ERR_PERMISSION_DENIED},
+        {"ann", "other", revision(f), ERR_PERMISSION_DENIED},
+        {"ann", "own", revision(f), OK},
+        {"root", "other", AUTH_REVISION_ANY, OK},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+        Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+        Etcdserverpb__RequestOp *inner[] = {op_put(f, put_of(f, rows[i].key, "v")), NULL};
+        Etcdserverpb__RequestOp *outer[] = {op_txn(f, txn_of(f, NULL, inner, NULL)), NULL};
+        header.username = rows[i].user;
+        header.auth_revision = rows[i].revision;
+        r.header = &header;
+        r.txn = txn_of(f, NULL, outer, NULL);
+        assert_fails(apply(f, &r)->error, rows[i].outcome);
+        assert_string_equal(value_now(f, rows[i].key), rows[i].outcome.code ? "" : "v");
+    }
+    fixture_end(f);
+}
+
+static void test_an_author_reveals_missed_users(void **unused)
+{
+    struct fixture f_, *f = &f_;
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    const uint64_t revisions[] = {0, 1, AUTH_REVISION_ANY, 4};
+    fixture_begin(f, NULL);
+    r.header = &header;
+    r.put = put_of(f, "k", "v");
+    for (size_t i = 0; i < 4; i++) {
+        header.auth_revision = revisions[i];
+        (void)apply(f, &r);
+        assert_int_equal(state_has_missed_users(f->state), revisions[i] == 4);
+    }
+    fixture_end(f);
+}
+
+static err use_token(struct fixture *f, const char *text, uint64_t now_ms)
+{
+    const struct auth_view view = state_auth(f->state);
+    struct bytes user;
+    return auth_token_use(&view, bytes_str(text), now_ms, &user);
+}
+
+static void test_a_token_lives_from_its_last_use(void **unused)
+{
+    const uint64_t ttl_ms = AUTH_TOKEN_TTL_MS_DEFAULT;
+    struct fixture f_, *f = &f_;
+    err error;
+    begin_with_ann(f);
+    assert_fails(enable(f), OK);
+    Etcdserverpb__InternalAuthenticateRequest init =
+        ETCDSERVERPB__INTERNAL_AUTHENTICATE_REQUEST__INIT;
+    init.name = "ann";
+    init.simple_token = "abcdefghijklmnop";
+    DO(authenticate, Etcdserverpb__InternalAuthenticateRequest, init);
+    assert_fails(error, OK);
+    assert_int_equal(state_result_of(f->state)->login_index, 9);
+    assert_fails(use_token(f, "abcdefghijklmnoP.8", 0), ERR_INVALID_AUTH_TOKEN);
+    assert_fails(use_token(f, "abcdefghijklmnop.7", 0), ERR_INVALID_AUTH_TOKEN);
+    assert_fails(use_token(f, "abcdefghijklmnop.8", ttl_ms - 1), OK);
+    assert_false(state_sweep_tokens(f->state, ttl_ms));
+    assert_fails(use_token(f, "abcdefghijklmnop.9", ttl_ms + 1), OK);
+    assert_fails(use_token(f, "abcdefghijklmnop.8", 2 * ttl_ms + 1), ERR_INVALID_AUTH_TOKEN);
+    assert_true(state_sweep_tokens(f->state, 2 * ttl_ms + 1));
+    fixture_end(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_enabling),
         cmocka_unit_test(test_user_bytes),
         cmocka_unit_test(test_permissions),
+        cmocka_unit_test(test_ranges_join_only_without_a_gap),
+        cmocka_unit_test(test_entries_are_judged_at_apply),
+        cmocka_unit_test(test_an_author_reveals_missed_users),
+        cmocka_unit_test(test_a_token_lives_from_its_last_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
