@@ -17,6 +17,9 @@ if [ ! -s "$symbols" ]; then
     echo "symbols.sh: no library in $build" >&2
     exit 1
 fi
+# The static build also links OpenSSL's internal names, many of which begin with tls_.
+nm --defined-only --extern-only "$(pkg-config --variable=libdir libssl)/libssl.a" 2>/dev/null |
+    awk 'NF == 3 { print $3, "libssl.a" }' | sort -u >>"$symbols"
 awk '
     { libraries[$1] = libraries[$1] " " $2; count[$1]++ }
     END {

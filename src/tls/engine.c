@@ -323,7 +323,7 @@ err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t 
     return OK;
 }
 
-void tls_engine_finish(struct tls_engine *self)
+void tls_engine_close_notify(struct tls_engine *self)
 {
     if (!self->established || !err_ok(self->failed) ||
         (SSL_get_shutdown(self->ssl) & SSL_SENT_SHUTDOWN))

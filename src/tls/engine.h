@@ -54,4 +54,4 @@ struct tls_cursor {
 /* Encrypts len bytes into as few records as possible, and moves the cursor behind them. */
 MUST err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t len);
 /* Puts close_notify into the output, once, if the connection is sound. */
-void tls_engine_finish(struct tls_engine *self);
+void tls_engine_close_notify(struct tls_engine *self);

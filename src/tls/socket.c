@@ -246,7 +246,7 @@ static void on_finish(struct io_socket *socket)
     struct tls_session *self = socket->transport_state;
     if (self->working || self->holds_last_byte)
         return;
-    tls_engine_finish(&self->engine);
+    tls_engine_close_notify(&self->engine);
     flush_alert(self, socket);
 }
 
