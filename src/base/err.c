@@ -43,6 +43,8 @@ err err_from_errno(int number)
     case EACCES:
     case EPERM:
         return ERR_ACCESS;
+    case EROFS:
+        return ERR_READ_ONLY;
     case ENOENT:
         return ERR_NOT_FOUND;
     default:

@@ -250,7 +250,7 @@ static err fill_store(struct restoring *self, struct storage_build *build)
 {
     struct bolt_fault fault = {0};
     err e = storage_build_load(build, &self->file.bolt, true, &fault);
-    if (err_is(e, ERR_DISK_FULL) || err_is(e, ERR_IO))
+    if (err_is(e, ERR_DISK_FULL) || err_is(e, ERR_READ_ONLY) || err_is(e, ERR_IO))
         return refuse(self, e, arena_printf(self->arena, "cannot write %s", self->unfinished));
     if (e.code) {
         *self->ret_reason = arena_printf(self->arena, "%s holds what is no store of etcd: %s",
