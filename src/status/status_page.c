@@ -56,7 +56,8 @@ static void serve_js(struct request *request, struct bytes body)
 static void serve_data(struct request *request, struct bytes body)
 {
     const struct replica_view *view = front_view(request->front);
-    if (view->auth.enabled) {
+    /* Checked here instead of by the table, so that every kind of refusal is a 401. */
+    if (access_check(request, view, AUTH_RULE_IDENTIFIED, NULL).code) {
         answer(request, 401, "WWW-Authenticate", "Bearer", BYTES_LIT("Sign in first\n"));
         return;
     }
@@ -77,12 +78,12 @@ static void serve_login(struct request *request, struct bytes body)
 }
 
 static const struct page pages[] = {
-    {.path = "/status", .serve = serve_redirect, .allow = "GET"},
-    {.path = "/status/", .serve = serve_html, .allow = "GET"},
-    {.path = "/status/page.css", .serve = serve_css, .allow = "GET"},
-    {.path = "/status/page.js", .serve = serve_js, .allow = "GET"},
-    {.path = "/status/data", .serve = serve_data, .allow = "GET"},
-    {.path = "/status/login", .serve = serve_login},
+    {.path = "/status", .serve = serve_redirect, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = "/status/", .serve = serve_html, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = "/status/page.css", .serve = serve_css, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = "/status/page.js", .serve = serve_js, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = "/status/data", .serve = serve_data, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = "/status/login", .serve = serve_login, .rule = AUTH_RULE_OPEN},
     {0},
 };
 

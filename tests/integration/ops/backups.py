@@ -5,7 +5,7 @@ import signal
 import time
 from pathlib import Path
 
-from ops_common import BIN, ENVIRONMENT, ETCD, ROOT, Cluster, can_unshare, ctl, run
+from ops_common import BIN, ENVIRONMENT, ETCD, ROOT, Cluster, add_tls_listener, can_unshare, ctl, enable_auth, run
 
 
 class Backups:
@@ -83,6 +83,16 @@ def check_wrong_settings(backups):
                           ("BACKUP_DIR=x # here", "backup.conf:11:"), ('BACKUP_DIR="x', "backup.conf:11:")):
         backups.config.write_bytes(good + b"\n" + line.encode())
         assert message in backups.run("--check", status=2), line
+    backups.config.write_bytes(good)
+
+
+def check_tls_and_user(backups, member, https):
+    password = 'a $b `c` \\ "#d'
+    enable_auth(member, password)
+    backups.run(status=1)
+    with open(backups.config, "a") as config:
+        config.write(f"\nETCDCTL_ENDPOINTS={https}\nETCDCTL_CACERT=ca.crt\nETCDCTL_USER='root:{password}'\n")
+    assert password not in backups.run()
 
 
 def owners(folder):
@@ -104,8 +114,10 @@ def check_restored_owner(snapshot, work):
 
 
 def main():
-    with Cluster(ETCD) as cluster:
-        member = cluster.members[0]
+    cluster = Cluster(ETCD)
+    member = cluster.members[0]
+    https = add_tls_listener(member)
+    with cluster:
         ctl(member, "put", "key", "precious")
         backups = Backups(member)
         path = check_first(backups)
@@ -118,6 +130,7 @@ def main():
         run("etcdutl", "snapshot", "status", snapshot)
         if can_unshare("-m"):
             check_restored_owner(snapshot, backups.work)
+        check_tls_and_user(backups, member, https)
 
 
 if __name__ == "__main__":

@@ -66,6 +66,9 @@ def check_values(member):
     assert values("move-leader", "") == [f"{id_of(member)}\t{member.name}"]
     lease = ctl(member, "lease", "grant", 600).split()[1]
     assert values("lease", "revoke", "") == [lease]
+    ctl(member, "user", "add", "ann", "--no-password")
+    ctl(member, "role", "add", "readers")
+    assert values("user", "grant-role", "") == ["ann"] and values("user", "grant-role", "ann", "") == ["readers"]
     for batch in range(4):
         puts = "".join(f"put big/a/{batch}-{n} v\nput big/b{batch}-{n} v\n" for n in range(60))
         ctl(member, "txn", input=f"\n{puts}\n\n")

@@ -163,7 +163,7 @@ class StatefulSet:
         self.security = template["spec"]["securityContext"]
         self.secret = image.volume("secret")
         commands = re.search(r"```sh\n(etcdutl cert.*?)```", (ROOT / "docs/containers.md").read_text(), re.S)[1]
-        echoed = run("bash", "-ec", 'kubectl() { echo "$@"; }\n' + commands, cwd=image.work).stdout
+        echoed = run("bash", "-ec", 'kubectl() { echo kubectl "$@"; }\n' + commands, cwd=image.work).stdout
         for name in re.findall(r"--from-file=(\S+)", echoed):
             copy = shutil.copy(image.work / name, self.secret)
             os.chown(copy, 0, self.security["fsGroup"])

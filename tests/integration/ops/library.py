@@ -2,7 +2,7 @@
 """libcoracle installed outside the repository: its ABI, the manual's program, and the examples on
 three members with TLS and users.
 
-    library.py BUILD [SANITIZERS]
+    library.py BUILD [COMPILER...]      the command with which BUILD was compiled
 """
 import contextlib
 import json
@@ -14,11 +14,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from ops_common import (BUILD, ENVIRONMENT, ETCD, ROOT, Cluster, add_tls_listener, ctl, enable_auth, need, run,
+from ops_common import (BUILD, ENVIRONMENT, ETCD, ROOT, Cluster, add_tls_listener, ctl, enable_auth, need, run, skip,
                         status_of, wait_for)
 
 HERE = Path(__file__).resolve().parent
-CC = "cc -Werror" + "".join(f" -fsanitize={name}" for name in sys.argv[2:] if name != "none")
+CC = " ".join(sys.argv[2:] or ["cc"]) + " -Werror"
 
 
 def install(prefix):
@@ -100,7 +100,14 @@ def check_watch(env, cluster):
         other.wait_healthy(90)
         ctl(other, "del", "/w/a")
         watch.prints("deleted")
-        assert re.findall(r"/w/.*", watch.output()) == ["/w/a = 1", "/w/a deleted"]
+        # A member that has lost its leader ends the watch. The library opens it again.
+        next(m for m in cluster.members if m not in (victim, other)).kill()
+        wait_for(lambda: not other.metric("etcd_server_has_leader") and
+                 not other.metric("etcd_debugging_mvcc_watcher_total"), "the watch is ended", 90)
+        victim.start().wait_healthy(90)
+        ctl(other, "put", "/w/b", "1")
+        watch.prints("/w/b = 1")
+        assert re.findall(r"/w/.*", watch.output()) == ["/w/a = 1", "/w/a deleted", "/w/b = 1"]
         last = watch.output().split()[-1]
     ctl(other, "put", "/w/b", "2")
     ctl(other, "put", "/w/b", "3")
@@ -113,7 +120,9 @@ def check_watch(env, cluster):
 
 def main():
     need("cc", "make", "pkg-config")
-    cluster = Cluster(ETCD, 3, flags=["--bcrypt-cost", "4", "--election-timeout", "3000"])
+    if not (BUILD / "src/library/libcoracle.so.1").exists():
+        skip("a static build has no shared library")
+    cluster = Cluster(ETCD, 3, flags=["--bcrypt-cost", "4", "--election-timeout", "2000"])
     prefix, member = Path(cluster.dir, "prefix"), cluster.members[0]
     install(prefix)
     check_abi(prefix)

@@ -1,7 +1,14 @@
+ops_compiler = cc.cmd_array()
+if get_option('b_sanitize') != 'none'
+  ops_compiler += '-fsanitize=' + get_option('b_sanitize')
+endif
 # What an operator uses around the store. Each row: name, arguments after the build folder, suite.
 foreach t : [
   ['backups', [], 'integration'],
   ['completions', [], 'integration'],
+  ['messages', [], 'integration'],
+  ['status_page', [], 'integration'],
+  ['library', ops_compiler, 'integration'],
   ['monitoring', [], 'integration'],
   ['alerts', [], 'long'],
   ['arm64', [], 'long'],
