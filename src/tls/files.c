@@ -143,16 +143,21 @@ err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *fi
 {
     self->crls = sk_X509_CRL_new_null();
     CHECK(self->crls);
-    const uint8_t *at = file->data;
-    X509_CRL *crl = d2i_X509_CRL(NULL, &at, (long)file->len);
-    if (crl) {
+    const uint8_t *at = file->data, *end = at + file->len;
+    X509_CRL *crl;
+    while (at < end && (crl = d2i_X509_CRL(NULL, &at, end - at)))
         add_crl(self, crl);
-        return OK;
+    while (at < end && isspace(*at))
+        at++;
+    bool whole = at == end;
+    if (sk_X509_CRL_num(self->crls) == 0) {
+        BIO *reader = reader_new(file);
+        while ((crl = PEM_read_bio_X509_CRL(reader, NULL, no_password, NULL)))
+            add_crl(self, crl);
+        whole = reader_end(reader, file);
     }
-    BIO *reader = reader_new(file);
-    while ((crl = PEM_read_bio_X509_CRL(reader, NULL, no_password, NULL)))
-        add_crl(self, crl);
-    if (!reader_end(reader, file) || sk_X509_CRL_num(self->crls) == 0)
+    ERR_clear_error();
+    if (!whole || sk_X509_CRL_num(self->crls) == 0)
         return TLS_REFUSE(ret_reason, "%s: x509: malformed crl", file->path);
     return OK;
 }

@@ -33,7 +33,7 @@ MUST err tls_contents_parse_certs(struct tls_contents *self, const struct tls_fi
 /* The private key of the first of the certificates, which were parsed before. */
 MUST err tls_contents_parse_key(struct tls_contents *self, const struct tls_file *file,
                                 struct tls_reason *ret_reason);
-/* One revocation list in DER, or at least one in PEM. */
+/* At least one revocation list; all in DER, or all in PEM. */
 MUST err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *file,
                                  struct tls_reason *ret_reason);
 /* Reads and parses certificates, and their key unless key_path is NULL. */

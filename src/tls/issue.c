@@ -9,13 +9,16 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define BACKDATE_S    3600                  /* the clocks of other hosts may be behind */
 #define LAST_SECOND_S INT64_C(253402300799) /* of the year 9999 */
-#define SERIAL_BITS   127
 #define YEARS_MAX     10000
+/* A serial number is a mark, 15 random bytes, and 2 bytes that count the renewals. */
+#define SERIAL_BYTES 18
+#define SERIAL_MARK  0x43
 
 /* ---- Files ------------------------------------------------------------------------------- */
 
@@ -155,11 +158,32 @@ static bool add_role(X509 *cert, X509 *issuer, enum tls_role role)
 
 static bool set_serial(X509 *cert)
 {
-    BIGNUM *serial = BN_new();
-    bool set = serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
-               BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert));
-    BN_free(serial);
-    return set;
+    uint8_t serial[SERIAL_BYTES] = {SERIAL_MARK};
+    return RAND_bytes(serial + 1, SERIAL_BYTES - 3) == 1 &&
+           ASN1_STRING_set(X509_get_serialNumber(cert), serial, SERIAL_BYTES);
+}
+
+/* -1: another tool has chosen the serial number. */
+static int renewals_of(const ASN1_INTEGER *serial)
+{
+    if (serial->length != SERIAL_BYTES || serial->data[0] != SERIAL_MARK)
+        return -1;
+    return serial->data[SERIAL_BYTES - 2] << 8 | serial->data[SERIAL_BYTES - 1];
+}
+
+static void set_renewals(ASN1_INTEGER *serial, int count)
+{
+    serial->data[SERIAL_BYTES - 2] = (uint8_t)(count >> 8);
+    serial->data[SERIAL_BYTES - 1] = (uint8_t)count;
+}
+
+static bool set_next_serial(X509 *cert)
+{
+    int count = renewals_of(X509_get0_serialNumber(cert));
+    if (count < 0 || count == UINT16_MAX)
+        return set_serial(cert);
+    set_renewals(X509_get_serialNumber(cert), count + 1);
+    return true;
 }
 
 /* A digest of NULL lets the key choose: SHA-256, or none for Ed25519. */
@@ -208,7 +232,7 @@ err tls_renew(const X509 *cert, const struct tls_contents *issuer, uint64_t days
               const char *cert_path, struct tls_reason *ret_reason)
 {
     X509 *renewed = X509_dup(cert);
-    err e = renewed && date_and_sign(renewed, days, issuer->key)
+    err e = renewed && set_next_serial(renewed) && date_and_sign(renewed, days, issuer->key)
                 ? save(cert_path, renewed, NULL, NULL, ret_reason)
                 : TLS_REFUSE(ret_reason, "cannot make %s: %s", cert_path, tls_library_error());
     X509_free(renewed);
@@ -226,6 +250,20 @@ static void copy_entries(X509_CRL *to, X509_CRL *from)
     }
 }
 
+static void add_with_ancestors(X509_CRL *crl, const X509 *cert, ASN1_TIME *now)
+{
+    ASN1_INTEGER *serial = ASN1_INTEGER_dup(X509_get0_serialNumber(cert));
+    CHECK(serial);
+    for (int count = renewals_of(serial);; set_renewals(serial, --count)) {
+        X509_REVOKED *entry = X509_REVOKED_new();
+        CHECK(entry && X509_REVOKED_set_serialNumber(entry, serial) &&
+              X509_REVOKED_set_revocationDate(entry, now) && X509_CRL_add0_revoked(crl, entry));
+        if (count <= 0)
+            break;
+    }
+    ASN1_INTEGER_free(serial);
+}
+
 err tls_issue_crl(const struct tls_contents *issuer, X509 *revoked, const char *path,
                   struct tls_reason *ret_reason)
 {
@@ -235,11 +273,8 @@ err tls_issue_crl(const struct tls_contents *issuer, X509 *revoked, const char *
     CHECK(crl && now);
     for (int i = 0; i < sk_X509_CRL_num(issuer->crls); i++)
         copy_entries(crl, sk_X509_CRL_value(issuer->crls, i));
-    if (revoked && !tls_contents_revoke(issuer, revoked)) {
-        X509_REVOKED *entry = X509_REVOKED_new();
-        CHECK(entry && X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(revoked)) &&
-              X509_REVOKED_set_revocationDate(entry, now) && X509_CRL_add0_revoked(crl, entry));
-    }
+    if (revoked && !tls_contents_revoke(issuer, revoked))
+        add_with_ancestors(crl, revoked, now);
     bool made = X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
                 X509_CRL_set_issuer_name(crl, X509_get_subject_name(authority)) &&
                 X509_CRL_set1_lastUpdate(crl, now) &&

@@ -28,8 +28,8 @@ MUST err tls_make_directory(const char *path, struct tls_reason *ret_reason);
 /* Writes a new key and its certificate. */
 MUST err tls_issue(const struct tls_order *order, const char *cert_path, const char *key_path,
                    struct tls_reason *ret_reason);
-/* Writes the certificate again with new dates. Its key and serial number stay, so only one file
- * changes, and a later revocation also hits the copies from before the renewal. */
+/* Writes the certificate again with new dates. Its key stays, so only one file changes. The new
+ * serial number tells the earlier ones, so that tls_issue_crl revokes the old copies, too. */
 MUST err tls_renew(const X509 *cert, const struct tls_contents *issuer, uint64_t days,
                    const char *cert_path, struct tls_reason *ret_reason);
 /* Writes a revocation list in DER: the entries of issuer->crls, and `revoked` unless it is NULL. */

@@ -9,7 +9,8 @@
 
 #define UNVERIFIED "tls: failed to verify certificate: "
 /* Each certificate of a chain costs a signature check, and a stranger chooses their number. */
-#define CHAIN_DEPTH_MAX 10
+#define CHAIN_DEPTH_MAX    10
+#define SIGNATURE_BITS_MIN 80 /* of security level 1, which rules out SHA-1 and MD5 */
 
 /* ---- The chain --------------------------------------------------------------------------- */
 
@@ -77,19 +78,60 @@ static bool is_named_as_issuer(const X509 *authority, const STACK_OF(X509) * sho
     return false;
 }
 
+/* `shown` NULL: judges the anchor by itself, for its dates, key size and critical extensions. */
+static int build_chain_to(X509 *anchor, STACK_OF(X509) * shown, STACK_OF(X509) * *ret_chain,
+                          struct tls_reason *ret_reason)
+{
+    STACK_OF(X509) *alone = sk_X509_new_null();
+    CHECK(alone && sk_X509_push(alone, anchor));
+    int code = build_chain(alone, shown ? shown : alone, ret_chain, ret_reason);
+    sk_X509_free(alone);
+    return code;
+}
+
+/* People often give a certificate the subject of its authority. OpenSSL takes such a certificate
+ * for self-signed and looks for no issuer, so the one link is checked here. An authority with name
+ * constraints is left to OpenSSL's refusal. */
+static bool has_signed_namesake(X509 *authority, X509 *leaf)
+{
+    int bits = 0;
+    bool has_signed =
+        (X509_get_extension_flags(leaf) & EXFLAG_SS) && X509_check_ca(authority) != 0 &&
+        X509_check_issued(authority, leaf) == X509_V_OK &&
+        X509_get_ext_by_NID(authority, NID_name_constraints, -1) < 0 &&
+        X509_get_signature_info(leaf, NULL, NULL, &bits, NULL) && bits >= SIGNATURE_BITS_MIN &&
+        X509_verify(leaf, X509_get0_pubkey(authority)) == 1;
+    ERR_clear_error();
+    return has_signed;
+}
+
+static int build_namesake_chain(X509 *authority, X509 *leaf, STACK_OF(X509) * *ret_chain,
+                                struct tls_reason *ret_reason)
+{
+    STACK_OF(X509) *top = NULL;
+    int code = build_chain_to(authority, NULL, &top, ret_reason);
+    if (code == X509_V_OK)
+        code = build_chain_to(leaf, NULL, ret_chain, ret_reason);
+    if (code == X509_V_OK)
+        CHECK(X509_add_cert(*ret_chain, authority, X509_ADD_FLAG_UP_REF));
+    sk_X509_pop_free(top, X509_free);
+    return code;
+}
+
 /* While an authority is replaced, the old and the new one often have the same name. If a
  * certificate does not name its issuer's key, OpenSSL tries only the first of them. */
 static int find_chain(STACK_OF(X509) * trusted, STACK_OF(X509) * shown, STACK_OF(X509) * *ret_chain,
                       struct tls_reason *ret_reason)
 {
+    X509 *leaf = sk_X509_value(shown, 0);
     int code = build_chain(trusted, shown, ret_chain, ret_reason);
-    for (int i = 1; code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT && i < sk_X509_num(trusted); i++) {
-        if (!is_named_as_issuer(sk_X509_value(trusted, i), shown))
-            continue;
-        STACK_OF(X509) *one = sk_X509_new_null();
-        CHECK(one && sk_X509_push(one, sk_X509_value(trusted, i)));
-        code = build_chain(one, shown, ret_chain, ret_reason);
-        sk_X509_free(one);
+    for (int i = 0; code != X509_V_OK && i < sk_X509_num(trusted); i++) {
+        X509 *authority = sk_X509_value(trusted, i);
+        if (has_signed_namesake(authority, leaf))
+            code = build_namesake_chain(authority, leaf, ret_chain, ret_reason);
+        else if (i > 0 && code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT &&
+                 is_named_as_issuer(authority, shown))
+            code = build_chain_to(authority, shown, ret_chain, ret_reason);
     }
     return code;
 }

@@ -37,7 +37,7 @@ def bad_files_change_nothing():
         assert len(server.lines(KEPT)) == 2, "the first fault was logged again meanwhile"
         for name, contents in (("cert_file", (b"", new.pem[:300], expired.pem)),
                                ("trusted_ca_file", (b"", USER.pem + CA.pem[:300], Cert("other").pem + CA.pem[:8])),
-                               ("client_crl_file", (b"", CA.crl()[:-1]))):
+                               ("client_crl_file", (b"", CA.crl()[:-1], CA.crl() + CA.crl(revoked)[:-1]))):
             for content in contents:
                 write(files[name], content)
                 as_before()

@@ -89,6 +89,7 @@ def clients_of_others():
             curl = ["curl", "-sS", protocol, *identity(USER), "https://%s/v3/kv/range" % at]
             answer = json.loads(output_of(*curl, "-d", '{"key":"AA==","range_end":"AA=="}'))
             assert len(answer["kvs"]) == 4 and answer["kvs"][0]["value"] == "dg=="
+            has(output_of(*curl[:-1], "https://%s/metrics" % at), "etcd_server_version{", "process_open_fds")
             has(output_of(*curl, "-i", "-X", "OPTIONS", "-H", "Origin: https://page.test").lower(),
                 "access-control-allow-origin")
 
@@ -124,6 +125,8 @@ def own_authority():
         old_ca = SimpleNamespace(file=file_of(before[ca.file]))
         assert Https(at, named("alice"), old_ca).shown() == named("m").file.read_bytes() != before[named("m").file]
         old_bob = SimpleNamespace(file=file_of(before[named("bob").file]), key_file=named("bob").key_file)
+        assert len({output_of("openssl", "x509", "-noout", "-serial", "-in", bob.file)
+                    for bob in (old_bob, named("bob"))}) == 2, "Firefox refuses a serial number that is used twice"
         assert cert("revoke", "bob").returncode == 0 and cert("revoke", "carol").returncode == 0
         for revoked in (old_bob, named("bob"), named("carol")):
             has(outcome(at, revoked, ca), "CERTIFICATE_REVOKED")

@@ -43,7 +43,7 @@ def check(server, cert, alert=None, logged=None, listeners=EVERYWHERE):
 def chains():
     middle, fallen = Cert("middle", CA, ca=True), Cert("fallen", CA, ca=True)
     revoked, expired = Cert("revoked", CA), Cert("expired", CA, days=(-9, -2))
-    crl = file_of(CA.crl(revoked, fallen))
+    crl = file_of(CA.crl(revoked) + CA.crl(fallen) + b"\n")
     encipher_only = x509.KeyUsage(False, False, True, *[False] * 6)
     with Server(EVERYWHERE, client_crl_file=crl, peer_crl_file=crl,
                 **both_sides(trusted_ca_file=CA.file, **pair())) as server:
@@ -75,6 +75,21 @@ def anchors():
             has(outcome(server.at["client"], cert), "200")
         for cert in (USER, Cert("pinned", CA), Cert("d", Cert("twin")), Cert("e", pinned)):
             has(outcome(server.at["client"], cert), "_ALERT_")
+
+
+def named_like_its_authority():
+    old, pinned, revoked = Cert("old", days=(-9, -1)), Cert("pinned", CA), Cert("authority", CA)
+    with Server(trusted_ca_file=file_of(CA.pem + old.pem + pinned.pem), client_crl_file=file_of(CA.crl(revoked)),
+                **pair()) as server:
+        for cert, result in ((Cert("authority", CA), "200"),
+                             (Cert("authority"), "UNKNOWN_CA"),
+                             (Cert("authority", Cert("authority")), "UNKNOWN_CA"),
+                             (Cert("pinned", pinned), "UNKNOWN_CA"),
+                             (Cert("authority", CA, days=(-9, -1)), "CERTIFICATE_EXPIRED"),
+                             (Cert("old", old), "CERTIFICATE_EXPIRED"),
+                             (Cert("authority", CA, usage=[pki.SERVER]), "BAD_CERTIFICATE"),
+                             (revoked, "CERTIFICATE_REVOKED")):
+            has(outcome(server.at["client"], cert), result)
 
 
 def system_authorities():
@@ -145,5 +160,5 @@ def revoked_on_separate_ports():
         has(outcome(server.at["client"]), "415")
 
 
-main(chains, anchors, system_authorities, no_certificate_asked, key_types, allowed_names, allowed_hosts, addresses,
-     revoked_on_separate_ports)
+main(chains, anchors, named_like_its_authority, system_authorities, no_certificate_asked, key_types, allowed_names,
+     allowed_hosts, addresses, revoked_on_separate_ports)
