@@ -216,6 +216,7 @@ void feed_open(struct feed *self, uint64_t delay_ms)
     request.keep_open = request.repeatable = true;
     request.handler = &handler;
     request.ctx = self;
+    self->start_revision = self->backlog.next;
     self->compact_revision = 0;
     self->call = relay_call_start(self->topic->feeds->relay, &request);
     relay_call_set_paused(self->call, self->holder != NULL);

@@ -89,8 +89,9 @@ struct feed {
     /* The watch at the member. */
     struct relay_call *call; /* NULL: closed */
     struct buf request;
-    bool open;    /* the member has created it */
-    bool current; /* the member has said that it is up to date */
+    int64_t start_revision; /* of the request */
+    bool open;              /* the member has created it */
+    bool current;           /* the member has said that it is up to date */
     bool wants_progress;
     struct io_timer timer;     /* asks again: a member that is behind does not answer */
     struct wire_header header; /* of the latest response */

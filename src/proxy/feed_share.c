@@ -97,6 +97,13 @@ static void tend_blocked(struct feed *self)
 
 /* ---- joining ---------------------------------------------------------------------------- */
 
+/* The first revision that the feed offers to other feeds' readers. What it learned before its
+ * present watch does not count: the cluster may have been restored from a snapshot since. */
+static int64_t offered_from(const struct feed *self)
+{
+    return self->start_revision > self->backlog.first ? self->start_revision : self->backlog.first;
+}
+
 static void move_readers(struct feed *from, struct feed *to)
 {
     feed_close(from);
@@ -110,7 +117,7 @@ static void become_shared(struct feed *self)
     if (old) {
         feed_demote(old);
         feed_touch(old);
-        if (self->backlog.first <= old->backlog.first)
+        if (offered_from(self) <= old->backlog.first)
             move_readers(old, self);
     }
     self->topic->shared = self;
@@ -122,7 +129,7 @@ static void join_shared(struct feed *self)
     struct topic *topic = self->topic;
     struct feed *shared = topic->shared;
     uint64_t now_ms = io_loop_now_ms(topic->feeds->loop);
-    if (!shared || self->backlog.next < shared->backlog.first) {
+    if (!shared || self->backlog.next < offered_from(shared)) {
         if (self->current && (!shared || self->through >= shared->through))
             become_shared(self);
         return;

@@ -1,6 +1,7 @@
 #include "etcdctl/ctl.h"
 
 #include "base/check.h"
+#include "base/duration.h"
 #include "base/etcd_version.h"
 #include "etcdctl/prompt.h"
 #include "etcdctl/srv_endpoints.h"
@@ -278,9 +279,9 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
         .password = o->password,
         .token = o->auth_jwt_token,
         .user_agent = "etcdctl/" ETCD_VERSION " coracle/" CORACLE_VERSION,
-        .dial_timeout_ms = ms_of(o->dial_timeout_ns),
+        .dial_timeout_ms = duration_ms(o->dial_timeout_ns),
         .keepalive_time_ms = o->keepalive_time_ns > 0 ? ms_of(o->keepalive_time_ns) : 0,
-        .keepalive_timeout_ms = ms_of(o->keepalive_timeout_ns),
+        .keepalive_timeout_ms = duration_ms(o->keepalive_timeout_ns),
         .send_bytes_max = o->request_bytes_max > 0 ? (size_t)o->request_bytes_max : 0,
         .receive_bytes_max = o->receive_bytes_max > 0 ? (size_t)o->receive_bytes_max : 0,
     };

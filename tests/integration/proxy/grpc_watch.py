@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Watches through the gRPC proxy keep the promises of docs/watch.md, and share the members' work."""
 import random
+import shutil
 
 from proxies import Proxy, Writers, put, run_cases, write_through_outages
 from stalled import Stalled
@@ -168,6 +169,25 @@ def outages(etcd):
         assert {e.key for e in events} >= stored
 
 
+def revisions_go_back(etcd):
+    """After a restore, a new watcher must not share the place of one from before."""
+    with Cluster(etcd) as cluster, Proxy(cluster) as proxy:
+        side, member = Side(proxy.client), cluster.members[0]
+        old, new = Stream(side), Stream(side)
+        old.create(b"k")
+        for _ in range(5):
+            put(side, b"other")
+        old.send(progress())
+        wait_for(lambda: old.of(-1), "progress")
+        member.kill()
+        shutil.rmtree(member.dir)
+        cluster.start()
+        wait_member_watchers(cluster, 1)
+        new.create(b"k")
+        wait_member_watchers(cluster, 1)
+        assert put(side, b"k") == new.wait_events(0, 1)[0].revision
+
+
 def periodic_progress(etcd):
     with Cluster(etcd, flags=["--watch-progress-notify-interval=100ms"]) as cluster, Proxy(cluster) as proxy:
         stream = Stream(Side(proxy.client))
@@ -180,4 +200,4 @@ def periodic_progress(etcd):
 
 if __name__ == "__main__":
     run_cases([as_a_member, promises, ten_thousand, slow_watchers, slow_with_many_ranges, churn, outages,
-               periodic_progress])
+               revisions_go_back, periodic_progress])

@@ -98,7 +98,7 @@ def discovery_service(etcd):
     size = ("put", ROOT.decode() + "_config/size", "1")
     with Server(**pair(), trusted_ca_file=CA.file) as service:
         at = service.at["client"]
-        must_ctl(etcd, "--endpoints", at, *AS_USER, *size)
+        must_ctl(etcd, "--endpoints", at, "--dial-timeout=0s", *AS_USER, *size)
         assert_refused(by_service(etcd, at, 1, "--discovery-cacert=" + CA.file + ".gone"), "no such file")
         by_service(etcd, at, 1, *("--discovery-" + flag[2:] for flag in AS_USER)).start().stop()
     with Cluster(etcd, flags=["--bcrypt-cost=4"]) as service:
