@@ -88,7 +88,7 @@ static bool apply_v2(struct state *self, unsigned *budget)
         state_set_version(self, bytes_str(r->val));
     else if (puts)
         apply_v2_attributes(self, bytes_str(r->path), r->val);
-    return v2_tree_apply(self->store, r, &self->arena, budget);
+    return v2_tree_apply(self->store, r, self->members->version, &self->arena, budget);
 }
 
 /* After a transaction that succeeded; see V2_TREE_MOVE_KEY. */

@@ -61,7 +61,7 @@ bool v2_tree_first_to_expire(const struct mvcc_view *view, struct buf *path,
 void v2_tree_put(struct mvcc_store *store, const struct v2_tree_node *node);
 void v2_tree_remove(struct mvcc_store *store, struct bytes path);
 
-/* Applies an entry as etcd 3.4 does, and counts *budget down for each node that is removed.
- * False: call again with the same request. */
+/* Applies an entry as etcd of that version does, and counts *budget down for each node that is
+ * removed. False: call again with the same request. */
 bool v2_tree_apply(struct mvcc_store *store, const Etcdserverpb__Request *request,
-                   struct arena *arena, unsigned *budget);
+                   struct cluster_version version, struct arena *arena, unsigned *budget);

@@ -13,7 +13,8 @@ struct change {
     struct mvcc_store *store;
     const Etcdserverpb__Request *request;
     struct bytes path, value, prev_value;
-    uint64_t index; /* that the tree has after this change */
+    uint64_t index;    /* that the tree has after this change */
+    bool updates_dirs; /* etcd 3.5 refuses to change the time to live of a directory */
     bool exists;
     struct v2_tree_node old; /* if it exists */
 };
@@ -93,7 +94,9 @@ static void create(const struct change *self, struct bytes value)
 static void update(const struct change *self)
 {
     struct v2_tree_node node = self->old;
-    if (!self->exists || (compares(self) && !compare_holds(self)) || (node.dir && self->value.len))
+    if (!self->exists || (compares(self) && !compare_holds(self)))
+        return;
+    if (node.dir && (self->value.len || !self->updates_dirs))
         return;
     if (!node.dir) {
         node.value = self->request->refresh ? node.value : self->value;
@@ -161,7 +164,7 @@ static bool expire(struct mvcc_store *store, int64_t now_ns, unsigned *budget)
 }
 
 bool v2_tree_apply(struct mvcc_store *store, const Etcdserverpb__Request *request,
-                   struct arena *arena, unsigned *budget)
+                   struct cluster_version version, struct arena *arena, unsigned *budget)
 {
     const char *method = request->method ? request->method : "";
     if (strcmp(method, "SYNC") == 0)
@@ -172,6 +175,7 @@ bool v2_tree_apply(struct mvcc_store *store, const Etcdserverpb__Request *reques
                             .request = request,
                             .value = wire_string_bytes(arena, request->val),
                             .prev_value = wire_string_bytes(arena, request->prevvalue),
+                            .updates_dirs = version.minor < 5,
                             .index = v2_tree_index(&view) + 1};
     bool in_order = strcmp(method, "POST") == 0 && request->path;
     const char *path = in_order ? arena_printf(arena, "%s/%020" PRIu64, request->path, change.index)

@@ -109,7 +109,7 @@ def obstacles(host):
     host.write("/etc/default/etcd", 'DAEMON_ARGS="--debug"\n')
     refused("uses --debug")
     host.write("/etc/default/etcd", SETTINGS)
-    host.sh("mv /usr/bin/etcd /root; printf '#!/bin/sh\necho etcd Version: 3.8.0' >/usr/bin/etcd; chmod +x /usr/bin/etcd")
+    host.sh("cd /usr/bin; mv etcd /root; printf '#!/bin/sh\necho etcd Version: 3.8.0' >etcd; chmod +x etcd")
     refused("etcd 3.8")
     host.sh("mv /root/etcd /usr/bin")
     data.served_by("3.4")

@@ -9,7 +9,8 @@ moving_tests = [
   ['killed-logs-1000', 'long', 'killed_logs.py', [wal_tool, moving_args[1], '1000']],
   ['v2-keys-3.4', 'interop', 'v2_keys.py', moving_args + ['3.4']],
   ['v2-keys-3.5', 'long', 'v2_keys.py', moving_args + ['3.5', '--seed', '2']],
-  ['debian', 'interop', 'debian.py', moving_hosts],
+  ['debian', 'interop', 'debian.py', moving_hosts + ['there_and_back']],
+  ['debian-all', 'long', 'debian.py', moving_hosts],
 ]
 foreach version : ['3.4', '3.5.1', '3.5.19', '3.5', '3.6', '3.7']
   moving_tests += [

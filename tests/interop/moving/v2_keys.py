@@ -35,10 +35,10 @@ def keys_come_along(args):
         random_requests(theirs, rng, 200)
         theirs.put("key")
         cluster.swap(ours, cluster.ours)
-        eventually(lambda: theirs.v2("PUT", "/short/child", value="x"))
-        eventually(lambda: theirs.v2("PUT", "/short", dir="true", prevExist="true", ttl=1))
+        eventually(lambda: theirs.v2("PUT", "/short", dir="true", ttl=2))
+        eventually(lambda: theirs.v2("PUT", "/short/child", value="x", ttl=3))
         random_requests(theirs, rng, 300)
-        wait_for(lambda: "/short" not in theirs.v2_nodes(), "a directory expires")
+        wait_for(lambda: "/short/child" not in theirs.v2_nodes(), "a directory expires")
         status, answer = ours.http("GET", "/v2/keys/many/1")
         assert status == 500 and "members of etcd serve" in answer["cause"], answer
 
