@@ -15,11 +15,13 @@
 #include "v2/move.h"
 #include "wal/raft_codec.h"
 #include "wal/snap_file.h"
+#include "wire/splice.h"
 
 #include <inttypes.h>
 
-#define SLICE_CHANGES 100000
-#define WRITE_BYTES   ((size_t)1 << 20)
+#define SLICE_CHANGES       100000
+#define FIRST_CLUSTER_FIELD 1300 /* of InternalRaftRequest: version, attributes, downgrade */
+#define WRITE_BYTES         ((size_t)1 << 20)
 
 struct exporting {
     const struct export_options *options;
@@ -93,6 +95,42 @@ static err catch_up(struct exporting *self)
     return OK;
 }
 
+/* May say yes in vain, if a value looks like a key of the v2 API or like the v2 form of a version.
+ */
+static bool concerns_versions_or_v2(struct bytes entry)
+{
+    struct wire_field_iter iter = wire_field_iter_of(entry);
+    struct wire_field field;
+    while (wire_field_iter_next(&iter, &field))
+        if (field.number >= FIRST_CLUSTER_FIELD)
+            return true;
+    const struct bytes v2_key = BYTES_LIT("\0v2"), version = BYTES_LIT("/0/version");
+    return entry.len && (memmem(entry.data, entry.len, v2_key.data, v2_key.len) ||
+                         memmem(entry.data, entry.len, version.data, version.len));
+}
+
+/* Entries that are not known to be committed stay in the log for etcd. One of them must not raise
+ * the version again, or change a v2 node that other members' exports already show changed. */
+static err check_uncommitted(struct exporting *self)
+{
+    const struct replica_start *start = &self->boot.start;
+    for (uint64_t index = start->applied_index + 1; index <= start->last_index; index++) {
+        struct raft_entry entry;
+        size_t count;
+        TRY(storage_log_entries(self->boot.log, index, index + 1, 0, 1, &entry, &count));
+        bool is_unfit = concerns_versions_or_v2(entry.data);
+        raft_entries_unref(&entry, count);
+        if (is_unfit) {
+            *self->ret_reason =
+                "the log ends with changes that an older etcd cannot finish; run the members that "
+                "are not yet exported once more and stop them cleanly, or, if they are no "
+                "majority, replace this member later";
+            return ERR_MISMATCH;
+        }
+    }
+    return OK;
+}
+
 static err lower_version(struct exporting *self)
 {
     struct state *state = self->boot.store.state;
@@ -108,6 +146,7 @@ static err lower_version(struct exporting *self)
                          now.major, now.minor, target.major, target.minor, members->count);
         return ERR_MISMATCH;
     }
+    TRY(check_uncommitted(self));
     const struct raft_entry entry = {
         .data = request_cluster_version(self->arena, 1, REQUEST_FORM_V3, target)};
     self->differs = true;

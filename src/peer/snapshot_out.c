@@ -209,7 +209,9 @@ static void open_done(struct io_job *job)
         e = head_send(self);
     }
     if (e.code)
-        end(self, e, "the state cannot be read");
+        end(self, e,
+            err_is(e, ERR_LIMIT) ? "etcd's v2 store is too large for one message; delete v2 keys"
+                                 : "the state cannot be read");
     else
         read_next(self);
 }

@@ -73,14 +73,19 @@ bool v2_move_is_due(const struct replica_view *view, int64_t *ret_progress)
 }
 
 /* The move's key holds the tree's index, which may be far above the store's revision. */
-uint64_t v2_move_last_name(const struct mvcc_view *view)
+static uint64_t moved_index(const struct mvcc_view *view)
 {
     struct mvcc_state state = state_of(view, V2_TREE_MOVE_KEY);
     struct mvcc_record record;
     struct mvcc_kv kv;
     bool has_moved = state.main && err_ok(mvcc_view_read(view, state.seq, &record, NULL)) &&
                      err_ok(mvcc_kv_decode(record.blob, &kv)) && kv.value.len == 8;
-    return (uint64_t)view->revision + (has_moved ? bytes_get_be64(kv.value.data) : 0);
+    return has_moved ? bytes_get_be64(kv.value.data) : 0;
+}
+
+uint64_t v2_move_last_name(const struct mvcc_view *view)
+{
+    return moved_index(view) + (uint64_t)view->revision;
 }
 
 /* ── From the tree into the store ───────────────────────────────────────────────────────────── */
@@ -244,15 +249,18 @@ err v2_move_back(struct mvcc_store *store, bool *ret_copied)
     AUTO(mvcc_range_done) struct mvcc_range range;
     mvcc_range_init(&range, &options, view->seq);
     bool copied = false;
+    int64_t newest = 0; /* not the revision: members may be stopped after different v3 writes */
     enum mvcc_range_step step = store_is_stale(view) ? MVCC_RANGE_END : MVCC_RANGE_ITEM;
     while (step != MVCC_RANGE_END) {
         unsigned budget = UINT_MAX;
         TRY(mvcc_range_run(&range, view, &budget, &step));
-        if (step == MVCC_RANGE_ITEM)
-            TRY(copy_back(store, range.item.seq, &copied));
+        if (step != MVCC_RANGE_ITEM)
+            continue;
+        TRY(copy_back(store, range.item.seq, &copied));
+        newest = range.item.main > newest ? range.item.main : newest;
     }
     if (copied) {
-        uint64_t ours = v2_move_last_name(view), theirs = v2_tree_index(view);
+        uint64_t ours = moved_index(view) + (uint64_t)newest, theirs = v2_tree_index(view);
         v2_tree_put(store, &(struct v2_tree_node){.path = EXPORTED});
         v2_tree_set_index(store, ours > theirs ? ours : theirs);
     }

@@ -71,14 +71,14 @@ HISTORIES = [replaced_member, promoted_learner, changed_url, v2_keys, leases, co
 
 def write(cluster, step, serves_v2):
     members = itertools.cycle(cluster.members)
-    next(members).call("kv/deleterange", key=b64("k/1"))
-    for n in range(12):
-        next(members).put("k/%d" % (n % 5), "step %d" % step)
     if serves_v2:
         for method, path, form in [("PUT", "/dir/%d" % step, {"value": "é\n\"%d" % step}),
                                    ("PUT", "/timed/%d" % step, {"value": "t", "ttl": 5000}),
                                    ("DELETE", "/dir/%d" % (step - 1), {}), ("POST", "/queue", {"value": step})]:
             eventually(lambda m=method, p=path, f=form: next(members).v2(m, p, **f))
+    next(members).call("kv/deleterange", key=b64("k/1"))
+    for n in range(12):
+        next(members).put("k/%d" % (n % 5), "step %d" % step)
 
 
 def check_taken(cluster, histories, revision, before):
