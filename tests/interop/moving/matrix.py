@@ -65,7 +65,7 @@ def authentication(cluster):
     cluster.password = "secret"
 
 
-HISTORIES = [replaced_member, promoted_learner, changed_url, v2_keys, leases, compacted_history,
+HISTORIES = [replaced_member, promoted_learner, changed_url, v2_keys, leases, compacted_history, authentication,
              alarms, no_snapshot]
 
 
@@ -95,7 +95,7 @@ def check_taken(cluster, histories, revision, before):
 
 
 def run(args, version, kill, size, histories):
-    flags = ["--snapshot-count=7"] * (no_snapshot not in histories)
+    flags = ["--bcrypt-cost=4"] + ["--snapshot-count=7"] * (no_snapshot not in histories)
     with MovingCluster(args, version, size, flags) as cluster:
         def serves_v2():
             return v2_keys in histories and (cluster.has_v2 or cluster.members[0].binary == cluster.ours)
