@@ -47,7 +47,7 @@ static bool sets_meet(const struct raft_id_set *a, const struct raft_id_set *b)
     return false;
 }
 
-/* Sets from a decoder may be anything. */
+/* A set that comes from a decoder has not been validated. */
 static bool set_is_sound(const struct raft_id_set *self)
 {
     if (self->count > RAFT_MEMBERS_MAX)
@@ -111,7 +111,7 @@ static bool conf_add_voter(struct raft_conf_state *conf, uint64_t id)
 static bool conf_add_learner(struct raft_conf_state *conf, uint64_t id)
 {
     conf_remove(conf, id);
-    /* Who still votes in the outgoing half becomes a learner when that half is gone. */
+    /* A member that still votes in the outgoing half becomes a learner when that half is left. */
     if (raft_id_set_has(&conf->voters_outgoing, id))
         return raft_id_set_add(&conf->learners_next, id);
     return raft_id_set_add(&conf->learners, id);

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-/* The word in a vote request that says: the leader itself asked for this election. */
+/* The context of a vote request if the leader itself asked for the election. */
 #define CAMPAIGN_TRANSFER BYTES_LIT("CampaignTransfer")
 
 static bool has_conf_change(const struct raft_entry *entries, size_t count)
@@ -14,8 +14,8 @@ static bool has_conf_change(const struct raft_entry *entries, size_t count)
     return false;
 }
 
-/* Is a committed membership change not applied yet? Then we do not know who votes. Where the log
- * cannot be read now, it may be. */
+/* True if a committed membership change is not applied yet, so that the voters are not known. Also
+ * true if the log cannot be read now. */
 static bool has_unapplied_conf_change(struct raft *self)
 {
     uint64_t lo = self->log.applied + 1;
@@ -35,7 +35,7 @@ static bool has_unapplied_conf_change(struct raft *self)
     return false;
 }
 
-/* How far the log is committed, where votes tell that. */
+/* Adds this member's commit index to a vote request or answer (see commit_in_votes). */
 static void tell_commit(struct raft *self, struct raft_message *m)
 {
     uint64_t term;
@@ -46,8 +46,9 @@ static void tell_commit(struct raft *self, struct raft_message *m)
     m->reject_hint = term;
 }
 
-/* The same entry here is committed too, and with it all before it (log matching). Who campaigns by
- * a membership that this changes begins anew. */
+/* If our log holds the sender's last committed entry, that entry and all before it are committed
+ * here too (log matching). If this commits a membership change, a running campaign must start
+ * again. */
 static void hear_commit(struct raft *self, const struct raft_message *m)
 {
     uint64_t term;
@@ -90,7 +91,7 @@ static void campaign(struct raft *self, enum raft_campaign kind)
         if (!raft_conf_state_is_voter(&self->tracker.conf, peer->id))
             continue;
         if (peer->id == self->config.id) {
-            /* Our own vote counts once it is durable, by the same way as everybody's. */
+            /* Our own vote counts only once it is durable, like every other vote. */
             raft_send(self,
                       (struct raft_message){.type = type == RAFT_MSG_VOTE ? RAFT_MSG_VOTE_RESP
                                                                           : RAFT_MSG_PRE_VOTE_RESP,
@@ -151,8 +152,9 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
     hear_commit(self, m);
-    /* A repeated vote for the same candidate, a free one, or a pre-vote, which binds nobody, for a
-     * term to come. A learner votes too: whoever asks may know of its promotion before it does. */
+    /* We may vote again for the same candidate, or vote if we have neither voted nor seen a leader,
+     * or give a pre-vote (which binds nobody) for a future term. A learner votes too, because the
+     * candidate may know of its promotion before it does. */
     bool may = self->vote == m->from || (self->vote == RAFT_NONE && self->leader == RAFT_NONE) ||
                (pre && m->term > self->term) || BUG(vote_twice);
     bool granted = may && (raft_log_is_up_to_date(&self->log, m->index, m->log_term) ||
@@ -161,7 +163,7 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
                "%" PRIx64 " %s the %s of %" PRIx64 " [its log: %" PRIu64 "/%" PRIu64 "]",
                self->config.id, granted ? "grants" : "rejects", raft_message_type_text(m->type),
                m->from, m->log_term, m->index);
-    /* Before the first term of all there is none that a rejection could name. */
+    /* A rejection must carry a term, and there is none before the first election. */
     if (!granted && self->term == 0)
         return OK;
     struct raft_message answer = {
@@ -180,8 +182,8 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
-/* A leader's term is durable with it. Else one that ends before that may come to lead in the same
- * term again, by the votes that it had, and give other entries the places of its first ones. */
+/* A candidate leads only once its own vote, and so its term, is durable. Otherwise it could crash,
+ * win the same term again with the same votes, and write different entries at the same indexes. */
 static bool own_vote_is_in(const struct raft *self)
 {
     const struct raft_progress *own = raft_tracker_peek(&self->tracker, self->config.id);

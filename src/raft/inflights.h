@@ -23,9 +23,9 @@ struct raft_inflights {
 void raft_inflights_init(struct raft_inflights *self, uint32_t max_count, uint64_t max_bytes);
 void raft_inflights_done(struct raft_inflights *self);
 void raft_inflights_reset(struct raft_inflights *self);
-/* True from the message on that reached or crossed a bound. */
+/* True once a message has reached or crossed either bound. */
 bool raft_inflights_full(const struct raft_inflights *self);
-/* Not full; index rises from call to call. */
+/* The ring must not be full, and index must rise from call to call. */
 void raft_inflights_add(struct raft_inflights *self, uint64_t index, uint64_t bytes);
 /* The follower holds everything up to index. */
 void raft_inflights_free_to(struct raft_inflights *self, uint64_t index);

@@ -71,8 +71,8 @@ bool raft_log_is_up_to_date(const struct raft_log *self, uint64_t index, uint64_
 void raft_log_find_conflict(const struct raft_log *self, uint64_t index, uint64_t term,
                             uint64_t *ret_index, uint64_t *ret_term)
 {
-    /* Terms never fall along the log, so the place is found by halving. [low, high) holds the
-     * indexes whose term may be at most `term`. */
+    /* Terms never fall along the log, so a binary search works. [low, high) holds the indexes whose
+     * term may be at most `term`. */
     uint64_t low = raft_log_first_index(self) - 1;
     uint64_t last = raft_log_last_index(self);
     uint64_t high = (index < last ? index : last) + 1;
@@ -248,8 +248,8 @@ void raft_log_accept_applying(struct raft_log *self, const struct raft_entry *en
     log_push_batch(self, batch);
     self->applying = batch.last;
     self->applying_bytes += batch.bytes;
-    /* Also paused where the limit left something behind: the rest would fit only now and then,
-     * entry by entry. */
+    /* Also pause if the limit left entries behind. Otherwise the rest would be handed out in many
+     * tiny batches. */
     self->applying_paused = self->applying_bytes >= self->applying_bytes_max ||
                             batch.last < log_appliable(self, allow_unstable);
 }

@@ -1,4 +1,4 @@
-/* The log: what the storage holds, and behind it what it does not hold yet.
+/* The log: the entries in the storage, followed by the unstable ones that it does not hold yet.
  *
  *   first                applied    applying   committed              last
  *     | . . . storage . . . |  .  .  .  | . . . . | . . unstable . . . . |
@@ -46,19 +46,19 @@ MUST err raft_log_term(const struct raft_log *self, uint64_t index, uint64_t *re
 bool raft_log_matches(const struct raft_log *self, uint64_t index, uint64_t term);
 /* Is a log that ends in (index, term) at least as new as ours? (R 5.4.1) */
 bool raft_log_is_up_to_date(const struct raft_log *self, uint64_t index, uint64_t term);
-/* The last of our indexes at or below index whose term is at most term, and its term. Where that
- * lies before what is held, the index before the first known one and term 0. */
+/* Finds our last entry at or below index whose term is at most term. If the log no longer holds
+ * that entry, gives the index before the first known one, and term 0. */
 void raft_log_find_conflict(const struct raft_log *self, uint64_t index, uint64_t term,
                             uint64_t *ret_index, uint64_t *ret_term);
 
-/* Entries lo .. hi-1 as far as max_bytes and RAFT_ENTRIES_MAX allow, the first always. They lie in
- * the log's scratch until the next call, each with one reference that the caller owns.
+/* Entries lo .. hi-1, limited by max_bytes and RAFT_ENTRIES_MAX but at least one. They stay in the
+ * log's scratch array until the next call. The caller owns one reference to each.
  * Fails: ERR_COMPACTED_LOG, and what the storage fails with. */
 MUST err raft_log_slice(struct raft_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes,
                         const struct raft_entry **ret_entries, size_t *ret_count);
 
-/* A follower's append: entries follow on (index, term), each other included. *ret_last: the last
- * index now known to equal the leader's. commit is taken as far as that.
+/* A follower's append. The entries must be consecutive and follow (index, term). *ret_last is the
+ * last index now known to equal the leader's; commit is accepted up to that index.
  * Fails: ERR_NOT_FOUND  (index, term) is not in our log; ERR_MISMATCH  they contradict an entry
  *        that is committed. */
 MUST err raft_log_try_append(struct raft_log *self, uint64_t index, uint64_t term,
@@ -70,8 +70,8 @@ bool raft_log_commit_to(struct raft_log *self, uint64_t index);
 void raft_log_restore(struct raft_log *self, const struct raft_snapshot *snapshot);
 
 bool raft_log_has_unstable(const struct raft_log *self);
-/* What may be handed out to be applied: [*ret_lo, *ret_hi). allow_unstable: also what the storage
- * does not hold yet. False: nothing. */
+/* The next entries to apply are [*ret_lo, *ret_hi). allow_unstable includes entries that the
+ * storage does not hold yet. Returns false if there are none. */
 bool raft_log_next_committed(const struct raft_log *self, bool allow_unstable, uint64_t *ret_lo,
                              uint64_t *ret_hi);
 /* The bytes that may be handed out on top of what is being applied. */

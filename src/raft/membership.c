@@ -2,13 +2,13 @@
 
 #include <inttypes.h>
 
-/* What a leader owes its followers after the configuration has changed. */
+/* The leader's work after the configuration has changed. */
 static void lead_on(struct raft *self)
 {
     const struct raft_progress *own = raft_tracker_peek(&self->tracker, self->config.id);
     if (!own || own->is_learner) {
-        /* Removed or demoted. Without the option it goes on until somebody else is elected: the
-         * rest may need it to learn of this very change. */
+        /* Removed or demoted. Without step_down_on_removal it leads until another member is
+         * elected, because the others may need it to learn of this very change. */
         if (self->config.step_down_on_removal)
             raft_become_follower(self, self->term, RAFT_NONE);
         return;
@@ -64,8 +64,8 @@ void raft_auto_leave(struct raft *self, uint64_t applied)
         return;
     raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " leaves the joint configuration",
                self->config.id);
-    /* An empty change leaves. Empty data cannot be over max_uncommitted_size; where it is dropped
-     * for a transfer, the next entry that is applied brings us here again. */
+    /* An empty change leaves the joint configuration. It cannot exceed max_uncommitted_size. If a
+     * transfer of leadership drops it, the next applied entry brings us here again. */
     struct raft_entry leave = {.type = RAFT_ENTRY_CONF_CHANGE_V2};
     err e = raft_propose_entries(self, &leave, 1);
     if (!err_ok(e))

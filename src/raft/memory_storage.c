@@ -4,7 +4,7 @@
 
 struct raft_memory_storage {
     struct raft_hard_state hard_state;
-    struct raft_snapshot snapshot; /* what followers get */
+    struct raft_snapshot snapshot; /* the one offered to followers */
     uint64_t cut_index;            /* the log begins after it */
     uint64_t cut_term;
     struct raft_entry *entries; /* entries[i].index == cut_index + 1 + i */

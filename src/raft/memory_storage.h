@@ -1,5 +1,4 @@
-/* A raft_storage in memory, for tests and the simulator: what it holds is what survives a crash
- * of the node that it belongs to.
+/* A raft_storage in memory, for tests. Its contents stand for what survives a node's crash.
  * Thread: one at a time.  Owns: references to the entries it holds. */
 #pragma once
 
@@ -10,7 +9,7 @@ struct raft_memory_storage;
 struct raft_memory_storage *raft_memory_storage_new(void);
 /* NULL is legal. */
 void raft_memory_storage_free(struct raft_memory_storage *self);
-/* The table that reads it; valid as long as it is. */
+/* The functions through which raft reads this storage. Valid until the storage is freed. */
 struct raft_storage raft_memory_storage_table(struct raft_memory_storage *self);
 
 void raft_memory_storage_set_hard_state(struct raft_memory_storage *self,

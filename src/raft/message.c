@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-/* Responses carry none of their own. */
+/* A response has no responses of its own. */
 #define DEPTH_MAX 1
 
 struct copier {

@@ -101,7 +101,7 @@ void raft_free(struct raft *self)
     free(self);
 }
 
-/* A message of ours to ourselves, which nothing can refuse. */
+/* Steps a message from this member to itself, which cannot be refused. */
 static void step_own(struct raft *self, struct raft_message m)
 {
     err e = raft_step_any(self, &m);
@@ -117,7 +117,7 @@ static void tick_leader(struct raft *self)
         if (self->config.check_quorum)
             step_own(self,
                      (struct raft_message){.type = RAFT_MSG_CHECK_QUORUM, .from = self->config.id});
-        /* Who has not taken over by now will not. */
+        /* Give up a transfer that has not finished within an election timeout. */
         self->transferee = RAFT_NONE;
     }
     if (self->role != RAFT_LEADER)
@@ -128,8 +128,8 @@ static void tick_leader(struct raft *self)
     }
 }
 
-/* A member without room leaves it to the others to lead. But if nobody has come to lead for a while
- * it may be the only one whose log has all that was agreed on. */
+/* A member with a full disk skips a few elections, so that another one leads. It cannot skip all of
+ * them, because it may be the only member that holds every committed entry. */
 static bool passes_election(struct raft *self)
 {
     return self->no_room && self->tracker.conf.voters.count > 1 &&

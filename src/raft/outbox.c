@@ -106,8 +106,8 @@ static bool type_is_vote(enum raft_message_type type)
            type == RAFT_MSG_PRE_VOTE_RESP;
 }
 
-/* Acknowledgements are cumulative: one that follows another to the same member says it all.
- * True: the one before now says it. */
+/* Acknowledgements are cumulative, so two in a row to the same member can become one. Returns true
+ * if the message was merged into the previous one. */
 static bool merge_acknowledgement(struct raft *self, const struct raft_message *message)
 {
     if (!self->config.group_appends || self->vouching.count == 0 ||
@@ -127,15 +127,15 @@ void raft_send(struct raft *self, struct raft_message message)
     if (message.from == RAFT_NONE)
         message.from = self->config.id;
     if (type_is_vote(message.type)) {
-        /* A vote names the term that it is about, which is not always ours: the sender set it. */
+        /* The caller sets the term of a vote message, because it is not always our current term. */
         CHECK(message.term != 0);
     } else if (message.type != RAFT_MSG_PROP && message.type != RAFT_MSG_READ_INDEX) {
-        /* Those two are forwarded and belong to no term. */
+        /* Proposals and reads are forwarded and carry no term. All other messages carry ours. */
         CHECK(message.term == 0);
         message.term = self->term;
     }
-    /* An answer that vouches for log, term or vote must not overtake their way to the disk. A
-     * rejection says so of the term. */
+    /* An answer that vouches for log, term or vote must wait until these are durable, or a crash
+     * could break its promise. A rejection vouches for the term. */
     bool early = (BUG(vote_before_durable) && message.type == RAFT_MSG_VOTE_RESP) ||
                  (BUG(acknowledge_before_durable) && message.type == RAFT_MSG_APP_RESP);
     if (early && message.to != self->config.id) {

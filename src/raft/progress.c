@@ -21,7 +21,7 @@ static void progress_enter(struct raft_progress *self, enum raft_progress_state 
 
 void raft_progress_become_probe(struct raft_progress *self)
 {
-    /* After a snapshot the member is past it, whatever its last answer said. */
+    /* After a snapshot the member's log reaches at least to it, whatever its last answer said. */
     uint64_t snapshot = self->state == RAFT_SNAPSHOT ? self->pending_snapshot : 0;
     progress_enter(self, RAFT_PROBE);
     self->next = max_u64(self->match, snapshot) + 1;
@@ -80,7 +80,7 @@ void raft_progress_sent(struct raft_progress *self, size_t entries, uint64_t byt
             self->next += entries;
             raft_inflights_add(&self->inflights, self->next - 1, bytes);
         }
-        /* What goes out while the ring is full is a probe: one, then wait for a heartbeat. */
+        /* While the ring is full, send only one probe and then wait for a heartbeat's answer. */
         self->flow_paused = raft_inflights_full(&self->inflights);
         break;
     case RAFT_PROBE:

@@ -23,17 +23,17 @@ struct raft_progress {
     uint64_t id;
     uint64_t match;
     uint64_t next;
-    /* The highest commit index on its way; what was lost since is found out by the next answer. */
+    /* The highest commit index sent. If that message was lost, the next answer shows it. */
     uint64_t sent_commit;
     uint64_t pending_snapshot;
     uint64_t read_acked; /* position of the last read round that it confirmed */
     enum raft_progress_state state;
     enum raft_ballot ballot;
-    bool recent_active; /* heard of since the last quorum check */
-    bool was_active;    /* heard of in the period before that */
+    bool recent_active; /* heard from since the last quorum check */
+    bool was_active;    /* heard from in the period before that */
     bool flow_paused;
     bool probe_out; /* a probe with entries was sent, and nothing has come back */
-    bool no_room;   /* on its disk, as it said with its last heartbeat */
+    bool no_room;   /* its last heartbeat answer reported a full disk */
     bool renews;    /* see raft_renew_peer */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
@@ -44,10 +44,10 @@ struct raft_progress {
 void raft_progress_become_probe(struct raft_progress *self);
 void raft_progress_become_replicate(struct raft_progress *self);
 void raft_progress_become_snapshot(struct raft_progress *self, uint64_t index);
-/* The member holds everything up to index; false: that is no news. */
+/* The member holds everything up to index. Returns false if that was already known. */
 bool raft_progress_update(struct raft_progress *self, uint64_t index);
-/* The member refused an append at `rejected`; hint: where it guesses that the logs meet. False:
- * the answer is an old one. */
+/* The member refused an append at `rejected`, and guesses that the logs meet at `hint`. Returns
+ * false if the refusal is stale. */
 bool raft_progress_decrease(struct raft_progress *self, uint64_t rejected, uint64_t hint);
 /* An append with so many entries and payload bytes was sent. */
 void raft_progress_sent(struct raft_progress *self, size_t entries, uint64_t bytes);

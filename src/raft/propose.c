@@ -9,8 +9,8 @@
 static bool increase_uncommitted(struct raft *self, uint64_t payload)
 {
     uint64_t max = self->config.max_uncommitted_size;
-    /* The first always passes, or a large one never would. Empty entries, which raft itself needs,
-     * too. */
+    /* The first proposal always passes, or one above the limit never would. So do empty entries,
+     * which raft itself needs. */
     if (max != 0 && payload > 0 && self->uncommitted_bytes > 0 &&
         self->uncommitted_bytes + payload > max)
         return false;
@@ -20,7 +20,7 @@ static bool increase_uncommitted(struct raft *self, uint64_t payload)
 
 void raft_reduce_uncommitted(struct raft *self, uint64_t payload)
 {
-    /* What was proposed by the leader before us was never counted here. */
+    /* Entries of earlier leaders were never counted here, so stop at zero. */
     self->uncommitted_bytes -=
         payload < self->uncommitted_bytes ? payload : self->uncommitted_bytes;
 }
@@ -39,7 +39,7 @@ bool raft_append_own(struct raft *self, struct raft_entry *entries, size_t count
         return false;
     }
     raft_unstable_append(&self->log.unstable, entries, count);
-    /* We acknowledge to ourselves like everybody else: once the entries are durable. */
+    /* The leader acknowledges to itself like any member: once the entries are durable. */
     raft_send(self, (struct raft_message){
                         .type = RAFT_MSG_APP_RESP, .to = self->config.id, .index = last + count});
     return true;
@@ -97,7 +97,7 @@ err raft_recv_proposal(struct raft *self, const struct raft_message *m)
 {
     if (!entries_are_sound(m))
         return ERR_MISMATCH;
-    /* Removed while leading: what we append now would not count us, and we leave soon. */
+    /* A leader that has been removed does not count towards a quorum, and leaves soon. */
     if (!raft_tracker_peek(&self->tracker, self->config.id))
         return ERR_PROPOSAL_DROPPED;
     if (self->transferee != RAFT_NONE) {
@@ -134,7 +134,8 @@ err raft_forward_proposal(struct raft *self, const struct raft_message *m)
         return ERR_MISMATCH;
     if (self->leader == RAFT_NONE || self->config.disable_proposal_forwarding)
         return raft_drop_proposal(self, m);
-    /* In our own name, whoever it came from: it may be the leader's own from before it led. */
+    /* Forward it in our own name. It may have come from the member that now leads, which would
+     * refuse a message from itself. */
     raft_send(self, (struct raft_message){
                         .type = RAFT_MSG_PROP,
                         .to = self->leader,

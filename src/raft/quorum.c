@@ -6,7 +6,7 @@ uint64_t raft_majority_index(const struct raft_id_set *voters, raft_index_of ind
     uint32_t n = voters->count;
     if (n == 0)
         return UINT64_MAX;
-    /* Ascending; a voter of whom nothing is known holds nothing. */
+    /* Ascending. A voter whose index is unknown counts as 0. */
     uint64_t sorted[RAFT_MEMBERS_MAX];
     for (uint32_t i = 0; i < n; i++) {
         uint64_t index = 0;
@@ -19,7 +19,7 @@ uint64_t raft_majority_index(const struct raft_id_set *voters, raft_index_of ind
         }
         sorted[at] = index;
     }
-    /* n/2 + 1 voters hold the one at this place or more. */
+    /* n/2 + 1 voters hold at least the index at this position. */
     return sorted[n - (n / 2 + 1)];
 }
 

@@ -1,5 +1,6 @@
-/* What a majority, or two at once, has decided: the highest index that it holds, and the outcome
- * of a vote. An empty set decides everything, which makes it the neutral half of a joint pair.
+/* Decisions of a majority, or of both majorities of a joint configuration: the highest index that
+ * it holds, and the outcome of a vote. An empty set agrees to everything, so it is the neutral half
+ * of a joint pair.
  * Thread: any.  Owns: nothing. */
 #pragma once
 

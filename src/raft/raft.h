@@ -66,10 +66,10 @@ struct raft_config {
     uint32_t election_ticks;   /* > heartbeat_ticks */
     uint32_t heartbeat_ticks;  /* > 0 */
     uint64_t applied;          /* last index that the state already holds; 0: none */
-    uint64_t max_size_per_msg; /* bytes of entries in one MsgApp, at least one entry goes */
+    uint64_t max_size_per_msg; /* bytes of entries in one MsgApp, but at least one entry */
     uint64_t max_committed_size_per_ready; /* bytes being applied at a time; 0: max_size_per_msg */
     uint64_t max_uncommitted_size; /* payload bytes proposed, not yet applied; 0: no limit */
-    uint32_t max_inflight_msgs;    /* > 0; MsgApps with entries not yet answered, a peer */
+    uint32_t max_inflight_msgs;    /* > 0; unanswered MsgApps with entries, for each peer */
     uint64_t max_inflight_bytes;   /* payload bytes of them; 0: no limit */
     enum raft_read_mode read_mode;
     bool check_quorum;
@@ -78,24 +78,25 @@ struct raft_config {
     bool disable_proposal_forwarding;
     bool disable_conf_change_validation;
     bool step_down_on_removal;
-    /* Appends to followers leave when the ready is taken, one chain for all that was proposed and
-     * committed since the one before, instead of one for each proposal and each commit; and the
-     * acknowledgements of what was received since are one. */
+    /* Send appends only when the ready is taken: one chain for everything proposed and committed
+     * since the last ready, instead of one for each proposal and each commit. Consecutive
+     * acknowledgements are merged too. */
     bool group_appends;
-    /* An append without entries that follows on what this member has acknowledged already (it tells
-     * of a commit, mostly) is acknowledged at the next tick, unless something else is before. It
-     * says nothing new, and with one request at a time such appends are half of all. */
+    /* Delay the answer to an empty append that follows what this member has already acknowledged
+     * (usually it only announces a commit) until the next tick, unless another acknowledgement
+     * comes first. The answer says nothing new, and with one request at a time half of all appends
+     * are of this kind. */
     bool idle_acks_wait;
-    /* An append that finds out where a member's log ends is repeated without entries until it is
-     * answered. etcd sends up to a message's size again with each heartbeat. */
+    /* Repeat an unanswered probe (the append that finds where a member's log ends) without its
+     * entries. etcd sends up to a full message again with each heartbeat. */
     bool light_probes;
-    /* Who asks for a vote, or answers, says how far its log is committed (commit, and that entry's
-     * term as reject_hint; etcd looks at neither). Else a member that holds the removal of another,
-     * and has not heard that it is committed, waits for the one that is gone, while those who have
-     * heard need its vote, and get none where its log is the longer one. */
+    /* Vote requests and their answers carry the sender's commit index (in commit, with that entry's
+     * term in reject_hint; etcd ignores both). Without it a cluster can fail to elect a leader: a
+     * member that does not know that a removal is committed waits for the removed member's vote.
+     * The members that do know need its vote, and do not get it if its log is longer. */
     bool commit_in_votes;
     uint64_t seed; /* of the randomized election timeouts; differs between members */
-    /* What happens, in words; NULL: nobody asks. text lives for the call. */
+    /* Receives log lines; may be NULL. text is valid during the call. */
     void (*trace)(void *ctx, enum raft_trace_level level, const char *text);
     void *trace_ctx;
 };
@@ -111,18 +112,18 @@ struct raft_read_state {
     struct bytes context; /* as given */
 };
 
-/* All that there is to do. Arrays, snapshot, contexts and the entries' blobs belong to raft and
- * live until the next raft_ready_take or raft_free (raft_advance and raft_step leave them alone).
- * Whoever keeps an entry longer takes a reference of its own (raft_entries_ref), whoever keeps a
- * message longer copies it (raft_message_copy). */
+/* The work that raft asks of its caller. Arrays, snapshot, contexts and the entries' blobs belong
+ * to raft and live until the next raft_ready_take or raft_free (raft_advance and raft_step leave
+ * them alone). To keep an entry longer, take a reference (raft_entries_ref). To keep a message
+ * longer, copy it (raft_message_copy). */
 struct raft_ready {
     bool has_soft_state; /* changed since the last ready; volatile */
     struct raft_soft_state soft_state;
     bool has_hard_state; /* changed since the last ready: to be stored before messages go */
     struct raft_hard_state hard_state;
-    /* hard_state's term or vote changed or there are entries: to be synced before messages go. */
+    /* Term or vote has changed, or there are entries: sync before sending the messages. */
     bool must_sync;
-    /* NULL: none; to be installed, replaces the log. Before entries, which may follow on it. */
+    /* Replaces the log; NULL: none. Install it before storing the entries, which may follow it. */
     const struct raft_snapshot *snapshot;
     const struct raft_entry *entries; /* to be stored, replacing what is at and after the first */
     size_t entry_count;
@@ -146,7 +147,7 @@ void raft_free(struct raft *self);
 
 /* One tick of the caller's clock. */
 void raft_tick(struct raft *self);
-/* Starts an election now, where this member may. */
+/* Starts an election now, if this member may campaign. */
 void raft_campaign(struct raft *self);
 
 /* A message from another member, whose identity the caller has proved to be message->from.
@@ -156,8 +157,8 @@ void raft_campaign(struct raft *self);
  *        ERR_PROPOSAL_DROPPED, ERR_NO_LEADER, ERR_LIMIT  a proposal or a read that a member
  *                      forwarded, as raft_propose and raft_read_index. */
 MUST err raft_step(struct raft *self, const struct raft_message *message);
-/* A response of a MsgStorageAppend or MsgStorageApply of this node that is addressed to it, after
- * its work is done. Fails: ERR_MISMATCH, ERR_NOT_FOUND as above. */
+/* Delivers a response of a MsgStorageAppend or MsgStorageApply that is addressed to this node, once
+ * the work is done. Fails: ERR_MISMATCH, ERR_NOT_FOUND as above. */
 MUST err raft_step_local(struct raft *self, const struct raft_message *response);
 
 /* Proposes entries (term and index are not looked at); all or none. A follower forwards them to
@@ -186,7 +187,7 @@ MUST err raft_read_index(struct raft *self, struct bytes context);
 
 /* Asks the leader to hand over; given up after an election timeout. */
 void raft_transfer_leader(struct raft *self, uint64_t to);
-/* Follows nobody in this term until the leader is heard of again. Not with lease-based reads. */
+/* Forgets this term's leader until it is heard from again. Ignored with lease-based reads. */
 void raft_forget_leader(struct raft *self);
 void raft_report_unreachable(struct raft *self, uint64_t peer);
 /* The snapshot that was being sent to peer has arrived, or failed. */
@@ -211,7 +212,7 @@ uint64_t raft_commit(const struct raft *self);
 uint64_t raft_applied_index(const struct raft *self);
 uint64_t raft_last_index(const struct raft *self);
 uint64_t raft_first_index(const struct raft *self);
-/* The index of a snapshot that was taken and is not installed yet; 0: none. */
+/* The index of a received snapshot that is not installed yet; 0: none. */
 uint64_t raft_pending_snapshot(const struct raft *self);
 /* RAFT_NONE while no transfer is under way. */
 uint64_t raft_transferee(const struct raft *self);
@@ -224,20 +225,21 @@ bool raft_committed_in_term(const struct raft *self);
 bool raft_conf_change_pending(const struct raft *self);
 /* Leader: the highest index that the member is known to hold. False: not a leader or no member. */
 bool raft_peer_match(const struct raft *self, uint64_t peer, uint64_t *ret_index);
-/* Leader: the lowest match among members that were heard of lately (self included), for one that
- * is being sent a snapshot that one's index: what the log should keep for them. */
+/* Leader: the lowest match among the recently active members, itself included. A member that is
+ * being sent a snapshot counts with the snapshot's index. The log should keep the entries after
+ * it. */
 uint64_t raft_active_match_min(const struct raft *self);
-/* Leader: would the voters heard of lately be a quorum if this member were dead? */
+/* Leader: would the recently active voters be a quorum without this member? */
 bool raft_quorum_without_self(const struct raft *self);
-/* Leader: the voter to hand over to: heard of lately, replicating, with room and the highest match.
- * RAFT_NONE: there is none. */
+/* Leader: the best voter to hand over to. It is recently active, replicating, has room on its disk
+ * and the highest match. RAFT_NONE if there is none. */
 uint64_t raft_heir(const struct raft *self);
-/* This member's disk has no room: it tells its leader so with each heartbeat. A leader sends no
- * entries to such members while a quorum has room; else they take what their logs still hold. It
- * lets a few elections pass that it would begin. */
+/* Says whether this member's disk is full. If it is, the member reports that in each heartbeat
+ * answer and skips a few elections. A leader sends no entries to such members while a quorum has
+ * room; otherwise they take what still fits into their logs. */
 void raft_set_no_room(struct raft *self, bool no_room);
-/* Leader: are the voters that were heard of lately and have room a quorum? without_self: even if
- * this member has none. */
+/* Leader: are the recently active voters with room on their disks a quorum? without_self leaves
+ * this member out of the count. */
 bool raft_quorum_has_room(const struct raft *self, bool without_self);
 /* Leader: the member has said that it has no room. */
 bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
@@ -246,7 +248,7 @@ bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
  * an empty entry that this call proposes.
  * Fails: ERR_AGAIN if the others are no quorum, or while another member waits for a snapshot. */
 MUST err raft_renew_peer(struct raft *self, uint64_t peer);
-/* While held, this member does not campaign, whatever times out (its disk is stalled). */
+/* While held, this member does not campaign. Used while its disk is stalled. */
 void raft_hold_elections(struct raft *self, bool hold);
 /* While set, a member with an empty log is sent a snapshot, even if the whole log is still here. */
 void raft_withhold_first_entry(struct raft *self, bool withhold);
@@ -275,7 +277,7 @@ struct raft_status {
     uint64_t applied;
     uint64_t last_index;
     uint64_t transferee;
-    uint32_t peer_count; /* 0 where not leader */
+    uint32_t peer_count; /* 0 if not the leader */
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
 };
 

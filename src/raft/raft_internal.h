@@ -23,7 +23,7 @@
 #include "raft/read_only.h"
 #include "raft/tracker.h"
 
-/* Memory that outgoing things live in: one collects, the other is what the last ready shows. */
+/* Memory for outgoing data. One generation collects; the other backs the last ready. */
 struct raft_generation {
     struct arena arena;
     struct raft_blob **blobs; /* references held for entries and snapshots shown from here */
@@ -37,10 +37,10 @@ struct raft_outbox {
     size_t cap;
 };
 
-/* What a follower has told a leader that it holds, in that leader's term. */
+/* A follower's last acknowledgement to the leader of a term. */
 struct raft_acknowledged {
     uint64_t to, term, index;
-    bool due; /* to be said again at the next tick */
+    bool due; /* repeat it at the next tick */
 };
 
 struct raft {
@@ -66,7 +66,7 @@ struct raft {
     bool first_entry_withheld;
     bool elections_held;
     bool no_room;              /* on our disk */
-    uint32_t elections_passed; /* for that, since a leader was heard */
+    uint32_t elections_passed; /* skipped for no_room since a leader was last heard */
     bool append_due;           /* group_appends: some peer's append_due */
     struct raft_acknowledged acked;
     struct raft_entry *proposal_scratch; /* RAFT_ENTRIES_MAX */
@@ -93,15 +93,17 @@ struct raft_generation *raft_collecting(struct raft *self);
 void raft_generation_init(struct raft_generation *self);
 void raft_generation_reset(struct raft_generation *self);
 void raft_generation_done(struct raft_generation *self);
-/* A copy of the entries whose blobs live as long as it. adopt: the references are the caller's and
- * pass over; else new ones are taken. Data without a blob are copied. */
+/* Copies the entries into the collecting generation, which keeps their blobs alive. With adopt the
+ * caller hands over its references; otherwise new ones are taken. Data without a blob are
+ * copied. */
 const struct raft_entry *raft_keep_entries(struct raft *self, const struct raft_entry *entries,
                                            size_t count, bool adopt);
 const struct raft_snapshot *raft_keep_snapshot(struct raft *self,
                                                const struct raft_snapshot *snapshot, bool adopt);
 struct bytes raft_keep_bytes(struct raft *self, struct bytes bytes);
 void raft_outbox_push(struct raft_outbox *self, const struct raft_message *message);
-/* Fills in from and term, and files it under messages or vouching. What it points to is kept. */
+/* Fills in from and term, and queues the message in `messages` or `vouching`. Whatever it points to
+ * must come from the raft_keep functions. */
 void raft_send(struct raft *self, struct raft_message message);
 void raft_push_read_state(struct raft *self, uint64_t index, struct bytes context);
 
@@ -118,15 +120,15 @@ void raft_hup(struct raft *self, enum raft_campaign kind);
 err raft_recv_hup(struct raft *self, const struct raft_message *m);
 err raft_recv_vote_request(struct raft *self, const struct raft_message *m);
 err raft_recv_vote_answer(struct raft *self, const struct raft_message *m);
-/* Does a leader that we heard of lately forbid this vote? */
+/* True if this vote request must be ignored because a leader was heard recently. */
 bool raft_vote_is_disruptive(const struct raft *self, const struct raft_message *m);
 
 /* propose.c */
 err raft_recv_proposal(struct raft *self, const struct raft_message *m);
 err raft_forward_proposal(struct raft *self, const struct raft_message *m);
 err raft_drop_proposal(struct raft *self, const struct raft_message *m);
-/* Leader: gives them term and index and appends them. False: over max_uncommitted_size. entries is
- * memory of ours. */
+/* Leader: sets term and index in the entries and appends them. Returns false if they would exceed
+ * max_uncommitted_size. */
 bool raft_append_own(struct raft *self, struct raft_entry *entries, size_t count);
 void raft_reduce_uncommitted(struct raft *self, uint64_t payload);
 
@@ -150,7 +152,7 @@ err raft_recv_unreachable(struct raft *self, const struct raft_message *m);
 /* recv_append.c */
 err raft_recv_append(struct raft *self, const struct raft_message *m);
 err raft_recv_heartbeat(struct raft *self, const struct raft_message *m);
-/* A follower's, at a tick: the acknowledgement that waited (idle_acks_wait). */
+/* Follower, at a tick: sends the acknowledgement that idle_acks_wait delayed. */
 void raft_acknowledge_due(struct raft *self);
 /* The sender leads this term: follow it. Fails: ERR_MISMATCH  somebody else does. */
 MUST err raft_follow(struct raft *self, const struct raft_message *m);
@@ -164,7 +166,7 @@ err raft_recv_read_index(struct raft *self, const struct raft_message *m);
 err raft_forward_read_index(struct raft *self, const struct raft_message *m);
 err raft_recv_read_index_answer(struct raft *self, const struct raft_message *m);
 void raft_release_reads(struct raft *self);
-/* Whether an index that we name covers all that was committed before our term. */
+/* True once the leader's commit index covers everything committed in earlier terms. */
 bool raft_may_answer_reads(const struct raft *self);
 void raft_answer_confirmed_reads(struct raft *self);
 
@@ -176,9 +178,9 @@ err raft_recv_forget_leader(struct raft *self, const struct raft_message *m);
 void raft_send_timeout_now(struct raft *self, uint64_t to);
 
 /* membership.c */
-/* Uses the configuration, which is sound. */
+/* Switches to a configuration that has passed raft_conf_check. */
 void raft_switch_conf(struct raft *self, const struct raft_conf_state *conf, uint64_t next);
-/* Everything up to `applied` is applied: leave a joint configuration that says so. */
+/* Leaves a joint configuration with auto_leave, once `applied` has reached it. */
 void raft_auto_leave(struct raft *self, uint64_t applied);
 
 /* step.c */

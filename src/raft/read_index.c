@@ -36,7 +36,7 @@ void raft_answer_confirmed_reads(struct raft *self)
         self->reads.round_due = false;
 }
 
-/* Sends the round, or, where nobody has to confirm, answers. */
+/* Starts a round of heartbeats, or answers at once if no other member has to confirm. */
 static void start_round(struct raft *self)
 {
     self->reads.round_due = true;

@@ -33,7 +33,7 @@ struct raft_read_only {
 };
 
 void raft_read_only_done(struct raft_read_only *self);
-/* A new leadership: nobody waits, positions start again. */
+/* For a new leadership: drops all reads and restarts the positions. */
 void raft_read_only_reset(struct raft_read_only *self);
 /* Fails: ERR_LIMIT  too many wait, or the context is too long. */
 MUST err raft_read_only_add(struct raft_read_only *self, uint64_t from, struct bytes context,
@@ -42,6 +42,6 @@ MUST err raft_read_only_add(struct raft_read_only *self, uint64_t from, struct b
 void raft_read_only_release(struct raft_read_only *self, uint64_t index);
 /* The position of the newest read; 0: none waits. */
 uint64_t raft_read_only_position(const struct raft_read_only *self);
-/* The next read at or below the confirmed position, taken off; lives until the next call. NULL:
- * none. */
+/* Removes the next read at or below the confirmed position. It is valid until the next call. NULL
+ * if there is none. */
 const struct raft_read *raft_read_only_pop(struct raft_read_only *self, uint64_t confirmed);

@@ -1,8 +1,8 @@
-/* What there is to do, and what is done.
+/* Builds readies, and takes note when their work is done.
  *
- * A ready is put together from what has come up since the last one; taking it means that all of it
- * is under way. In synchronous mode the member's word to itself (its vote, its own append) and the
- * storage's answer wait for raft_advance; in asynchronous mode they travel as responses of
+ * A ready holds everything that has come up since the last one; taking it marks all of that as
+ * under way. The member's messages to itself (its vote, its own acknowledgement) and the storage's
+ * answer wait for raft_advance in synchronous mode. In asynchronous mode they are responses of
  * MsgStorageAppend. */
 #include "raft/raft_internal.h"
 
@@ -51,8 +51,8 @@ static err take_committed(struct raft *self, struct raft_ready *ready)
     return OK;
 }
 
-/* The answer of the append thread, when it has done what this ready says. It names the end of the
- * log as it is now: where that has changed since, nothing is stable (U3). */
+/* The answer that the append thread gives once it has stored this ready. It names the present end
+ * of the log. If that entry is replaced meanwhile, the answer makes nothing stable (U3). */
 static bool storage_answer(struct raft *self, const struct raft_ready *ready,
                            struct raft_message *ret_message)
 {
@@ -73,8 +73,8 @@ static bool storage_answer(struct raft *self, const struct raft_ready *ready,
     return true;
 }
 
-/* The vouching messages for which `own` equals being addressed to this member, then the storage's
- * answer where with_answer; in the collecting arena. */
+/* Lists the vouching messages (with own_only, just those to this member), then the storage's answer
+ * if there is one. The list lies in the collecting arena. */
 static const struct raft_message *collect_answers(struct raft *self, const struct raft_ready *ready,
                                                   bool own_only, size_t *ret_count)
 {

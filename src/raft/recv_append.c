@@ -22,8 +22,8 @@ static void reject_append(struct raft *self, const struct raft_message *m)
     raft_trace(self, RAFT_TRACE_DEBUG,
                "%" PRIx64 " rejects an append of %" PRIx64 ": it has no entry %" PRIu64 "/%" PRIu64,
                self->config.id, m->from, m->log_term, m->index);
-    /* Not just where our log ends: entries of higher terms than the leader's at that place cannot
-     * be its, so they are skipped with one answer instead of one each. */
+    /* The hint skips our entries whose term is above the leader's at that index. The leader cannot
+     * have them, and this saves a round trip for each. */
     uint64_t last = raft_log_last_index(&self->log);
     uint64_t hint;
     uint64_t hint_term;
@@ -68,7 +68,7 @@ err raft_recv_append(struct raft *self, const struct raft_message *m)
 {
     TRY(raft_follow(self, m));
     if (m->index < self->log.committed) {
-        /* An old one, overtaken. What we hold for certain is more. */
+        /* A stale append. Tell the leader that we hold everything up to our commit index. */
         raft_send(self, (struct raft_message){.type = RAFT_MSG_APP_RESP,
                                               .to = m->from,
                                               .index = self->log.committed});
@@ -95,8 +95,8 @@ err raft_recv_append(struct raft *self, const struct raft_message *m)
 err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
 {
     if (m->commit > raft_log_last_index(&self->log)) {
-        /* The leader knows of more than we hold: it is not honest, or our log lost what we had
-         * acknowledged. */
+        /* The leader believes that we hold more than we do. Either it is faulty, or our log has
+         * lost acknowledged entries. */
         raft_trace(self, RAFT_TRACE_ERROR,
                    "%" PRIx64 " refuses a heartbeat of %" PRIx64 ": commit %" PRIu64
                    " is beyond its log",
@@ -107,7 +107,7 @@ err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
     raft_log_commit_to(&self->log, m->commit);
     raft_send(self, (struct raft_message){.type = RAFT_MSG_HEARTBEAT_RESP,
                                           .to = m->from,
-                                          .reject = self->no_room, /* entries, not this */
+                                          .reject = self->no_room, /* asks for no entries */
                                           .context = raft_keep_bytes(self, m->context)});
     return OK;
 }

@@ -2,12 +2,12 @@
 
 #include <inttypes.h>
 
-/* False: the snapshot brings nothing. */
+/* Returns false if the snapshot is of no use. */
 static bool restore(struct raft *self, const struct raft_snapshot *s)
 {
     if (s->index <= self->log.committed)
         return false;
-    /* Whom it does not name would never hear of anything again. */
+    /* A member that installed a configuration without itself would never be sent anything again. */
     if (!raft_conf_state_has(&s->conf_state, self->config.id)) {
         raft_trace(self, RAFT_TRACE_WARN,
                    "%" PRIx64 " ignores the snapshot at %" PRIu64 ", which does not name it",
@@ -15,7 +15,7 @@ static bool restore(struct raft *self, const struct raft_snapshot *s)
         return false;
     }
     if (raft_log_matches(&self->log, s->index, s->term)) {
-        /* All of it is here, only not known to be committed. */
+        /* The log holds all of these entries; we only did not know that they are committed. */
         raft_log_commit_to(&self->log, s->index);
         return false;
     }

@@ -18,14 +18,14 @@ static void trace_peer(const struct raft *self, const char *what, const struct r
 /* False: nothing was sent. */
 static bool send_snapshot(struct raft *self, struct raft_progress *peer)
 {
-    /* To one who is silent it would be built and sent for nothing. */
+    /* Building and sending a snapshot for a silent member would be wasted. */
     if (!peer->recent_active) {
         trace_peer(self, "sends no snapshot to the silent", peer);
         return false;
     }
     struct raft_snapshot snapshot;
     err e = self->log.storage.snapshot(self->log.storage.ctx, &snapshot);
-    /* One that does not name the member would be ignored by it, and asked for again at once. */
+    /* The member would ignore a snapshot that does not name it, and need another at once. */
     if (!err_ok(e) || snapshot.index == 0 || !raft_conf_state_has(&snapshot.conf_state, peer->id)) {
         raft_trace(self, RAFT_TRACE_DEBUG, "%" PRIx64 " has no snapshot for %" PRIx64 ": %s",
                    self->config.id, peer->id, err_ok(e) ? "it is too old" : err_text(e));
@@ -87,10 +87,12 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
     const struct raft_entry *entries = NULL;
     size_t count = 0;
     uint64_t last = raft_log_last_index(&self->log);
-    /* With the ring full, only an empty append goes, which finds out what was lost. */
+    /* If the ring is full, send only an empty append. Its answer shows whether messages were
+     * lost. */
     bool room = peer->state != RAFT_REPLICATE || !raft_inflights_full(&peer->inflights);
-    /* A probe that is not answered is repeated without its entries: they may still be on their way,
-     * or the member cannot take any yet, and each heartbeat would load its link with them again. */
+    /* Repeat an unanswered probe without its entries. They may still be on their way, or the member
+     * may be unable to take any yet. Sending them with each heartbeat would overload a slow
+     * link. */
     if (self->config.light_probes && peer->probe_out)
         room = false;
     if (room && peer->next <= last) {
@@ -120,7 +122,7 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
     return true;
 }
 
-/* Now, or with the ready. */
+/* Sends at once, or with the next ready if group_appends is set. */
 static void send_append(struct raft *self, struct raft_progress *peer, bool even_empty)
 {
     if (!self->config.group_appends) {
@@ -170,8 +172,8 @@ void raft_broadcast_heartbeat(struct raft *self)
     {
         if (peer->id == self->config.id)
             continue;
-        /* A member may not hold what is committed, and heartbeats overtake appends: it is told
-         * only of what it is known to hold. */
+        /* Heartbeats can overtake appends, so never announce a commit beyond the member's match. It
+         * could commit entries that differ from ours. */
         uint64_t commit = peer->match < self->log.committed && !BUG(commit_beyond_match)
                               ? peer->match
                               : self->log.committed;
@@ -231,8 +233,8 @@ static err append_rejected(struct raft *self, struct raft_progress *peer,
                "%" PRIx64 " is told by %" PRIx64 " that entry %" PRIu64
                " does not follow (hint: %" PRIu64 "/%" PRIu64 ")",
                self->config.id, m->from, m->index, m->log_term, m->reject_hint);
-    /* The member's log ends, or last agrees in terms, at the hint; in a term that we may not have
-     * there, so that all of our entries of higher terms can be skipped too. */
+    /* The member has log_term at the hint. Our entries of higher terms up to there cannot match its
+     * log, so skip them too. */
     uint64_t hint = m->reject_hint;
     if (m->log_term > 0) {
         uint64_t term;
@@ -254,7 +256,7 @@ static void append_accepted(struct raft *self, struct raft_progress *peer, uint6
         raft_progress_become_replicate(peer);
         break;
     case RAFT_SNAPSHOT:
-        /* Whichever way it got there: our log reaches back to where it is. */
+        /* However the member caught up, our log now reaches back to its match. */
         if (peer->match + 1 >= raft_log_first_index(&self->log)) {
             trace_peer(self, "resumes replication to", peer);
             raft_progress_become_probe(peer);
@@ -294,11 +296,11 @@ err raft_recv_append_answer(struct raft *self, const struct raft_message *m)
     peer->recent_active = true;
     if (m->reject)
         return append_rejected(self, peer, m);
-    /* In our term it can hold only what we sent. */
+    /* In our term the member can have acknowledged only entries that we sent. */
     if (m->index > raft_log_last_index(&self->log))
         return ERR_MISMATCH;
     bool news = raft_progress_update(peer, m->index);
-    /* A member that is up to date and came to be probed is believed all the same. */
+    /* A member that is probed although it is up to date must also return to replicating. */
     if (news || (peer->match == m->index && peer->state == RAFT_PROBE))
         append_accepted(self, peer, m->index);
     return OK;
@@ -312,7 +314,7 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
     peer->recent_active = true;
     peer->no_room = m->reject;
     peer->flow_paused = false;
-    /* Probes and full rings move on with each heartbeat, an empty append being enough. */
+    /* Each heartbeat answer unblocks a probe or a full ring; an empty append is enough for that. */
     if (peer->match < raft_log_last_index(&self->log) || peer->state == RAFT_PROBE)
         send_append(self, peer, true);
     if (m->context.len == 8) {
@@ -345,7 +347,7 @@ err raft_recv_unreachable(struct raft *self, const struct raft_message *m)
     struct raft_progress *peer = raft_tracker_get(&self->tracker, m->from);
     if (!peer)
         return OK;
-    /* What is on its way is probably lost. */
+    /* The appends in flight are probably lost. */
     if (peer->state == RAFT_REPLICATE)
         raft_progress_become_probe(peer);
     trace_peer(self, "cannot reach", peer);

@@ -91,8 +91,8 @@ void raft_become_leader(struct raft *self)
     CHECK(own);
     raft_progress_become_replicate(own);
     own->recent_active = true;
-    /* A membership change may be among the entries not yet committed: none is proposed before they
-     * are applied. */
+    /* The entries that are not committed yet may hold a membership change. Allow no other until
+     * they are applied, because two changes at once can give disjoint quorums. */
     if (!BUG(new_leader_changes))
         self->pending_conf_index = raft_log_last_index(&self->log);
     struct raft_entry empty = {.type = RAFT_ENTRY_NORMAL};

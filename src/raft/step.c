@@ -1,5 +1,5 @@
-/* A message's way: its shape is proved, then its term settled, then the handler for (role, type)
- * is called; a pair that has none is ignored, as Raft says. */
+/* Steps a message: checks its shape, compares its term with ours, then calls the handler for (role,
+ * type). A pair without a handler is ignored, as Raft says. */
 #include "raft/raft_internal.h"
 
 #include <inttypes.h>
@@ -58,7 +58,7 @@ static bool type_is_answer(enum raft_message_type type)
            type == RAFT_MSG_READ_INDEX_RESP;
 }
 
-/* What members say to each other; all else is said inside one member only. */
+/* True for messages between members. All other types are local to one member. */
 static bool type_travels(enum raft_message_type type)
 {
     return type_is_answer(type) || type == RAFT_MSG_PROP || type == RAFT_MSG_APP ||
@@ -67,8 +67,8 @@ static bool type_travels(enum raft_message_type type)
            type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_READ_INDEX;
 }
 
-/* The entries of an append follow on one another and on (index, log_term), and are not from the
- * sender's future. */
+/* The entries of an append must be consecutive, follow (index, log_term), and have no term above
+ * the sender's. */
 static bool append_is_sound(const struct raft_message *m)
 {
     if (m->entry_count > RAFT_NUMBER_MAX - m->index || m->log_term > m->term)
@@ -100,7 +100,7 @@ static bool shape_is_sound(const struct raft_message *m)
         return false;
     if (m->context.len > RAFT_CONTEXT_BYTES_MAX)
         return false;
-    /* A message without a term is taken as our own word: only what is forwarded has none. */
+    /* Term 0 marks a local message. From a peer, only forwarded messages may have it. */
     bool forwarded = m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_READ_INDEX;
     if (m->term == 0 && !forwarded)
         return false;
@@ -137,7 +137,7 @@ err raft_step_local(struct raft *self, const struct raft_message *m)
     case RAFT_MSG_PRE_VOTE_RESP:
         if (m->from != self->config.id)
             return ERR_MISMATCH;
-        /* Removed since. */
+        /* The member has been removed meanwhile. */
         if (!raft_tracker_peek(&self->tracker, m->from))
             return ERR_NOT_FOUND;
         return raft_step_any(self, m);
@@ -157,13 +157,14 @@ static void recv_storage_append_answer(struct raft *self, const struct raft_mess
         raft_snapshot_stable(self, m->snapshot->index);
 }
 
-/* The message ends here. */
+/* Handles a message of an older term, which goes no further. */
 static void settle_lower_term(struct raft *self, const struct raft_message *m)
 {
     bool from_old_leader = m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_APP;
     if (from_old_leader && (self->config.check_quorum || self->config.pre_vote)) {
-        /* A member that was cut off, its term raised by campaigning in vain, does not disturb with
-         * votes any more; so it tells the leader of its term in this way, and is not stuck. */
+        /* We may have raised our term by campaigning while cut off. With these options the others
+         * ignore our vote requests, so tell the leader our term in this way. Otherwise we could
+         * never rejoin. */
         raft_send(self, (struct raft_message){.type = RAFT_MSG_APP_RESP, .to = m->from});
     } else if (m->type == RAFT_MSG_PRE_VOTE) {
         raft_trace(self, RAFT_TRACE_INFO,
@@ -175,8 +176,8 @@ static void settle_lower_term(struct raft *self, const struct raft_message *m)
                                               .term = self->term,
                                               .reject = true});
     } else if (m->type == RAFT_MSG_STORAGE_APPEND_RESP) {
-        /* The entries may be overwritten by a write that is under way: not stable. A snapshot
-         * holds what is committed: nothing overwrites it. */
+        /* A write under way may overwrite these entries, so they are not stable. A snapshot is
+         * stable, because it holds only committed state. */
         raft_trace(self, RAFT_TRACE_INFO,
                    "%" PRIx64 " at term %" PRIu64 " leaves aside entries written at term %" PRIu64,
                    self->config.id, self->term, m->term);
@@ -190,7 +191,7 @@ static void settle_lower_term(struct raft *self, const struct raft_message *m)
     }
 }
 
-/* True: the message ends here. */
+/* Returns true if the message goes no further. */
 static bool settle_term(struct raft *self, const struct raft_message *m)
 {
     if (m->term == 0 || m->term == self->term)
@@ -208,7 +209,7 @@ static bool settle_term(struct raft *self, const struct raft_message *m)
                    self->config.election_ticks - self->election_elapsed);
         return true;
     }
-    /* A pre-vote is about a term that nobody is in yet; so is its being granted. */
+    /* A pre-vote request and its grant name a future term, so they must not raise ours. */
     if (m->type == RAFT_MSG_PRE_VOTE || (m->type == RAFT_MSG_PRE_VOTE_RESP && !m->reject))
         return false;
     raft_trace(self, RAFT_TRACE_INFO,

@@ -1,4 +1,4 @@
-/* The configuration in force, and the progress of everyone whom it names.
+/* The configuration in force, and the progress of each of its members.
  * Thread: the core's.  Owns: the progresses. */
 #pragma once
 
@@ -20,7 +20,8 @@ struct raft_tracker {
 void raft_tracker_init(struct raft_tracker *self, uint32_t max_inflight_msgs,
                        uint64_t max_inflight_bytes);
 void raft_tracker_done(struct raft_tracker *self);
-/* conf is sound (raft_conf_check). Who stays keeps its progress, who is new starts at next. */
+/* conf must have passed raft_conf_check. Remaining members keep their progress; new ones start at
+ * next. */
 void raft_tracker_switch(struct raft_tracker *self, const struct raft_conf_state *conf,
                          uint64_t next);
 /* Everyone's progress starts anew at next. */
@@ -37,7 +38,7 @@ void raft_tracker_reset_ballots(struct raft_tracker *self);
 void raft_tracker_record_ballot(struct raft_tracker *self, uint64_t id, bool granted);
 enum raft_vote_result raft_tracker_tally(const struct raft_tracker *self, uint32_t *ret_granted,
                                          uint32_t *ret_rejected);
-/* Were voters that are a quorum heard of since the last check? */
+/* Has a quorum of voters been heard from since the last check? */
 bool raft_tracker_quorum_active(const struct raft_tracker *self);
 /* The same over the last two periods, with `without` counted as dead. */
 bool raft_tracker_quorum_lately(const struct raft_tracker *self, uint64_t without);

@@ -18,7 +18,7 @@ err raft_recv_transfer(struct raft *self, const struct raft_message *m)
     }
     raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " hands its leadership over to %" PRIx64,
                self->config.id, to);
-    /* It is given up after an election timeout from now. */
+    /* The transfer is given up one election timeout from now. */
     self->election_elapsed = 0;
     self->transferee = to;
     if (peer->match == raft_log_last_index(&self->log))
@@ -47,7 +47,7 @@ err raft_recv_timeout_now(struct raft *self, const struct raft_message *m)
                m->from);
     if (self->no_room)
         return OK;
-    /* No pre-vote: the leader itself wants it, nobody is disturbed. */
+    /* No pre-vote is needed, because the leader itself asks for this election. */
     raft_hup(self, RAFT_CAMPAIGN_TRANSFER);
     return OK;
 }

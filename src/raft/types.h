@@ -1,11 +1,11 @@
-/* What raft speaks of: entries, hard state, membership, messages. The names, numbers and fields
- * are those of etcd's raftpb; how they lie on the wire is src/wal/raft_codec.h.
+/* Raft's data: entries, hard state, membership, messages. Names, numbers and fields are those of
+ * etcd's raftpb; wal/raft_codec.h encodes them.
  *
- * Memory. An entry's data lies in a blob: an immutable buffer that is counted by plain ints, which
- * only the core's thread touches. At zero its `release` is called and may post the buffer back to
- * the thread that made it. Whoever stores an entry beyond the call that showed it holds a
- * reference. All else in a message is borrowed: from its decoder on the way in, from raft's arena
- * on the way out (raft/raft.h says until when).
+ * Memory. An entry's data lies in a blob: an immutable buffer with a reference count that only the
+ * core's thread touches. At zero its `release` is called, which may post the buffer back to the
+ * thread that made it. Code that keeps an entry beyond the call that showed it must hold a
+ * reference. Everything else in a message is borrowed: from its decoder on the way in, from raft's
+ * arena on the way out (raft/raft.h says until when).
  * Thread: the core's. */
 #pragma once
 
@@ -50,8 +50,8 @@ static inline void raft_blob_unref(struct raft_blob *self)
         self->release(self);
 }
 
-/* A blob of its own memory, one reference, holding a copy; *ret_copy lies in it.
- * Empty data give NULL and no bytes. */
+/* Copies data into a new blob with one reference; *ret_copy lies in it. Empty data give NULL and no
+ * bytes. */
 struct raft_blob *raft_blob_copy(struct bytes data, struct bytes *ret_copy);
 
 enum raft_entry_type {
@@ -74,7 +74,7 @@ uint64_t raft_entry_bytes(const struct raft_entry *self);
 uint64_t raft_entries_bytes(const struct raft_entry *entries, size_t count);
 /* The bytes of data alone: the measure of max_uncommitted_size and max_inflight_bytes. */
 uint64_t raft_entries_payload(const struct raft_entry *entries, size_t count);
-/* One reference more for each of the entries' blobs; one less. */
+/* Take, and drop, one reference to each entry's blob. */
 void raft_entries_ref(const struct raft_entry *entries, size_t count);
 void raft_entries_unref(const struct raft_entry *entries, size_t count);
 
@@ -91,7 +91,7 @@ struct raft_id_set {
 };
 
 bool raft_id_set_has(const struct raft_id_set *self, uint64_t id);
-/* False where it is full; adding twice is adding once. */
+/* Returns false if the set is full. Adding a member again changes nothing. */
 MUST bool raft_id_set_add(struct raft_id_set *self, uint64_t id);
 void raft_id_set_remove(struct raft_id_set *self, uint64_t id);
 bool raft_id_set_equal(const struct raft_id_set *a, const struct raft_id_set *b);
@@ -183,7 +183,7 @@ enum raft_message_type {
 
 #define RAFT_MESSAGE_TYPE_COUNT 24
 
-/* "MsgApp" and so on; "MsgUnknown" where the number is none. */
+/* "MsgApp" and so on; "MsgUnknown" for an unknown number. */
 const char *raft_message_type_text(enum raft_message_type type);
 
 /* raftpb.Message. `vote` is used by MsgStorageAppend alone, which with term and commit carries

@@ -69,7 +69,7 @@ void raft_unstable_accept(struct raft_unstable *self)
 
 bool raft_unstable_stable_to(struct raft_unstable *self, uint64_t index, uint64_t term)
 {
-    /* Below the offset it is the snapshot, or long since stable. */
+    /* An index below the offset belongs to the snapshot or is already stable. */
     if (index < self->offset || index >= raft_unstable_end(self))
         return false;
     if (raft_unstable_at(self, index)->term != term && !BUG(stale_completion))
@@ -116,7 +116,7 @@ static void unstable_reserve(struct raft_unstable *self, size_t more)
 {
     if (self->head + self->count + more <= self->cap)
         return;
-    /* What was answered leaves room at the front: use it where that moves little. */
+    /* Entries that became stable leave room at the front. Use it if few entries have to move. */
     if (self->head > self->count && self->count + more <= self->cap) {
         memmove(self->entries, &self->entries[self->head], self->count * sizeof(*self->entries));
         self->head = 0;

@@ -48,13 +48,13 @@ size_t raft_unstable_next(const struct raft_unstable *self, const struct raft_en
 bool raft_unstable_has_next_snapshot(const struct raft_unstable *self);
 /* All that is held has been handed out. */
 void raft_unstable_accept(struct raft_unstable *self);
-/* Entries up to index, of which the last had this term, are written. False: they have been
- * replaced since, nothing was done. */
+/* Marks the entries up to (index, term) as written. Returns false, and does nothing, if they have
+ * been replaced meanwhile. */
 bool raft_unstable_stable_to(struct raft_unstable *self, uint64_t index, uint64_t term);
 void raft_unstable_snapshot_stable(struct raft_unstable *self, uint64_t index);
 /* Forgets the entries; the log goes on after the snapshot. */
 void raft_unstable_restore(struct raft_unstable *self, const struct raft_snapshot *snapshot);
-/* Appends; what is held at and after the first one's index goes. The first is at most one past the
- * end. References are taken, data without a blob are copied. */
+/* Appends, replacing any entries at and after the first one's index. There must be no gap. Takes
+ * references; data without a blob are copied. */
 void raft_unstable_append(struct raft_unstable *self, const struct raft_entry *entries,
                           size_t count);
