@@ -1,5 +1,5 @@
-/* A checkpoint: the key index and the small buckets as they stood about some seq, so that a start
- * need not read the whole log. File `%016x.checkpoint` (its seq), little-endian:
+/* A checkpoint: the key index and the small buckets as of about one seq, so that a start need not
+ * read the whole revision log. File `%016x.checkpoint` (its seq), little-endian:
  *
  *      0  magic "CORACKP1"
  *      8  blocks, one behind the other:
@@ -22,21 +22,22 @@
  *     end       last, one: u64 heads, bucket entries, segments, greatest seq of a head
  *               or an entry
  *
- * 1. It is fuzzy: heads are written under short guards while changes go on. Each is at least as new
- *    as `seq`; replaying the log behind `seq` and ignoring what is not newer than the head gives
- *    the present.
- * 2. All marks of the sweep up to `floor` are in the dead bits; the sweep goes on behind it.
- * 3. It gets its name only after the log is synced past the greatest seq in it.
+ * 1. A checkpoint is fuzzy: heads are written under short guards while changes go on. Each head is
+ *    at least as new as `seq`. Replaying the log after `seq`, and ignoring changes that are not
+ *    newer than their key's head, gives the present state.
+ * 2. The dead bits hold all marks of the sweep up to `floor`; the sweep continues from there.
+ * 3. The file gets its name only after the log is synced past the greatest seq in it. Otherwise a
+ *    crash could leave heads that point to lost changes.
  *
  * Pure: bytes out, bytes in.  Thread: one at a time.
- * Fails: what is read is checked as a whole before anything is given out. */
+ * The reader checks the whole file before it gives out anything. */
 #pragma once
 
 #include "base/buf.h"
 #include "base/epoch.h"
 #include "mvcc/segment.h"
 
-#define CHECKPOINT_BLOCK_BYTES 65536 /* a block is closed from here on */
+#define CHECKPOINT_BLOCK_BYTES 65536 /* a block is closed at this size */
 #define CHECKPOINT_RUNGS_MAX   65536
 
 struct checkpoint_info {
@@ -95,21 +96,20 @@ void checkpoint_writer_done(struct checkpoint_writer *self);
 void checkpoint_writer_segment(struct checkpoint_writer *self, const struct segment *segment);
 void checkpoint_writer_head(struct checkpoint_writer *self, const struct checkpoint_head *head);
 void checkpoint_writer_entry(struct checkpoint_writer *self, const struct checkpoint_entry *entry);
-/* What follows is of a view at seq: what was removed up to there is missing from it, and nothing in
- * it says so. */
+/* Notes that the next items come from a view at seq. Keys removed up to seq are simply absent, so
+ * the log must be synced that far too. */
 void checkpoint_writer_reflects(struct checkpoint_writer *self, uint64_t seq);
 void checkpoint_writer_end(struct checkpoint_writer *self);
 
-/* Where heads and entries come from; the index implements it. Called on the store thread, which
- * hands in its slot of the epoch: begin and each fill take a guard of their own for one slice. */
+/* The source of heads and entries (store_checkpoint.h). Called on the store thread, which passes
+ * its epoch slot: begin and each fill take a guard of their own for one slice. */
 struct checkpoint_source {
     void *ctx;
     /* A new checkpoint begins: the newest view's seq, revisions and floor; the cursor goes to the
      * first key. False: not now (nothing was opened yet). */
     bool (*begin)(void *ctx, struct epoch_slot *slot, struct checkpoint_info *ret_info);
-    /* Writes at most max heads or entries by checkpoint_writer_head and _entry, in order, in the
-     * view that is newest now, which it names by checkpoint_writer_reflects. False: that was the
-     * last one. */
+    /* Writes at most max heads or entries, in order, from the newest view, and names that view with
+     * checkpoint_writer_reflects. Returns false after the last item. */
     bool (*fill)(void *ctx, struct epoch_slot *slot, struct checkpoint_writer *writer,
                  unsigned max);
 };
@@ -137,11 +137,11 @@ struct checkpoint_reader {
 MUST err checkpoint_reader_init(struct checkpoint_reader *self, struct segment_owner owner,
                                 struct bytes bytes);
 void checkpoint_reader_done(struct checkpoint_reader *self);
-/* Goes before the first item of a kind. */
+/* Position the reader before the first item of a kind. */
 void checkpoint_reader_segments(struct checkpoint_reader *self);
 void checkpoint_reader_heads(struct checkpoint_reader *self);
 void checkpoint_reader_entries(struct checkpoint_reader *self);
-/* The next one; *ret_found false at the end. What is lent lives until the next call.
+/* Read the next item; *ret_found is false at the end. Lent bytes are valid until the next call.
  * Fails: ERR_CORRUPT (right checksums, wrong contents). */
 MUST err checkpoint_reader_segment(struct checkpoint_reader *self,
                                    struct checkpoint_segment *ret_segment, bool *ret_found);

@@ -1,18 +1,18 @@
-/* Which segments are cleaned next, and what goes.
+/* Cleaning: choosing segments to rewrite, and copying their live records.
  *
- *     neighbours ──pick──> plan ──run (records copied in seq order, slice by slice)──> new segment
+ *     neighbours ──pick──> plan ──run (copies records in seq order, in slices)──> new segment
  *
- * What may vanish is what is marked dead; its bit stays true for ever. But
- *   - whatever it superseded in an older segment must be dead there on the disk too: nothing else
- *     says so any more once this record is gone, and the bits in memory end with the process. An
- *     older segment says it by its dead bits, saved beside it (`.dead`, see dead_file_encode) with
- *     the floor they were taken at. So nothing above that floor goes, dead or not;
- *   - of a deletion both kept checkpoints must know: else replaying behind an older one misses it.
- *     So a deletion goes where its seq <= tombstone_limit too.
+ * A record may be dropped if it is marked dead, with two exceptions:
+ * 1. The records that it superseded in older segments must be marked dead on disk too. Once this
+ *    record is gone nothing else says so, and the bits in memory end with the process. An older
+ *    segment's bits are saved beside it (`.dead`, see dead_file_encode) with the floor at which
+ *    they were taken. No record above that floor is dropped.
+ * 2. Both kept checkpoints must know of a deletion, or a replay from the older one would bring the
+ *    key back. So a deletion is dropped only if its seq <= tombstone_limit.
  *
- * What made it dead was durable before it was marked, and has to be there ever after: the result's
- * header and saved dead bits say how far all was durable then, and a start whose log ends before
- * that (rot in the last segment, where only a crash's torn end was looked for) refuses it.
+ * The change that made a record dead was durable before the mark, and must never be lost. The
+ * result's header and the saved dead bits record how far the log was durable at that time. A start
+ * refuses a log that ends earlier, because that is rot in the last segment and not a torn write.
  *
  * Every record is verified as it is read and keeps the checksum it had.
  *
@@ -26,48 +26,49 @@
 struct cleaning_limits {
     uint64_t segment_bytes;   /* a result should not be larger */
     uint64_t floor;           /* all marks up to it were made */
-    uint64_t tombstone_limit; /* not above the floor: as far as checkpoints let deletions go */
-    unsigned dead_percent;    /* a segment is due from here on: 50, in a defragment 5 */
+    uint64_t tombstone_limit; /* deletions above it stay; never above the floor */
+    unsigned dead_percent;    /* share at which a segment is due: 50, or 5 to defragment */
 };
 
 struct cleaning_plan {
     unsigned first; /* index in the table */
     unsigned count;
-    uint64_t gain_bytes; /* given back, about */
+    uint64_t gain_bytes; /* estimate of the bytes freed */
 };
 
-/* Neighbouring sealed segments worth cleaning: those of which more than dead_percent is of no use,
- * and neighbours, each at most half full, that together fit one. The run that gives back most.
- * False: none. */
+/* Picks the run of neighbouring sealed segments whose cleaning frees most. Candidates are segments
+ * that are more than dead_percent useless, and neighbours, each at most half full, that fit into
+ * one. Returns false if there is none. */
 bool cleaning_pick(const struct segment_table *table, const struct cleaning_limits *limits,
                    struct cleaning_plan *ret_plan);
 
-/* One cleaning on its way. */
+/* A cleaning in progress. */
 struct cleaning_run {
     struct segment *inputs[CLEANING_RUN_MAX]; /* borrowed until done; seq order */
     unsigned count;
     uint64_t floor;
     unsigned input; /* the next row to copy */
     uint32_t row;
-    struct segment_kept kept_deletions, kept_others; /* what was dead and stayed */
+    struct segment_kept kept_deletions, kept_others; /* dead records that had to stay */
     bool done;
 };
 
 void cleaning_run_init(struct cleaning_run *self, const struct segment_table *table,
                        const struct cleaning_plan *plan, const struct cleaning_limits *limits);
-/* Up to here the older segments' bits must be saved before anything is copied. */
+/* The floor up to which the older segments' dead bits must be saved before copying begins. */
 uint64_t cleaning_run_save_floor(const struct cleaning_run *self);
 /* The result's name: the whole range, one generation above all inputs'. */
 struct segment_name cleaning_run_name(const struct cleaning_run *self);
 /* Bytes that the result's file needs at most. */
 uint64_t cleaning_run_bytes(const struct cleaning_run *self);
-/* Plans records into the writer until about budget_bytes are planned or all is, the end mark
- * included (self->done). What is dead and must stay is marked so in the result.
+/* Plans records into the writer, until about budget_bytes are planned or all are, including the end
+ * mark (self->done). Dead records that must stay are marked dead in the result.
  * Fails: ERR_CORRUPT: inputs[self->input] has bad bytes at its row self->row. */
 MUST err cleaning_run_copy(struct cleaning_run *self, struct segment_writer *writer,
                            uint64_t budget_bytes);
-/* After the inputs are no longer published, so that no bit of theirs changes any more: marks in
- * the result what died meanwhile. Looks at `budget` rows from *row on; *ret_more false: all done.
+/* Marks in the result the records that died during the copy. Call it once the inputs are no longer
+ * published, so that their bits are final. Looks at `budget` rows from *row on; *ret_more is false
+ * when all are done.
  * Fails: ERR_CORRUPT: an input's rows have changed since they were copied. */
 MUST err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, uint32_t *row,
                             uint32_t budget, bool *ret_more);
@@ -88,5 +89,6 @@ void dead_file_encode(const struct segment *segment, const struct dead_file *abo
                       struct buf *out);
 /* Sets the bits in segment->dead. Fails: ERR_CORRUPT: then none is set. */
 MUST err dead_file_apply(struct segment *segment, struct bytes file, struct dead_file *ret_about);
-/* Sets those of a checkpoint's segment (same first and generation; it may have had fewer rows). */
+/* Sets the dead bits from a checkpoint's copy of the segment (same first seq and generation; the
+ * copy may have fewer rows). */
 void dead_words_apply(struct segment *segment, uint32_t rows, struct bytes words);

@@ -1,9 +1,9 @@
-/* The changes of keys that etcd's store would hold at a view's moment, once its compaction had
- * finished: all above the compacted revision C, and up to C the newest of each key, but no
- * tombstone below C.
+/* Lists the changes of keys that etcd's store would hold at a view's moment, once its compaction
+ * had finished: all changes above the compacted revision C, and up to C the newest of each key,
+ * except tombstones below C.
  *
- * Which these are follows from numbers alone, not from how far a sweep has come, so that one
- * moment gives the same rows each time. No value is read.
+ * The list depends only on revisions, not on how far a sweep has come, so one moment always gives
+ * the same rows. No value is read.
  *
  *     init ──scan…──> rewind ──next…──> END ──rewind──> …       (a pin on pin_seq all the while)
  *

@@ -1,18 +1,19 @@
-/* A frame closes whole raft entries in the revision log: what stands before it happened, what no
- * frame follows did not. It lies among the records as one of kind MVCC_FRAME:
+/* A frame marks the end of whole raft entries in the revision log. At a start, records before the
+ * last frame count and records after it are discarded. A frame is a record of kind MVCC_FRAME:
  *
- *     seq   greatest seq that it closes (0: no change yet)
- *     main  revision                     prev  synced: what the newest frame known to be
- *     blob   0  u64  raft index                durable closed when this one was written
+ *     seq   the greatest seq that it closes (0: no change yet)
+ *     main  revision
+ *     prev  synced: the seq of the newest frame that was durable when this one was written
+ *     blob   0  u64  raft index
  *            8  u64  raft term
  *           16  i64  compact revision
  *           24  u64  nonce of the segment
- *           32       ConfState, encoded as the caller has it
+ *           32       ConfState, as the caller encoded it
  *
- * Every segment that is appended to begins with a copy of the newest frame, so that one segment
+ * Every segment that is appended to begins with a copy of the newest frame, so that this segment
  * alone tells where the log stands.
- * The nonce is random and no client sees it, so that no stored value can pass for a frame where a
- * torn log is searched for one.
+ * The nonce is random and no client sees it. So a stored value cannot pass for a frame when a torn
+ * log is searched for one.
  * Thread: any. */
 #pragma once
 
@@ -39,5 +40,5 @@ static inline size_t mvcc_frame_bytes(const struct mvcc_frame *self)
 
 /* Writes mvcc_frame_bytes(self). CHECK: synced <= seq, conf_state within its limit. */
 void mvcc_frame_encode(const struct mvcc_frame *self, uint8_t *out);
-/* Takes apart what mvcc_record_decode gave with kind MVCC_FRAME. Fails: ERR_CORRUPT. */
+/* Decodes a record of kind MVCC_FRAME. Fails: ERR_CORRUPT. */
 MUST err mvcc_frame_from_record(const struct mvcc_record *record, struct mvcc_frame *ret_frame);

@@ -33,7 +33,7 @@ struct mvcc_hash {
     uint32_t hash;            /* the answer, when done */
     int64_t hash_revision;    /* R */
     int64_t compact_revision; /* C */
-    int64_t base_revision;    /* the one whose hash it goes on from; 0: from scratch */
+    int64_t base_revision;    /* of the hash that it continues; 0: from scratch */
     uint64_t pin_seq;         /* to be pinned from begin to the end */
     struct revlog_fault fault;
 
@@ -44,35 +44,38 @@ struct mvcc_hash {
     uint64_t compact_seq;
     struct map gone_at_c;    /* seq >> 6 -> bits of seqs up to compact_seq superseded up to there */
     struct map gone_at_r;    /* the same, superseded up to the end */
-    struct map back_at_r;    /* puts of R behind a death of their key in R */
+    struct map back_at_r;    /* puts of R that follow a deletion of their key in R */
     uint64_t revision_first; /* the first row of R, once it was seen */
     int64_t kept;            /* keys kept at R, once all rows up to compact_seq were folded */
     bool any_kept;           /* the set of what is kept at R is not empty */
     uint32_t kept_hash;      /* with only those changes up to C that are still the newest at R */
     uint32_t after_hash;     /* of the buckets whose names follow "key" */
     uint64_t after_bytes;
-    bool leaves;                /* base is to go on from; else only what is late of it is made */
+    bool leaves;                /* builds a whole base for the next hash, not only its late part */
     struct mvcc_hash_base base; /* of this hash, once it is done */
     size_t block;               /* of the base: the next to be combined */
 };
 
-/* HashKV. revision 0: the current one; below 0: of no change, whatever was compacted. A hash that a
- * compaction to exactly this revision left is taken from the view, also when a later one has gone
- * past it: then the job is done at once.
+/* Begins a HashKV. Revision 0 means the current one; below 0 the hash covers no change, whatever
+ * was compacted. If the view holds the hash of a compaction to exactly this revision, that hash is
+ * the answer at once, even after later compactions.
  * Fails: ERR_COMPACTED, ERR_FUTURE_REV. */
 MUST err mvcc_hash_begin(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision);
-/* The same, going on from *base where that is exact; then *base is empty until mvcc_hash_leave. */
+/* The same, but continues from *base if that gives the exact result. *base is then empty until
+ * mvcc_hash_leave. */
 MUST err mvcc_hash_begin_on(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision,
                             struct mvcc_hash_base *base);
-/* Once it is done: *base becomes this hash's. It stays what it was where this one leaves nothing:
- * begun otherwise, stored, or at the compacted revision itself. */
+/* After the hash is done: stores its state in *base, for the next hash. *base stays unchanged if
+ * this hash was not begun with mvcc_hash_begin_on, was a stored one, or is at the compacted
+ * revision. */
 void mvcc_hash_leave(struct mvcc_hash *self, struct mvcc_hash_base *base);
-/* Core: what a compaction leaves behind; previous_*: the compaction before. */
+/* Core: begins the hash that is stored with a compaction. previous_* describe the compaction
+ * before. */
 void mvcc_hash_begin_compaction(struct mvcc_hash *self, int64_t previous_revision,
                                 uint64_t previous_seq, int64_t revision, uint64_t seq);
 /* The rpc Hash, at the view's seq. */
 void mvcc_hash_begin_all(struct mvcc_hash *self, const struct mvcc_view *view);
-/* Looks at no more than *budget rows and counts them down; *ret_done: self->hash is it.
+/* Looks at no more than *budget rows and counts them down. If *ret_done, self->hash is the result.
  * Fails: ERR_CORRUPT (self->fault says where). */
 MUST err mvcc_hash_run(struct mvcc_hash *self, const struct mvcc_view *view, unsigned *budget,
                        bool *ret_done);

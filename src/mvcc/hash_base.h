@@ -1,16 +1,17 @@
-/* What a HashKV leaves behind, so that the next one of the same compacted revision C goes on from
- * there. With end the last change up to R, a HashKV at R that keeps any key is
+/* The state that a HashKV keeps, so that the next HashKV with the same compacted revision C can
+ * continue from it. Let end be the last change up to R. If any key is kept, a HashKV at R covers
  *
  *     "key"  ‖  puts up to C that nothing up to end supersedes  ‖  changes of (C, R]
  *               early: blocks of members                           late
  *
- * and from R to a later R2 late only grows at its end, while early only loses what changes of
- * (R, R2] supersede: no put is added below C, and none comes back. All rows of (R, R2] are there
- * for as long as C stays, since the floor is not above it, and each names what it supersedes. A
- * block that lost a member is folded anew out of its rows; then all blocks are combined, and late.
+ * From R to a later R2, the late part only grows at its end. The early part only loses the puts
+ * that changes of (R, R2] supersede; it never gains one. All rows of (R, R2] exist while C stays
+ * the same, because the floor is not above C, and each row names the change that it supersedes. A
+ * block that lost a member is folded again from its rows. Then all blocks and the late part are
+ * combined.
  *
- * Where early is empty behind a compaction, whether any key is kept decides (hash.h): then, as for
- * any other C, an older R or the same one, a hash begins from scratch.
+ * A hash begins from scratch if C has changed, if R is not newer, or if the early part is empty
+ * after a compaction (the result then depends on whether any key is kept; see hash.h).
  *
  * Thread: one at a time.  Owns: its arrays, 2 bytes a member and 32 a block. */
 #pragma once
@@ -30,7 +31,7 @@ struct mvcc_hash_block {
     bool is_due;    /* members were taken out since crc was made */
 };
 
-/* All zero: nothing was left. */
+/* All zero if there is nothing to continue from. */
 struct mvcc_hash_base {
     int64_t revision; /* R; 0: nothing was left */
     int64_t compact_revision;
@@ -45,13 +46,13 @@ struct mvcc_hash_base {
 };
 
 void mvcc_hash_base_done(struct mvcc_hash_base *self);
-/* A put behind all other members. */
+/* Appends a put to the early part. */
 void mvcc_hash_base_add(struct mvcc_hash_base *self, const struct revlog_row *row);
-/* What was superseded, a member or not. */
+/* Removes a superseded change from the early part, if it is there. */
 void mvcc_hash_base_remove(struct mvcc_hash_base *self, uint64_t seq);
-/* A change behind all others. */
+/* Appends a change to the late part. */
 void mvcc_hash_base_add_late(struct mvcc_hash_base *self, const struct revlog_row *row);
-/* Folds a block that is due. rows: counted up by those looked at. *ret_whole false: a member's row
- * is gone. Fails: ERR_CORRUPT. */
+/* Recomputes a block that is due, and adds the rows visited to *rows. *ret_whole is false if a
+ * member's row is gone. Fails: ERR_CORRUPT. */
 MUST err mvcc_hash_block_fold(struct mvcc_hash_base *self, size_t block, const struct revlog *log,
                               unsigned *rows, bool *ret_whole, struct revlog_fault *fault);

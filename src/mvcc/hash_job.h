@@ -1,4 +1,4 @@
-/* A hash that takes its time: in slices, with a pin on what it still has to see.
+/* Computes a hash in slices, with a pin on the changes that it has yet to see.
  * Thread: any, one at a time, each call inside a guard. */
 #pragma once
 
@@ -26,5 +26,5 @@ MUST err mvcc_hash_job_begin_all(struct mvcc_hash_job *self, const struct mvcc_v
 /* A slice. Fails: ERR_TIMED_OUT (the pin was broken), ERR_CORRUPT. */
 MUST err mvcc_hash_job_run(struct mvcc_hash_job *self, const struct mvcc_view *view,
                            uint64_t now_ms, bool *ret_done);
-/* Also after a failure, and again. */
+/* Legal after a failure. Idempotent. */
 void mvcc_hash_job_done(struct mvcc_hash_job *self);

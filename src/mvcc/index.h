@@ -8,13 +8,15 @@
  * roots see the new head, find its seq above their own and go back by `prev` (view.h). A birth, a
  * death or a removal copies the path from the root, each node at most once a batch.
  *
- * A key keeps being indexed after its death until compaction takes it out; it counts as dead.
+ * A deleted key stays in the index, as a dead key, until a compaction removes it.
  *
- * 1. What a published root reaches never changes, but for head pointers that swing from one live
- *    head to a newer live head of the same key.
- * 2. So the live counts of a root are exact at the view's seq that was published with it.
- * 3. What a batch replaced is freed only after mvcc_index_retire, when no guard can see it.
- * 4. The ladder: each 16th change of a key, newest last, all but at most one above the floor.
+ * 1. Nothing that a published root reaches ever changes, except head pointers that swing from a
+ *    live head to a newer live head of the same key.
+ * 2. So the live counts of a root are exact at the seq of the view that was published with it.
+ * 3. Nodes and heads that a batch replaced are freed only after mvcc_index_retire, once no guard
+ *    can see them.
+ * 4. A key's ladder lists every 16th of its changes, newest last, so that reads of old revisions
+ *    can skip ahead. At most one rung is not above the floor.
  *
  * Memory: at most 140 bytes a key of 64 bytes, all told (tests: index_memory).
  * Thread: mvcc_index_*: the core. Cursors, find, count on a published root: any thread under a
@@ -29,7 +31,7 @@
 struct mvcc_index;
 struct tree_node; /* a root is one; NULL: the empty index */
 
-/* Every how many changes of a key one is noted in its ladder. */
+/* The number of changes between two rungs of a key's ladder. */
 #define MVCC_LADDER_STEP 16
 
 /* The newest change of a key. */
@@ -64,8 +66,8 @@ void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc
                     uint64_t floor_seq);
 /* The key leaves the index. False: it was not there. */
 bool mvcc_index_remove(struct mvcc_index *self, struct bytes key);
-/* Takes away ladders that the floor has passed, within *budget, which it counts down; restart:
- * from the first one. True: all were looked at. */
+/* Frees ladders that the floor has passed, and counts *budget down. restart begins at the first
+ * ladder again. Returns true once all have been visited. */
 bool mvcc_index_trim(struct mvcc_index *self, uint64_t floor_seq, bool restart, unsigned *budget);
 /* Appends while the index is loaded from sorted heads: each key above the last one (CHECK), the
  * index empty before the first. Rungs and steps of the head are taken over as they stand.
@@ -90,8 +92,8 @@ bool mvcc_root_find(const struct tree_node *root, struct bytes key, struct mvcc_
 uint64_t mvcc_root_count(const struct tree_node *root, const struct mvcc_span *span);
 uint64_t mvcc_root_live(const struct tree_node *root);
 
-/* Goes over a root in key order, either way, dead keys included. Valid within one guard; goes on
- * in a later one by mvcc_cursor_seek to the key after (or before) the last one seen. */
+/* Iterates over a root in either key order, dead keys included. Valid within one guard. To continue
+ * under a later guard, seek to the key after (or before) the last one seen. */
 #define TREE_DEPTH_MAX 48
 struct mvcc_cursor {
     const struct tree_node *path[TREE_DEPTH_MAX];

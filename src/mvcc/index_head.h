@@ -1,7 +1,8 @@
 /* How a head lies in memory, and how a tree word points to one.
  *
- *     word   bit 0 (TREE_DEAD): the key is dead    bit 1: the head is a wide one    else the
- * address
+ *     word   bit 0 (TREE_DEAD)   the key is dead
+ *            bit 1 (HEAD_WIDE)   the head is a wide one
+ *            the other bits      the head's address
  *
  * A narrow head holds what a plain key needs; a lease, a ladder or a version above 32 bits takes a
  * wide one. Heads are immutable once a word points to them.
@@ -23,9 +24,9 @@ struct head_narrow {
     uint32_t blob_bytes;
 };
 
-/* The seqs of every MVCC_LADDER_STEP-th change of a key. Appended to in place: readers look no
- * further than their own head's count. Holds the key, so that a ladder that compaction made useless
- * finds its head. */
+/* The seqs of every MVCC_LADDER_STEP-th change of a key. It is appended to in place, which is safe
+ * because a reader looks no further than its own head's count. It holds the key, so that its head
+ * can be found when a compaction has made the ladder useless. */
 struct head_ladder {
     struct head_ladder *next; /* of all ladders of the index */
     struct head_ladder *prev;

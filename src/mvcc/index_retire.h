@@ -1,5 +1,5 @@
-/* Gathers what a batch replaced and gives it to the epoch in bags of bounded size, so that neither
- * retiring costs an epoch item an object nor reclaiming one object frees a million.
+/* Collects the objects that a batch replaced and hands them to the epoch in bags of bounded size.
+ * So no object needs an epoch item of its own, and no single reclaim frees a million objects.
  *
  * Thread: the core (reclaiming too). */
 #pragma once
@@ -16,18 +16,18 @@ struct retire_box {
     struct retire_bag *sealed; /* of the batch published last */
     uint64_t out;              /* bags that the epoch holds */
     void (*drop)(void *ctx, uint64_t item);
-    void (*closed)(void *ctx); /* nothing of the box is left anywhere */
+    void (*closed)(void *ctx); /* called once all items are dropped, after retire_close */
     void *ctx;
     bool closing;
 };
 
 void retire_init(struct retire_box *self, struct epoch *epoch,
                  void (*drop)(void *ctx, uint64_t item), void (*closed)(void *ctx), void *ctx);
-/* item: what drop gets once no guard can see it. */
+/* drop is called with item once no guard can see it. */
 void retire_add(struct retire_box *self, uint64_t item);
-/* Ends the batch: what was added so far is what the next flush gives away. */
+/* Ends the batch. The next flush hands over the items added so far. */
 void retire_seal(struct retire_box *self);
-/* All that was sealed is unreachable for guards entered from now on. */
+/* Hands the sealed items to the epoch. They must be unreachable for guards entered from now on. */
 void retire_flush(struct retire_box *self);
 /* No reader is left: drops what was added and calls closed once the epoch has given back the rest,
  * perhaps at once. */

@@ -72,9 +72,9 @@ struct tree_entry {
 };
 
 void tree_init(struct tree *self, void (*drop_node)(void *ctx, struct tree_node *node), void *ctx);
-/* Frees the nodes of the newest root; what was dropped is its taker's. */
+/* Frees the nodes of the newest root. Nodes that were given to drop_node belong to the owner. */
 void tree_done(struct tree *self);
-/* What drop_node was given. */
+/* Frees a node that was given to drop_node. */
 void tree_node_free(struct tree *self, struct tree_node *node);
 /* From now on nothing of the root is private. */
 void tree_seal(struct tree *self);
@@ -83,8 +83,8 @@ void tree_seal(struct tree *self);
 bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_word);
 /* The word's place, for tree_swing; NULL where the key is not there. */
 uint64_t *tree_place(const struct tree_node *root, struct bytes key);
-/* Replaces a word where it stands, for readers of all roots that hold this leaf. Both words must be
- * alike dead or live. */
+/* Replaces a word in place, for readers of all roots that hold this leaf. The old and the new word
+ * must both be dead or both be live. */
 static inline void tree_swing(uint64_t *place, uint64_t word)
 {
     __atomic_store_n(place, word, __ATOMIC_RELEASE);

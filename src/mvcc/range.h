@@ -4,16 +4,17 @@
  *              ├───> MVCC_RANGE_MORE   the budget is used up: leave the guard or go on
  *              └───> MVCC_RANGE_END    self->count, self->more are final
  *
- * Each run is given the newest view under the caller's guard. Within one guard the same view may be
- * passed again (the walk then keeps its place in the tree); mvcc_range_pause before the guard is
- * left makes the walk remember its key instead. A request of any size is so a plan of constant
- * memory: one walk may add up lengths, a second one (begin again, the same seq under a pin) send.
+ * Each run gets the newest view under the caller's guard. Within one guard the same view may be
+ * passed again, and the walk keeps its place in the tree. Before leaving the guard, call
+ * mvcc_range_pause, so that the walk remembers its key instead. A request of any size thus needs
+ * constant memory: one walk can add up lengths, and a second one (at the same seq, under a pin) can
+ * send.
  *
- * Ascending and descending order of keys stream. The other sort targets first collect one reference
- * of 24 bytes for each key (a few times the limit where there is one), then give them out sorted;
- * equal sort values come in key order. Their memory is shared (struct mvcc_range_room): a range
- * that finds none waits, and runs then change nothing, until others are done. So whoever has sorted
- * is done at once, and does not keep the references while a client reads.
+ * Results in key order stream. For other sort targets the walk first collects a reference of 24
+ * bytes for each key (with a limit, only a few times the limit), then gives them out sorted; equal
+ * values come in key order. Walks share the memory for this (struct mvcc_range_room). A walk that
+ * finds none makes no progress until others are done. So finish a sorted walk promptly; do not keep
+ * it open while a client reads.
  *
  * count is the number of keys in the span at that seq, whatever limit and filters say.
  *
@@ -33,19 +34,19 @@ enum mvcc_target {
     MVCC_TARGET_VALUE
 };
 
-/* What the references of several sorted walks may take together, but that one of them may always go
- * on. Thread: that of the walks. */
+/* The memory that sorted walks share. One walk may always exceed it, so that they cannot all wait
+ * for each other. Thread: that of the walks. */
 struct mvcc_range_room {
     size_t used_bytes, max_bytes;
-    const struct mvcc_range *first; /* that took more; NULL: none */
+    const struct mvcc_range *first; /* the walk that exceeds it; NULL: none */
 };
 
 struct mvcc_range_options {
     struct mvcc_span span; /* bytes lent until mvcc_range_done */
     int64_t limit;         /* <= 0: none */
     enum mvcc_order order;
-    /* Other than KEY with ORDER_NONE: ascending, but of the first limit + 1 keys alone where there
-     * is a limit and no filter. That is what etcd makes of it. */
+    /* As in etcd, a target other than KEY with ORDER_NONE sorts ascending, but only the first limit
+     * + 1 keys if there is a limit and no filter. */
     enum mvcc_target target;
     int64_t min_mod_revision, max_mod_revision, min_create_revision,
         max_create_revision; /* 0: none */
@@ -95,5 +96,5 @@ MUST err mvcc_range_run(struct mvcc_range *self, const struct mvcc_view *view, u
 /* The key of the last item; valid until the next run. Empty for items of a sorted walk: their key
  * is in the stored KeyValue. */
 struct bytes mvcc_range_key(struct mvcc_range *self);
-/* Before the guard of the view is left. */
+/* Call before leaving the view's guard. */
 void mvcc_range_pause(struct mvcc_range *self);

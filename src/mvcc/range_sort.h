@@ -4,8 +4,8 @@
 
 #include "mvcc/range.h"
 
-/* The next key may be added. *ret_ready false: the budget is used up, or other ranges have the room
- * now; then there is nothing left of the budget either. */
+/* Makes room for the next key. *ret_ready is false, and the budget 0, if the budget ran out or
+ * other ranges hold the memory. */
 MUST err range_sort_prepare(struct mvcc_range *self, const struct mvcc_view *view, unsigned *budget,
                             bool *ret_ready);
 /* One key that passed the filters, after range_sort_prepare. Fails: ERR_CORRUPT. */

@@ -96,15 +96,15 @@ static inline size_t mvcc_record_bytes(size_t blob_bytes)
 {
     return (MVCC_RECORD_HEADER_BYTES + blob_bytes + 7) & ~(size_t)7;
 }
-/* Writes mvcc_record_bytes(blob.len) bytes. The crc is carried over as it stands: a copy never
- * launders rot. */
+/* Writes mvcc_record_bytes(blob.len) bytes. The crc is copied and not recomputed, so that a copy of
+ * damaged bytes does not look sound. */
 void mvcc_record_encode(const struct mvcc_record *self, uint8_t *out);
-/* Takes a record apart that begins at at.data; the blob is lent out of it. Both checksums are
- * checked. Fails: ERR_CORRUPT, ERR_TORN where at ends before the record does, ERR_NOT_FOUND where
- * 48 zeros (or fewer, to the end of at) stand there: the log's end. */
+/* Decodes the record at at.data and checks both checksums. The blob is lent out of `at`.
+ * Fails: ERR_CORRUPT; ERR_TORN if `at` ends inside the record; ERR_NOT_FOUND at the end of the log
+ * (48 zeros, or only zeros up to the end of `at`). */
 MUST err mvcc_record_decode(struct bytes at, struct mvcc_record *ret_record);
-/* The same but for the blob's checksum, which is the caller's to compare (mvcc_record_crc). */
+/* The same, except that the caller must check the blob's checksum (mvcc_record_crc). */
 MUST err mvcc_record_peek(struct bytes at, struct mvcc_record *ret_record);
-/* The same, and it must be the one asked for: a misdirected block has right checksums and the
- * wrong seq. Fails: ERR_CORRUPT for whatever is not that record. */
+/* Like mvcc_record_decode, and checks the seq: a misdirected block has correct checksums but the
+ * wrong seq. Fails: ERR_CORRUPT for anything but that record. */
 MUST err mvcc_record_decode_seq(struct bytes at, uint64_t seq, struct mvcc_record *ret_record);

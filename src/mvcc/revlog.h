@@ -4,11 +4,12 @@
  *     seq ──> tail? ──> record
  *        └──> segment table ──> segment ──> row ──> record in the mapping
  *
- * The table is immutable and swapped as a whole; who reads takes the newest one, so that what left
- * the tail is always found (the tail is trimmed only after the table shows what was written).
+ * The table of segments is immutable and is swapped as a whole. A reader takes the newest table,
+ * and the tail is trimmed only after that table shows what was written. So a change that has left
+ * the tail is always found.
  *
- * Thread: reading, any thread under a guard of the epoch; nothing blocks but on a page that is not
- * in memory. install, mark_dead: the core.
+ * Thread: any may read, under a guard of the epoch; only a page fault can block. install and
+ * mark_dead: the core.
  * Errors: a bad byte is ERR_CORRUPT and says where in *fault (which may be NULL). */
 #pragma once
 
@@ -52,13 +53,13 @@ struct revlog *revlog_new(struct epoch *epoch, struct tail *tail);
 void revlog_free(struct revlog *self);
 void revlog_set_tail(struct revlog *self, struct tail *tail);
 
-/* The change with this seq; the blob is lent for as long as the guard: cleaning may move it to
- * another segment afterwards, so who reads longer asks again by seq.
- * Both checksums, the seq and the row are checked.
- * Fails: ERR_NOT_FOUND where cleaning dropped it or it never was; ERR_CORRUPT. */
+/* Reads the change with this seq, and checks both checksums, the seq and the row. The blob is valid
+ * until the guard is left. Cleaning may move it afterwards, so ask again by seq under the next
+ * guard.
+ * Fails: ERR_NOT_FOUND if cleaning dropped it or it never existed; ERR_CORRUPT. */
 MUST err revlog_read(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
                      struct revlog_fault *fault);
-/* The same but for the blob's checksum: for bytes that were checked before, or will be
+/* The same without checking the blob: for bytes that were checked before, or will be
  * (mvcc_view_read_part). */
 MUST err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
                      struct revlog_fault *fault);
@@ -94,8 +95,9 @@ void revlog_rows_begin(struct revlog_rows *self, const struct revlog *log, uint6
 MUST err revlog_rows_next(struct revlog_rows *self, struct revlog_row *ret_row, bool *ret_found,
                           struct revlog_fault *fault);
 
-/* Core: nothing at or above the floor needs seq any more. False where it was marked before or has
- * been dropped. What is still in the tail is never marked (the floor is <= synced). */
+/* Core: marks a change that no revision at or above the floor needs. Returns false if it is already
+ * marked or dropped. Changes that are only in the tail are never marked, because the floor is <=
+ * synced. */
 bool revlog_mark_dead(struct revlog *self, uint64_t seq);
 bool revlog_is_dead(const struct revlog *self, uint64_t seq);
 void revlog_sizes(const struct revlog *self, struct revlog_sizes *ret_sizes);

@@ -33,11 +33,11 @@
  *     16  i64  main             24  u64  prev << 16 | bucket << 8 | birth << 4 | kind
  *
  * Invariants:
- *  1. Ranges of the segments in a table tile [1, last]: none is missing, none overlaps.
- *  2. A name without ffff… is given only when the file's bytes and its rows are durable.
- *  3. Rows only ever get more in the segment that is written to; those of others never change.
- *  4. A row is shown (row_count) after its record's bytes can be read in the mapping.
- *  5. Dead bits only ever get more; they are shared by a segment and what it is sealed into.
+ * 1. The ranges of a table's segments cover [1, last] without gap or overlap.
+ * 2. A file gets a name without ffff… only when its bytes and its rows are durable.
+ * 3. Rows are added only to the segment that is written to. The rows of others never change.
+ * 4. A row is counted in row_count only after its record can be read in the mapping.
+ * 5. Dead bits are set but never cleared. A segment shares them with its sealed successor.
  *
  * Thread: rows and bytes, any under a guard; counts of references, the core; the rest as stated. */
 #pragma once
@@ -81,7 +81,8 @@ struct segment_row {
 _Static_assert(sizeof(struct segment_row) == 32, "as it lies in the file");
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "rows are read in place");
 
-/* One bit a row: no revision at or above the floor needs it. Any thread reads, the core sets. */
+/* One bit for each row, set if no revision at or above the floor needs it. Any thread reads; the
+ * core sets. */
 struct segment_dead {
     uint32_t capacity; /* in rows */
     _Atomic uint32_t count;
@@ -89,7 +90,7 @@ struct segment_dead {
     _Atomic uint64_t words[];
 };
 
-/* Dead bytes that were above a limit when it was cleaned. */
+/* Dead bytes that a cleaning had to keep because they lay above a limit. */
 struct segment_kept {
     uint64_t bytes;
     uint64_t limit; /* a seq */
@@ -115,7 +116,8 @@ struct segment {
     /* What a cleaning had to keep though it is dead (cleaning.h). */
     struct segment_kept kept_deletions, kept_others;
     unsigned refs;
-    /* Called on the core when the last count is gone; frees self, and what lies behind. */
+    /* Called on the core when the last reference is gone. Frees the segment and its files'
+     * mappings. */
     void (*release)(struct segment *self);
     void *release_ctx;
     struct epoch_item retired;
@@ -177,13 +179,13 @@ static inline uint64_t segment_row_seq(const struct segment *self, uint32_t i)
 uint32_t segment_row_find(const struct segment *self, uint64_t seq);
 /* The last row with main <= revision, plus 1; 0 where none is. */
 uint32_t segment_row_find_main(const struct segment *self, int64_t revision);
-/* Checks the page that holds row i, once in the segment's life, so that it costs nothing to ask
- * before each use (sealed segments; the open one's lie in our own memory). Once the disk has failed
- * to give back a page of any mapping, each time.
+/* Checks the page that holds row i of a sealed segment (an open segment's rows are on the heap).
+ * Each page is checked only once, so call this before every use. After the disk has failed to
+ * deliver a page of any mapping, pages are checked every time.
  * Fails: ERR_CORRUPT. */
 MUST err segment_row_check_page(const struct segment *self, uint32_t i);
-/* Checks these pages of rows, the first of which has that number, as they were read from the file
- * and not by its mapping; whole pages of a sealed segment. They count as checked from then on.
+/* Checks whole pages of a sealed segment's rows, from page number `first` on, that were read from
+ * the file instead of the mapping. They count as checked from then on.
  * Fails: ERR_CORRUPT. */
 MUST err segment_row_check_pages(const struct segment *self, uint32_t first, struct bytes pages);
 /* Reads the record of row i, checks it against the row. Fails: ERR_CORRUPT. */

@@ -1,5 +1,5 @@
-/* What to append to a segment: records and frames in, bytes and the place for them out. Also the
- * way back: a scan of a segment's bytes finds where its log stands.
+/* Plans the bytes to append to a segment: records and frames in, bytes and their offset out. Also
+ * scans an existing segment to find where its log ends.
  *
  *     begin ──> record* frame ──> planned bytes ──> (caller writes them) ──> written ──> …  seal
  *     scan  ────────────────────┘
@@ -37,7 +37,7 @@ MUST bool segment_writer_record(struct segment_writer *self, const struct mvcc_r
 MUST bool segment_writer_frame(struct segment_writer *self, const struct mvcc_frame *frame);
 /* The bytes to write at out_offset; empty where nothing is planned. Lent until the next call. */
 struct bytes segment_writer_planned(const struct segment_writer *self);
-/* The planned bytes are in the file: shows their rows, forgets them. */
+/* Call once the planned bytes are in the file. Shows their rows to readers. */
 void segment_writer_written(struct segment_writer *self);
 /* Forgets what is planned (not its rows' memory). Gives the segment up without freeing it. */
 void segment_writer_done(struct segment_writer *self);
@@ -47,11 +47,11 @@ struct segment_scan {
     bool has_frame;
     struct mvcc_frame frame; /* the last good one; its ConfState is lent from the bytes */
     uint64_t frame_end;      /* the log goes on here */
-    uint32_t frame_rows;     /* records that it and its like close */
+    uint32_t frame_rows;     /* records up to that frame */
     uint64_t good_end;       /* of the last good item */
     uint64_t good_seq;       /* of the last good record, first - 1 where there is none */
     uint64_t synced;         /* the greatest that a frame or the caller vouches for */
-    uint64_t vouched_end;    /* bytes before it were synced once, somebody who knew says so */
+    uint64_t vouched_end;    /* the bytes before it are known to have been synced */
     bool dirty;              /* bytes that are not zero follow frame_end */
 };
 
@@ -61,18 +61,18 @@ struct segment_fault {
     uint64_t seq;
 };
 
-/* Reads a segment from its header on and makes its rows. bytes: what the device holds (to scan);
- * map: where readers will find it; both of the same length. synced: what is known durable from
- * elsewhere (checkpoint, WAL snapshot record).
+/* Reads a segment from its header on and builds its rows. bytes is what the device holds, and is
+ * scanned. map is where readers will find the same bytes. synced is a seq that is known to be
+ * durable from elsewhere (checkpoint, WAL snapshot record).
  *
- * Appended to (name.last == SEGMENT_OPEN): the log ends at the first bad item; what no frame
- * closes is given up. That is corruption where it would leave less than `synced` closed, or less
- * than what a good frame further on counts as durable.
- * Sealed (its row file was lost): any bad item is corruption. Either no seq up to the last is left
- * out, or a frame with the last seq ends it (a cleaned one).
+ * An open segment (name.last == SEGMENT_OPEN) ends at the first bad item, and records after the
+ * last frame are discarded. It is corrupt if that would lose changes up to `synced`, or changes
+ * that a good frame further on counts as durable.
+ * A sealed segment (scanned if its row file was lost) is corrupt if any item is bad. It must hold
+ * every seq up to its last, or, if it was cleaned, end with a frame that has the last seq.
  *
- * On success the writer is ready to append at frame_end (sealed: only rows are of use), rows
- * behind the last frame are forgotten, the others shown.
+ * On success the rows up to the last frame are shown, and the writer is ready to append at
+ * frame_end (for a sealed segment only the rows are of use).
  * Fails: ERR_CORRUPT with *ret_fault; ERR_MISMATCH where it belongs to another store. */
 MUST err segment_writer_scan(struct segment_writer *self, struct segment_name name,
                              struct segment_owner owner, uint64_t synced, struct bytes bytes,

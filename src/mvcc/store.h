@@ -2,10 +2,10 @@
  *
  *     closed ──new──> loading ──open──> open ──begin──> in a txn ──end──> open ──publish──> …
  *
- * Transactions come one after the other. Each change gets the next seq, goes into the tail and into
- * the index being built; nobody sees it before mvcc_store_publish, which shows all txns of the
- * batch at once. A txn that changed keys takes the next main revision, sub counts its changes
- * from 0; one that changed none leaves the revision as it was.
+ * Transactions run one after the other. Each change gets the next seq and goes into the tail and
+ * into the index being built. Readers see nothing of it before mvcc_store_publish, which shows all
+ * txns of the batch at once. A txn that changes keys takes the next main revision, and sub counts
+ * its changes from 0. Any other txn leaves the revision as it was.
  *
  * 1. The revision is 1 in an empty store, the first write makes 2; compact_revision is -1 at first.
  * 2. A failing call has changed nothing.
@@ -13,8 +13,7 @@
  * 4. Equal calls give equal revisions, sub-revisions, blobs and errors, on every member. seqs are
  *    local (background facts of compaction take some).
  *
- * Thread: the core, but where a function says otherwise.
- * Source: etcd's interface, "Backend buckets", "Store", "Keys and ranges". */
+ * Thread: the core, except where a function says otherwise. */
 #pragma once
 
 #include "base/buf.h"
@@ -24,7 +23,7 @@
 struct mvcc_store;
 
 struct mvcc_store_config {
-    struct epoch *epoch; /* all four borrowed, outliving the store */
+    struct epoch *epoch; /* all three are borrowed and must outlive the store */
     struct revlog *log;  /* its tail is where changes go */
     struct tail *tail;
 };
@@ -76,8 +75,8 @@ struct mvcc_change {
 MUST err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
                       struct mvcc_change *ret_change);
 
-/* Deletes a span in slices; between them the txn stays open and nothing else is called on it.
- * span's bytes stay as they are until it is done. Keys go in byte order. */
+/* Deletes a span in slices, in key order. Between slices the txn stays open and must not be used
+ * otherwise. span's bytes must stay unchanged until the end. */
 struct mvcc_delete {
     struct mvcc_span span;
     /* Called for each key deleted, with what it was; may be NULL. */
@@ -95,7 +94,8 @@ bool mvcc_txn_delete_run(struct mvcc_store *self, struct mvcc_delete *del, unsig
 /* The current revision. */
 int64_t mvcc_txn_end(struct mvcc_store *self);
 
-/* The revision as the ops of the open txn answer it: the new one once there is a change. */
+/* The revision that answers within the open txn carry: the new one, once the txn has changed a
+ * key. */
 int64_t mvcc_txn_revision(const struct mvcc_store *self);
 /* Changes of keys that the open txn made. */
 uint32_t mvcc_txn_changes(const struct mvcc_store *self);
@@ -110,7 +110,8 @@ bool mvcc_store_bucket_delete(struct mvcc_store *self, enum mvcc_bucket bucket, 
 
 int64_t mvcc_store_revision(const struct mvcc_store *self);
 int64_t mvcc_store_compact_revision(const struct mvcc_store *self);
-/* The last seq given out: what an op of a txn sees (a promised range reads at it). */
+/* The last seq given out. A range within a txn is read later at this seq, to see the state at its
+ * place in the txn. */
 uint64_t mvcc_store_seq(const struct mvcc_store *self);
 /* The newest change of a key; false where it is not there or dead. */
 bool mvcc_store_find(const struct mvcc_store *self, struct bytes key, struct mvcc_head *ret_head);
@@ -119,10 +120,11 @@ void mvcc_store_peek(const struct mvcc_store *self, struct mvcc_view *ret_view);
 
 /* ── Publishing ─────────────────────────────────────────────────────────────────────────────── */
 
-/* Shows all changes up to now. The view lives until it is replaced and the guards of then are gone:
- * where an outer view carries the pointer, publish that one between the two calls. */
+/* Makes all changes so far visible. A view lives until it is replaced and all guards of that time
+ * are gone. If an outer view carries the pointer, publish that one between this call and
+ * mvcc_store_retire. */
 const struct mvcc_view *mvcc_store_publish(struct mvcc_store *self);
-/* Gives back what the last publish replaced. Call after whatever carries the view was swapped. */
+/* Retires what the last publish replaced. Call it once readers can no longer get the old view. */
 void mvcc_store_retire(struct mvcc_store *self);
 /* The newest view. Thread: any, under a guard. */
 const struct mvcc_view *mvcc_store_view(const struct mvcc_store *self);
@@ -142,10 +144,10 @@ struct mvcc_pins *mvcc_store_pins(struct mvcc_store *self);
 MUST err mvcc_store_compact(struct mvcc_store *self, int64_t revision);
 /* All changes up to seq are synced in the revision log. It only grows. */
 void mvcc_store_synced(struct mvcc_store *self, uint64_t seq);
-/* Legal outside a txn; looks at no more than *budget rows (2,000 of them take about half a
- * millisecond). *ret_more: call again soon (false: until
- * a pin, a sync or a compaction moves the floor). What it did to the index is seen with the next
- * publish. Fails: ERR_CORRUPT. */
+/* Does a slice of a compaction's work: at most *budget rows (2,000 take about half a millisecond).
+ * Legal only outside a txn. If *ret_more is false, there is nothing to do until a pin, a sync or a
+ * compaction moves the floor. The next publish shows the changes to the index. Fails:
+ * ERR_CORRUPT. */
 MUST err mvcc_store_sweep(struct mvcc_store *self, unsigned *budget, bool *ret_more,
                           struct revlog_fault *fault);
 /* Has the newest compaction finished (what Compact with `physical` waits for)? */
@@ -153,9 +155,11 @@ bool mvcc_store_is_swept(const struct mvcc_store *self);
 /* Changes that compactions have let go since the store was opened. */
 uint64_t mvcc_store_swept_count(const struct mvcc_store *self);
 uint64_t mvcc_store_floor(const struct mvcc_store *self);
-/* All marks up to it are made: never above the floor. What dies in one sweep is there as a whole
- * or, as long as this says so, not to be counted on. */
+/* Every change up to this seq that a finished compaction may drop has been marked dead. Never above
+ * the floor. It moves only when a sweep ends, because the marks of an unfinished sweep are
+ * incomplete and must not be relied on. */
 uint64_t mvcc_store_swept_seq(const struct mvcc_store *self);
-/* What cleaning goes by: whatever a change up to it has superseded is marked. At or above
- * swept_seq, since tombstones at the compacted revision are marked by the next compaction only. */
+/* The limit for cleaning: every change that was superseded by a change up to this seq is marked
+ * dead. It may be above swept_seq, because tombstones at the compacted revision are marked only by
+ * the next compaction. */
 uint64_t mvcc_store_marked_seq(const struct mvcc_store *self);

@@ -1,6 +1,6 @@
-/* The contents of the small buckets: a tree of bucket byte ‖ key with the values beside it, whose
- * roots show the buckets as they were when the root was published (no prev here: an older state is
- * asked for by nobody).
+/* The small buckets: one tree, keyed by bucket byte ‖ key, with the values. A root shows the
+ * buckets as they were when it was published. Older values are not kept, because nothing reads
+ * them.
  * Thread: the core; a published root, any thread under a guard. */
 #pragma once
 

@@ -1,5 +1,4 @@
-/* Between the store and its checkpoints (checkpoint.h): what is written into one, what is loaded
- * from one. */
+/* Writes the store's contents into a checkpoint (checkpoint.h), and loads them from one. */
 #pragma once
 
 #include "mvcc/checkpoint.h"

@@ -1,15 +1,16 @@
-/* Filling an empty store with what another one held: entries of its small buckets, and the changes
- * of its keys with their own revisions. Between mvcc_store_new and mvcc_store_open,
- * instead of loading; each becomes a change in the tail, which the caller has written out in time.
+/* Fills an empty store with another store's contents: the entries of its small buckets, and the
+ * changes of its keys with their own revisions. Use it between mvcc_store_new and mvcc_store_open,
+ * instead of loading. Each item becomes a change in the tail, which the caller must flush before it
+ * is full.
  *
- * What comes may be anything: what no store can hold is refused.
+ * The input is not trusted: anything that a store cannot hold is refused.
  * Thread: the core's, or whoever builds the store. */
 #pragma once
 
 #include "mvcc/store.h"
 
-/* A change as etcd's bucket key has it. A put without any bytes is what etcd's restore leaves where
- * it raises the revision: it counts in the hash, and no key has it. */
+/* A change as it stands in etcd's bucket "key". etcd's restore leaves a put without any bytes if it
+ * raises the revision; that put counts in the hash but belongs to no key. */
 struct mvcc_import {
     int64_t main;
     uint64_t sub;

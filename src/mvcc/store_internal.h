@@ -6,10 +6,9 @@
 #include "mvcc/store.h"
 #include "mvcc/store_bucket.h"
 
-/* What a compaction goes through; the function behind each arrow is in store_compact.c.
+/* The phases of a compaction (store_compact.c).
  *
- *     IDLE ──compact──> SCHEDULED ──retire──> GRACE ──guards gone──> HASH ──> MARK ──> TRIM ──>
- * IDLE
+ *     IDLE ─compact─> SCHEDULED ─retire─> GRACE ─guards gone─> HASH ─> MARK ─> TRIM ─> IDLE
  *
  * SCHEDULED  no view shows it yet
  * GRACE      readers of older views may still take pins below it
@@ -26,7 +25,7 @@ enum compact_phase {
     COMPACT_TRIM
 };
 
-/* Tells that all guards of a moment are gone. Outlives the store where it must. */
+/* Reports when all guards of a moment are gone. It may outlive the store. */
 struct store_grace {
     struct epoch_item retired; /* first */
     struct mvcc_store *store;  /* NULL: the store is gone */
@@ -39,7 +38,7 @@ struct store_compaction {
     int64_t previous_revision;
     uint64_t previous_seq;
     bool hashed;  /* its hash is to be kept */
-    bool repeats; /* the one before, for what has changed since without a new revision */
+    bool repeats; /* repeats the previous one: see store_compaction_repeat */
 };
 
 struct mvcc_store {
@@ -90,10 +89,10 @@ struct mvcc_store {
 /* A revision as etcd stores it: main, '_', sub 0. */
 #define META_REVISION_BYTES 17
 
-/* The guards of views older than the published compaction are asked for. */
+/* A view now shows the compaction: begins to wait for the guards of older views. */
 void store_compaction_published(struct mvcc_store *self);
-/* Sweeps again where much has changed under the compacted revision: leases come and go without a
- * new one, and no client can ask for a compaction then. */
+/* Sweeps again if much has changed without a new revision. Granting and revoking leases does that,
+ * and no client can ask for a compaction then. */
 void store_compaction_repeat(struct mvcc_store *self);
 /* After the log was replayed: what is to be swept again. finished: the last compaction that had
  * ended, -1: none. Fails: ERR_CORRUPT. */

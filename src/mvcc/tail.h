@@ -1,8 +1,8 @@
 /* The tail: the newest changes, in memory, found by seq.
  *
- * A change lives here from its apply until the store thread has written it, and a little longer:
- * written changes stay while all of them together fit in keep_bytes. Nothing here ever moves: what
- * a reader found under its guard stays where it is until the guard is gone.
+ * A change lives here from its apply until the store thread has written it. Written changes stay
+ * while they fit into keep_bytes. Nothing here ever moves, so a record that a reader has found is
+ * valid until the reader leaves its guard.
  *
  * Thread: append, trim, full: the core. find, first, last: any thread under a guard of the epoch,
  * the store thread too.
@@ -27,10 +27,11 @@ struct tail *tail_new(struct epoch *epoch, uint64_t last_seq, const struct tail_
 /* No reader may be left. NULL is legal. */
 void tail_free(struct tail *self);
 
-/* Copies the record with its blob, computes its checksum and makes it visible to tail_find.
- * record->seq is last + 1 (CHECK), the form valid (CHECK). Never refused: the core looks at
- * tail_is_full before it begins an entry.
- * The stored record, its blob lent until it is trimmed and the guards of then are gone. */
+/* Copies the record with its blob, computes its checksum and makes it visible to tail_find. The
+ * record must be valid and have seq last + 1 (CHECK). Never fails: the core asks tail_is_full
+ * before it begins an entry.
+ * Returns the stored record, which is valid until it is trimmed and the guards of that time are
+ * gone. */
 const struct mvcc_record *tail_append(struct tail *self, const struct mvcc_record *record);
 /* Room for a blob that the caller encodes in place, to be handed to tail_append as record->blob
  * next (then nothing is copied). Lost if another call comes between. */
@@ -38,7 +39,7 @@ uint8_t *tail_blob_reserve(struct tail *self, size_t bytes);
 
 /* NULL where seq was trimmed (then the revision log has it) or is not there yet. */
 const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq);
-/* The oldest that is found; last + 1 where none is. It only grows. */
+/* The oldest seq in the tail, or last + 1 if it is empty. It only grows. */
 uint64_t tail_first(const struct tail *self);
 uint64_t tail_last(const struct tail *self);
 
@@ -48,5 +49,6 @@ void tail_trim(struct tail *self, uint64_t written_seq);
 size_t tail_bytes(const struct tail *self);
 /* Bytes of those that are not yet written. */
 size_t tail_unwritten_bytes(const struct tail *self);
-/* Apply must pause until flush_done: what is not written reached the limit. */
+/* True if the unwritten changes have reached the limit. Apply must then pause until a flush is
+ * done. */
 bool tail_is_full(const struct tail *self);

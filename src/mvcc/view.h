@@ -1,14 +1,15 @@
 /* What a reader sees: the whole store at one seq.
  *
- * The core publishes one view a batch. Whoever holds a guard of the epoch may take the newest one
- * (mvcc_store_view, or the pointer that the replica's view carries) and use all it reaches until
- * the guard is left. Visibility is seq <= s everywhere, with compact_seq <= s <= view->seq; a
- * requested revision is turned into s once a request.
+ * The core publishes one view for each batch. A thread that holds a guard of the epoch may take the
+ * newest view (mvcc_store_view, or the pointer in the replica's view) and use everything it reaches
+ * until the guard is left. A request turns its revision into a seq s once, with compact_seq <= s <=
+ * view->seq, and sees exactly the changes with seq <= s.
  *
- * Going back: a head whose seq is above s is followed by `prev` through rows or tail, from the
- * ladder's rung nearest above s, so at most MVCC_LADDER_STEP rows.
+ * If a key's head is newer than s, the reader follows `prev` through rows or tail. It starts at the
+ * ladder's rung nearest above s, so it visits at most MVCC_LADDER_STEP rows.
  *
- * What lasts longer than a guard holds a pin on its s and goes on in the then newest view.
+ * A read that takes longer than one guard holds a pin on s, and continues in whatever view is
+ * newest.
  *
  * Thread: any, under a guard.  Owns: nothing.
  * Errors everywhere: ERR_CORRUPT of stored bytes, with the place in *fault (may be NULL). */
@@ -65,7 +66,7 @@ MUST err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head 
 /* What a change put, as of its own seq; without has_meta. Fails: ERR_NOT_FOUND, ERR_CORRUPT. */
 MUST err mvcc_view_state_of(const struct mvcc_view *self, uint64_t seq,
                             struct mvcc_state *ret_state, struct revlog_fault *fault);
-/* Sets what has_meta announces, from the stored bytes. */
+/* Fills in create, version and lease from the stored bytes. */
 MUST err mvcc_view_fill(const struct mvcc_view *self, struct mvcc_state *state,
                         struct revlog_fault *fault);
 /* The change itself; its blob is lent as revlog_read says. */
@@ -79,8 +80,8 @@ struct mvcc_check {
     size_t bytes;
     uint32_t crc; /* of these */
 };
-/* The change, of whose blob the bytes up to `end` have been looked at by now, each once. Whether
- * they are right is known at the blob's end: who gives bytes away asks for more than these first.
+/* Reads a change, and adds its blob's bytes up to `end` to the running checksum. Damage shows only
+ * at the blob's end, so a caller that passes bytes on must read ahead of them.
  * Fails: as mvcc_view_read. */
 MUST err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,
                              struct mvcc_check *check, struct mvcc_record *ret_record,

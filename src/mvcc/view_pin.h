@@ -1,19 +1,18 @@
-/* Pins: what a reader needs for longer than one guard.
+/* Pins keep data for a reader that needs longer than one guard.
  *
- * A pin names a seq; nothing that is seen at it vanishes (the floor stays at or below the oldest
- * pin). A list being sent, a snapshot, a hash go on by key or seq in the newest view, under a guard
- * a slice, seeing seq <= pin.
+ * A pin names a seq, and nothing that is visible at that seq is dropped: the floor stays at or
+ * below the oldest pin. A list being sent, a snapshot or a hash continues in the newest view, under
+ * a new guard for each slice, and sees only seq <= pin.
  *
- * A pin is never refused: the answer to a write needs one after the write has been applied, when
- * there is nothing left to refuse. Their memory grows with the requests that hold them, which are
- * bounded where they are admitted.
+ * A pin is never refused, because the answer to a write needs one after the write has been applied.
+ * Their memory grows with the requests that hold them, which admission bounds.
  *
- * A reader that stands still keeps a compaction from giving back room. So the core breaks a pin
- * that has made no progress for MVCC_PIN_IDLE_MS_MAX and that a compaction waits for; its holder
- * finds out at its next slice.
+ * A stalled reader would keep a compaction from freeing space. So the core breaks a pin if a
+ * compaction waits for it and it has made no progress for MVCC_PIN_IDLE_MS_MAX. Its holder finds
+ * out at the next slice.
  *
- * Thread: take, touch, drop: any (one pin, one thread at a time). oldest, want, expire: the core.
- */
+ * Thread: take, touch, drop: any (one pin, one thread at a time). oldest, want, expire: the
+ * core. */
 #pragma once
 
 #include "base/err.h"
@@ -49,9 +48,9 @@ struct mvcc_pin {
 void mvcc_pins_init(struct mvcc_pins *self);
 /* No pin may be used any more. */
 void mvcc_pins_done(struct mvcc_pins *self);
-/* Under the guard of the view in which seq was judged readable (compact_seq <= seq <= view->seq):
- * that is what keeps the floor from passing it before the pin is seen. seq 0 pins nothing and is
- * legal. Always OK. */
+/* Call under the guard of the view in which seq was found readable (compact_seq <= seq <=
+ * view->seq). The guard keeps the floor from passing seq before the core sees the pin. seq 0 is
+ * legal and pins nothing. Always OK. */
 err mvcc_pin_take(struct mvcc_pins *self, uint64_t seq, uint64_t now_ms, struct mvcc_pin *ret_pin);
 /* At the start of each slice, under its guard. Fails: ERR_TIMED_OUT once the pin is broken; what it
  * held may be gone. */
@@ -65,7 +64,8 @@ unsigned mvcc_pins_count(const struct mvcc_pins *self);
 
 /* Core: the oldest pinned seq, or UINT64_MAX. */
 uint64_t mvcc_pins_oldest(const struct mvcc_pins *self);
-/* Core: a compaction could drop changes up to seq, but for pins below it. 0: none waits. */
+/* Core: a compaction waits to drop changes up to seq, so pins below it are in its way. 0: none
+ * waits. */
 void mvcc_pins_want(struct mvcc_pins *self, uint64_t seq);
-/* Core, now and then: breaks what stood still and is in a compaction's way; returns how many. */
+/* Core, periodically: breaks idle pins that are in a compaction's way. Returns how many. */
 unsigned mvcc_pins_expire(struct mvcc_pins *self, uint64_t now_ms);

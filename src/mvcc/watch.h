@@ -1,42 +1,39 @@
-/* Watching: who watches what, and what each is owed. Pure: views in, deliveries out.
+/* The watch hub: keeps watchers and works out their events. Pure: views in, deliveries out.
  *
- *     create ─┬─> live ──────── its stream takes no more ──> waiting on its stream <─┐
- *             └─> waiting ── its stream takes more ──> walked ── it takes no more ───┘
- *                                                        └── has caught up ──> live
+ *     create ─┬─> live ────── stream is full ──────> waiting <───────────────┐
+ *             └─> waiting ─── stream has room ─────> walked ─ stream is full ┘
+ *                                                      └── caught up ──> live
  *
- * What a watcher is promised:
- *  1. It is told of each change of its range from its start revision on (filters apart), once, in
- *     the order of revisions; all changes of a revision in one delivery.
- *  2. A delivery of several revisions has WATCH_EVENTS_BYTES_MAX bytes at most, previous values
- *     included. A larger one is one revision.
- *  3. The revision that a delivery or a report of progress names has been told whole, and all
- * before it: a client that begins again behind it misses nothing and sees nothing twice.
- *  4. No stream waits for another, nor for another's history. Memory a watcher is constant: below
- *     100 bytes beside the bytes of each distinct range (test watch_memory).
- *  5. A compaction ends a watch (ops.compacted) only if it wants changes below the compacted
- *     revision, and either came for them out of the past and waits for its client, or its client
- *     has not caught up with its stream for WATCH_KEPT_MS. Until then what it missed is kept in the
- *     store, and in the store only. A client that never reads holds nothing after that time.
+ * Guarantees:
+ * 1. A watcher gets each change of its range from its start revision on (except filtered ones),
+ *    once and in order. All changes of one revision come in one delivery.
+ * 2. A delivery of several revisions has at most WATCH_EVENTS_BYTES_MAX bytes, previous values
+ *    included. A larger delivery is a single revision.
+ * 3. If a delivery or a progress report names a revision, that revision and all before it have been
+ *    delivered in full. A client that resumes after it misses nothing and sees nothing twice.
+ * 4. No stream waits for another stream, or for another's history. A watcher takes less than 100
+ *    bytes, beside the bytes of each distinct range (test watch_memory).
+ * 5. A compaction ends a watcher (ops.compacted) only if the watcher needs changes below the
+ *    compacted revision, and either it began in the past and waits for its client, or its client
+ *    has not caught up for WATCH_KEPT_MS. Until then the changes that it missed are kept, in the
+ *    store only. After that time a client that never reads holds nothing.
  *
- * A watcher is a revision, not a queue. A live one has no place of its own: the hub's `delivered`
- * revision is everybody's, and the changes above it are read once from the newest view, from the
- * tail as a rule. Those that are behind are brought up by walks (watch_walk.c). A watcher whose
- * stream takes no more costs nothing but its place in a list.
+ * A watcher has a position but no queue. All live watchers share the hub's `delivered` revision;
+ * newer changes are read once from the newest view, usually from the tail. Watchers that are behind
+ * catch up in walks (watch_walk.c). A watcher whose stream is full costs only its place in a list.
  *
- * How to drive it (a front does, and the simulator does):
- *   - one hub a thread; streams with watch_stream_new, watchers with watch_create, whenever;
- *   - after each new view, and as long as it returns true: watch_hub_run(hub, view, now_ms,
- *     &budget), each time under a guard with the then newest view (of the same store; its seq never
- *     falls), until the slice is spent. It delivers through the ops. Inside an op only
- *     watch_stream_free may be called;
- *   - deliver and compacted say false where the stream cannot take it; the hub then delivers
- * nothing to that stream until watch_stream_ready;
- *   - a member that starts again begins with a new hub; clients come back with the revision that
- *     they have not seen.
+ * How to drive a hub (fronts and the simulator do):
+ * 1. Use one hub for each thread. Call watch_stream_new and watch_create at any time.
+ * 2. After each new view, call watch_hub_run while it returns true and the slice lasts. Pass the
+ *    newest view of the same store, under a guard. The hub delivers through the ops; an op may call
+ *    only watch_stream_free.
+ * 3. deliver and compacted return false if the stream is full. The hub then delivers nothing to
+ *    that stream until watch_stream_ready.
+ * 4. A member that restarts begins with a new hub. Clients resume at the first revision that they
+ *    have not seen.
  * Equal calls with an equal seed give equal deliveries in equal order.
  *
- * Thread: one at a time.  Owns: watchers, ranges, streams. Ranges are copied.
- * Source: etcd's interface, "Watch". */
+ * Thread: one at a time.  Owns: watchers, streams, and copies of ranges. */
 #pragma once
 
 #include "mvcc/view_pin.h"
@@ -45,50 +42,48 @@
 struct watch_hub;
 struct watch_stream;
 
-/* What a watcher is told: its events of the changes [first_seq, last_seq], never none. */
+/* The events for one watcher out of a run of changes; at least one. */
 struct watch_delivery {
     int64_t watch_id;
     int64_t revision; /* for the response's header: of its last change */
     unsigned flags;   /* the watcher's */
     size_t bytes;     /* of all its events, framed: below */
     uint64_t count;   /* of its events */
-    /* Framed events, field 11 of WatchResponse one after the other; valid during the op. Of no
-     * length where they are many or large: then they are read with `reader`, now or, with a
-     * watch_keep, later. */
+    /* The encoded events (field 11 of WatchResponse, repeated); valid during the op. Empty if they
+     * are many or large: then read them with `reader`, at once or later under a watch_keep. */
     struct bytes events;
-    /* Reads just these events. Its span is the watcher's own and valid during the op: who reads
-     * later copies it. */
+    /* Reads exactly these events. Its span is valid only during the op; copy it to read later. */
     struct watch_reader reader;
 };
-/* Up to here deliveries carry their bytes. */
+/* Deliveries up to this size carry their bytes. */
 #define WATCH_EVENTS_BYTES_MAX ((size_t)32 << 10)
 
 struct watch_ops {
-    /* False: not now; not taken. */
+    /* Returns false if the stream is full and has not taken the delivery. */
     bool (*deliver)(void *owner, const struct watch_delivery *delivery);
-    /* The watcher is gone, as what it wanted has been compacted. False: not now; it is still there.
-     */
+    /* The watcher ends because changes that it needs were compacted. Returns false if the stream is
+     * full; the watcher then stays. */
     bool (*compacted)(void *owner, int64_t watch_id, int64_t compact_revision);
     /* watch_id, or WATCH_ID_ALL, has been told everything up to revision. Never refused. */
     void (*progress)(void *owner, int64_t watch_id, int64_t revision);
 };
 #define WATCH_ID_ALL INT64_C(-1)
 
-/* So long what a watch misses is kept for it, whatever is compacted, while its client does not
- * read: as long as a pin may stand still (view_pin.h). */
+/* How long missed changes are kept, despite compactions, for a client that does not read: as long
+ * as a pin may be idle (view_pin.h). */
 #define WATCH_KEPT_MS MVCC_PIN_IDLE_MS_MAX
 
-/* Keeps a delivery's events in the store until they have been read, by the hub's own pin: thousands
- * of clients may be owed the same large value at once, and a pin each would leave none to others.
- * What begins within WATCH_KEEP_MS shares one. A keep that is not touched for WATCH_KEPT_MS keeps
- * nothing any more. It may outlive the hub, and then keeps nothing. */
+/* Keeps a delivery's events in the store until they have been read. It uses the hub's own pin,
+ * because thousands of clients may wait for the same large value at once. Deliveries that begin
+ * within WATCH_KEEP_MS share one keep. A keep has no effect any more if it is not touched for
+ * WATCH_KEPT_MS, or once its hub is freed. */
 struct watch_keep;
 #define WATCH_KEEP_MS 1000
-/* Inside deliver. Counted once for the caller. */
+/* Call inside deliver. The caller owns one reference. */
 struct watch_keep *watch_keep_from(struct watch_hub *hub, const struct watch_delivery *delivery);
 struct watch_keep *watch_keep_ref(struct watch_keep *self);
 void watch_keep_touch(struct watch_keep *self, uint64_t now_ms);
-/* True: that was the last one. */
+/* Returns true if that was the last reference. */
 bool watch_keep_unref(struct watch_keep *self);
 
 struct watch_hub_config {
@@ -102,25 +97,24 @@ struct watch_hub *watch_hub_new(const struct watch_hub_config *config);
 /* Frees all streams. NULL is legal. */
 void watch_hub_free(struct watch_hub *self);
 
-/* Called at least each WATCH_HUB_IDLE_MS while there are watchers: the hub pins what it has yet to
- * tell, and pins that stand still are broken.
- * Work of *budget small steps at most (a change read, a range matched, a delivery made), counted
- * down; a thousand take about half a millisecond. True: there is more to do with this view.
- * Fails nothing: where changes cannot be read, watch_hub_fault says why and the hub stands still.
- */
+/* Does at most *budget small steps (read a change, match a range, make a delivery) and counts them
+ * down; a thousand take about half a millisecond. Returns true if there is more to do with this
+ * view. If changes cannot be read, the hub stops and watch_hub_fault says why.
+ * While there are watchers, call it at least every WATCH_HUB_IDLE_MS, or the hub's pin may be
+ * broken as idle. */
 bool watch_hub_run(struct watch_hub *self, const struct mvcc_view *view, uint64_t now_ms,
                    unsigned *budget);
 #define WATCH_HUB_IDLE_MS 20000
-/* Is there anything that a new view could bring? Costs nothing. */
+/* Whether watch_hub_run would have anything to do with this view. Cheap. */
 bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *view);
-/* ERR_CORRUPT: stored bytes are. ERR_AGAIN: the view is of another store, as after a snapshot.
- * ERR_NOT_FOUND: a compaction took what was being read. Its streams end, and begin again with a new
- * hub. */
+/* OK, or why the hub has stopped. ERR_CORRUPT: stored bytes are damaged. ERR_AGAIN: the view is of
+ * another store, as after a snapshot. ERR_NOT_FOUND: a compaction dropped changes that were being
+ * read. The caller then ends all streams and makes a new hub. */
 err watch_hub_fault(const struct watch_hub *self);
 /* All live watchers have been told everything up to this revision. */
 int64_t watch_hub_delivered(const struct watch_hub *self);
 
-/* Has it got a pin? One that a compaction waits for goes with the next run. */
+/* Whether the hub holds a pin. If a compaction waits for that pin, the hub needs another run. */
 bool watch_hub_holds(const struct watch_hub *self);
 
 struct watch_counts {
@@ -134,17 +128,18 @@ void watch_hub_counts(const struct watch_hub *self, struct watch_counts *ret_cou
 
 /* A stream of one client: watchers that share one way out. owner is handed to the ops. */
 struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner);
-/* Its owner hears nothing any more; the watchers go in slices of watch_hub_run. NULL is legal. */
+/* No op is called for the stream any more. watch_hub_run frees its watchers in slices. NULL is
+ * legal. */
 void watch_stream_free(struct watch_hub *hub, struct watch_stream *self);
 /* It can take deliveries again. */
 void watch_stream_ready(struct watch_hub *hub, struct watch_stream *self);
 uint64_t watch_stream_watchers(const struct watch_stream *self);
-/* ops.progress with WATCH_ID_ALL once everything up to the view has been delivered, if by then none
- * of its watchers is behind or waits for a future revision; else the wish is forgotten. */
+/* Asks for ops.progress with WATCH_ID_ALL once everything up to the view has been delivered. The
+ * request is dropped if one of the stream's watchers is then behind or waits for a future
+ * revision. */
 void watch_stream_ask_progress(struct watch_hub *hub, struct watch_stream *self);
-/* ops.progress for each watcher with WATCH_NOTIFY that is live and was told nothing since the last
- * call. Goes over the stream's watchers from *place on, within *budget, which it counts down.
- * True: done; begins with *place 0. */
+/* Calls ops.progress for each live watcher with WATCH_NOTIFY that has had no events since the last
+ * call. Begin with *place 0, and call again until it returns true. Counts *budget down. */
 bool watch_stream_notify(struct watch_hub *hub, struct watch_stream *self, uint32_t *place,
                          unsigned *budget);
 

@@ -36,7 +36,7 @@ struct watch_event {
     struct bytes before; /* the KeyValue of before_seq; of no length: none */
 };
 
-/* The five runs of bytes that an event is: literal, kv, literal, before. */
+/* An event is four runs of bytes: head, kv, mid, before. */
 #define WATCH_EVENT_HEAD_BYTES_MAX 32
 #define WATCH_EVENT_MID_BYTES_MAX  32
 struct watch_event_parts {
@@ -51,14 +51,14 @@ void watch_event_split(const struct watch_event *self, struct watch_event_parts 
 /* Writes watch_event_size(self, kv.len, before.len) bytes, returns the place behind. */
 uint8_t *watch_event_put(const struct watch_event *self, uint8_t *out);
 
-/* Where the key of the change stood one revision earlier: *ret_seq 0 where it was not there, or
- * where that revision is below floor (the compacted revision of the moment that counts).
+/* Finds the changed key's state one revision earlier. *ret_seq is 0 if the key did not exist then,
+ * or if that revision is below floor (the compacted revision that applies).
  * Fails: ERR_CORRUPT; ERR_NOT_FOUND where cleaning took what should be there. */
 MUST err watch_before(const struct mvcc_view *view, const struct revlog_row *change, int64_t floor,
                       uint64_t *ret_seq, uint32_t *ret_bytes);
 
-/* Is it a change of a key? A snapshot that was restored with a raised revision holds one without a
- * key and without bytes; nobody is told of that. */
+/* Whether the row is a change of a key. A snapshot that was restored with a raised revision holds a
+ * put without key and bytes, which is no event. */
 static inline bool watch_is_event(const struct revlog_row *row)
 {
     return (row->kind == MVCC_PUT || row->kind == MVCC_TOMBSTONE) && row->blob_bytes > 0;

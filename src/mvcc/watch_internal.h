@@ -40,7 +40,7 @@ struct watcher {
 };
 _Static_assert(sizeof(struct watcher) == 32, "memory a watcher");
 
-/* Numbers, appended; what is in it is judged only when it is looked at. */
+/* A growing array of numbers. Entries may be stale and are checked when they are used. */
 struct watch_numbers {
     uint32_t *items;
     uint32_t count, cap;
@@ -62,7 +62,7 @@ struct watch_stream {
     uint32_t ahead; /* a watcher that waited for a future revision when it was looked for */
     int64_t future; /* no watcher waits for a revision above this one */
     struct watch_numbers waiting;
-    /* In hub.kept: what came behind this is kept for it, though it be compacted. */
+    /* While in hub.kept: changes after kept_seq are kept for this stream despite compactions. */
     uint64_t kept_since_ms;
     uint64_t kept_seq;
     int64_t kept_revision;
@@ -101,8 +101,8 @@ struct watch_chunk {
     enum chunk_phase phase;
     enum watch_list list;
     unsigned place;        /* of the watchers that it is for */
-    uint64_t last_seq;     /* told when it is done */
-    int64_t last_revision; /* and that */
+    uint64_t last_seq;     /* delivered up to this seq once the chunk is done */
+    int64_t last_revision; /* the revision of last_seq */
     uint64_t to_seq;       /* where it must end at the latest */
     int64_t to_revision;
     int64_t floor; /* of prev_kv */
@@ -130,15 +130,15 @@ struct watch_chunk {
 struct watch_hub;
 void watch_chunk_init(struct watch_chunk *self, enum watch_list list);
 void watch_chunk_done(struct watch_hub *hub, struct watch_chunk *self);
-/* From first_seq, with which a revision begins, up to to_seq; as much as is good for one. For the
- * watchers of this place in the chunk's list. */
+/* Begins a chunk at first_seq, the first change of a revision. It ends at to_seq, or earlier if it
+ * grows too large. It serves the watchers with this `place` in the chunk's list. */
 void watch_chunk_begin(struct watch_chunk *self, const struct mvcc_view *view, unsigned place,
                        uint64_t first_seq, uint64_t to_seq, int64_t to_revision);
 /* Goes on. *ret_done: all is delivered or refused; self->last_seq and last_revision say how far.
  * Fails: what mvcc_view_read fails with. */
 MUST err watch_chunk_run(struct watch_hub *hub, struct watch_chunk *self,
                          const struct mvcc_view *view, unsigned *budget, bool *ret_done);
-/* Nobody wants the rest. */
+/* Abandons the rest of the chunk. */
 void watch_chunk_drop(struct watch_hub *hub, struct watch_chunk *self);
 static inline bool watch_chunk_is_empty(const struct watch_chunk *self)
 {
@@ -152,7 +152,7 @@ static inline uint64_t watch_chunk_events(const struct watch_chunk *self)
 
 /* ── Walks ──────────────────────────────────────────────────────────────────────────────────── */
 
-/* A place in the history, and who has been told all before it. */
+/* A position in the history, and the watchers that have been given everything before it. */
 struct watch_walk {
     uint64_t seq;   /* the next change to be read; a revision begins with it */
     uint32_t count; /* of its watchers; 0: there is no such walk */
@@ -163,13 +163,13 @@ struct watch_walks {
     struct watch_walk all[WATCH_WALKS];
     uint64_t count;           /* of the watchers of all */
     struct watch_chunk chunk; /* of one walk at a time: chunk.place */
-    bool hindmost;            /* whose turn it is */
+    bool hindmost;            /* whether it is the hindmost walk's turn */
 };
 
 /* A step. *ret_more: there may be another with this view. */
 MUST err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
                          bool *ret_more);
-/* The seq up to which nobody that is walked needs the history any more; UINT64_MAX: nobody is. */
+/* No walk needs the history up to this seq any more. UINT64_MAX if there is no walk. */
 uint64_t watch_walks_needed(const struct watch_walks *self);
 
 /* ── What is kept ───────────────────────────────────────────────────────────────────────────── */
@@ -181,17 +181,18 @@ struct watch_keep {
     uint32_t refs;
 };
 
-/* The seq up to which nobody needs the history any more; UINT64_MAX: nobody needs any. */
+/* The hub needs no history up to this seq any more. UINT64_MAX if it needs none at all. */
 uint64_t watch_hub_needed(const struct watch_hub *self);
-/* One pin for all. It moves, instead of being taken anew, so that there is always one. */
+/* Updates the hub's one pin. The pin is moved and not taken again, so that there is never a gap. */
 void watch_hub_hold(struct watch_hub *self, const struct mvcc_view *view, uint64_t now_ms);
-/* Without a pin a compaction may have taken what is yet to be told, and nothing would show it.
+/* Checks that no compaction has dropped undelivered changes while the hub had no pin. Watchers
+ * would silently miss them.
  * Fails: ERR_NOT_FOUND. */
 MUST err watch_hub_check_held(struct watch_hub *self, const struct mvcc_view *view);
-/* A stream was up to date until now: what it misses is kept for it. */
+/* A stream that was up to date falls behind: keep the changes that it misses. */
 void watch_hub_keep_for(struct watch_hub *self, struct watch_stream *stream);
-/* Streams whose clients have not caught up for WATCH_KEPT_MS are on their own, and messages of
- * which nothing was read for so long. */
+/* Stops keeping changes for streams that have not caught up for WATCH_KEPT_MS, and for keeps that
+ * were not touched for as long. */
 void watch_hub_keep_no_longer(struct watch_hub *self);
 
 /* ── The hub ────────────────────────────────────────────────────────────────────────────────── */
@@ -234,9 +235,9 @@ static inline struct watch_walk *watch_walk_at(struct watch_hub *self, unsigned 
 
 /* Moves a watcher; FREE takes it out of its stream too. */
 void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place);
-/* It has been told all below `least`, and waits on its stream for the rest. */
+/* The watcher has had everything below `least`, and waits until its stream has room. */
 void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least);
-/* What it wants is gone: it goes, as soon as its stream can be told. */
+/* Changes that the watcher needs are gone. It ends as soon as its stream can be told. */
 void watcher_compacted(struct watch_hub *hub, uint32_t number, int64_t compact_revision);
 /* The newest revision that live watchers have been told or are about to be. */
 int64_t watch_hub_read(const struct watch_hub *self);

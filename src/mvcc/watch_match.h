@@ -4,8 +4,8 @@
  *     intervals   a treap by (key, end), each node knowing the greatest end below it:
  *                 those that hold a key come in order, log n each
  *
- * A range is called by its number and lives as long as it is counted. Who walks over matches holds
- * the one that it stands at, and goes on behind it.
+ * A range is known by its number and lives while it has references. To iterate over matches, hold a
+ * reference to the current range and ask for the next one after it.
  *
  * 1. A node's priority is a hash of its number: the treap's shape is that of its history, and a
  *    client without the seed cannot make it deep.
@@ -58,7 +58,7 @@ uint64_t watch_hash(uint64_t seed, struct bytes what);
 
 void watch_ranges_init(struct watch_ranges *self, uint64_t seed);
 void watch_ranges_done(struct watch_ranges *self);
-/* Counted once more; made where there is none. */
+/* Finds or makes the range, and takes a reference to it. */
 uint32_t watch_ranges_get(struct watch_ranges *self, const struct mvcc_span *span);
 void watch_ranges_ref(struct watch_ranges *self, uint32_t number);
 void watch_ranges_unref(struct watch_ranges *self, uint32_t number);

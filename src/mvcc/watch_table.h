@@ -1,10 +1,11 @@
-/* Numbers by hash: what finds ranges by key and a stream's watchers by id. Open addressing; a large
- * table is many small ones, so that none takes long to grow: 8,192 slots are moved in a fifth of a
- * millisecond.
+/* A hash table of numbers: finds ranges by key, and a stream's watchers by id. A large table
+ * consists of many small ones, so that growing never takes long: 8,192 slots are moved in a fifth
+ * of a millisecond.
  *
- *     parts     one, and from WATCH_TABLE_SPLIT numbers on WATCH_TABLE_PARTS, by the hash's top
- * bits slots     linear probing, load 3/4 at most, removal shifts back: no slot between a number's
- *               home and its place is empty
+ *     parts   one at first; WATCH_TABLE_PARTS from WATCH_TABLE_SPLIT numbers on,
+ *             chosen by the hash's top bits
+ *     slots   linear probing, at most 3/4 full; a removal shifts numbers back, so that
+ *             no slot between a number's home and its place is empty
  *
  * Thread: one at a time.  Owns: slots, not what the numbers name. */
 #pragma once
@@ -35,10 +36,10 @@ void watch_table_done(struct watch_table *self);
 /* 0: none. */
 uint32_t watch_table_find(const struct watch_table *self, uint64_t hash, watch_table_is *is,
                           const void *ctx, const void *wanted);
-/* The number is not in it. */
+/* The number must not be in the table. */
 void watch_table_add(struct watch_table *self, uint32_t number, watch_table_hash *hash,
                      const void *ctx);
-/* The number is in it. */
+/* The number must be in the table. */
 void watch_table_remove(struct watch_table *self, uint32_t number, watch_table_hash *hash,
                         const void *ctx);
 

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* At most what an entry's and a batch's records add to their data. */
+/* Upper bounds on the overhead of an entry's record and of a batch's other records. */
 #define ENTRY_EXTRA_BYTES 72u
 #define BATCH_EXTRA_BYTES 256u
 /* Between two tries to make a file on a full disk. */
@@ -44,7 +44,7 @@ static struct metric write_bytes = {
     .kind = METRIC_GAUGE,
 };
 
-/* etcd makes a file of its own for what is but a record in the log here. */
+/* etcd writes a file for each snapshot. Here it is only a record in the log. */
 static struct metric snapshot_seconds = {
     .name = "etcd_debugging_snap_save_total_duration_seconds",
     .help = "Time that writing a snapshot's record took, with the entries beside it.",
@@ -119,7 +119,8 @@ void storage_log_batch_free(struct storage_log_batch *self)
     free(self);
 }
 
-/* Keeps what is newest of the states that were not written. True: the batch waits for another. */
+/* Holds back a state that needs no sync, or adds the held state to this batch. Returns true if the
+ * batch needs no write of its own. */
 static bool state_late(struct storage_log *self, struct storage_log_batch *batch)
 {
     if (batch->has_state && (!batch->must_sync || BUG(log_state_dropped)) && !batch->has_snapshot &&
@@ -178,7 +179,7 @@ static uint64_t batch_bytes_most(const struct storage_log_batch *batch)
     return bytes;
 }
 
-/* Moves what was posted: batches wait for their write, orders are seen to at once. */
+/* Empties the inbox. Batches are queued for writing; orders are handled at once. */
 static void inbox_take(struct storage_log *self)
 {
     struct mailbox_node *node = mailbox_take(&self->inbox);
@@ -199,10 +200,10 @@ static void inbox_take(struct storage_log *self)
     }
 }
 
-/* The core hears of a full disk once, and once of its end. */
+/* Tells the core once that the disk is full, and once that it has room again. */
 static void full_say(struct storage_log *self, bool full)
 {
-    /* The last one of its kind may not have been seen yet; then it is said later. */
+    /* If the core still has the previous reply of this kind, try again later. */
     if (full == self->full_said || atomic_exchange(full ? &self->full_out : &self->room_out, true))
         return;
     self->full_said = full;
@@ -244,7 +245,7 @@ static bool room_make(struct storage_log *self, uint64_t bytes)
         full_say(self, true);
         return false;
     }
-    int no_room = LOG_SPARE_NO_ROOM; /* there is some again */
+    int no_room = LOG_SPARE_NO_ROOM; /* the disk has room again */
     (void)atomic_compare_exchange_strong(&self->spare_state, &no_room, LOG_SPARE_NONE);
     full_say(self, false);
     return true;
@@ -274,9 +275,9 @@ static void batch_plan(struct storage_log *self, struct storage_log_batch *batch
     batch->end_offset = plan->offset + plan->bytes;
 }
 
-/* Where the filesystem writes no block in place, each write of an allocated file needs new room
- * (btrfs, and disks that are larger than what is behind them). False: there is none, the plan is at
- * `before` again, and what was written of it will be written over. */
+/* Even a write to an allocated file can find the disk full: on filesystems that never write in
+ * place (btrfs), and on thinly provisioned disks. Then this returns false and resets the plan to
+ * `before`. The next try overwrites whatever was written. */
 static bool pieces_write(struct storage_log *self, const struct wal_plan_point *before)
 {
     size_t count;
@@ -312,7 +313,7 @@ static void data_sync(struct storage_log *self)
     wal_plan_written(&self->plan, true);
 }
 
-/* What could not be written waits again, before all others. */
+/* Puts the batches that could not be written back at the head of the queue. */
 static void flying_return(struct storage_log *self, uint64_t last_index)
 {
     *self->flying_end = self->waiting;
@@ -433,7 +434,7 @@ static bool thread_wait(struct storage_log *self, uint64_t wait_ms)
     return r == 0;
 }
 
-/* The core has stopped to submit: what is late is ours. */
+/* Writes the held-back state. The core no longer submits, so this thread may touch it. */
 static void late_write(struct storage_log *self)
 {
     if (!self->has_late || self->waiting || !room_make(self, BATCH_EXTRA_BYTES))
@@ -453,7 +454,7 @@ static void *thread_main(void *ctx)
             continue;
         }
         if (self->stop_ordered)
-            break; /* what waits for room waits in vain */
+            break; /* batches that wait for room are given up */
         bool wants_room = self->waiting || self->full_said;
         uint64_t wait_ms = wants_room          ? RETRY_MS
                            : self->plan.marked ? FOR_EVER_MS

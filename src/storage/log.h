@@ -1,17 +1,16 @@
-/* The log storage: puts batches into the write-ahead log and says when they are durable.
+/* The write-ahead log's thread: writes batches and reports when they are durable.
  *
- *     core                                 log thread                         a worker
- *     submit(batch) ── mailbox ──────────> begin: takes all that waits,
- *                                          one pwritev
- *     settle(batch) <── completions ────── finish: one fdatasync, posts ────> zeroes spare segments
+ *     core                              log thread                          a worker
+ *     submit(batch) ── mailbox ───────> begin: takes all that waits,
+ *                                       one pwritev
+ *     settle(batch) <── completions ─── finish: one fdatasync, posts ─────> zeroes spares
  *
  * Group commit: while one sync runs, batches gather; the next begin takes all of them. No timer
  * delays a batch. Completions come back in the order of submission, each once.
  *
- * A batch that is nothing but a state which needs no sync (the commit index has moved) is not worth
- * waking the log's thread: where nothing is under way it comes back at once, and its state is
- * written with the next batch, or at stop. What a crash loses of it raft finds out again, as after
- * a crash before the write.
+ * A batch that holds only a state that needs no sync (the commit index has moved) is not worth
+ * waking the log's thread. If nothing is under way it completes at once, and its state is written
+ * with the next batch or at stop. If a crash loses that state, raft learns the commit index again.
  *
  * On the disk (format: wal/format.h), in the log's directory:
  *     %016x-%016x.wal   segments; each holds whole batches; the last is open and locked, the
@@ -22,11 +21,10 @@
  * A segment gets its name only when its head (crc, metadata, state) is in it and synced, and is
  * written to only when that name is.
  *
- * Failure. A failed write or sync and a short write end the process through `fatal`: what the log
- * then holds is only known after reading the device again. A full disk is an event
- * (STORAGE_LOG_FULL): the open segment's room is still there for raft's own records; when that is
- * used up too, or the filesystem wants new room for a write in place, batches wait until there is
- * some.
+ * Failure. A failed write, a short write or a failed sync ends the process through `fatal`, because
+ * the log's contents are unknown until the device is read again. A full disk is only an event
+ * (STORAGE_LOG_FULL): the rest of the open segment remains for raft's own records. If that is used
+ * up too, or the filesystem needs new room to overwrite a block, batches wait until there is room.
  *
  * The simulator calls storage_log_begin and storage_log_finish itself, with its own files and time
  * between them, instead of starting the thread.
@@ -45,11 +43,11 @@ struct storage_log;
 enum storage_log_reply_kind {
     STORAGE_LOG_DONE, /* the reply is the head of a batch */
     STORAGE_LOG_FULL, /* no spare segment could be made; comes once until STORAGE_LOG_ROOM */
-    STORAGE_LOG_ROOM, /* it could, after all */
+    STORAGE_LOG_ROOM, /* the disk has room again */
 };
 
-/* What comes out of the completions' mailbox. FULL and ROOM belong to the log; they are seen by
- * calling storage_log_settle like all others. */
+/* An item of the completions' mailbox. FULL and ROOM stay the log's property. Every reply must be
+ * passed to storage_log_settle. */
 struct storage_log_reply {
     struct mailbox_node node;
     enum storage_log_reply_kind kind;
@@ -102,7 +100,7 @@ struct storage_log_config {
     void *now_ctx;
 };
 
-/* What a new member's log holds from its first moment: all of it or no log at all. */
+/* The first contents of a new member's log. They appear atomically. */
 struct storage_log_bootstrap {
     struct bytes metadata; /* etcdserverpb.Metadata bytes */
     const struct raft_entry *entries;
@@ -131,9 +129,9 @@ struct storage_log_recovery {
     uint64_t cut_bytes;
 };
 
-/* Locks a log and tells whose it is, which the start of the store needs to know: its metadata as
- * the last segment's head has it (not yet compared with the others'), or BYTES_NONE where that head
- * cannot be read; alive as long as the log.
+/* Locks a log and gives its metadata, which opening the store needs. The metadata comes from the
+ * last segment's head, not yet compared with the others, and lives as long as the log. It is
+ * BYTES_NONE if that head cannot be read.
  * Fails: ERR_NOT_FOUND no log; ERR_LOCKED another process has it; ERR_ACCESS; ERR_IO. */
 MUST err storage_log_lock(const struct storage_log_config *config, struct storage_log **ret_log,
                           struct bytes *ret_metadata);
@@ -143,7 +141,7 @@ MUST err storage_log_lock(const struct storage_log_config *config, struct storag
  * Fails: ERR_CORRUPT; ERR_ACCESS; ERR_IO; ERR_DISK_FULL. */
 MUST err storage_log_read(struct storage_log *self, struct storage_log_recovery *ret_recovery,
                           struct wal_fault *ret_fault);
-/* The two together. */
+/* storage_log_lock, then storage_log_read. */
 MUST err storage_log_open(const struct storage_log_config *config, struct storage_log **ret_log,
                           struct storage_log_recovery *ret_recovery, struct wal_fault *ret_fault);
 /* Cuts the torn tail (a copy is kept as NAME.broken), zeroes to the segment's end and syncs;
@@ -154,14 +152,14 @@ MUST err storage_log_prepare(struct storage_log *self);
 MUST err storage_log_start(struct storage_log *self);
 /* Finishes what was submitted, writes a mark, syncs, joins the thread. Completions still come. */
 void storage_log_stop(struct storage_log *self);
-/* After storage_log_stop where it was started. No entry's blob of ours may be referenced any more.
- * NULL is fine. */
+/* Call storage_log_stop first if the thread was started. No entry that was read from the log may
+ * still be referenced. NULL is fine. */
 void storage_log_free(struct storage_log *self);
 
 /* Core. Never waits; the batch must not be touched until it comes back. */
 void storage_log_submit(struct storage_log *self, struct storage_log_batch *batch);
-/* Core: for each reply taken from the completions, before anything else is done with it: makes
- * its entries readable by place. A snapshot that the log did not contain has replaced the log. */
+/* Core: call first for each reply taken from the completions. Makes the batch's entries readable.
+ * If the batch holds a snapshot that the log did not contain, that snapshot replaces the log. */
 void storage_log_settle(struct storage_log *self, struct storage_log_reply *reply);
 /* Core: whether batches may wait for room: between STORAGE_LOG_FULL and STORAGE_LOG_ROOM. */
 bool storage_log_is_full(const struct storage_log *self);
@@ -179,24 +177,25 @@ uint64_t storage_log_last_index(const struct storage_log *self);
 struct wal_fault storage_log_read_fault(const struct storage_log *self);
 /* Bytes of the segments that are still there. Core. */
 uint64_t storage_log_bytes(const struct storage_log *self);
-/* The oldest entry such that it and all behind it lie in the newest `bytes`, by whole segments but
- * for the one that is written to; for the cap on retention. Core. */
+/* The oldest entry such that it and all later ones lie in the newest `bytes` of the log. Closed
+ * segments count as a whole. For the cap on retention. Core. */
 uint64_t storage_log_first_within(const struct storage_log *self, uint64_t bytes);
 
-/* Core: entries up to index (at most the newest durable WAL snapshot's) are no longer wanted:
- * segments that hold nothing above are recycled or deleted as soon as no entry lent from them is
- * referenced. */
+/* Core: entries up to index (at most that of the newest durable snapshot record) are no longer
+ * needed. Segments without later entries are recycled or deleted as soon as no entry read from them
+ * is referenced. */
 void storage_log_release(struct storage_log *self, uint64_t index);
-/* The storage's two steps, on the log's thread (or the simulator's).
- * begin takes what waits, at most batch_bytes_max, and writes it; false: nothing to do, or no
- * room. finish syncs where that is asked and posts the completions. */
+/* The log's two steps, on its thread or the simulator's.
+ * begin writes the waiting batches, at most batch_bytes_max. It returns false if there are none or
+ * the disk is full. finish syncs if a batch asks for that, and posts the completions. */
 bool storage_log_begin(struct storage_log *self);
 void storage_log_finish(struct storage_log *self);
-/* A mark behind a synced batch, if there is none yet: what idle_mark_ms does. */
+/* Writes a mark after the last synced batch, if there is none yet. The thread does this after
+ * idle_mark_ms. */
 void storage_log_mark(struct storage_log *self);
 
-/* One batch by these steps, while the log's thread does not run: it is durable and given back when
- * this returns. A full disk is fatal. */
+/* Writes one batch while the log's thread does not run. On return the batch is durable and freed. A
+ * full disk is fatal. */
 void storage_log_write_now(struct storage_log *self, struct storage_log_batch *batch,
                            struct mailbox *completions);
 

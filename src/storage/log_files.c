@@ -83,7 +83,7 @@ static err spare_make(struct storage_log *self, int *ret_file)
     err e = spare_zero(self, file);
     if (!err_ok(e)) {
         io_close(fs, file);
-        /* Room that is not there is not held either. */
+        /* On a full disk, do not keep the part that was allocated. */
         if (err_is(e, ERR_DISK_FULL))
             (void)io_unlink(fs, self->dir, LOG_SPARE_NAME).code;
         return e;
@@ -140,8 +140,8 @@ err log_files_grow(struct storage_log *self, uint64_t bytes)
     return OK;
 }
 
-/* The spare, or a file that is only allocated where none is ready: a wait for a worker would
- * stretch a commit by the time that 64 MB take. */
+/* Gives the spare, or a merely allocated file if no spare is ready. Waiting for a worker to zero 64
+ * MB would delay a commit. */
 static err fresh_file(struct storage_log *self, char ret_name[WAL_NAME_BYTES], int *ret_file)
 {
     const struct io_fs *fs = self->config.fs;
@@ -218,7 +218,8 @@ err log_files_cut(struct storage_log *self)
         e = io_sync_dir(fs, self->dir);
     if (!err_ok(e))
         log_fatal(self, "naming a segment", to, e);
-    /* Until now another file by the spare's name would have become the segment. */
+    /* Only now may a new spare be made. Before the rename was durable, it could have become the
+     * segment. */
     int taken = LOG_SPARE_TAKEN;
     (void)atomic_compare_exchange_strong(&self->spare_state, &taken, LOG_SPARE_NONE);
     log_held_add(self, name, file);
@@ -236,8 +237,9 @@ err log_files_cut(struct storage_log *self)
 /* ---- the end of old segments ------------------------------------------------------------------
  */
 
-/* The first to go becomes the spare where there is none: its blocks need no allocation. Any other
- * one stays open, and has room to give back. */
+/* Removes a segment. If there is no spare it becomes the spare, because its blocks are already
+ * allocated. Otherwise it is unlinked but stays open, so that its room can be given back in
+ * pieces. */
 static err segment_end(struct storage_log *self, struct log_held *held)
 {
     const struct io_fs *fs = self->config.fs;

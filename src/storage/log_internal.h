@@ -36,7 +36,7 @@ enum log_spare_state {
     LOG_SPARE_NO_ROOM
 };
 
-/* A segment as the log's thread holds it: open for its lock's sake. */
+/* A segment as the log's thread holds it. The file stays open to keep its lock. */
 struct log_held {
     struct wal_name name;
     int file;
@@ -60,7 +60,7 @@ struct log_segment {
 /* What the core asks of the log's thread besides batches. */
 enum log_order_kind { LOG_ORDER_RELEASE = 100, LOG_ORDER_STOP };
 
-/* Segments that hold nothing that is wanted: up to and with `last`. */
+/* An order to remove the segments up to and including last_sequence. */
 struct log_release {
     struct storage_log_reply order;
     struct io_job job;
@@ -90,7 +90,7 @@ struct storage_log {
     struct mailbox_node *waiting, **waiting_end; /* taken, not yet written */
     struct mailbox_node *flying, **flying_end;   /* written, not yet finished */
     bool sync_wanted;
-    bool snapshot_flies; /* a snapshot's record is among what flies */
+    bool snapshot_flies; /* `flying` holds a snapshot record */
     uint64_t write_ns;   /* when its writing began */
     bool stop_ordered;
     bool write_full; /* the last write found no room, though its file was allocated */
@@ -117,8 +117,8 @@ struct storage_log {
     struct wal_fault read_fault;
     bool full;
     uint64_t out_count;                /* batches submitted and not yet settled */
-    bool has_late;                     /* a state that goes with the next batch, newer than all */
-    struct raft_hard_state late_state; /* submitted ones; at stop the log's thread writes it */
+    bool has_late;                     /* late_state is newer than all submitted states */
+    struct raft_hard_state late_state; /* goes with the next batch, or is written at stop */
 
     pthread_t thread;
     bool thread_runs;

@@ -1,4 +1,4 @@
-/* A log's first and next lives: made whole or not at all, opened without a change, prepared. */
+/* Creates a log atomically, opens one without changing it, and prepares it for appending. */
 #include "storage/log_internal.h"
 
 #include "base/bug.h"
@@ -100,7 +100,7 @@ static err bootstrap_plan(struct wal_plan *plan, const struct storage_log_bootst
     return OK;
 }
 
-/* The log is there when its first segment has its name: not before all of that is on the disk. */
+/* The log exists once its first segment has its name, so the name is given after the sync. */
 static err bootstrap_write(const struct storage_log_config *config, int dir, struct wal_plan *plan)
 {
     static const char tmp[] = LOG_NEXT_NAME;
@@ -156,8 +156,8 @@ static err create_in(const struct storage_log_config *config, int parent, const 
     if (n < 0 || (size_t)n >= sizeof(temporary))
         return ERR_LIMIT;
     TRY(directory_remove(fs, parent, temporary)); /* etcd makes its log under this name */
-    /* One that is there stays: it may be a disk's, whose root cannot be replaced, with a lost+found
-     * in it. */
+    /* Keep an existing directory. It may be a mount point, which cannot be replaced, and hold a
+     * lost+found. */
     err e = io_mkdir(fs, parent, name, 0700);
     if (!err_is(e, ERR_EXISTS))
         TRY(e);
@@ -197,8 +197,8 @@ err storage_log_create(const struct storage_log_config *config,
 /* ---- opening
  * -------------------------------------------------------------------------------------- */
 
-/* Opens and locks the segments that follow each other without a gap up to the last one: what lies
- * before a gap was on its way out. */
+/* Opens and locks the last run of consecutive segments. Segments before a gap were being
+ * removed. */
 static err segments_hold(struct storage_log *self)
 {
     const struct io_fs *fs = self->config.fs;
@@ -221,9 +221,9 @@ static err segments_hold(struct storage_log *self)
     return e;
 }
 
-/* One run of a file's bytes into place, past the page cache: after a failed sync that holds clean
- * pages which the device does not have. Zeros of a prewritten file are left out, so that their
- * pages cost no memory. */
+/* Reads one run of a file from the device, bypassing the page cache. After a failed sync the cache
+ * can hold clean pages that the device lacks. The zeros of a prewritten file are not copied, so
+ * that their pages cost no memory. */
 static err run_read(const struct io_fs *fs, int file, uint64_t from, uint64_t to, uint8_t *part,
                     uint8_t *bytes, size_t *used, uint64_t *at)
 {
@@ -297,7 +297,7 @@ static err tail_replay(struct storage_log *self, const struct log_held *held)
     size_t used, len;
     uint64_t at = 0;
     err e = tail_read(self->config.fs, held->file, &bytes, &used, &len, &at);
-    if (err_is(e, ERR_IO)) { /* for people the same as bytes that are wrong */
+    if (err_is(e, ERR_IO)) { /* for the operator this is the same as corruption */
         self->replay.fault =
             (struct wal_fault){held->name, at, 0, "the disk does not give it back"};
         return ERR_CORRUPT;
@@ -435,7 +435,7 @@ err storage_log_open(const struct storage_log_config *config, struct storage_log
 /* ---- preparing
  * -------------------------------------------------------------------------------------- */
 
-/* What is about to be cut, beside the log, for people. */
+/* Saves the bytes that are about to be cut as NAME.broken, for the operator. */
 static err cut_keep(struct storage_log *self, const struct log_held *last)
 {
     const struct io_fs *fs = self->config.fs;
@@ -502,8 +502,8 @@ static err leftovers_remove(struct storage_log *self)
     return e;
 }
 
-/* A life that ended between naming a segment, or the log, and making the name durable left that
- * to us: what we sync into a file is worth no more than its name. */
+/* The previous process may have ended after naming a segment or the log, but before syncing the
+ * directory. A power cut could then lose the file with everything that we sync into it. */
 static err names_sync(struct storage_log *self)
 {
     const struct io_fs *fs = self->config.fs;

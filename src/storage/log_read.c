@@ -53,8 +53,8 @@ static struct log_segment *segment_find(struct storage_log *self, uint64_t seque
     return &self->segments[lo];
 }
 
-/* The map in which bytes up to `end` lie: a segment that grew past its map is mapped anew, the
- * old map goes when nothing lent from it is referenced. */
+/* A mapping that covers the bytes up to `end`. A segment that has outgrown its mapping is mapped
+ * again; the old mapping is freed with the last entry that refers to it. */
 static err segment_map(struct storage_log *self, struct log_segment *segment, uint64_t end,
                        struct log_map **ret_map)
 {
@@ -81,7 +81,7 @@ static err entry_read(struct storage_log *self, uint64_t index, struct raft_entr
     CHECK(segment);
     struct log_map *map;
     TRY(segment_map(self, segment, segment->bytes, &map));
-    /* Behind segment->bytes a closed file may have been cut off: that is never touched. */
+    /* A closed file may be truncated at segment->bytes, so never touch the mapping beyond that. */
     size_t len = segment->bytes < map->len ? (size_t)segment->bytes : map->len;
     err e = wal_entry_at(bytes_of(map->address, len), place, index, term, ret_entry);
     if (!err_ok(e)) {
@@ -179,8 +179,8 @@ void log_segment_add(struct storage_log *self, struct wal_name name, uint64_t by
     self->segments[self->segment_count++] = (struct log_segment){name, bytes, NULL};
 }
 
-/* Segments whose successor begins at or below the released index go, oldest first; one that has
- * lent entries waits, and those behind it with it. */
+/* Releases, oldest first, the segments whose successor begins at or below the released index. Stops
+ * at a segment whose entries are still referenced. */
 static void segments_let_go(struct storage_log *self)
 {
     size_t gone = 0;

@@ -17,8 +17,8 @@
 #define RETRY_MS              200
 #define REST_NS_MAX           (UINT64_C(16) * 1000 * 1000) /* however slow the disk is */
 #define SECOND_NS             UINT64_C(1000000000)
-/* Nobody waits for this thread but for room, and on two cores it takes turns with those of the core
- * and the log, for which writers wait. */
+/* Writers wait for the core's and the log's threads, but for this one only if the tail is full. On
+ * two cores it should yield to them. */
 #define STORE_NICE 5
 
 static struct metric commit_seconds = {
@@ -302,7 +302,8 @@ static void sleep_until_woken(struct storage_store *self, bool retry)
         return;
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
-    /* Something to be tried again (a full disk), or something that others bring about. */
+    /* Wake up again to retry after a full disk, or to continue work that waits for another
+     * thread. */
     bool again = retry || self->checkpoint.step != CHECKPOINT_IDLE ||
                  self->clean.step != CLEAN_IDLE || self->spare_count < STORE_SPARES;
     uint64_t now_ns = clock_mono_ns(), wait_ns = RETRY_MS * UINT64_C(1000000);
@@ -319,7 +320,7 @@ static void sleep_until_woken(struct storage_store *self, bool retry)
     mailbox_awake(&self->jobs);
 }
 
-/* The last checkpoint is worth its time only where much would be replayed. */
+/* A checkpoint at stop is worth its time only if the next start would replay much. */
 static void checkpoint_at_stop(struct storage_store *self)
 {
     uint64_t until = store_now_ns(self) + STOP_CHECKPOINT_NS;
@@ -331,8 +332,8 @@ static void checkpoint_at_stop(struct storage_store *self)
     store_checkpoint_abandon(self);
 }
 
-/* A slice of work, unless the one before is being rested from: the disk and a core are others' for
- * as long as they were ours. */
+/* Does a slice of background work, then rests for as long as it took. That leaves half of the
+ * disk's time and of a core to others. */
 static bool work(struct storage_store *self)
 {
     uint64_t from_ns = clock_mono_ns();

@@ -1,22 +1,21 @@
-/* The store storage: puts changes from the tail into the revision log, keeps its segments, cleans
- * them and writes checkpoints.
+/* The store's thread: writes changes from the tail into the revision log, manages and cleans its
+ * segments, and writes checkpoints.
  *
- *     core                               store thread                        (its idle time)
- *     flush(frame) ─┐
- *     sync()       ─┴─ mailbox ────────> begin: encodes and writes           work: a spare segment,
- *                                        finish: syncs where asked, posts    a slice of a
- * checkpoint, settle(reply) <── completions ────                                     a slice of
- * cleaning
+ *     core                              store thread
+ *     flush(frame) ─┬─ mailbox ───────> begin:  encodes and writes
+ *     sync()       ─┘
+ *     settle(reply) <── completions ─── finish: syncs if asked, posts
+ *                                       work:   when idle, a spare segment, or a slice
+ *                                               of a checkpoint or of a cleaning
  *
- * Nothing waits for it: the write-ahead log has made every change durable before. A flush is
- * cumulative (the newest frame covers all before it) and never refused; what has not been written
- * stays in the tail, and a full tail pauses apply.
+ * No client waits for this thread, because the write-ahead log has already made every change
+ * durable. A flush is cumulative (the newest frame covers all before it) and is never refused.
+ * Unwritten changes stay in the tail, and a full tail pauses apply.
  *
- * Cleaning and checkpoints are done on this thread between flushes, in slices of 256 KiB: so all
- * bulk writing goes through one writer of small pieces (io/bulk.h), and no lock is needed between
- * what flushes, seals and cleans. The room of files that are gone is given back in slices too.
- * After each slice the thread rests for as long as it took. A flush waits for one slice at most,
- * and nobody waits for a flush.
+ * Cleaning and checkpoints run on this thread between flushes, in slices of 256 KiB. So all bulk
+ * writing goes through one paced writer (io/bulk.h), and flushing, sealing and cleaning need no
+ * lock. The room of deleted files is given back in slices too. After each slice the thread rests
+ * for as long as the slice took. A flush waits for one slice at most.
  *
  * In the store's directory:
  *     F-L-G.seg, F-L-G.row    segments and their rows (mvcc/segment.h)
@@ -26,13 +25,12 @@
  *     *.tmp                   unfinished; removed when the store is opened
  *
  * Failure. A failed write or sync ends the process through `fatal`. A full disk is no failure:
- * STORAGE_STORE_FULL says that no spare could be made; flushes go on in the reserve, and when that
- * is used up they wait.
+ * status.disk_full says that no spare could be made. Flushes continue in the reserve, and wait when
+ * that is used up.
  *
  * The simulator calls storage_store_begin, _finish and _work itself instead of starting the thread.
  *
- * Threads: as marked; what is not marked is the core's, before storage_store_start any one thread.
- */
+ * Threads: the core's unless marked otherwise; before storage_store_start any one thread. */
 #pragma once
 
 #include "base/mailbox.h"
@@ -84,8 +82,8 @@ MUST err storage_store_open(const struct storage_store_config *config, uint64_t 
                             struct storage_store **ret_store,
                             struct storage_store_recovery *ret_recovery,
                             struct revlog_fault *ret_fault);
-/* The log's readers and the checkpoint's are done with loading: gives the checkpoint back.
- * tail: begins behind the frame's seq; borrowed until storage_store_free. */
+/* Call when loading is done; frees the checkpoint. tail begins after the frame's seq, and is
+ * borrowed until storage_store_free. */
 void storage_store_loaded(struct storage_store *self, struct tail *tail);
 /* Before start. */
 void storage_store_set_source(struct storage_store *self, const struct checkpoint_source *source);
@@ -101,11 +99,11 @@ void storage_store_free(struct storage_store *self);
 /* Write all changes up to frame->seq and close them by the frame. The frame is copied; its `synced`
  * is not looked at. The frame's entries must be durable in the write-ahead log. */
 void storage_store_flush(struct storage_store *self, const struct mvcc_frame *frame);
-/* As flush, in the middle of an entry: no frame, so that a crash undoes it. Until the entry's own
- * flush comes the one before it may be asked for again, which does nothing. */
+/* Like flush, but in the middle of an entry. No frame is written, so a crash undoes these changes.
+ * Until the entry's own flush, repeating the previous flush is legal and does nothing. */
 void storage_store_spill(struct storage_store *self, uint64_t seq);
-/* What is written up to now shall be synced (before a WAL snapshot record). Answered by a reply
- * even where nothing is new. */
+/* Asks to sync everything written so far, as is needed before a WAL snapshot record. A reply comes
+ * even if nothing is new. */
 void storage_store_sync(struct storage_store *self);
 /* Defragment: seals what is written and cleans every segment of which more than 5 % is dead. A
  * reply with `defragmented` says that the sealing is done, a later one with `cleaned` that no such

@@ -1,5 +1,5 @@
-/* Inside the store storage: its state, and what its files share. Everything here is the store
- * thread's but for the marked fields. */
+/* The state of the store's thread, shared by store*.c. All fields belong to that thread, except
+ * where marked. */
 #pragma once
 
 #include "base/list.h"
@@ -74,7 +74,7 @@ struct store_clean {
     enum store_clean_step step;
     bool due;        /* something changed since nothing was found */
     bool defragment; /* until nothing is found: 5 % is enough */
-    bool blocked;    /* bad bytes were met: left as it is, for people */
+    bool blocked;    /* damaged bytes were found; left for the operator */
     unsigned next;   /* CLEAN_SAVE_DEAD: index of the older segment */
     struct cleaning_plan plan;
     struct cleaning_run run;
@@ -187,8 +187,8 @@ static inline size_t store_slice_bytes(const struct storage_store *self)
 }
 
 /* store_file.c */
-/* Where a full disk is no end, nor a lack of descriptors: any other error is fatal. True: it is one
- * of these, to be tried again. */
+/* Returns true for a full disk or a lack of descriptors, after which the caller tries again. Any
+ * other error is fatal. */
 bool store_check(struct storage_store *self, err e, const char *what, const char *file);
 /* Fails: ERR_DISK_FULL. */
 MUST err store_bulk_write(struct storage_store *self, struct io_bulk *bulk, struct bytes what,
@@ -202,7 +202,7 @@ MUST err store_file_create(struct storage_store *self, const char *name, uint64_
 void store_file_unlink(struct storage_store *self, const char *name);
 /* Gives back a piece. False: there is none. */
 bool store_room_return(struct storage_store *self);
-/* Gives all back at once: somebody waits for it. */
+/* Gives all room back at once, because a write waits for it. */
 void store_rooms_drop(struct storage_store *self);
 void store_dir_sync(struct storage_store *self);
 /* The whole file, for reading. */
@@ -220,7 +220,8 @@ uint64_t store_nonce(struct storage_store *self);
 bool store_write(struct storage_store *self);
 bool store_wants_write(const struct storage_store *self);
 void store_sync_now(struct storage_store *self);
-/* Writes the newest frame once more, now that it is durable: it says so to the next start. */
+/* Writes the newest frame again after it has been synced, so that the next start knows it was
+ * durable. */
 void store_frame_again(struct storage_store *self);
 /* Seals the open segment where it has records, and opens the next with the frame in front and room
  * for so many bytes. Fails: ERR_DISK_FULL. */

@@ -1,15 +1,15 @@
-/* Opening a store: which files count, where the log ends, what is given up.
+/* Opens a store: decides which files count, where the log ends, and what is discarded.
  *
- *  1. Names are read. Among segments that overlap the higher generation counts (its name was given
- *     when it was whole); what they cover must begin at 1 and have no gap.
- *  2. The newest good checkpoint says which seq must be there.
- *  3. The last segment is scanned, and what is not known to be synced as the device holds it, past
- *     the page cache: after a failed sync of an earlier life the cache may hold what the disk lost.
- *     The log ends at its last frame; where that closes less than the segments before hold (a
- *     crash within a long entry) the one before is gone on in. It must not end before what the
- *     other files say was durable when they were made: that would be rot, not a torn write.
- *  4. Only when all that is judged good is anything changed: the rest behind the last frame is
- *     zeroed and synced, leftovers are removed. */
+ * 1. Read the names. Of overlapping segments the higher generation counts, because it got its name
+ *    only when it was complete. The chosen segments must begin at 1 and leave no gap.
+ * 2. The newest good checkpoint says which seq must exist.
+ * 3. Scan the last segment. Bytes that are not known to be synced are read from the device, because
+ *    after a failed sync the page cache may hold what the disk lost. The log ends at its last
+ *    frame. If that frame closes less than the earlier segments hold (a crash within a long entry),
+ *    the log continues in the previous segment. It must not end before a seq that other files
+ *    record as durable: that would be rot, not a torn write.
+ * 4. Change the disk only after all of that has passed: zero and sync the bytes after the last
+ *    frame, and remove leftovers. */
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/crc.h"
@@ -86,7 +86,7 @@ static void refuse(struct opening *self, const struct segment_name *name, uint64
     self->fault->seq = seq;
 }
 
-/* Of each place the highest generation; the next place is behind its end. */
+/* Chooses, for each position, the segment of the highest generation. */
 static err choose(struct opening *self)
 {
     struct found *found = &self->found;
@@ -247,8 +247,8 @@ static err last_scan(struct opening *self, const struct segment_name *name, stru
     return e;
 }
 
-/* Reads the last segment as it counts. What somebody vouches for may come out of the page cache;
- * what lies behind that, or all where the cache shows bad bytes, is read as the device holds it. */
+/* Reads the last segment. Bytes that are known to be synced may come from the page cache. The rest
+ * is read from the device, and so is everything if the cache shows bad bytes. */
 static err last_read(struct opening *self, const struct segment_name *name, struct last *last)
 {
     struct storage_store *store = self->store;
@@ -268,8 +268,8 @@ static err last_read(struct opening *self, const struct segment_name *name, stru
     return last_scan(self, name, last);
 }
 
-/* How many of the chosen segments count: those behind the one that the log ends in hold only
- * records of an entry that no frame closed. */
+/* Finds how many of the chosen segments count. Any later ones hold only records of an entry that no
+ * frame closed. */
 static err find_last(struct opening *self, size_t *ret_count, struct last *ret_last)
 {
     struct found *found = &self->found;
@@ -380,7 +380,7 @@ static void dead_load(struct opening *self, struct segment *segment)
     struct dead_file about;
     err e = store_file_map(store, name, &map);
     if (err_is(e, ERR_NOT_FOUND))
-        return; /* nothing was cleaned on the strength of it */
+        return; /* no cleaning has relied on such a file */
     if (err_ok(e)) {
         e = dead_file_apply(segment, map, &about);
         store_unmap(store, map);
@@ -394,8 +394,8 @@ static void dead_load(struct opening *self, struct segment *segment)
     }
 }
 
-/* Reads all rows once, in large pieces: a damaged page is found while it can still be made anew,
- * and not by whoever wants its changes. */
+/* Reads all rows once, in large pieces. A damaged page is thus found now, when it can be rebuilt,
+ * and not later by a client's read. */
 static err rows_read(struct storage_store *store, const struct segment *segment)
 {
     char name[SEGMENT_NAME_BYTES];
@@ -512,8 +512,8 @@ static void leftovers_remove(struct opening *self, size_t count)
     }
 }
 
-/* Removes the chosen segments behind the first `count`, the last one first and each durably before
- * the next: a gap among them would be taken for lost data by the start after one that ends here. */
+/* Removes the chosen segments after the first `count`, from the last one backwards, syncing each
+ * removal. If a crash left a gap among them, the next start would take it for lost data. */
 static err chain_cut(struct opening *self, size_t count)
 {
     struct storage_store *store = self->store;
@@ -559,7 +559,7 @@ static err load(struct opening *self)
     return dead_from_checkpoint(store);
 }
 
-/* Of a segment's bytes those of its records from `seq` on: what a checkpoint does not hold. */
+/* The bytes of a segment's records from `seq` on, which a checkpoint at seq does not cover. */
 static uint64_t bytes_from(const struct segment *segment, uint64_t seq)
 {
     uint64_t end = atomic_load(&segment->end);
@@ -595,7 +595,8 @@ static err make_dir(const struct io_fs *fs, const char *path)
         TRY(e);
     else if (BUG(snapshot_unstaged))
         return OK;
-    /* One that is there may have been made by a process that ended before this. */
+    /* Sync even if the directory existed: the process that made it may have ended before its
+     * sync. */
     char *parent = strdup(path);
     CHECK(parent != NULL);
     char *slash = strrchr(parent, '/');

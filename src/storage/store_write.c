@@ -193,8 +193,8 @@ static err seal(struct storage_store *self)
     buf_init(&rows, 0);
     segment_row_file_encode(open, &name, &rows);
     TRY(store_file_make(self, row, buf_bytes(&rows)));
-    /* What was allocated beyond its end goes back. The old mapping reaches there, no reader does.
-     */
+    /* Give back the unused allocation. The old mapping still covers it, but no reader goes
+     * there. */
     err e = io_truncate(self->fs, self->open_file.file, self->writer.out_offset);
     if (err_ok(e))
         e = io_sync(self->fs, self->open_file.file);
@@ -209,7 +209,8 @@ static err seal(struct storage_store *self)
     io_close(self->fs, self->open_file.file);
     self->open_file.file = -1;
 
-    /* The dead bits go on in the sealed one: the core may be setting some right now. */
+    /* The sealed segment shares the dead bits instead of copying them, because the core may be
+     * setting some right now. */
     struct segment *sealed;
     e = store_sealed_open(self, &name, open->dead, &sealed);
     if (!err_ok(e))
@@ -260,8 +261,8 @@ bool store_wants_write(const struct storage_store *self)
     return self->has_want || self->want_seq > self->written_seq;
 }
 
-/* Plans records from the tail, about a slice. *ret_room: what the first that found no room needs.
- * The guard is there for the tail's directory; what is not written is never trimmed. */
+/* Plans about one slice of records from the tail. If a record does not fit, *ret_room is its size.
+ * The guard protects the tail's directory; unwritten records are never trimmed. */
 static void plan_records(struct storage_store *self, size_t *ret_room)
 {
     *ret_room = 0;

@@ -1,5 +1,5 @@
-/* The write-ahead log's bytes: records, frames and file names as etcd's (etcd's interface: disk,
- * "WAL"), so that either reads what the other wrote.
+/* The bytes of the write-ahead log. Records, frames and file names are etcd's, so that each can
+ * read the other's log.
  *
  *     frame    u64 little endian: bits 0-55 size of the record
  *                                 bits 56-58 pad 0..7, bit 63 set where pad > 0
@@ -19,9 +19,9 @@
  * Checksum: the running value is the CRC-32C over all records' data, segment after segment; each
  * record carries the value with its own data included.
  *
- * A mark at offset x is written only after everything before x was synced. So bad bytes with a
- * good mark behind them were once durable: corruption. Bad bytes without one are the torn end of
- * the last batch: they are cut.
+ * A mark at offset x is written only after everything before x was synced. So bad bytes that are
+ * followed by a good mark were once durable, and are corruption. Bad bytes without a later mark are
+ * the torn end of the last batch, and are cut.
  *
  * Thread: any.  Owns: nothing. */
 #pragma once

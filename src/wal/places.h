@@ -38,7 +38,7 @@ void wal_places_done(struct wal_places *self);
 void wal_places_reset(struct wal_places *self, uint64_t base_index, uint64_t base_term);
 uint64_t wal_places_last_index(const struct wal_places *self);
 uint64_t wal_places_last_term(const struct wal_places *self);
-/* Entry `index` lies here, and what had an index from there on is replaced by it.
+/* Records the place of entry `index`, and forgets all entries from that index on.
  * Fails: ERR_CORRUPT where index is not in base + 1 … last + 1. */
 MUST err wal_places_put(struct wal_places *self, uint64_t index, uint64_t term,
                         struct wal_place place);

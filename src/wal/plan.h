@@ -29,7 +29,7 @@ struct wal_plan {
     uint64_t sequence;
     uint64_t offset; /* where the pieces go */
     uint32_t crc;    /* running value behind the pieces */
-    bool synced;     /* everything before `offset` is */
+    bool synced;     /* everything before `offset` is durable */
     bool marked;     /* the last record written is a mark */
     struct bytes metadata;
     struct raft_hard_state state; /* the last one */
@@ -42,10 +42,10 @@ struct wal_plan {
 /* metadata is borrowed for the plan's life. */
 void wal_plan_init(struct wal_plan *self, struct bytes metadata);
 void wal_plan_done(struct wal_plan *self);
-/* Goes on behind a log that was read: nothing before offset is taken for synced. */
+/* Continues a log that was read. The bytes before offset are not assumed to be synced. */
 void wal_plan_resume(struct wal_plan *self, uint64_t sequence, uint64_t offset, uint32_t crc,
                      const struct raft_hard_state *state);
-/* A moment at which no pieces wait, to come back to where they cannot be written. */
+/* A saved position without waiting pieces, to return to if a write fails. */
 struct wal_plan_point {
     uint64_t sequence, offset;
     uint32_t crc;
@@ -57,7 +57,7 @@ struct wal_plan_point wal_plan_here(const struct wal_plan *self);
 void wal_plan_return(struct wal_plan *self, const struct wal_plan_point *point);
 /* The head of segment `sequence`; no pieces may be waiting. */
 void wal_plan_open(struct wal_plan *self, uint64_t sequence);
-/* A mark, if everything before is synced and the last record is none; else nothing. */
+/* Plans a mark, if everything before is synced and the last record is not a mark already. */
 void wal_plan_mark(struct wal_plan *self);
 /* Fails: ERR_LIMIT, the record would exceed WAL_RECORD_BYTES_MAX; nothing is added. */
 MUST err wal_plan_entry(struct wal_plan *self, const struct raft_entry *entry,

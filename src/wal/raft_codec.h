@@ -1,10 +1,11 @@
-/* raft's types as raftpb bytes, by hand: the hottest messages of all, in log and on the wire.
+/* Hand-written raftpb encoding of raft's types, the most frequent messages in the log and on the
+ * wire.
  *
- * Written as etcd up to 3.6 writes them: fields ascending, and those that its schema holds for
- * never absent always there, zeros too (3.7 reads both). A message's snapshot is left out where
- * there is none. Read strictly: wire types must fit, numbers stay within RAFT_NUMBER_MAX (ids
- * apart), unknown types are refused; fields in any order, absent ones zero, unknown fields
- * skipped, of a field given twice the last counts, as protobuf has it. Groups are refused.
+ * Writing follows etcd up to 3.6: fields ascend, and non-nullable fields are written even if they
+ * are zero (3.7 reads both forms). An absent snapshot is left out.
+ * Reading is strict: wire types must fit, numbers other than ids must be within RAFT_NUMBER_MAX,
+ * and unknown types and groups are refused. As usual in protobuf, fields may come in any order,
+ * absent ones are zero, unknown ones are skipped, and the last of a repeated scalar counts.
  *
  * Depth: a message holds responses, those hold none (RAFT_CODEC_DEPTH_MAX).
  * Thread: any.  Owns: nothing. Decoded data, contexts and snapshots' data lie in the input,
@@ -20,9 +21,9 @@
 #define RAFT_CODEC_RESPONSES_MAX 64u
 #define RAFT_CODEC_DEPTH_MAX     2u
 
-/* All that precedes an entry's data: its other fields, and tag and length of data where it has
- * any or is a membership change. The data follow and end the entry, so they can be lent. Returns
- * the bytes written. */
+/* Writes everything that precedes an entry's data: its other fields, then tag and length of the
+ * data if there are any or the entry is a membership change. The data end the entry, so they need
+ * not be copied. Returns the bytes written. */
 #define RAFT_CODEC_ENTRY_HEAD_BYTES_MAX 36u
 size_t raft_codec_entry_head(const struct raft_entry *entry,
                              uint8_t ret_head[RAFT_CODEC_ENTRY_HEAD_BYTES_MAX]);

@@ -66,9 +66,9 @@ struct wal_tail {
     uint64_t cut_bytes; /* from offset to the last of them */
 };
 
-/* Where the run of segments without a gap begins that ends with the last one; names are sorted.
- * What lies before a gap was on its way out: segments go oldest first, but a crash may keep any of
- * them. Whether the run reaches back far enough is decided by wal/start.h. */
+/* The position in the sorted names at which the last run of consecutive segments begins. Segments
+ * before a gap were being removed: they go oldest first, but a crash may keep any of them.
+ * wal/start.h decides whether the run reaches back far enough. */
 size_t wal_names_run(const struct wal_name *names, size_t count);
 
 void wal_replay_init(struct wal_replay *self);
