@@ -4,7 +4,7 @@
  *     remove, update ───────┼─> core: may it? ─> entry ─> applied here ─> the list as it is then
  *     promote ──────────────┘   (the leader judges; ours waits until the change is seen here)
  *
- * Source: etcd's interface, limits "Check order per request". */
+ * Requests are checked in the same order as in etcd. */
 #include "api/cluster.h"
 
 #include "api/services.h"
@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-/* Of all URLs of a request; far more than any member has. */
+/* Limits the sum of a request's URLs. Real members need far less. */
 #define URLS_BYTES_MAX ((size_t)64 << 10)
 
 /* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
@@ -42,10 +42,10 @@ static Etcdserverpb__Member *copy_member(struct arena *arena, const struct membe
     return to;
 }
 
-/* What the answer says beside the members as they are. */
+/* How the answer differs from the membership in the view. */
 struct changed {
     const struct member *added;
-    uint64_t removed_id; /* of us, perhaps, who will not see it applied */
+    uint64_t removed_id; /* may be this member, which will not see its removal applied */
 };
 
 static void note_change(struct request *request, struct changed changed)
@@ -55,8 +55,8 @@ static void note_change(struct request *request, struct changed changed)
     request->data = kept;
 }
 
-/* All these responses are alike: header 1, members 2; but for MemberAddResponse: members 3, and
- * the new one 2. */
+/* All responses have the header in field 1 and the members in field 2, except MemberAddResponse,
+ * which has the new member in field 2 and the members in field 3. */
 static void answer_members(struct request *request)
 {
     struct arena *arena = &request->arena;
@@ -105,7 +105,7 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* As a URL must look that a member is added with: parsed, sorted. */
+/* Parses and sorts the URLs of a new member. */
 static err read_urls(struct arena *arena, char *const *texts, size_t count,
                      struct text_list *ret_urls)
 {
@@ -187,7 +187,8 @@ static void cluster_member_remove(struct request *request, const ProtobufCMessag
                           answer_after);
 }
 
-/* etcd looks at nothing here; what no member could read in the log is refused all the same. */
+/* etcd does not check an update. We refuse only URLs that no member could read back from the
+ * log. */
 static bool update_is_sound(char *const *texts, size_t count)
 {
     size_t bytes = 0;
@@ -195,7 +196,7 @@ static bool update_is_sound(char *const *texts, size_t count)
         return false;
     for (size_t i = 0; i < count; i++) {
         bytes += strlen(texts[i]);
-        if (strstr(texts[i], "\xC0\x80")) /* a NUL, as strings have it here */
+        if (strstr(texts[i], "\xC0\x80")) /* the decoder's form of a NUL */
             return false;
     }
     return bytes <= URLS_BYTES_MAX;
@@ -220,7 +221,7 @@ static void answer_whatever(struct request *request, const struct replica_reply 
     answer_members(request);
 }
 
-/* Where another member leads it knows of the change before we do. */
+/* A follower applies the promotion later than the leader, so it waits for a read barrier. */
 static void promoted(struct request *request, const struct replica_reply *reply)
 {
     if (reply->result.error.code)

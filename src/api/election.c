@@ -56,7 +56,7 @@ static void proclaimed_anew(struct request *request)
         lock_queue_wait(request, elected);
         return;
     }
-    lock_queue_keep_key(request); /* it is another's, or gone */
+    lock_queue_keep_key(request); /* the key is gone, or belongs to another caller */
     fail_text(request, NOT_LEADER);
 }
 
@@ -69,7 +69,7 @@ static bool has_value(struct request *request, struct bytes value)
            err_ok(mvcc_kv_decode(record.blob, &kv)) && bytes_equal(kv.value, value);
 }
 
-/* The same lease once more: its key stays where it is in the queue, with the newer value. */
+/* A second campaign with the same lease keeps its place in the queue and updates the value. */
 static void candidate_made(struct request *request)
 {
     struct contender *self = request->data;
@@ -126,7 +126,7 @@ static void election_proclaim(struct request *request, const ProtobufCMessage *m
 static void resigned(struct request *request)
 {
     struct contender *self = request->data;
-    answer_header(request, self->revision); /* whoever leads: it is not this one */
+    answer_header(request, self->revision); /* in either case, the caller no longer leads */
 }
 
 static void election_resign(struct request *request, const ProtobufCMessage *message)
@@ -199,8 +199,8 @@ static void election_leader(struct request *request, const ProtobufCMessage *mes
 struct observer {
     struct contender contender; /* first: the request's data */
     struct buf key;             /* watched; empty: nobody leads */
-    int64_t sent;               /* mod revision of what was sent last */
-    int64_t next;               /* what is watched begins here */
+    int64_t sent;               /* mod revision of the last message */
+    int64_t next;               /* the revision at which the watch starts */
 };
 
 static void observe_look(struct request *request);

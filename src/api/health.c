@@ -1,6 +1,5 @@
 /* /health, /livez and /readyz. A check that reads does what a client's read would do: a barrier
- * for the linearizable one, the view for the serializable one.
- * Source: etcd's interface, http table. */
+ * for the linearizable one, the view for the serializable one. */
 #include "api/maintenance.h"
 #include "api/services.h"
 #include "base/check.h"
@@ -35,7 +34,7 @@ static struct metric health_failures = {.name = "etcd_server_health_failures",
                                         .help = "Health checks that failed.",
                                         .kind = METRIC_COUNTER};
 
-/* Of each check in each of its two places. What was never asked counts as good. */
+/* One set for each check, under /livez and under /readyz. A check counts as good until it runs. */
 static struct {
     struct metric good, successes, errors;
 } check_metrics[2][CHECK_COUNT];
@@ -234,7 +233,8 @@ static void health_serve(struct request *request, struct bytes request_body)
     }
     want_checks(self, request->path);
     request->data = self;
-    /* A read may wait for what the disk does not take: asked for readiness, we need not. */
+    /* Skip the barrier if the disk stalls: the check has failed anyway, and the barrier could
+     * hang. */
     if (self->wanted[CHECK_LINEARIZABLE] && !front_view(request->front)->disk_stalled)
         front_read_barrier(request->front, request, checks_after_barrier);
     else

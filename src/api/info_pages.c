@@ -6,7 +6,7 @@
 #include "base/metrics.h"
 #include "front/pages.h"
 
-/* Of a page of metrics, made at a time: it is ten times that, and others wait meanwhile. */
+/* The metrics page is written in slices of this size, so that other requests need not wait. */
 #define METRICS_SLICE_BYTES ((size_t)16 << 10)
 
 static void serve_version(struct request *request, struct bytes request_body)
@@ -23,7 +23,7 @@ static void serve_version(struct request *request, struct bytes request_body)
     pages_answer_buf(request, 200, "application/json", &body, e);
 }
 
-/* By what etcd's page counts of itself. */
+/* The metrics that etcd keeps about the metrics page itself. */
 static struct metric pages_under_way = {.name = "promhttp_metric_handler_requests_in_flight",
                                         .help = "Pages of metrics that are being made.",
                                         .kind = METRIC_GAUGE};
@@ -50,7 +50,7 @@ static void metrics_release(struct request *request)
     metric_add(&pages_under_way, -1);
 }
 
-/* No more than the client takes. */
+/* Writes one slice, unless the client is behind. */
 static bool metrics_slice(struct request *request)
 {
     if (!http_exchange_writable(request->exchange)) {

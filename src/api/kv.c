@@ -41,7 +41,7 @@ static void put_header(struct answer *answer, const struct wire_header *header)
     wire_put_header_field(answer_literal(answer, wire_header_field_size(header)), header);
 }
 
-/* Are all keys up to its last one given? */
+/* Whether the page holds every key of the range up to the page's last key. */
 static bool page_is_plain(const struct mvcc_range_options *options)
 {
     return options->target == MVCC_TARGET_KEY && options->order != MVCC_ORDER_DESCEND &&
@@ -164,7 +164,7 @@ static void put_done(struct request *request, const struct replica_reply *reply)
     answer_start(answer, compose_put, ctx);
 }
 
-/* The span of a request, kept beyond the message. */
+/* Copies a request's span, so that the span outlives the message. */
 static struct mvcc_span *keep_span(struct request *request, ProtobufCBinaryData key,
                                    ProtobufCBinaryData end)
 {

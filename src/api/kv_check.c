@@ -113,7 +113,7 @@ static void sort(struct sorted *self, size_t size, int (*compare)(const void *, 
     }
 }
 
-/* From the back, so that it needs no second list; memory doubles. */
+/* Merges from the back, which needs no second array. */
 static void merge(struct arena *arena, struct sorted *self, const struct sorted *from, size_t size,
                   int (*compare)(const void *, const void *))
 {
@@ -155,7 +155,7 @@ static bool dels_cover(const struct changes *self, struct bytes key)
     return low > 0 && bytes_compare(key, dels[low - 1].end) < 0;
 }
 
-/* Those that touch become one. */
+/* Joins deletions that touch or overlap. */
 static void dels_join(struct sorted *self)
 {
     struct deletion *dels = self->items;
@@ -175,22 +175,22 @@ static void dels_merge(struct arena *arena, struct changes *into, const struct c
     dels_join(&into->dels);
 }
 
-/* False: it can conflict with no put. */
+/* Returns false if the deletion cannot conflict with any put. */
 static bool deletion_of(struct arena *arena, const Etcdserverpb__DeleteRangeRequest *del,
                         struct deletion *ret_deletion)
 {
     struct mvcc_span span = mvcc_span_of(bytes_pb(del->key), bytes_pb(del->range_end));
     *ret_deletion = (struct deletion){span.key, span.end};
     if (span.kind == MVCC_SPAN_KEY) {
-        /* The least key above it: itself and a zero byte. */
+        /* The next possible key is this key followed by a zero byte. */
         uint8_t *end = arena_alloc_bytes(arena, span.key.len + 1);
         memcpy(end, span.key.data, span.key.len);
         end[span.key.len] = 0;
         ret_deletion->end = bytes_of(end, span.key.len + 1);
         return true;
     }
-    /* An empty range deletes nothing. One from a key on conflicts with no put either: etcd takes
-     * its end, one zero byte, for a key like any other, so clients may rely on it. */
+    /* An empty range deletes nothing. An open-ended range never conflicts either, because etcd's
+     * check treats its end (one zero byte) as an ordinary key. Clients may rely on that. */
     return span.kind != MVCC_SPAN_FROM && bytes_compare(span.key, span.end) < 0;
 }
 
@@ -218,13 +218,13 @@ static void own_deletions(struct arena *arena, request_op *const *ops, size_t co
     dels_join(dels);
 }
 
-/* Puts of one side of a nested transaction against all before it. */
+/* Checks the puts of one branch of a nested transaction against earlier changes, and adds them. */
 static err merge_puts(struct arena *arena, struct changes *into, const struct changes *from,
                       const struct changes *other_side)
 {
     const struct bytes *keys = from->puts.items;
     for (size_t i = 0; i < from->puts.count; i++) {
-        /* Only one side of a nested transaction runs: they may share a key. */
+        /* Only one branch of a nested transaction runs, so both branches may put the same key. */
         if (puts_have(into, keys[i]) && !(other_side && puts_have(other_side, keys[i])))
             return ERR_DUPLICATE_KEY;
         if (dels_cover(into, keys[i]))

@@ -1,6 +1,6 @@
-/* Who deletes all keys of etcd 3, or all from a key without a name, means those of that API. Its
- * request is rewritten before it is proposed, to begin behind the nodes of the v2 API: every
- * member, etcd's too, then applies the same. */
+/* A v3 client that deletes "all keys" does not mean the nodes of the v2 API, which share the store.
+ * The range is rewritten to start after those nodes. This happens before the request is proposed,
+ * so that members running etcd apply the same range. */
 #include "api/kv.h"
 
 #include "etcdserverpb.pb-c.h"
@@ -9,11 +9,11 @@
 
 #define NODES        BYTES_LIT("\0v2/")
 #define BEHIND_NODES BYTES_LIT("\0v20")
-/* Dead keys before the first living one that are passed over to find it. */
+/* Limits how many deleted keys are skipped in search of the first live key. */
 #define FIRST_BUDGET 4096
 
-/* Whether the first key of the range is a node. One that comes before them is its client's, and
- * must go: then nothing is spared. */
+/* Whether the range's first key is a v2 node. If a client's key sorts before the nodes, that key
+ * must be deleted, and the range is left as it is. */
 static bool begins_with_nodes(const struct mvcc_view *view, struct mvcc_span span)
 {
     struct mvcc_range_options options = {.span = span, .skip_count = true};

@@ -1,7 +1,6 @@
 /* RangeStream: a range in chunks that fit the client's pace, all at the seq of the first.
  * A chunk begins with ten keys; a small one doubles the next, a large one halves it.
- * Header, more and count stand in the last message alone.
- * Source: etcd's interface, limits, "RangeStream". */
+ * Header, more and count stand in the last message alone. */
 #include "api/kv.h"
 
 #include "base/budget.h"
@@ -11,7 +10,7 @@
 
 #define FIRST_CHUNK_KEYS 10
 #define BUDGET           2000
-/* So many bytes that are read count as one key. */
+/* Reading this many bytes costs as much budget as one key. */
 #define READ_COST_BYTES 4096
 
 struct range_stream {
@@ -90,7 +89,7 @@ static void send_chunk(struct request *request, bool last)
     self->keys = 0;
 }
 
-/* One slice. *ret_end: the range is through. */
+/* Runs one slice. Sets *ret_end at the end of the range. */
 static err fill_chunk(struct request *request, const struct mvcc_view *view, bool *ret_full,
                       bool *ret_end)
 {
@@ -115,7 +114,7 @@ static bool stream_job(struct request *request)
     struct range_stream *self = request->data;
     struct front *front = request->front;
     if (!request_writable(request)) {
-        list_remove(&request->node); /* until it is again */
+        list_remove(&request->node); /* until the call is writable again */
         return true;
     }
     bool full = false, end = false;

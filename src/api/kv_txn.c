@@ -1,6 +1,6 @@
-/* Transactions: those that write go through the log, those that only read are judged here, on a
- * view, by the same code. Either way the outcome is a tree of ops, and the answer is composed of
- * it: sizes from the leaves up, then bytes from the top down. */
+/* Transactions. One that writes goes through the log. A read-only one runs here on a view, using
+ * the same code. Both yield a tree of results. The answer's sizes are computed from the leaves up,
+ * and its bytes are then written from the root down. */
 #include "api/kv.h"
 #include "api/propose.h"
 #include "api/quota.h"
@@ -12,7 +12,7 @@ enum { FIELD_TXN = 6 };
 /* Fields of ResponseOp's oneof. */
 enum { RESPONSE_RANGE = 1, RESPONSE_PUT = 2, RESPONSE_DELETE = 3, RESPONSE_TXN = 4 };
 
-/* One response of the tree, and its length without tag and length of its own. */
+/* One response of the tree. `size` excludes the response's own tag and length. */
 struct txn_part {
     const struct state_op *op;
     uint32_t field; /* of ResponseOp */
@@ -79,7 +79,7 @@ static void plan_op(struct answer *answer, const Etcdserverpb__RequestOp *reques
     CHECK(false); /* refused at the check */
 }
 
-/* As deep as the decoder lets through. */
+/* The decoder's depth limit bounds the recursion. */
 static void plan_txn(struct answer *answer, const Etcdserverpb__TxnRequest *txn,
                      const struct state_op *op, struct txn_part *ret_part)
 {
@@ -201,7 +201,7 @@ static void answer_txn(struct request *request, struct answer *answer, const str
 
 /* ── Transactions that write ────────────────────────────────────────────────────────────────── */
 
-/* The reply goes back to the core; the answer may take longer. */
+/* Copies the results, because the reply returns to the core before a long answer is complete. */
 static void copy_children(struct arena *arena, struct state_op *op)
 {
     struct state_op *copy = ARENA_ARRAY(arena, struct state_op, op->child_count);
@@ -260,7 +260,7 @@ static bool read_job(struct request *request)
     }
     if (!done)
         return true;
-    /* The answer takes a pin of its own, under this guard, before the txn's goes. */
+    /* The answer takes its own pin before the transaction's pin is dropped. */
     struct mvcc_pin pin = self->pin;
     answer_txn(request, answer_new(request), &self->op, self->run.revision);
     mvcc_pin_drop(front->config.pins, &pin);

@@ -1,6 +1,7 @@
 /* The Lease service. Grants and revokes go through the log; the rest asks the core, which knows
  * (or finds out) what the leader knows.
- * Thread: the front's.  Source: etcd's interface, limits "Leases", "Check order per request". */
+ * Thread: the front's.
+ * Requests are checked in the same order as in etcd. */
 #include "api/services.h"
 
 #include "api/kv.h"
@@ -19,7 +20,7 @@
 enum { FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 /* Leases or keys that one slice lists. */
 enum { LIST_BUDGET = 1000 };
-/* So many bytes of a key count as one key. */
+/* This many bytes of key cost as much budget as one key. */
 #define LIST_COST_BYTES  1024
 #define LIST_BYTES_MAX   ((size_t)256 << 20)
 #define GRANT_COST_BYTES 64
@@ -174,8 +175,8 @@ static void lease_keep_alive(struct request *request, const ProtobufCMessage *me
 struct lease_list {
     int64_t lease_id; /* of keys */
     int64_t ttl_s, granted_s;
-    uint64_t next_id;    /* leases: go on here */
-    struct buf next_key; /* keys: go on here */
+    uint64_t next_id;    /* where a list of leases resumes */
+    struct buf next_key; /* where a list of keys resumes */
     struct buf body;     /* after the header */
     struct wire_header header;
 };
@@ -240,7 +241,7 @@ static void put_key(struct buf *out, const struct lease_keys *at)
     size_t len = lease_keys_bytes(at);
     err e = buf_reserve(out, 2 * VARINT_BYTES_MAX + LEASE_KEY_BYTES + len);
     CHECK(err_ok(e));
-    /* The key is written behind its lease: to where only the key will count. */
+    /* lease_keys_key writes the lease's id before the key, so the key is moved into place. */
     uint8_t *begin = out->data + out->len;
     uint8_t *room = begin + 2 * VARINT_BYTES_MAX;
     struct bytes key = lease_keys_key(at, room);
@@ -249,7 +250,7 @@ static void put_key(struct buf *out, const struct lease_keys *at)
     out->len += (size_t)(end - begin) + len;
 }
 
-/* The keys that this member knows, at or after what the leader's time was told from. */
+/* Lists the lease's keys from this member's current view. */
 static bool keys_job(struct request *request)
 {
     struct lease_list *self = request->data;
@@ -354,7 +355,7 @@ static bool leases_job(struct request *request)
     return false;
 }
 
-/* The leader's order, soonest first, where it has one; else by id. */
+/* Lists leases by expiry if the core knows that order, and otherwise by id. */
 static void leases_done(struct request *request, const struct replica_reply *reply)
 {
     struct lease_list *self = list_new(request, 0);

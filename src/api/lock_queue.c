@@ -33,7 +33,7 @@ struct conditional {
     Etcdserverpb__RequestOp *ops[1];
 };
 
-/* If the key's create revision is this, then put (or delete) it. */
+/* Builds a transaction that puts or deletes the key if its create revision equals `create`. */
 static void conditional_init(struct conditional *self, struct bytes key, int64_t create)
 {
     etcdserverpb__txn_request__init(&self->txn);
@@ -86,7 +86,7 @@ static void propose_conditional(struct request *request, const struct conditiona
 
 /* ── A contender ────────────────────────────────────────────────────────────────────────────── */
 
-/* Nobody waits for what comes of it. */
+/* Proposes to delete the contender's key, without waiting for the result. */
 static void take_key_away(struct request *request)
 {
     struct contender *self = request->data;
@@ -170,7 +170,7 @@ void lock_queue_fail(struct request *request, err e)
 
 /* ── Lease and key ──────────────────────────────────────────────────────────────────────────── */
 
-/* As Go prints a number in hex. */
+/* The key is the prefix followed by the lease id in signed hex, as in etcd. */
 static void name_key(struct request *request)
 {
     struct contender *self = request->data;
@@ -292,7 +292,7 @@ void lock_queue_change(struct request *request, struct bytes key, int64_t create
 
 /* ── Looking for keys ───────────────────────────────────────────────────────────────────────── */
 
-/* A slice; true: there is more. */
+/* Runs one slice of the search. Returns true if more remains. */
 static bool search_run(struct request *request)
 {
     struct contender *self = request->data;
@@ -335,7 +335,7 @@ static bool search_job(struct request *request)
     return request->job && self->searching; /* this search, or one that follows from it */
 }
 
-/* The oldest of the prefix, or the newest of those up to create_max. */
+/* Finds the oldest key under the prefix or, given create_max, the newest key not above it. */
 static void search(struct request *request, int64_t create_max,
                    void (*found)(struct request *request, uint64_t seq))
 {

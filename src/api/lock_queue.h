@@ -1,19 +1,16 @@
-/* What locks and elections are made of: keys under a name, one for each contender, of whom the one
- * whose key was created first has what they contend for.
+/* The queue behind locks and elections. Each contender puts a key under the lock's name. The
+ * contender whose key was created first holds the lock, or leads.
  *
- *     lock_queue_new ─> lock_queue_make_lease? ─> lock_queue_make_key ─> lock_queue_wait ─> then
- *                                              └─ a client that goes while it waits takes
- *                                                 its key away
+ *     lock_queue_new ─> _make_lease ─> _make_key ─> _wait ─> then
+ *                                                     └─ the client leaves: its key is deleted
  *
- * A contender waits for the deletion of the key before its own alone, so that a change of hands
- * wakes one. Its own key was applied here before it looks, and with it all that are older: the
- * newest view is good enough, and no question goes to other members.
+ * A contender watches only the key just before its own, so a release wakes only one. It needs no
+ * linearizable read: its own key was applied here, and so were all older ones.
  *
- * Errors of the steps inside reach the client with their texts and the code Unknown, as those of
- * etcd's services do, which are clients themselves.
+ * Errors of the inner steps reach the client with their text but the code Unknown. etcd's do too,
+ * because its lock service is itself a client of etcd.
  *
- * Thread: the front's, inside a guard.  Owns: what lies in the request's arena.
- * Source: etcd's interface, "Locks and elections". */
+ * Thread: the front's, inside a guard.  Owns: nothing outside of the request's arena. */
 #pragma once
 
 #include "front/service.h"
@@ -46,14 +43,14 @@ struct contender {
     void (*found)(struct request *request, uint64_t seq);
 };
 
-/* Becomes the request's data. */
+/* Makes a contender and stores it in request->data. */
 struct contender *lock_queue_new(struct request *request, struct bytes name, int64_t lease);
-/* The same where it lies at the beginning of what becomes the data. */
+/* The same for a contender that is the first field of the caller's own struct. */
 void lock_queue_init(struct contender *self, struct request *request, struct bytes name,
                      int64_t lease);
-/* Whoever has a release of its own calls it from there. */
+/* A caller that replaces request->release must call this from its own. */
 void lock_queue_release(struct request *request);
-/* Ends the request; a key of its own that waits goes. */
+/* Fails the request, and deletes its key if that still waits in the queue. */
 void lock_queue_fail(struct request *request, err e);
 /* Takes a lease where the client brought none, then names the key. */
 void lock_queue_make_lease(struct request *request, void (*then)(struct request *request));
@@ -62,9 +59,9 @@ void lock_queue_make_key(struct request *request, struct bytes value,
                          void (*then)(struct request *request));
 /* Until no key of the prefix is older. */
 void lock_queue_wait(struct request *request, void (*then)(struct request *request));
-/* Whether its key is (still) there, in the newest view; where not, the request has failed. */
+/* Whether the contender's key exists in the newest view. If not, this has failed the request. */
 bool lock_queue_has_key(struct request *request, struct mvcc_state *ret_state);
-/* Nothing is taken away any more. */
+/* From now on the key stays, even if the client leaves. */
 void lock_queue_keep_key(struct request *request);
 
 /* Puts or deletes `key` if its create revision is `create`; self->changed and ->revision say what
@@ -72,7 +69,7 @@ void lock_queue_keep_key(struct request *request);
 void lock_queue_change(struct request *request, struct bytes key, int64_t create,
                        struct bytes value, void (*then)(struct request *request));
 
-/* A value that is not the absence of one. */
+/* The value with a non-NULL pointer, so that lock_queue_change does not take it for a deletion. */
 static inline struct bytes lock_queue_value(ProtobufCBinaryData data)
 {
     return data.len ? bytes_of(data.data, data.len) : BYTES_LIT("");
@@ -82,7 +79,7 @@ static inline struct bytes lock_queue_value(ProtobufCBinaryData data)
  * its newest change, 0: there is none. */
 void lock_queue_find_first(struct request *request,
                            void (*found)(struct request *request, uint64_t seq));
-/* From inside a job or a local watch: runs as soon as the request may do anything again. */
+/* Defers `then` until after the running job or local watch has returned. */
 void lock_queue_later(struct request *request, void (*then)(struct request *request));
 /* The `refuse` hook of locks and elections. A key that waits goes when the request is freed. */
 void lock_queue_refuse(struct request *request, const ProtobufCMessage *message, err why);

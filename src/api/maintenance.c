@@ -98,7 +98,7 @@ static void alarm_changed(struct request *request, const struct replica_reply *r
         answer_alarms(request, result->revision, result->alarms, result->alarm_count);
 }
 
-/* Those of the type asked for (NONE: of any), whosever they are. */
+/* Lists all members' alarms of the requested type. NONE means every type. */
 static void alarms_after_barrier(struct request *request, const struct replica_reply *reply)
 {
     const Etcdserverpb__AlarmRequest *asked = (const void *)request->message;
@@ -117,7 +117,7 @@ static void alarms_after_barrier(struct request *request, const struct replica_r
     answer_alarms(request, view->mvcc->revision, found, count);
 }
 
-/* A read never becomes an entry. */
+/* Listing alarms does not go through the log. */
 static void maintenance_alarm(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__AlarmRequest *alarm = (const void *)message;

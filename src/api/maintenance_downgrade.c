@@ -3,7 +3,7 @@
  * (replica/cluster.c), and then members of that version can join.
  *
  * A cancel that finds nothing to cancel succeeds, as with etcd.
- * Source: etcd's interface, limits "Check order per request". */
+ * Requests are checked in the same order as in etcd. */
 #include "api/kv.h"
 #include "api/maintenance.h"
 #include "api/propose.h"
@@ -19,7 +19,7 @@ enum { FIELD_DOWNGRADE_INFO_SET = 1302 }; /* of InternalRaftRequest */
 
 typedef Etcdserverpb__DowngradeRequest downgrade_request;
 
-/* X.Y or X.Y.Z, the latter with whatever a version may end in. */
+/* Parses X.Y or X.Y.Z. The latter may have a suffix that starts with - or +. */
 static err read_target(const char *text, struct cluster_version *ret_target)
 {
     size_t len = strcspn(text, "-+");
@@ -65,7 +65,7 @@ static void propose(struct request *request, bool enabled, struct cluster_versio
 
 static err judge(const struct replica_view *view, struct cluster_version target)
 {
-    const struct cluster_version known_from = {3, 5}; /* older members cannot bear the entry */
+    const struct cluster_version known_from = {3, 5}; /* older members cannot apply the entry */
     struct cluster_version now = view->version;
     if (target.major != now.major || target.minor + 1 != now.minor)
         return ERR_INVALID_DOWNGRADE_TARGET_VERSION;

@@ -1,17 +1,19 @@
-/* Snapshot: the store of one moment, as a file of etcd's, to a client that may be slow.
+/* Maintenance.Snapshot: streams one moment of the store, as an etcd file, to a client that may be
+ * slow.
  *
- *     begin ──> worker: the moment, lengths ──> worker: pages ─┬─> chunks while the client takes
- * them ▲           └─> digest, end └── once little is left to send
+ *     worker: fix the moment, ──> worker: pages ──> front: chunks ──> digest, end
+ *             measure                  ▲                 │
+ *                                      └─ little is left ┘
  *
- * The changes are read on a worker, in slices under a guard each, so that neither the size nor a
- * cold disk holds up the loop; what waits to be sent is bounded. Reading rests for as long as it
- * took, so that writers and who receives it on the same machine have the other half of a core.
+ * A worker reads the changes, in slices under one guard each, so that neither their size nor a cold
+ * disk holds up the loop. Unsent output is bounded. Reading rests for as long as it took, which
+ * leaves half a core to writers and to a receiver on the same machine.
  *
- * A client may pause for as long as it likes. Only where another one finds no place among those
- * that are served at a time, it takes that of the client that has paused longest, and for a minute
- * at least; and a compaction that has waited for ten minutes breaks its pin (view_pin.h).
+ * A client may pause for any time, with two exceptions. If all places are taken, a new client
+ * displaces the one that has paused longest, if that was at least a minute. And a waiting
+ * compaction breaks a pin that was idle for ten minutes (view_pin.h).
  *
- * Messages: chunks of 32 KiB with what then remains; at the end the SHA-256 alone, remaining 0. */
+ * Each message holds a chunk of 32 KiB and the bytes remaining. The last holds only the SHA-256. */
 #include "api/maintenance.h"
 
 #include "api/services.h"
@@ -28,7 +30,7 @@
 #define GUARD_BYTES   ((size_t)64 << 10)  /* under one guard, */
 #define GUARD_CHANGES 1000
 #define JOB_NS        UINT64_C(2000000) /* and in this time at most */
-#define PAUSE_MS      60000             /* of a client, before another may have its place */
+#define PAUSE_MS      60000             /* after this pause, a client may lose its place */
 #define SNAPSHOTS_MAX 8                 /* at a time, of one front */
 #define HTTP2_CANCEL  8
 #define NS_PER_MS     UINT64_C(1000000)
@@ -65,17 +67,17 @@ struct snapshot_call {
     struct request *request; /* NULL: its client is gone */
     struct snapshot_source *source;
     struct list served; /* all.served, by when their clients last took something */
-    uint64_t moved_ms;  /* that time */
+    uint64_t moved_ms;  /* when the client last took bytes */
     struct io_timer pace;
     struct buf pages;
     size_t sent;        /* of pages */
     uint64_t remaining; /* of the file, once measured */
     uint64_t begin_ns;
     uint64_t worked_ns;  /* by the last job, */
-    uint64_t rest_to_ns; /* and until then the next one is not wanted */
+    uint64_t rest_to_ns; /* the next job starts no earlier */
     bool measured;
-    bool told; /* the log knows of it */
-    bool end;  /* pages ends with the file's last */
+    bool told; /* the start has been logged */
+    bool end;  /* `pages` includes the file's last page */
     bool at_worker;
     err error;
 };
@@ -92,7 +94,7 @@ static err snapshot_start(struct snapshot_call *self, const struct replica_view 
     return snapshot_source_new(&moment, self->front->config.pins, now_ms, &self->source);
 }
 
-/* *ret_done: enough for this time. */
+/* Sets *ret_done when this job has done enough. */
 static err snapshot_slice(struct snapshot_call *self, const struct replica_view *view,
                           bool *ret_done)
 {
@@ -151,7 +153,7 @@ static void snapshot_release(struct request *request)
     struct snapshot_call *self = request->data;
     self->request = NULL;
     if (!self->at_worker)
-        snapshot_free(self); /* else when it comes back */
+        snapshot_free(self); /* otherwise freed when the worker returns it */
 }
 
 static void snapshot_to_worker(struct snapshot_call *self)
@@ -169,7 +171,7 @@ static void snapshot_to_worker(struct snapshot_call *self)
     io_workers_post(front->config.workers, &self->job);
 }
 
-/* The next pages are wanted, once the last ones' rest is over. */
+/* Asks the worker for the next pages, once the rest after the last job is over. */
 static void snapshot_want(struct snapshot_call *self)
 {
     uint64_t now_ns = clock_mono_ns();
@@ -190,7 +192,8 @@ static void snapshot_moved(struct snapshot_call *self)
     list_push(&self->all->served, &self->served);
 }
 
-/* Gives up the one whose client has paused longest. False: none has for long enough. */
+/* Cancels the call whose client has paused longest. Returns false if none has paused for
+ * PAUSE_MS. */
 static bool make_place(struct snapshots *all)
 {
     uint64_t now_ms = io_loop_now_ms(all->front->config.loop);
@@ -234,7 +237,7 @@ static bool snapshot_finish(struct snapshot_call *self)
     return false;
 }
 
-/* The request's job while there are pages: false once it rests or is over. */
+/* The request's job: sends one chunk. Returns false at the end. */
 static bool snapshot_send(struct request *request)
 {
     struct snapshot_call *self = request->data;

@@ -15,7 +15,7 @@ void page_counts_put(struct page_counts *self, uint64_t seq, const struct mvcc_s
     memcpy(item->end, span->end.data, span->end.len);
 }
 
-/* The least key above another is that one and a zero byte. */
+/* Whether the span starts right after the previous page: at its last key plus a zero byte. */
 static bool goes_on(const struct page_count *self, uint64_t seq, const struct mvcc_span *span)
 {
     return self->seq == seq && span->key.len == self->last_len + (size_t)1 &&

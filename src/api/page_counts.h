@@ -1,6 +1,7 @@
-/* Counts of lists that are read page by page. Each answer to a range says how many keys there are
- * in all of it; at an old revision they have to be counted, and for each page anew. But a page that
- * goes on behind the last one, at the same revision, has just as many fewer as that one gave.
+/* Remembers the counts of lists that are read page by page. Each answer to a range says how many
+ * keys the whole range has, and at an old revision they would have to be counted again for every
+ * page. But a page that continues the previous one at the same revision has the previous count
+ * minus the keys already returned.
  * Thread: one at a time.  Owns: copies of short keys. */
 #pragma once
 

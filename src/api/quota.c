@@ -12,7 +12,7 @@ static bool is_raised(const struct replica_view *view)
     return false;
 }
 
-/* Whatever came of the alarm, there is no room. */
+/* The request fails whether or not the alarm could be raised. */
 static void refused(struct request *request, const struct replica_reply *reply)
 {
     (void)reply;

@@ -7,7 +7,8 @@
  * then its watchers wait in the hub without any. Requests of a stream that does not take its
  * answers are not read. A stream ends only with Unavailable, which makes clients begin again.
  *
- * Thread: the front's.  Source: etcd's interface, "Watch". */
+ * Thread: the front's.
+ * See docs/watch.md. */
 #include "api/watch_internal.h"
 
 #include "api/kv.h"
@@ -21,8 +22,8 @@
 
 /* ── Responses ──────────────────────────────────────────────────────────────────────────────── */
 
-/* A client joins the parts of an event by taking them as they come: what came between would make it
- * drop what it has collected. */
+/* Delays a message until all fragments of a response are sent. A message between two fragments
+ * would make the client drop the fragments that it has collected. */
 static void hold_back(struct watch_client *self, const struct watch_head *head)
 {
     if (self->held_count == self->held_cap) {
@@ -55,7 +56,7 @@ static void send_control(struct watch_client *self, const struct watch_head *hea
     send_head(self, head, WATCH_TIMING_CONTROL);
 }
 
-/* Its requests are read while it takes the answers. */
+/* Reads a stream's requests only while its client takes the responses. */
 static void settle_reading(struct watch_client *self)
 {
     bool pause = self->parts || !request_writable(self->request);
@@ -73,7 +74,7 @@ static int64_t current_revision(const struct watch_client *self)
     return front_view(self->request->front)->mvcc->revision;
 }
 
-/* Of one message, to those who take it in parts. */
+/* The size limit of one fragment. */
 static size_t part_limit(const struct watch_client *self)
 {
     return self->request->front->config.max_request_bytes + (512 << 10) - WATCH_HEAD_BYTES_MAX;
@@ -262,7 +263,7 @@ static void notify_timer(void *ctx)
     work_begin(self);
 }
 
-/* Up to a tenth more, each stream its own, so that they do not all speak at once. */
+/* Adds up to a tenth at random, so that the streams do not all send progress at once. */
 static void notify_arm(struct watch_client *self)
 {
     struct front *front = self->request->front;
@@ -312,7 +313,7 @@ static void client_writable(struct request *request)
 
 static void client_half_closed(struct request *request)
 {
-    (void)request; /* it listens on */
+    (void)request; /* the client still receives events */
 }
 
 static struct watch_client *client_new(struct request *request)

@@ -8,7 +8,7 @@
 
 /* Steps of the hub between two looks at the clock: about a tenth of a millisecond. */
 #define RUN_BUDGET 256
-/* A stream that wants a leader ends after so many election timeouts without one. */
+/* A stream that requires a leader ends after this many election timeouts without one. */
 #define LEADERLESS_TIMEOUTS 3
 
 /* ── Owners ─────────────────────────────────────────────────────────────────────────────────── */
@@ -42,7 +42,7 @@ static void want_views(void *state)
 {
     struct watch_front *self = state;
     atomic_store(&self->wanted, true);
-    atomic_thread_fence(memory_order_seq_cst); /* before the next look at the view: below */
+    atomic_thread_fence(memory_order_seq_cst); /* pairs with the fence in view_changed */
 }
 
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch)
@@ -69,7 +69,7 @@ void watch_front_wake(struct watch_front *self)
     io_loop_wake(self->front->config.loop);
 }
 
-/* Changes cannot be read any more: everybody begins again, here or at another member. */
+/* The hub cannot read changes any more. Ends all streams, so that their clients start again. */
 static void lose_hub(struct watch_front *self)
 {
     err why = watch_hub_fault(self->hub);
@@ -113,7 +113,7 @@ static bool run_busy(struct watch_front *self, uint64_t begin_ns)
     return false;
 }
 
-/* Streams that said they want a leader; the others go on with what is known here. */
+/* Ends the streams that require a leader. Other streams continue with local data. */
 static void end_leaderless(struct watch_front *self)
 {
     struct front *front = self->front;
@@ -185,18 +185,18 @@ static bool run(void *ctx)
 
 static void timer_fired(void *ctx)
 {
-    /* The pass that follows is all there is to do. */
+    /* The timer only has to wake the loop. */
     (void)ctx;
 }
 
 static void view_changed(void *state, const struct replica_view *view)
 {
     struct watch_front *self = state;
-    /* Behind the view's publication: either this sees the wish, or who wishes sees the view. */
+    /* Pairs with want_views: either the core sees `wanted`, or the front sees the new view. */
     atomic_thread_fence(memory_order_seq_cst);
     if (!atomic_load_explicit(&self->wanted, memory_order_relaxed))
         return;
-    /* A compaction tells watchers nothing, but it waits for the hub's pin to move on. */
+    /* A compaction has no events, but must wake the hub because it waits for the hub's pin. */
     if (self->told_revision == view->mvcc->revision && self->told_leader == view->leader_id &&
         self->told_compact == view->mvcc->compact_revision &&
         self->told_auth == auth_view_stamp(&view->auth))

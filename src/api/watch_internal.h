@@ -13,10 +13,10 @@
 #include "front/call_metrics.h"
 #include "mvcc/watch.h"
 
-/* Whoever owns a stream of the hub begins with this. */
+/* The first field of anything that owns a stream of the hub. */
 struct watch_owner {
     const struct watch_ops *ops;
-    /* The hub stands still and goes, its streams with it. */
+    /* The hub has failed and is being replaced; this stream is gone. */
     void (*lost)(struct watch_owner *self, err why);
     /* A slice of work, while it is in watch_front.busy. True: done, or waiting for its client. */
     bool (*work)(struct watch_owner *self, unsigned *budget);
@@ -90,7 +90,8 @@ void watch_send_large(struct request *request, const struct watch_delivery *deli
  * or of one event. */
 struct watch_parts *watch_parts_new(struct request *request, const struct watch_delivery *delivery,
                                     size_t limit);
-/* A slice. *ret_waits: for its client. True: all are queued. Fails: what cannot be read. */
+/* Queues the next parts. *ret_waits: the client must read first. *ret_done: all parts are queued.
+ * Fails if an event cannot be read. */
 MUST err watch_parts_run(struct watch_parts *self, struct request *request, unsigned *budget,
                          bool *ret_waits, bool *ret_done);
 /* NULL is legal. */

@@ -1,10 +1,9 @@
-/* Responses too large to be made in one piece: their length is known, their bytes are read from the
- * store as the socket takes them, so that a client that does not read holds none of them. What is
- * to be read is kept for it (watch_keep); where it reads nothing for a minute and a compaction
- * takes that away the stream is reset, and the client begins again.
+/* Watch responses that are too large for one buffer. Their length is known, and their bytes are
+ * read from the store as the socket takes them, so a client that does not read holds no memory. A
+ * watch_keep protects the events. If the client reads nothing for WATCH_KEPT_MS and a compaction
+ * then drops them, the stream is reset and the client must watch again.
  *
- *     head │ event │ event │ …          taken <= shown; between the two: `items`, by event
- */
+ *     head │ event │ event │ …          taken <= shown; between the two: `items`, by event */
 #include "api/watch_internal.h"
 
 #include "base/check.h"
@@ -21,7 +20,7 @@ struct place {
     uint64_t offset; /* in that event */
 };
 
-/* An event that was shown. */
+/* An event that has been offered to the socket. */
 struct item {
     uint64_t next; /* seq behind it */
     size_t bytes;
@@ -39,7 +38,7 @@ struct large {
     uint8_t span[];
 };
 
-/* Once an event, though it may take several writes' slices to show. */
+/* Records each event once, even if the event spans several slices. */
 static void push_item(struct large *self, uint64_t next, size_t bytes)
 {
     if (self->item_count && self->items[self->item_count - 1].next == next)
@@ -52,7 +51,7 @@ static void push_item(struct large *self, uint64_t next, size_t bytes)
     self->items[self->item_count++] = (struct item){next, bytes};
 }
 
-/* Puts the run but for what *skip says has been put. False: the slice is full. */
+/* Appends `run`, except for the first *skip bytes. Returns false if the slice is full. */
 static bool put_run(struct rpc_slice *slice, struct bytes run, uint64_t *skip, uint64_t *put)
 {
     if (*skip >= run.len) {
@@ -170,7 +169,7 @@ static void release(void *ctx)
 
 static const struct rpc_data_source_ops source_ops = {produce, advance, release};
 
-/* The reader's span moves into room. */
+/* Copies the reader's span into `room`. */
 static void keep_span(struct watch_reader *reader, uint8_t *room)
 {
     struct mvcc_span *span = &reader->span;
@@ -181,7 +180,7 @@ static void keep_span(struct watch_reader *reader, uint8_t *room)
     span->key = bytes_of(room, span->key.len);
 }
 
-/* keep: taken over. */
+/* Takes ownership of `keep`. */
 static void send_source(struct request *request, const struct watch_reader *reader,
                         const struct watch_head *head, size_t bytes, struct watch_keep *keep)
 {
@@ -249,7 +248,7 @@ static void send_part(struct watch_parts *self, struct request *request)
     self->bytes = 0;
 }
 
-/* Takes the event into the part. False: the part is full without it. */
+/* Adds the event to the fragment. Returns false if the event does not fit. */
 static bool part_add(struct watch_parts *self, const struct watch_event *event)
 {
     size_t bytes = watch_event_size(event, event->kv.len, event->before.len);

@@ -1,12 +1,11 @@
-/* Watching from within the front: a request that waits until something happens to keys, as the
- * services for locks and elections do.
+/* Lets a request wait for changes of keys, as locks, elections and v2 waits do.
  *
- *     watch_local_start ──> told(event)… ── returns true ─> told of the next one
- *                                 └─ returns false ─> the local watch is over, its memory free
+ *     watch_local_start ──> told(event) ─┬─ returns true ──> told(next event) …
+ *                                        └─ returns false ─> the watch is freed
  *
- * Events come in order, each once, from `revision` on, also when that lies in the past. None is
- * said from inside watch_local_start. One local watch a request at a time; it ends with the request
- * by itself. Thread: the front's.  Owns: a copy of the range. */
+ * Events come in order and once each, from `revision` on, even if that lies in the past. None comes
+ * from inside watch_local_start. A request has at most one such watch, which ends with the request.
+ * Thread: the front's.  Owns: a copy of the range. */
 #pragma once
 
 #include "front/service.h"
@@ -20,9 +19,9 @@ struct watch_local_spec {
     unsigned flags;              /* WATCH_NO_PUT, WATCH_NO_DELETE, WATCH_PREV_KV */
 };
 
-/* event: valid during the call. NULL: the local watch is over with `why` (ERR_COMPACTED: what was
- * to be told has been compacted away; ERR_CORRUPT); what is returned then does not count. The
- * request may be answered or failed in it, and then false must be returned. */
+/* event is valid during the call. If it is NULL, the watch has ended with `why` (ERR_COMPACTED,
+ * ERR_CORRUPT or ERR_UNHEALTHY) and the result is ignored. The function may answer or fail the
+ * request, and must then return false. */
 typedef bool watch_local_fn(struct request *request, const struct watch_event *event, err why);
 
 /* Fails: as watch_create. */

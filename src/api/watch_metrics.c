@@ -1,4 +1,4 @@
-/* Source: etcd's interface, metrics. */
+/* Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #include "api/watch_internal.h"
 
 static struct metric streams = {.name = "etcd_debugging_mvcc_watch_stream_total",
@@ -38,7 +38,7 @@ void watch_metrics_init(void)
         metric_register(all[i]);
 }
 
-/* Several fronts share them: each adds what has changed. */
+/* The fronts share these metrics, so each front adds only its own change. */
 void watch_metrics_count(struct watch_front *self)
 {
     struct watch_counts now;

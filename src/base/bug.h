@@ -1,9 +1,8 @@
-/* Planted bugs. Each row of bug_table.h is a mutation of production code, written where it strikes
- * as BUG(name). That is constant false, and so nothing at all, but for builds with -Dbugs=true:
- * there it is true where bug_planted names the row, and the simulator must find out (scripts/sim.sh
- * --bug). No build that anybody serves data with is made so; a test shows that a usual one has none
- * of them.
- * Thread: any; bug_planted is set before there are others. */
+/* Planted bugs. Each row of bug_table.h is a mutation of production code, written in place as
+ * BUG(name). Normally that is constant false and compiles to nothing; a test checks this. In builds
+ * with -Dbugs=true it is true if bug_planted names the row, and the simulator must then find the
+ * bug (scripts/sim.sh --bug). Never serve data with such a build.
+ * Thread: any; bug_planted is set before other threads start. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
-/* CRC-32C (Castagnoli, reflected, initial and final value inverted), as etcd's log and hashes
- * use it (contract: ondisk). Thread: any. */
+/* CRC-32C (Castagnoli, reflected, initial and final value inverted), as etcd's log and hashes use
+ * it. Thread: any. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,7 +1,6 @@
-/* Safe reclamation for readers that never wait (epochs; Fraser 2004, section 5.2.3).
- * Readers hold a guard for the length of one slice (<= 1 ms, never across I/O or a return to the
- * loop). One owner retires objects and frees in slices, on its own thread, what no guard that is
- * still held can see.
+/* Frees memory safely while readers never wait (epochs; Fraser 2004, section 5.2.3). A reader holds
+ * a guard for one slice: at most 1 ms, and never across I/O or a return to the loop. One owner
+ * retires objects, and later frees those that no guard can still see, in slices on its own thread.
  * Thread: epoch_enter/leave on the reader's own slot; retire/reclaim on the owner's thread. */
 #pragma once
 
@@ -37,10 +36,10 @@ void epoch_init(struct epoch *self);
 void epoch_done(struct epoch *self);
 /* A slot of its own for a reading thread, for the life of the process. */
 struct epoch_slot *epoch_register(struct epoch *self);
-/* The calling thread's, registered when it first asks; for threads that serve many, and one epoch
- * each. */
+/* The calling thread's slot, registered on first use. For worker threads; each may use only one
+ * epoch. */
 struct epoch_slot *epoch_thread_slot(struct epoch *self);
-/* Guards nest not: enter and leave alternate. */
+/* Guards do not nest: enter and leave must alternate. */
 void epoch_enter(struct epoch *self, struct epoch_slot *slot);
 void epoch_leave(struct epoch_slot *slot);
 /* The object is unreachable for guards entered from now on. */

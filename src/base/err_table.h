@@ -1,6 +1,6 @@
 /* One row an error: name, gRPC code on the wire, text. Included several times by err.h and
  * err.c; so no include guard. The first block is what clients of etcd see (texts and codes are
- * facts of its interface), the second what stays inside. */
+ * in tests/facts/errors.tsv), the second what stays inside. */
 X(ERR_EMPTY_KEY, 3, "etcdserver: key is not provided")
 X(ERR_KEY_NOT_FOUND, 3, "etcdserver: key not found")
 X(ERR_VALUE_PROVIDED, 3, "etcdserver: value is provided")

@@ -2,7 +2,7 @@
  * or console form. Library code below src/server never logs; it returns errors and events.
  * Lines go into a bounded ring and a thread of their own writes them: a blocked reader of the
  * log never blocks the server, the lines that find no room are counted and the count is logged.
- * Thread: any.  Source: contract table "Log lines". */
+ * Thread: any. */
 #pragma once
 
 #include "base/bytes.h"
@@ -63,7 +63,7 @@ bool log_enabled(enum log_level level);
 /* Writes one line; at most 100 of one message a second, then each 100th. */
 void log_line(enum log_level level, const char *logger, const char *file, int line, const char *msg,
               const struct log_field *fields, unsigned field_count);
-/* False where the text is none of the level's names (any case). */
+/* False if the text is none of the level's names (any case). */
 bool log_level_parse(const char *text, enum log_level *ret_level);
 
 #define LOG_AT(level, logger, msg, ...)                                                           \

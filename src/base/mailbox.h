@@ -1,7 +1,6 @@
-/* Hands batches from many threads to one, in the order in which each thread posted.
- * A list that is taken whole by one exchange: posting never waits and never fails (it tries again
- * only where another thread has just posted);
- * what bounds it are the credits of those who post.
+/* Hands nodes from many threads to one, in the order in which each thread posted them. The reader
+ * takes the whole list with one exchange. Posting never blocks or fails; it only retries if another
+ * thread has just posted. The mailbox has no bound of its own: the posters' credits bound it.
  * Thread: mailbox_post any; mailbox_take the one reader.
  * Owns: nothing; the nodes lie inside the poster's objects until the reader has taken them. */
 #pragma once
@@ -23,7 +22,7 @@ struct mailbox {
 void mailbox_init(struct mailbox *self, void (*wake)(void *ctx), void *wake_ctx);
 /* Posts; wakes the reader if it sleeps (its flag is cleared by whoever wakes it). */
 void mailbox_post(struct mailbox *self, struct mailbox_node *node);
-/* All that was posted, oldest first; NULL where nothing was. */
+/* All that was posted, oldest first; NULL if nothing was. */
 struct mailbox_node *mailbox_take(struct mailbox *self);
 /* Reader: announces that it will sleep. False: something was posted meanwhile, take again. */
 bool mailbox_sleep(struct mailbox *self);

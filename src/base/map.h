@@ -1,5 +1,5 @@
-/* Open-addressing hash map from a u64 to a pointer; deterministic order is NOT given, so
- * whatever must replay equal never iterates one. Thread: one at a time.
+/* An open-addressing hash map from a u64 to a pointer. Its order is not deterministic, so code that
+ * must replay exactly never iterates over one. Thread: one at a time.
  * Owns: its table, not the values. */
 #pragma once
 

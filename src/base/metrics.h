@@ -1,7 +1,8 @@
 /* Counters, gauges and histograms, and their Prometheus text form.
  * A metric is a static object that registers itself at start; its update is one relaxed atomic
  * addition, so that any thread may do it.
- * Thread: any.  Source: etcd's interface, metrics. */
+ * Thread: any.
+ * Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #pragma once
 
 #include "base/buf.h"
@@ -28,8 +29,9 @@ struct metric {
     struct metric *next;
 };
 
-/* Once is enough, and again does no harm, and costs one load: a member's next life begins like its
- * first, and a series that shall be seen from its first observation on is registered by each. */
+/* Idempotent; a repeated call costs one load. So a member may register again when it restarts
+ * within its process, and a series that should appear with its first observation can be registered
+ * at every observation. */
 void metric_register(struct metric *self);
 static inline void metric_add(struct metric *self, int64_t n)
 {
@@ -41,15 +43,15 @@ static inline void metric_set(struct metric *self, int64_t n)
 }
 /* Histograms over seconds: the observation in nanoseconds. */
 void metric_observe_ns(struct metric *self, uint64_t ns);
-/* count of them that took so long all together, as if each had taken its share. */
+/* Records `count` observations that took ns in total, each with an equal share. */
 void metric_observe_many_ns(struct metric *self, uint64_t ns, uint64_t count);
 /* The upper bound of a histogram's bucket, in seconds. */
 double metric_bucket_bound(const struct metric *self, unsigned bucket);
 /* Called before text is made, to refresh gauges that are read from elsewhere. A later ctx of the
  * same function takes the place of the one before. */
 void metrics_on_collect(void (*fn)(void *ctx), void *ctx);
-/* All metrics, grouped by name, piece by piece: two thousand lines are milliseconds of work where
- * caches are cold. What is registered later is not in it. */
+/* Writes all metrics, grouped by name, in pieces, because two thousand lines take milliseconds if
+ * caches are cold. Metrics that are registered after the page has begun are left out. */
 struct metrics_page {
     const struct metric **all; /* in order */
     size_t count, at;

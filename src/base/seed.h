@@ -1,5 +1,5 @@
-/* Numbers that nobody else draws: seeds, and what tells two clusters or sessions apart. No secrets
- * are made of them. Thread: any. */
+/* A random number, for seeds and to tell clusters or sessions apart. Not for secrets. Thread:
+ * any. */
 #pragma once
 
 #include <stdint.h>

@@ -1,5 +1,6 @@
 /* Sizes for people: `25 kB`, `2.1 MB`, `20 B`; units of 1000, a decimal below ten of them.
- * Thread: any.  Source: etcd's interface, output of the tools, "Common rules". */
+ * Thread: any.
+ * etcd's tools print sizes in this form. */
 #pragma once
 
 #include <stdint.h>

@@ -1,6 +1,5 @@
 /* URLs of members and clients as etcd takes them: scheme http, https, unix or unixs; host and
- * port; no path.  Thread: any.  Owns: nothing; texts live in the arena they were parsed into.
- * Source: etcd's interface, start-up refusals and configuration rules. */
+ * port; no path.  Thread: any.  Owns: nothing; texts live in the arena they were parsed into. */
 #pragma once
 
 #include "base/arena.h"

@@ -2,10 +2,11 @@
  * Lauck 1987, scheme 7). A slot of level l spans 64^l ms; a deadline lies in the level of the first
  * group of six bits in which it differs from now, so that eleven levels hold every u64.
  *
- * Invariants: 1. a deadline is never handed out before its time; 2. one that lies in a
- * slot is not due: slots are emptied when now reaches their beginning; 3. a slot's bit is set where
- * its list is not empty. Thread: one at a time.  Owns: nothing; the deadlines lie inside their
- * owners' objects, which remove them before they die. */
+ * 1. A deadline is never handed out before its time.
+ * 2. A deadline in a slot is not due: a slot is emptied when the time reaches its beginning.
+ * 3. A slot's bit is set exactly if its list is not empty.
+ *
+ * Thread: one at a time.  Owns: nothing; an owner cancels its deadline before freeing it. */
 #pragma once
 
 #include "base/list.h"
@@ -36,10 +37,10 @@ void wheel_init(struct wheel *self, uint64_t now_ms);
 void wheel_deadline_init(struct wheel_deadline *self);
 /* Arms, or moves what is armed. A time that has passed is due at once. */
 void wheel_set(struct wheel *self, struct wheel_deadline *deadline, uint64_t at_ms);
-/* Disarms; harmless where it is not armed. */
+/* Disarms; harmless if it is not armed. */
 void wheel_cancel(struct wheel *self, struct wheel_deadline *deadline);
 /* Disarms and returns one deadline that has passed at now_ms (never earlier than the now before),
- * in order of time up to the millisecond's slot; NULL where none has. Callers bound how many they
+ * in order of time up to the millisecond's slot; NULL if none has. Callers bound how many they
  * take in one slice. */
 struct wheel_deadline *wheel_take(struct wheel *self, uint64_t now_ms);
 /* When to look again: no armed deadline is earlier, though there may be none at it.

@@ -1,6 +1,7 @@
-/* Walks all of a file. Entries come in key order, so each key is compared with the one before, and
- * with the key by which the branch above names its page: that is also an upper bound for what came
- * before. A page that is met a second time ends the walk, and with it every cycle. */
+/* Checks a whole file. Entries come in key order, so each key is compared with the previous one and
+ * with the key by which its parent branch names the page. That branch key is also an upper bound
+ * for all earlier entries. Meeting a page twice is an error, so a cycle cannot make the walk
+ * endless. */
 #include "bolt/reader_internal.h"
 
 #include "base/check.h"
@@ -27,7 +28,7 @@ struct tree {
     } stack[BOLT_DEPTH_MAX];
 };
 
-/* Marks the page and those that it goes on in. */
+/* Marks the page and its overflow pages as seen. */
 static err walk_see(struct walk *self, uint64_t id, uint64_t pages)
 {
     for (uint64_t i = id; i < id + pages; i++) {

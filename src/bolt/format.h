@@ -21,7 +21,6 @@
  *
  * Of two valid meta pages the one with the greater txid counts.
  *
- * Source: etcd's interface, on-disk formats, section 4.
  * Thread: any. */
 #pragma once
 

@@ -32,8 +32,8 @@ static bool meta_read(struct bytes bytes, uint64_t page_bytes, unsigned number,
     return true;
 }
 
-/* The second meta page, whose place depends on the size of a page: where the first is damaged all
- * sizes are tried. */
+/* The offset of the second meta page depends on the page size. If the first is damaged, try all
+ * sizes. */
 static bool meta_second(struct bytes bytes, const struct bolt_file *first,
                         struct bolt_file *ret_file)
 {

@@ -1,5 +1,5 @@
-/* Reads a file in bbolt's format that may be anything: each page, element, length and number is
- * checked before it is used.
+/* Reads an untrusted file in bbolt's format. Each page, element, length and number is checked
+ * before it is used.
  *
  *     bolt_file_open    finds the valid meta page
  *     bolt_file_check   walks every page that can be reached: bounds, kinds, order of keys, no page
@@ -7,11 +7,10 @@
  *     bolt_cursor_…     entries in key order; safe without the check too (it never leaves the
  *                       bytes), but only a checked file is known to end and to be in order
  *
- * etcd's files have buckets at the top and plain entries in them, nothing deeper: anything else is
- * refused.
+ * etcd's files have buckets at the top and plain entries in them. Any other shape is refused.
  *
- * Thread: any.  Owns: nothing but a cursor's stack; the bytes are borrowed (a mapping, say, of a
- * file that nobody cuts meanwhile).
+ * Thread: any.  Owns: only a cursor's stack. The bytes are borrowed; if they are a mapping, the
+ * file must not be truncated meanwhile.
  * Errors: ERR_CORRUPT with the page and what is wrong with it in *fault (which may be NULL). */
 #pragma once
 
@@ -44,7 +43,7 @@ static inline uint64_t bolt_file_bytes(const struct bolt_file *self)
 
 #define BOLT_DEPTH_MAX 32
 
-/* One page's elements, its own or lying in a bucket's value. */
+/* The elements of a page, or of a small bucket that lies inline in its value. */
 struct bolt_page {
     struct bytes body; /* the page with its overflow */
     uint64_t id;       /* of an inline one: that of the page it lies in */

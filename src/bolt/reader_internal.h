@@ -10,13 +10,13 @@ struct bolt_element {
     bool is_bucket;
 };
 
-/* ERR_CORRUPT, with what is wrong. */
+/* Fills in *fault and returns ERR_CORRUPT. */
 err bolt_refuse(struct bolt_fault *fault, uint64_t page, const char *what);
 /* A branch or leaf, its extent and its elements' array checked. Fails: ERR_CORRUPT. */
 MUST err bolt_page_open(const struct bolt_file *file, uint64_t id, struct bolt_page *ret_page,
                         struct bolt_fault *fault);
-/* The root page of the bucket with this value, wherever it lies. *ret_id: its number, 0 where it
- * lies in the value, which is in page holder. Fails: ERR_CORRUPT. */
+/* Opens the root page of the bucket with this value; `holder` is the page that holds the value.
+ * *ret_id is the root's page number, or 0 if the bucket is inline. Fails: ERR_CORRUPT. */
 MUST err bolt_bucket_open(const struct bolt_file *file, struct bytes value, uint64_t holder,
                           struct bolt_page *ret_page, uint64_t *ret_id, struct bolt_fault *fault);
 /* Element i < count. Fails: ERR_CORRUPT. */

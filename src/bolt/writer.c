@@ -2,10 +2,12 @@
  *
  *     put ──> leaf ──full──> page ──> levels[0] ──enough──> page ──> levels[1] ──> …
  *
- * 1. No branch has a single child: bbolt takes such a tree for broken when it changes it. So a
- *    level's page is laid only while two further children wait; the last pages share the rest.
- * 2. Pages are numbered in the order in which they are laid, in both passes alike.
- * 3. A level's first key is the first key of its first child, kept until the page above is laid. */
+ * 1. No branch has a single child, because bbolt takes such a tree for broken when it changes it.
+ *    So a level's page is written only while two further children wait, and the last pages share
+ *    the rest.
+ * 2. Pages are numbered in the order in which they are written, the same in both passes.
+ * 3. A level's first key is the first key of its first child, and is kept until the page above is
+ *    written. */
 #include "bolt/writer.h"
 
 #include "base/check.h"
@@ -182,7 +184,7 @@ static err level_lay(struct bolt_writer *self, unsigned level, uint32_t count)
     return OK;
 }
 
-/* A page of long keys has more bytes than fit, and two children all the same. */
+/* A branch gets at least two children, even if long keys make it overflow. */
 static uint32_t level_share(const struct bolt_branch *branch)
 {
     return branch->fit < 2 ? 2 : branch->fit;

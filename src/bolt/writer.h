@@ -1,23 +1,23 @@
-/* Writes a file in bbolt's format from front to back, out of buckets whose entries come in order.
+/* Writes a file in bbolt's format from front to back, from buckets whose entries come in order.
  *
- * The meta pages come first and name the root and the number of pages, so everything is gone
- * through twice, with equal calls:
+ * The meta pages come first but name the root and the number of pages. So the caller goes through
+ * the data twice, with the same calls:
  *
  *     measure:  init(NULL)          ─┐ bucket_begin, put…, bucket_end for each bucket ─> end
  *     write:    init(out), begin    ─┘ bucket_begin, put…, bucket_end for each bucket ─> end
  *
- * In the first pass values are only lengths. In the second finished pages are appended to `out`,
- * which the caller empties when it likes.
+ * The first pass uses only the lengths of values. The second appends finished pages to `out`, which
+ * the caller may empty at any time.
  *
- * A bucket's pages are laid as they fill: leaves, and each branch as soon as its children are
- * laid. So what is held is one unfinished page a level, never a table of pages:
- * memory is constant, but for the largest entry in `out`.
+ * Pages are written as they fill: leaves, and each branch as soon as its children are written. The
+ * writer holds only one unfinished page for each level, so its memory is constant, except for the
+ * largest entry in `out`.
  *
  * The result has no free pages and no freelist, as files of etcd have; equal calls give equal
  * bytes.
  *
  * Thread: one at a time.  Owns: its unfinished pages; out is borrowed.
- * Errors: ERR_LIMIT where a key or value is longer than the format allows, or `out` is full;
+ * Errors: ERR_LIMIT if a key or value is longer than the format allows, or `out` is full;
  * ERR_MISMATCH where keys or names do not ascend. */
 #pragma once
 
@@ -75,5 +75,5 @@ MUST err bolt_writer_bucket_begin(struct bolt_writer *self, struct bytes name);
 /* In the first pass value.data is not looked at. */
 MUST err bolt_writer_put(struct bolt_writer *self, struct bytes key, struct bytes value);
 MUST err bolt_writer_bucket_end(struct bolt_writer *self);
-/* Fails: ERR_MISMATCH too where the second pass came out otherwise than the first. */
+/* Also fails with ERR_MISMATCH if the second pass differs from the first. */
 MUST err bolt_writer_end(struct bolt_writer *self, struct bolt_extent *ret_extent);

@@ -24,7 +24,7 @@
  * deadline has passed, or a message is too long.
  *
  * Thread: that of its loop.  Owns: its connections and calls; the loop is the caller's.
- * Source: etcd's interface, what its own client retries (contract: grpc). */
+ * The rules for retries follow etcd's Go client. */
 #pragma once
 
 #include "base/arena.h"

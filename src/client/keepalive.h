@@ -3,8 +3,7 @@
  *
  * Lost is a lease of which a server says so, and one whose time to live has passed since the last
  * answer without another (before the first: since the start, patience_ms).
- * Thread: the client's loop.  Owns: its stream. Freed before its client.
- * Source: etcd's interface (contract: services). */
+ * Thread: the client's loop.  Owns: its stream. Freed before its client. */
 #pragma once
 
 #include "client/client.h"

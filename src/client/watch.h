@@ -19,7 +19,7 @@
  *    and moves all watches to a new stream.
  *
  * Thread: the client's loop.  Owns: its watches. Freed before its client.
- * Source: etcd's interface (contract: grpc, services), what its own client takes up again. */
+ * The rules for resuming follow etcd's Go client. */
 #pragma once
 
 #include "client/client.h"

@@ -65,8 +65,8 @@ struct request *answer_request(const struct answer *self)
 
 /* ── Sending ────────────────────────────────────────────────────────────────────────────────── */
 
-/* As far as the slice can take it from offset on. Where a large one turns out to be damaged, that
- * is before its last half is shown: the client never has it whole. */
+/* Gives the item's bytes, checked as far as the slice can take them from offset on. Damage in a
+ * large value is found before its last half is shown, so the client never receives it whole. */
 static err shown_blob(struct answer *self, const struct answer_walk *walk,
                       const struct mvcc_view *view, struct answer_shown *shown, uint64_t offset,
                       const struct rpc_slice *slice, struct bytes *ret_blob)
@@ -325,7 +325,7 @@ static void send_gathered(struct answer *self, const struct mvcc_view *view)
     buf_done(&own);
 }
 
-/* What the answer reads must stay while it takes more than this slice. */
+/* Pins what the answer reads, because it will take longer than this guard. */
 static void answer_pin(struct answer *self)
 {
     struct front *front = self->request->front;

@@ -1,16 +1,15 @@
 /* Answers that hold lists of stored KeyValues, of any size, without a buffer of their size.
  *
- * An answer is literal bytes and walks. A walk is a range of keys at a seq whose framed length is
- * summed first, in slices; since the length of a message goes first, nothing can fail after that
- * but a broken pin. Then the answer is composed: literals around walks. A small one is gathered and
- * sent; a large one becomes a data source whose cursor reads the values when the socket takes them.
+ * An answer consists of literal bytes and walks. A walk is a range of keys at one seq. A message
+ * begins with its length, so each walk is measured first, in slices. Then the caller composes the
+ * answer from literals and walks. A small answer is copied into a buffer and sent. A large one
+ * becomes a data source, which reads the values when the socket takes them.
  *
  *     answer_new ─> answer_walk… ─> answer_start ──measure──> compose() ─> answer_literal,
  *                                                             answer_splice… ──> sent
  *
- * Thread: the front's, inside a guard.  Owns: all of it lies in the request's arena; the walks'
- * inner memory and the pin go with the request.
- * Source: etcd's interface, messages RangeResponse, PutResponse, DeleteRangeResponse. */
+ * Thread: the front's, inside a guard.  Owns: memory in the request's arena, the walks' own memory
+ * and a pin; all are freed with the request. */
 #pragma once
 
 #include "front/service.h"
@@ -40,8 +39,8 @@ struct answer_walk {
 };
 
 struct answer *answer_new(struct request *request);
-/* To a request that has been applied: whatever goes wrong now, the client is not told that it was
- * refused. */
+/* For a write that has been applied. Any later error says so, because the client must not believe
+ * that the write was refused. */
 struct answer *answer_new_of_write(struct request *request);
 /* options' bytes must live as long as the request. */
 struct answer_walk *answer_walk(struct answer *self, const struct mvcc_range_options *options,

@@ -31,8 +31,8 @@ static void note(struct answer *self, struct answer_notes *notes, uint64_t item,
     notes->last = one;
 }
 
-/* What a write replaced is read before its answer begins. Where the stored bytes are damaged the
- * write holds all the same: its answer then names the key and its revision, without a value. */
+/* Checks a previous value before the answer begins. If it is damaged the write still holds, so the
+ * answer names the key and its revision without a value. */
 static err item_check_replaced(struct answer *self, struct answer_walk *walk,
                                const struct mvcc_view *view, unsigned *budget)
 {
@@ -190,7 +190,6 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
     walk->kept[count] = *item;
 }
 
-/* *ret_done: the walk is measured. */
 err answer_walk_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
                         unsigned *budget, bool *ret_done)
 {

@@ -32,8 +32,9 @@ void client_conn_read(struct client_conn *self)
     err e = io_socket_read(&self->socket, set->read_buffer, sizeof(set->read_buffer), &len);
     if (err_is(e, ERR_AGAIN))
         return;
-    /* Deadlines of what came count from now: if the process stood still since the pass began, they
-     * would end too early, and clients would send again what is still carried out. */
+    /* Deadlines of the calls just read must count from now. If the process was paused since the
+     * pass began they would expire early, and clients would repeat requests that are still being
+     * carried out. */
     io_loop_refresh(set->config.loop);
     uint64_t now_ms = io_loop_now_ms(set->config.loop);
     if (e.code) {

@@ -52,7 +52,7 @@ void front_add_job(struct request *request, bool (*job)(struct request *))
     list_push(&request->front->jobs, &request->node);
 }
 
-/* All of `first` before all of the list. */
+/* Moves all nodes of `first` to the front of `list`. */
 static void put_first(struct list *list, struct list *first)
 {
     if (list_empty(first))
@@ -64,8 +64,8 @@ static void put_first(struct list *list, struct list *first)
     list_init(first);
 }
 
-/* In turn, for a slice of their own: neither clients that go on asking nor one long job keeps the
- * others from going on. */
+/* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
+ * starve the others. */
 void front_run_jobs(struct front *self)
 {
     struct list round;
@@ -84,7 +84,8 @@ void front_run_jobs(struct front *self)
     put_first(&self->jobs, &round);
 }
 
-/* Changes of any front's findings, so that a hash is not given for what cannot be read. */
+/* The seqs of the damaged changes that any front found last. Hashes read no values, so without this
+ * list they would vouch for data that cannot be read. */
 #define DAMAGES_KEPT 16
 static _Atomic uint64_t damages[DAMAGES_KEPT];
 static atomic_uint damage_count;

@@ -1,13 +1,13 @@
-/* What fronts and the core hand each other, in batches, by mailboxes; nothing here ever waits.
+/* The batches that fronts and the core exchange through mailboxes. Neither side ever waits.
  *
- *     front ── front_batch ──────────> core_inbox.batches     proposals, barriers, changes
- *           <─ replica_replies ─────── front_inbox.replies    (the core's; posted back below)
- *           ── replica_replies ──────> core_inbox.replies_back
- *           <─ front_batch ─────────── front_inbox.batches    empty again
- *           <─ front_blob ───────────── front_inbox.blobs      no entry refers to it any more
+ *     front ── front_batch ──────> core_inbox.batches        proposals, barriers, changes
+ *           <─ replica_replies ─── front_inbox.replies
+ *           ── replica_replies ──> core_inbox.replies_back   handled, for reuse
+ *           <─ front_batch ─────── front_inbox.batches       empty, for reuse
+ *           <─ front_blob ──────── front_inbox.blobs         no entry refers to it any more
  *
- * What one thread allocates it frees: batches and blobs are the front's, replies the core's.
- * Thread: each mailbox has one reader, named by its owner; posting is any thread's. */
+ * Each thread frees what it allocated: batches and blobs are the front's, replies the core's.
+ * Thread: any may post; only a mailbox's owner reads it. */
 #pragma once
 
 #include "base/mailbox.h"

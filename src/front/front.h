@@ -1,17 +1,17 @@
-/* The front: clients' connections of one loop, their calls, reads, and the way of writes to the
- * core and back.
+/* The front serves the clients of one loop. It turns their calls into requests, hands these to the
+ * registered services (service.h), and carries writes to the core and back.
  *
  *     accept ─> client_conn ─ bytes ─> rpc ─ call ─> request ─┬─ read: barrier? ─> view ─> answer
  *                                                             ├─ write: propose ─> reply ─> answer
  *                                                             └─ page: view ─> text
  *
- * Credits, not full queues: a request takes count and bytes when it is admitted and gives them
- * back when its answer is written or dropped; cancelling frees nothing early. Out of its own
- * credit a connection is not read; out of the front's, new calls wait undecoded in their windows.
+ * A request counts against the limits of bounds.h from its admission until its answer is written or
+ * dropped; cancelling it frees nothing early. A connection above its own limit is not read. Above
+ * the front's limit, new calls wait undecoded.
  *
- * Stages of a pass, by order: what the core sent (40), watchers (50), clients' bytes and long reads
- * until 1 ms is spent (60), one write a connection and one batch to the core (90).
- * Thread: the loop's, but for what the inbox receives. Owns: connections, requests. */
+ * The stages of a pass, by order: the core's replies (40), watchers (50), clients' input and long
+ * reads for 1 ms each (60), one write for each connection and one batch to the core (90).
+ * Thread: the loop's; any thread may post to the inbox. Owns: connections, requests. */
 #pragma once
 
 #include "front/core_queue.h"
@@ -85,8 +85,8 @@ struct front_config {
 
 /* Fails: ERR_LIMIT. */
 MUST err front_new(const struct front_config *config, struct front **ret_front);
-/* Closes all connections, gives up all requests and hands back what is the core's, which takes it
- * before it is freed. NULL is legal. */
+/* Closes all connections, drops all requests and posts the core's replies back to it. The core must
+ * take them before it is freed. NULL is legal. */
 void front_close(struct front *self);
 /* After front_close, and after replica and log have let go of the last entry. NULL is legal. */
 void front_free(struct front *self);
@@ -96,7 +96,7 @@ struct front_inbox *front_inbox(struct front *self);
 void front_accept(struct front *self, int fd, struct tls_session *session, enum front_kind kind);
 /* Connections open, for whoever hands sockets to the emptiest front. Thread: any. */
 unsigned front_conn_count(const struct front *self);
-/* A new view is there: wakes the front's loop if its watchers may want it. Thread: the core's. */
+/* Tells the services of a new view. Thread: the core's. */
 void front_view_changed(struct front *front, const struct replica_view *view);
 /* GOAWAY to all; calls in flight go on. */
 void front_shutdown(struct front *self);

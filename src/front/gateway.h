@@ -6,6 +6,6 @@
 
 /* POST /v3/…: the method behind the path, its message read from JSON. */
 void gateway_serve(struct request *request, struct bytes body);
-/* The next message of a client's stream, where one waited for the answer to the one before; at its
- * end the request hears that the client sends no more. */
+/* Continues with the next message of a client's stream, after the previous one had to wait for the
+ * core. Calls on_half_closed after the last. */
 void gateway_resume(struct request *request);

@@ -1,9 +1,9 @@
-/* Memory goes back to the system after many connections or streams have ended.
+/* Returns memory to the system after many connections or streams have ended.
  *
- * What is freed stays in malloc's heap, between blocks that live on, and is used again. Giving it
- * back takes a walk through the heap, a tenth of a second for 700 MB, during which the loop stands
- * still: so it is done only for much, and once no client has said anything for five seconds.
- * Thread: the front's. */
+ * Freed memory stays in malloc's heap, between live blocks. Returning it means walking the heap,
+ * which stops the loop for a tenth of a second at 700 MB. So this is done only if much was freed
+ * and no client has sent anything for five seconds.
+ * Thread: the loop's. */
 #pragma once
 
 #include "io/loop.h"

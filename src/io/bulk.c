@@ -2,9 +2,9 @@
 
 #include "base/bug.h"
 
-/* An error here is of bytes that were written before, and the kernel tells it once: the sync at the
- * end would know nothing of it. It is never a full disk to the caller, who would write the present
- * bytes again and leave out the lost ones. */
+/* An error here concerns earlier writes, and the kernel reports it only once, so the final sync
+ * would miss it. It is never returned as a full disk, because the caller would then retry the
+ * current bytes and leave out the lost ones. */
 static err range_write(const struct io_fs *fs, const struct io_bulk *self, unsigned flags,
                        uint64_t from, uint64_t to)
 {

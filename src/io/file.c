@@ -32,8 +32,7 @@ static err error_of(int number)
     }
 }
 
-/* Opening a FIFO would wait for its other end, so nothing here does; and its bytes, or a device's,
- * are none that this program has written. */
+/* Refuses FIFOs and devices, which cannot hold data that this program wrote. */
 static err regular_check(int fd)
 {
     struct stat st;
@@ -84,7 +83,7 @@ static err real_open(void *ctx, int dir, const char *name, unsigned flags, unsig
 static void real_close(void *ctx, int file)
 {
     CHECK(file >= 0);
-    (void)close(file); /* nothing rests on it: what must be durable was synced before */
+    (void)close(file); /* errors do not matter: durable data was synced before */
 }
 
 static err real_read(void *ctx, int file, void *to, size_t len, uint64_t offset, size_t *ret_len)
@@ -104,8 +103,8 @@ static err real_read(void *ctx, int file, void *to, size_t len, uint64_t offset,
     return OK;
 }
 
-/* A second descriptor of the same file, reading the device; -1 where the filesystem cannot, or
- * there is no /proc. */
+/* Opens the same file again, bypassing the cache. Returns -1 if O_DIRECT or /proc is
+ * unavailable. */
 static int open_direct(int file)
 {
     char path[32];
@@ -150,8 +149,8 @@ static err read_direct(int fd, uint8_t *to, size_t len, uint64_t offset, size_t 
 static err real_read_device(void *ctx, int file, void *to, size_t len, uint64_t offset,
                             size_t *ret_len)
 {
-    /* The cache must not show later readers, mappings among them, anything else than this read
-     * saw: after a failed sync it holds clean pages that the device does not have. */
+    /* After a failed sync, the cache holds clean pages that never reached the device. Drop them, so
+     * that later reads and mappings see the same bytes as this read. */
     (void)posix_fadvise(file, (off_t)offset, (off_t)len, POSIX_FADV_DONTNEED);
     int fd = open_direct(file);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE))
@@ -181,8 +180,8 @@ static err real_write(void *ctx, int file, struct iovec *iov, size_t count, uint
             continue;
         if (n < 0)
             return error_of(errno);
-        /* One write moves at most 2 GiB; anything else short is the disk running out, and the
-         * retry says of what. */
+        /* One write moves at most 2 GiB. Any other short write means trouble with the disk, and one
+         * retry yields the actual error. */
         if ((size_t)n < wanted && (n == 0 || (wanted < (1u << 30) && ++short_writes > 1)))
             return ERR_IO;
         offset += (uint64_t)n;
@@ -235,7 +234,7 @@ static int name_compare(const void *a, const void *b)
     return strcmp(((const struct io_name *)a)->text, ((const struct io_name *)b)->text);
 }
 
-/* The texts of a directory one behind the other, each with its NUL. */
+/* Collects a directory's names into one buffer, each followed by a NUL. */
 static err names_collect(DIR *dir, char **ret_text, size_t *ret_len, size_t *ret_count)
 {
     char *text = NULL;
@@ -380,7 +379,7 @@ static err real_range(void *ctx, int file, unsigned flags, uint64_t offset, uint
         how |= SYNC_FILE_RANGE_WRITE;
     if (flags & IO_RANGE_WAIT)
         how |= SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-    /* A filesystem without the call paces itself; a write error does count. */
+    /* A filesystem may lack this call. That is no error, but a failed write is. */
     if (how && sync_file_range(file, (off_t)offset, (off_t)len, how) && errno != ENOSYS &&
         errno != EINVAL && errno != ESPIPE)
         return error_of(errno);
@@ -402,7 +401,7 @@ static err real_data_run(void *ctx, int file, uint64_t offset, uint64_t *ret_fro
     if (from < 0 && errno == ENXIO)
         return OK;
     off_t to = from < 0 ? -1 : lseek(file, from, SEEK_HOLE);
-    if (to < 0) { /* no such knowledge: all of it */
+    if (to < 0) { /* holes are not reported, so treat everything as data */
         *ret_from = offset;
         return OK;
     }

@@ -34,7 +34,7 @@ enum io_open_flag {
     IO_READ = 1 << 0,
     IO_WRITE = 1 << 1,
     IO_CREATE = 1 << 2,
-    IO_EXCLUSIVE = 1 << 3, /* with IO_CREATE: ERR_EXISTS where the name is taken */
+    IO_EXCLUSIVE = 1 << 3, /* with IO_CREATE: ERR_EXISTS if the name is taken */
     IO_TRUNCATE = 1 << 4,
     IO_DIRECTORY = 1 << 5,
     IO_DSYNC = 1 << 6,  /* each write is durable when it returns */
@@ -112,9 +112,9 @@ struct io_fs {
     /* Excludes other processes from this file while it stays open here (OFD lock, where the
      * filesystem has none flock: the same order as etcd's). Fails: ERR_LOCKED, never waits. */
     MUST err (*lock)(void *ctx, int file);
-    /* Pacing of bulk writing (sync_file_range, posix_fadvise); never durability. But an error says
-     * that bytes written before are lost, and may be the only one to say so: the kernel tells a
-     * descriptor of each failed write once. It counts as a failed sync. */
+    /* Paces bulk writing (sync_file_range, posix_fadvise); it gives no durability. Treat an error
+     * as a failed sync: earlier bytes are lost, and the kernel reports each failed write to a
+     * descriptor only once. */
     MUST err (*range)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
     /* The first run of bytes at or behind offset that may be other than zero, as the filesystem
      * knows it (SEEK_DATA); offset at or behind the last one gives an empty run at the file's

@@ -11,7 +11,7 @@
 #include <uv.h>
 
 #define ACCEPT_MAX 64u
-/* After an error that accepting again at once would only repeat. */
+/* The pause after an error that an immediate accept would only repeat. */
 #define PAUSE_MS 100u
 
 struct io_listener {
@@ -65,7 +65,7 @@ static void hand_over(struct io_listener *self, int fd, const struct io_address 
     listen_pause(self);
 }
 
-/* True: nobody waits any more. */
+/* Returns true if no connection is left waiting. */
 static bool waiting_serve(struct io_listener *self)
 {
     if (self->waiting < 0)
@@ -124,7 +124,7 @@ static bool stage_run(void *ctx)
             listen_pause(self);
             break;
         default:
-            break; /* that connection's own trouble (accept(2), "Error handling") */
+            break; /* only that connection failed (accept(2), "Error handling") */
         }
     }
     return self->ready;

@@ -10,8 +10,8 @@
 #include <nss.h>
 #include <pthread.h>
 
-/* A static program brings the hosts file and DNS along. Whatever else nsswitch.conf names would be
- * loaded out of the system's own libc, which is another than ours. */
+/* A static program uses only the hosts file and DNS. Other sources in nsswitch.conf would load
+ * modules built for the system's libc, which may differ from ours. */
 static void use_own_sources(void)
 {
     (void)__nss_configure_lookup("hosts", "files dns");

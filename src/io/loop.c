@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-/* How many deadlines one pass fires: they have work behind them. */
+/* Limits the timers fired in one pass, because each causes work. */
 #define FIRE_MAX 256u
 /* A sleep without a deadline. */
 #define WAIT_MS_MAX 60000u
@@ -23,7 +23,7 @@ struct signal_watch {
     struct signal_watch *next;
 };
 
-/* Whoever moves SLEEPING to WOKEN owes the syscall; a WOKEN loop does not go to sleep. */
+/* The thread that changes SLEEPING to WOKEN must write to wake_fd. A WOKEN loop does not sleep. */
 enum { AWAKE, SLEEPING, WOKEN };
 
 struct io_loop {
@@ -66,7 +66,7 @@ static void on_nothing(void *ctx)
 {
 }
 
-/* libuv fires timers in front of the wait, so the wait must not be long any more. */
+/* libuv fires timers before it polls, so keep the poll from blocking. */
 static void on_timer(uv_timer_t *handle)
 {
     struct io_loop *self = handle->data;
@@ -162,12 +162,12 @@ void io_loop_run_tasks(struct io_loop *self)
     struct mailbox_node *node = mailbox_take(&self->tasks);
     while (node) {
         struct io_task *task = LIST_ENTRY(node, struct io_task, node);
-        node = node->next; /* the task may go with its object */
+        node = node->next; /* running the task may free it */
         task->run(task);
     }
 }
 
-/* False where something came meanwhile. */
+/* Returns false if a task or a wake-up has arrived. */
 static bool fall_asleep(struct io_loop *self)
 {
     int awake = AWAKE;

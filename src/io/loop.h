@@ -34,7 +34,7 @@ void io_loop_run(struct io_loop *self);
 /* At most one wait of at most timeout_ms and one pass: for tests. */
 void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms);
 void io_loop_stop(struct io_loop *self);
-/* A pass soon; costs a syscall only where the loop sleeps. */
+/* Asks for a pass soon. Costs a system call only if the loop sleeps. */
 void io_loop_wake(struct io_loop *self);
 /* The same with a mailbox's signature. A stage that reads one:
  *     mailbox_init(&box, io_loop_wake_fn, loop);
@@ -54,7 +54,7 @@ struct io_stage {
     struct list node;
 };
 
-/* Not from within a stage's run, but for removing itself. */
+/* Do not call these from a stage's run, except for a stage that removes itself. */
 void io_loop_stage_add(struct io_loop *self, struct io_stage *stage);
 void io_loop_stage_remove(struct io_loop *self, struct io_stage *stage);
 

@@ -17,13 +17,14 @@
 #define KEEPALIVE_S          30
 #define KEEPALIVE_INTERVAL_S 10
 #define KEEPALIVE_PROBES     3
-/* So long may a peer acknowledge nothing of what it was sent. */
+/* A peer that acknowledges nothing for this long is considered dead. */
 #define SILENCE_MS   20000u
 #define SILENT_SENDS 3
-/* How long a peer that we have left may go on sending: without a pause, and at all. */
+/* After we close our side, the peer's bytes are discarded until it pauses for PARTING_IDLE_MS, or
+ * for PARTING_MS in total. */
 #define PARTING_IDLE_MS 5000u
 #define PARTING_MS      30000u
-#define PARTING_MAX     128u /* a loop; they take descriptors */
+#define PARTING_MAX     128u /* per loop, because each holds a descriptor */
 
 struct io_poll {
     uv_poll_t handle;
@@ -132,9 +133,8 @@ static int socket_error(int fd)
     return number;
 }
 
-/* The peer has neither taken nor refused anything for long. A closed window is no sign of that: its
- * kernel answers our probes as long as it lives, however slowly its process reads.
- * (TCP_USER_TIMEOUT would end both.) */
+/* Whether the peer's kernel has stopped answering. A closed window does not count: a live kernel
+ * answers probes however slowly its process reads. TCP_USER_TIMEOUT would cut slow readers too. */
 static bool peer_silent(int fd, bool *ret_waits)
 {
     struct tcp_info info = {0};
@@ -319,7 +319,7 @@ static void transport_finish(struct io_socket *self)
         self->transport->finish(self);
 }
 
-/* The owner's part ends; its handle and descriptor stay. */
+/* Detaches the socket from its owner, but keeps the handle and the descriptor. */
 static void let_go(struct io_socket *self)
 {
     if (self->transport->close)
@@ -482,7 +482,7 @@ static err plain_read(struct io_socket *self, void *to, size_t cap, size_t *ret_
     while (n < 0 && errno == EINTR);
     if (n > 0) {
         if (self->broken)
-            mark(self, IO_READY_READ); /* nobody else will */
+            mark(self, IO_READY_READ); /* libuv no longer reports on this socket */
         *ret_len = (size_t)n;
         return OK;
     }

@@ -82,15 +82,15 @@ MUST err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
 int io_socket_release(struct io_socket *self);
 /* Closes; harmless on a closed one. */
 void io_socket_close(struct io_socket *self);
-/* The same after all was said: the peer's bytes are read and dropped until it ends, too. A close
- * with unread input sends a reset, which takes the last answer away from a peer that still sends
- * (RFC 9112, 9.6). */
+/* Closes gracefully: reads and drops the peer's bytes until it closes too. A close with unread
+ * input sends a reset, which can destroy the last answer at a peer that still sends (RFC 9112,
+ * 9.6). */
 void io_socket_part(struct io_socket *self);
 /* For io_loop_free: ends those that are left. */
 void io_socket_parting_end(struct io_loop *loop);
 /* Which of IO_READY_READ and IO_READY_WRITE shall mark the socket. */
 void io_socket_want(struct io_socket *self, unsigned want);
-/* The next of a list of ready ones, taken off it; NULL where none is. */
+/* The next of a list of ready ones, taken off it; NULL if none is. */
 struct io_socket *io_socket_take_ready(struct list *ready);
 /* Puts it back on its list, for the next slice. */
 void io_socket_requeue(struct io_socket *self);

@@ -18,7 +18,7 @@ struct io_job {
     struct io_loop *loop;
 };
 
-/* Fails: ERR_LIMIT where the system gives no thread. */
+/* Fails: ERR_LIMIT if the system gives no thread. */
 MUST err io_workers_new(unsigned threads, struct io_workers **ret_workers);
 /* Finishes what was posted, then joins. The loops of its jobs must still exist. NULL is fine. */
 void io_workers_free(struct io_workers *self);

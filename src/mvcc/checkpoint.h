@@ -133,7 +133,7 @@ struct checkpoint_reader {
 };
 
 /* Checks the whole file: every block, and that the end is there. Nothing is changed on failure.
- * Fails: ERR_CORRUPT; ERR_MISMATCH where it belongs to another store. */
+ * Fails: ERR_CORRUPT; ERR_MISMATCH if it belongs to another store. */
 MUST err checkpoint_reader_init(struct checkpoint_reader *self, struct segment_owner owner,
                                 struct bytes bytes);
 void checkpoint_reader_done(struct checkpoint_reader *self);

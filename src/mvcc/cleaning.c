@@ -13,7 +13,7 @@ struct use {
     bool small;
 };
 
-/* What had to stay would stay again. */
+/* Dead bytes that the last cleaning had to keep would be kept again, unless the limit has risen. */
 static uint64_t kept_again(const struct segment_kept *kept, uint64_t limit)
 {
     return limit <= kept->limit ? kept->bytes : 0;
@@ -103,7 +103,7 @@ uint64_t cleaning_run_bytes(const struct cleaning_run *self)
 {
     struct mvcc_frame end = {0};
     uint64_t bytes = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(&end);
-    /* All records: bits that are set while it runs only make it less. */
+    /* Count all records: dead ones only make the result smaller. */
     for (unsigned i = 0; i < self->count; i++) {
         const struct segment *segment = self->inputs[i];
         bytes += atomic_load_explicit(&segment->record_bytes, memory_order_relaxed);

@@ -5,16 +5,16 @@
 /* So many changes of the compacted revision are looked at for a tombstone. */
 #define TOMBSTONE_ROWS_MAX 1000
 
-/* What is superseded above C counts too, so the floor must stay at C, or before all changes where
- * nothing was compacted. The next compaction would also take the tombstones at C: where there may
- * be one the pin goes below that revision, and a sweep goes no further than the oldest pin. */
+/* The dump needs every change above C, so the floor must stay at C, or before all changes if
+ * nothing was compacted. The next compaction would also drop the tombstones at C. If there may be
+ * one, the pin goes below that revision, because a sweep stops at the oldest pin. */
 static uint64_t dump_pin(const struct mvcc_view *view)
 {
     if (view->compact_seq == 0)
         return view->seq > 0;
     struct revlog_rows rows;
     uint64_t before;
-    /* Bad bytes are met again, and told, by who reads the rows. */
+    /* If the rows are damaged, the dump reports that when it reads them. */
     if (!err_ok(
             revlog_find_revision(view->log, view->compact_revision - 1, view->seq, &before, NULL)))
         return 1;
@@ -38,7 +38,7 @@ void mvcc_dump_init(struct mvcc_dump *self, const struct mvcc_view *view)
                                .scan_next = 1};
     self->pin_seq = dump_pin(view);
     map_init(&self->gone);
-    /* Then the marks say it all. */
+    /* After a finished sweep the dead bits are complete, and no scan is needed. */
     if (view->swept_seq >= view->compact_seq)
         self->scan_next = view->compact_seq + 1;
 }

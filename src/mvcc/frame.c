@@ -7,7 +7,7 @@ void mvcc_frame_encode(const struct mvcc_frame *self, uint8_t *out)
 {
     CHECK(self->synced <= self->seq);
     CHECK(self->conf_state.len <= MVCC_FRAME_CONF_STATE_BYTES);
-    /* The blob is put in its place first: the record then carries it onto itself. */
+    /* Write the blob in its final place first; encoding the record then copies it onto itself. */
     uint8_t *blob = out + MVCC_RECORD_HEADER_BYTES;
     bytes_put_le64(blob, self->index);
     bytes_put_le64(blob + 8, self->term);

@@ -75,7 +75,7 @@ static const struct mvcc_compact_hash *stored_hash(const struct mvcc_view *view,
     return NULL;
 }
 
-/* The base's as that of a hash at the present revisions, from which another may go on. */
+/* Prepares self->base, so that a later hash can continue from this one. */
 static void hash_leave_later(struct mvcc_hash *self)
 {
     self->leaves = true;
@@ -95,7 +95,7 @@ static void hash_go_on(struct mvcc_hash *self, struct mvcc_hash_base *base)
     hash_leave_later(self);
 }
 
-/* All over again, where going on does not do. */
+/* Begins again from scratch, if continuing would not give the exact result. */
 static void hash_restart(struct mvcc_hash *self)
 {
     struct mvcc_hash old = *self;
@@ -259,7 +259,7 @@ static void hash_add(uint32_t *hash, const struct revlog_row *row)
                            mvcc_record_crc_bytes((enum mvcc_kind)row->kind, row->blob_bytes));
 }
 
-/* A row up to the compaction: what of it is there once the compaction has finished. */
+/* Folds a row at or below the compaction, if it would survive the finished compaction. */
 static void hash_fold_compacted(struct mvcc_hash *self, const struct revlog_row *row)
 {
     if (row->death) {

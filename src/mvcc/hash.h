@@ -20,8 +20,7 @@
  * between runs hold a pin on pin_seq. A HashKV may go on from what the last one left
  * (hash_base.h).
  *
- * Thread: any, one at a time.  Owns: a set of superseded seqs while it runs, what it leaves.
- * Source: etcd's interface, "HashKV", "Hash". */
+ * Thread: any, one at a time.  Owns: a set of superseded seqs while it runs, what it leaves. */
 #pragma once
 
 #include "base/buf.h"

@@ -43,7 +43,7 @@ void mvcc_hash_base_add_late(struct mvcc_hash_base *self, const struct revlog_ro
     add_crc(&self->late_crc, &self->late_bytes, row);
 }
 
-/* The last block that begins at or before seq; NULL where none does. */
+/* The last block that begins at or before seq; NULL if none does. */
 static struct mvcc_hash_block *find_block(const struct mvcc_hash_base *self, uint64_t seq)
 {
     size_t low = 0, high = self->block_count;

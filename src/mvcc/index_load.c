@@ -50,8 +50,8 @@ static struct tree_node *load_finish(struct tree *self, unsigned level)
     return node;
 }
 
-/* What the node will hold of its keys with this one: the part that all of them share is there once.
- * They ascend, so the first and the last one share it. */
+/* The key bytes that the node would hold with this key added. The common prefix is stored once;
+ * keys ascend, so it is the common prefix of the first and the last. */
 static size_t load_heap_bytes(const struct tree_level *at, unsigned level, struct bytes key)
 {
     unsigned first = level ? 1 : 0; /* an inner node's first key is not kept */

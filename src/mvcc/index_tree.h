@@ -79,9 +79,9 @@ void tree_node_free(struct tree *self, struct tree_node *node);
 /* From now on nothing of the root is private. */
 void tree_seal(struct tree *self);
 
-/* The word of a key; false where it is not there. */
+/* The word of a key; false if it is not there. */
 bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_word);
-/* The word's place, for tree_swing; NULL where the key is not there. */
+/* The word's place, for tree_swing; NULL if the key is not there. */
 uint64_t *tree_place(const struct tree_node *root, struct bytes key);
 /* Replaces a word in place, for readers of all roots that hold this leaf. The old and the new word
  * must both be dead or both be live. */
@@ -91,7 +91,7 @@ static inline void tree_swing(uint64_t *place, uint64_t word)
 }
 /* Sets a key's word on a path of private nodes; the key may be new. */
 void tree_set(struct tree *self, struct bytes key, uint64_t word);
-/* False where the key was not there. */
+/* False if the key was not there. */
 bool tree_remove(struct tree *self, struct bytes key);
 
 /* Builds from ascending keys (CHECK), the tree empty before the first. */

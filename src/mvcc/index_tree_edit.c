@@ -24,7 +24,7 @@ static void tree_dispose(struct tree *self, struct tree_node *node)
         self->drop_node(self->ctx, node);
 }
 
-/* A node that is now where the old one was. */
+/* Puts node in the place of the path's node at this depth. */
 static void tree_relink(struct tree *self, struct tree_path *path, int depth,
                         struct tree_node *node)
 {
@@ -45,7 +45,7 @@ static struct tree_node *tree_own(struct tree *self, struct tree_path *path, int
     size_t heap = old->heap_bytes + more_heap;
     if (private && slots <= old->slots && heap <= old->heap_cap)
         return old;
-    if (private) { /* it grows within one batch: not once a key */
+    if (private) { /* it grows again within this batch: leave spare room */
         slots += 8;
         heap += heap / 4;
     }

@@ -202,7 +202,7 @@ static err range_take(struct mvcc_range *self, const struct mvcc_view *view,
     return OK;
 }
 
-/* Nothing that is still to come would be given or counted. */
+/* True if no further key would be returned or counted. */
 static bool range_has_enough(const struct mvcc_range *self)
 {
     return self->counting != COUNT_WALKED &&
@@ -304,7 +304,7 @@ static err range_count_row(struct mvcc_range *self, const struct mvcc_view *view
         if (!mvcc_span_has(&self->options.span, key))
             return OK;
     }
-    /* Backwards in time: a birth since then was not there yet, a death had not come. */
+    /* Going back in time, undo each birth and each death. */
     self->count += row->death ? 1 : (uint64_t)-1;
     return OK;
 }

@@ -18,8 +18,7 @@
  *
  * count is the number of keys in the span at that seq, whatever limit and filters say.
  *
- * Thread: any, one at a time.  Owns: its place and references; mvcc_range_done gives them back.
- * Source: etcd's interface, "Keys and ranges", "Store". */
+ * Thread: any, one at a time.  Owns: its place and references; mvcc_range_done gives them back. */
 #pragma once
 
 #include "base/buf.h"

@@ -2,13 +2,13 @@
  *
  *     key ──> carry ──merge──> runs[0] ─> runs[1] ─> runs[2] … each twice as long as the one before
  *
- * A run is a chain of references in order. A new key is a run of one; where its place is taken it
- * is merged with the run there and goes on to the next place, as a digit is carried when one is
- * added. So older keys are always in the run that is merged with, never in the one that is carried,
- * and of equal values the older one goes first: that leaves them in key order.
+ * A run is a sorted chain of references. A new key is a run of one. If its position in runs[] is
+ * taken, the two are merged and move on to the next position, like the carry in a binary counter.
+ * So the resting run always holds the older keys. Of equal values the older key goes first, which
+ * leaves them in key order.
  *
- * Where there is a limit no run is longer than it, the last place takes runs of that length only,
- * and a key that comes behind all of a full one is not collected at all. */
+ * With a limit, no run is longer than the limit, and the last position takes only runs of that
+ * length. A key that sorts after all of a full run is not collected at all. */
 #include "mvcc/range_sort.h"
 
 #include "base/budget.h"
@@ -223,8 +223,8 @@ static err sort_settle(struct mvcc_range *self, const struct mvcc_view *view, un
 
 /* ── Collecting ─────────────────────────────────────────────────────────────────────────────── */
 
-/* One range may always go on, whatever it takes: the others wait until it is through, and give
- * nothing up. */
+/* One range may always exceed the shared memory. The others keep theirs and wait until it is
+ * done. */
 static bool room_take(struct mvcc_range *self, size_t bytes)
 {
     struct mvcc_range_room *room = self->options.room;
@@ -291,7 +291,7 @@ static err sort_make_ref(struct mvcc_range *self, const struct mvcc_view *view,
     return OK;
 }
 
-/* As many as are wanted come before it, whatever else does. */
+/* True if `limit` keys already sort before this one. */
 static bool sort_is_beyond(const struct mvcc_range *self, const struct sort_ref *ref)
 {
     const struct range_sort *sort = self->sort;

@@ -24,8 +24,7 @@
  * (main big-endian, '_', sub big-endian; a tombstone adds 't'), then the blob. So a hash over many
  * changes is a fold of stored checksums. That of a bucket change covers key and value alike.
  *
- * Thread: any; nothing here keeps state.
- * Source: etcd's interface, tables "Backend buckets" and "HashKV". */
+ * Thread: any; nothing here keeps state. */
 #pragma once
 
 #include "base/bytes.h"
@@ -86,7 +85,7 @@ static inline bool mvcc_record_is_key_change(const struct mvcc_record *self)
     return self->kind == MVCC_PUT || self->kind == MVCC_TOMBSTONE;
 }
 /* The user key of a key change, the bucket key of a bucket change; lent out of the blob.
- * Fails: ERR_CORRUPT where a KeyValue does not begin with its key. */
+ * Fails: ERR_CORRUPT if a KeyValue does not begin with its key. */
 MUST err mvcc_record_key(const struct mvcc_record *self, struct bytes *ret_key);
 /* The value of a bucket change. */
 struct bytes mvcc_record_bucket_value(const struct mvcc_record *self);

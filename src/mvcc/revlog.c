@@ -71,7 +71,8 @@ static err row_page_corrupt(const struct segment *segment, uint32_t row, uint64_
     return ERR_CORRUPT;
 }
 
-/* What a search has come to is right where the rows on both sides of it are. */
+/* A binary search's result is right if the rows on both sides of it are, so check only their
+ * pages. */
 static err rows_check_around(const struct segment *segment, uint32_t row, uint64_t seq,
                              struct revlog_fault *fault)
 {
@@ -172,7 +173,8 @@ static void row_from_segment(const struct segment *segment, uint32_t i, struct r
 err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
                struct revlog_fault *fault)
 {
-    /* Segments first: what is dead is known there, also of a change that the tail still keeps. */
+    /* Look in the segments first. Only they know whether a change is dead, even if the tail still
+     * has it. */
     const struct segment *segment;
     uint32_t row;
     err e = row_locate(self, seq, &segment, &row, fault);
@@ -277,8 +279,8 @@ err revlog_find_revision(const struct revlog *self, int64_t revision, uint64_t m
     return OK;
 }
 
-/* Where the segment ends for this reader is settled here. The store thread may append rows at any
- * time; a place found among the rows of one moment means nothing among those of the next. */
+/* Fixes this reader's end of the segment. The store thread may append rows at any time, and a
+ * position that was found among fewer rows would be wrong among more. */
 static void rows_enter(struct revlog_rows *self, unsigned at)
 {
     self->segment = at;

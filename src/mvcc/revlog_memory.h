@@ -17,9 +17,9 @@ void revlog_memory_free(struct revlog_memory *self);
 /* Writes all changes of the tail up to frame->seq, then the frame; trims the tail. Does at once
  * what the store thread does on its own time. */
 void revlog_memory_flush(struct revlog_memory *self, const struct mvcc_frame *frame);
-/* Seals the segment that is written to; the next flush begins a new one. False where it is empty.
+/* Seals the segment that is written to; the next flush begins a new one. False if it is empty.
  */
 bool revlog_memory_seal(struct revlog_memory *self);
-/* Rewrites the sealed segments without what is dead (tombstones too), as one. False where none
+/* Rewrites the sealed segments without what is dead (tombstones too), as one. False if none
  * is sealed. */
 bool revlog_memory_clean(struct revlog_memory *self);

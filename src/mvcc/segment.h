@@ -197,13 +197,13 @@ MUST err segment_record_peek(const struct segment *self, uint32_t i,
 
 struct segment_dead *segment_dead_new(uint32_t capacity);
 bool segment_dead_get(const struct segment_dead *self, uint32_t row);
-/* False where it was set before. */
+/* False if it was set before. */
 bool segment_dead_set(struct segment_dead *self, uint32_t row, uint64_t record_bytes);
 
 /* A sealed segment over bytes of its two files, both borrowed until release. dead is taken over
  * (NULL: none is dead). Checked here: both headers, names, sizes; pages and records when they are
  * read. One count, the caller's.
- * Fails: ERR_CORRUPT; ERR_MISMATCH where a file belongs to another store. */
+ * Fails: ERR_CORRUPT; ERR_MISMATCH if a file belongs to another store. */
 MUST err segment_open_sealed(struct segment_name name, struct segment_owner owner, struct bytes map,
                              struct bytes row_map, struct segment_dead *dead,
                              struct segment **ret_segment);

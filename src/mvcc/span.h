@@ -2,8 +2,7 @@
  *   range_end empty              the one key
  *   range_end one zero byte      all keys >= key
  *   else                         [key, range_end)
- * Thread: any.  Owns: nothing; lends what it was made of.  Source: etcd's interface, "Keys and
- * ranges". */
+ * Thread: any.  Owns: nothing; lends what it was made of. */
 #pragma once
 
 #include "base/bytes.h"

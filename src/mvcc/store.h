@@ -113,7 +113,7 @@ int64_t mvcc_store_compact_revision(const struct mvcc_store *self);
 /* The last seq given out. A range within a txn is read later at this seq, to see the state at its
  * place in the txn. */
 uint64_t mvcc_store_seq(const struct mvcc_store *self);
-/* The newest change of a key; false where it is not there or dead. */
+/* The newest change of a key; false if it is not there or dead. */
 bool mvcc_store_find(const struct mvcc_store *self, struct bytes key, struct mvcc_head *ret_head);
 /* A view of the moment, valid until the next change; for ranges and values in compares. */
 void mvcc_store_peek(const struct mvcc_store *self, struct mvcc_view *ret_view);

@@ -15,8 +15,8 @@
  *    outlive a crash by checkpoints and dead bits, and would then lie above the compaction that the
  *    store knows of, until the log has replayed the newer one.
  * 5. Changes of leases, members or users make no revision. While the compacted revision is the
- *    newest one, or no key was ever put, those behind the compaction are swept like it
- *    (store_compaction_repeat): no key changed among them. */
+ *    newest, or no key was ever put, such changes are swept too (store_compaction_repeat), because
+ *    no key changed among them. */
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/store.h"
@@ -102,8 +102,8 @@ void store_compaction_repeat(struct mvcc_store *self)
 
 err store_compaction_resume(struct mvcc_store *self, int64_t finished, int64_t scheduled)
 {
-    /* What was marked behind the checkpoint's floor is forgotten, and the replay may have brought
-     * back keys that were taken out. */
+    /* Sweep again from the checkpoint's floor. Later marks are lost, and the replay may have
+     * brought back keys that were removed. */
     self->mark_first = self->loaded_floor + 1;
     if (self->replay_first && self->replay_first < self->mark_first)
         self->mark_first = self->replay_first;
@@ -191,8 +191,8 @@ static err sweep_hash(struct mvcc_store *self, unsigned *budget, struct revlog_f
     return OK;
 }
 
-/* A tombstone below the compaction: it dies, and its key leaves the index where nothing came after
- * it. */
+/* Marks a tombstone below the compaction, and removes its key from the index if it has no later
+ * change. */
 static err sweep_tombstone(struct mvcc_store *self, uint64_t seq, struct revlog_fault *fault)
 {
     struct mvcc_record record;

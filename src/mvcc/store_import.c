@@ -53,7 +53,7 @@ err mvcc_store_import(struct mvcc_store *self, const struct mvcc_import *change)
         TRY(import_head(&record, &key, &head));
         (void)mvcc_index_find(self->index, key, &before);
         record.prev = before.seq;
-        /* What a compaction left of a key may be the first that is here, and no birth. */
+        /* After a compaction, the first change that is left of a key need not be its creation. */
         record.birth = head.version == 1 && !mvcc_head_is_live(&before);
         import_append(self, &record);
         head.seq = record.seq;

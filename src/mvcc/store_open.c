@@ -77,8 +77,8 @@ err mvcc_store_replay(struct mvcc_store *self, const struct mvcc_record *record)
                                              : replay_bucket(self, record);
 }
 
-/* Superseded by a change that cleaning may have dropped since: nothing but the mark says so. A dead
- * deletion does tell something, of a change before it that is not marked yet. */
+/* A dead put must not be replayed, because cleaning may have dropped the change that superseded it.
+ * A dead deletion must be, because the put before it may not be marked yet. */
 static bool is_gone(const struct revlog_row *row)
 {
     return row->dead && (row->kind == MVCC_PUT || row->kind == MVCC_BUCKET_PUT);

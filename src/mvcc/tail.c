@@ -208,7 +208,8 @@ static void drop_written(struct tail *self, unsigned steps)
     }
     if (first == before)
         return;
-    /* Before anything is retired: who enters a guard from now on finds none of it. */
+    /* Store this before retiring anything, so that a reader who enters a guard later cannot find
+     * it. */
     atomic_store_explicit(&self->first, first, memory_order_release);
     PAUSE_HERE("tail trim");
     release_unreachable(self);
@@ -250,7 +251,7 @@ const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq)
         seq > atomic_load_explicit(&self->last, memory_order_acquire))
         return NULL;
     PAUSE_HERE("tail find");
-    /* NULL where the trim overtook this reader: the revision log has it by then. */
+    /* NULL if the trim overtook this reader: the revision log has it by then. */
     const struct chunk *chunk = chunk_at(self, seq / CHUNK_RECORDS);
     return chunk ? &chunk->records[seq % CHUNK_RECORDS] : NULL;
 }

@@ -116,7 +116,7 @@ struct mvcc_kv {
     int64_t version;
     int64_t lease;
 };
-/* Fails: ERR_CORRUPT where the bytes are no mvccpb.KeyValue. */
+/* Fails: ERR_CORRUPT if the bytes are no mvccpb.KeyValue. */
 MUST err mvcc_kv_decode(struct bytes blob, struct mvcc_kv *ret_kv);
 /* Canonical bytes: fields ascending, zero ones left out. */
 size_t mvcc_kv_bytes(const struct mvcc_kv *self);

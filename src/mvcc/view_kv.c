@@ -1,5 +1,5 @@
-/* mvccpb.KeyValue, by hand: the one message that is made for each put and looked at for each old
- * revision. Field numbers: etcd's interface, table of messages. */
+/* Hand-written coding of mvccpb.KeyValue (proto/mvccpb.proto), which is encoded for every put and
+ * decoded for every old revision. */
 #include "base/check.h"
 #include "base/varint.h"
 #include "mvcc/view.h"

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 
-/* What walks are left of a run that live watchers would use up. */
+/* Walks get at least one in this many steps of a run. */
 #define WALK_SHARE 4
 
 /* ── Numbers ────────────────────────────────────────────────────────────────────────────────── */
@@ -275,7 +275,7 @@ int64_t watch_hub_read(const struct watch_hub *self)
     return watch_chunk_is_empty(&self->live) ? self->delivered : self->live.to_revision;
 }
 
-/* Where nobody is live there is nobody to be told of what lies between. */
+/* Without live watchers, new changes need not be read. */
 static void skip_ahead(struct watch_hub *self, const struct mvcc_view *view)
 {
     if (self->started && (self->live_count || !watch_chunk_is_empty(&self->live)))
@@ -378,7 +378,7 @@ static bool is_ahead(const struct watch_hub *hub, const struct watch_stream *str
            waits_for_future(hub, watcher);
 }
 
-/* Looks for one only where the one found last waits no longer. */
+/* Searches the stream's watchers only if the one found last time no longer waits. */
 static bool stream_waits_for_future(const struct watch_hub *hub, struct watch_stream *stream)
 {
     uint32_t place = 0, number;
@@ -424,7 +424,8 @@ bool watch_stream_notify(struct watch_hub *hub, struct watch_stream *self, uint3
                          unsigned *budget)
 {
     uint32_t number;
-    /* Some have been told of later revisions than `delivered` while a response is in the making. */
+    /* While a live chunk is being sent, some watchers have already had revisions after
+     * `delivered`. */
     bool busy = !watch_chunk_is_empty(&hub->live);
     while (*budget > 0) {
         (*budget)--;
@@ -433,7 +434,8 @@ bool watch_stream_notify(struct watch_hub *hub, struct watch_stream *self, uint3
         struct watcher *watcher = number ? watcher_at(hub, number) : NULL;
         if (!watcher || !(watcher->flags & WATCH_NOTIFY))
             continue;
-        /* One that was made since has been told of a later revision when it was. */
+        /* A newer watcher's `created` response named a later revision; progress must not go
+         * back. */
         bool is_new = (int64_t)watcher->least > hub->delivered + 1;
         if (!watcher->told && watcher->place == WATCHER_LIVE && !is_new &&
             !waits_for_future(hub, watcher))
@@ -478,7 +480,7 @@ static bool has_walks(const struct watch_hub *self)
     return self->walks.count > 0 || !list_empty(&self->ready);
 }
 
-/* Live ones first; but each fourth step, at least, is for walks, so that they end. */
+/* Live watchers come first, but a quarter of the budget is kept for walks, so that they finish. */
 static err run(struct watch_hub *self, const struct mvcc_view *view, unsigned *budget,
                bool *ret_more)
 {
@@ -495,7 +497,8 @@ static err run(struct watch_hub *self, const struct mvcc_view *view, unsigned *b
         }
     }
     kept += live;
-    /* What arrives must not miss a response in the making: between two is when it can. */
+    /* Walks run after the live chunks, because a watcher can become live only between two of
+     * those. */
     while (walks && kept > 0)
         TRY(watch_walks_run(self, view, &kept, &walks));
     *budget = kept;

@@ -1,4 +1,4 @@
-/* A run of changes on its way to the watchers of one list, in slices:
+/* A chunk: a run of changes that is delivered, in slices, to the watchers of one list.
  *
  *     READ ── rows from the start of a revision to the end of one: several revisions stay within
  *      │      bounds by number and bytes, a larger one comes alone and whole
@@ -6,17 +6,16 @@
  *      │
  *     SEND ── each of those ranges: one response, made once, to all of its watchers
  *
- * Responses of watchers of one range differ only in filters, prev_kv and the least revision that
- * they may be told. What is small is made once and handed to all that want the same; of what is
- * large only the length is known, it is read again from the store as it is sent.
+ * The responses for one range's watchers differ only by filters, prev_kv and the least revision
+ * that each may get. A small response is encoded once for all watchers that want the same. Of a
+ * large one only the length is computed; it is read from the store again as it is sent.
  *
- * 1. A pending's sums cover all its changes; its refs do, where `whole`: where its events are not
- *    too many to be made here, and all refs together not too many to be kept.
- * 2. A range that is pending or being matched is counted, so that its number stays its own.
- * 3. at_watcher is in the list of the range of at_pending; whoever leaves that list moves it.
- * 4. No response holds several revisions and more than CHUNK_BYTES_MAX: all that a chunk of several
- *    can make, previous values included, stays below. Clients refuse messages above 4 MB; they
- *    must not because of what we have packed together. */
+ * 1. A pending's sums cover all its changes. Its refs do only if it is `whole`: if it has few
+ *    enough events to be encoded here, and all refs together are few enough to be kept.
+ * 2. A range that is pending or being matched is referenced, so that its number is not reused.
+ * 3. at_watcher is in the list of at_pending's range. It moves on if that watcher leaves the list.
+ * 4. A response of several revisions never exceeds CHUNK_BYTES_MAX, previous values included.
+ *    Clients refuse messages above 4 MB, and our batching must not be the cause. */
 #include "mvcc/watch_internal.h"
 
 #include "base/array.h"
@@ -130,7 +129,7 @@ static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
     struct chunk_change change = {.row = *row};
     if (!watch_is_event(row))
         return OK;
-    /* What was before is looked for only where some watcher may want it. */
+    /* Look up the previous value only if some watcher wants prev_kv. */
     if (hub->before_count)
         TRY(watch_before(view, row, self->floor, &change.before_seq, &change.before_bytes));
     if (self->change_count && row->main != self->changes[self->change_count - 1].row.main)
@@ -415,7 +414,8 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
         return OK;
     bool taken = false;
     if (!stream->blocked) {
-        /* No later one than has been told: clients resume behind it. */
+        /* The header must name no later revision than was delivered, because clients resume after
+         * it. */
         int64_t revision = self->changes[pending->last_change].row.main;
         struct watch_delivery delivery = {.watch_id = watcher->id,
                                           .revision = revision,

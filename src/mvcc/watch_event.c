@@ -68,7 +68,7 @@ err watch_before(const struct mvcc_view *view, const struct revlog_row *change, 
     *ret_bytes = 0;
     if (is_create || (change->main - 1 < floor && !BUG(watch_prev_kv_below_floor)))
         return OK;
-    /* Of several changes in one revision none shows one revision earlier. */
+    /* Skip earlier changes of the key within the same revision. */
     while (row.main == change->main) {
         if (row.prev == 0)
             return OK;

@@ -8,8 +8,7 @@
  * behind them. The state before is what the key was one revision earlier; where that lies below the
  * floor of prev_kv, and for the first put of a key, there is none.
  *
- * Thread: any, under a guard of the view's epoch.  Owns: nothing; blobs are lent for the guard.
- * Source: etcd's interface, "Watch", "Store". */
+ * Thread: any, under a guard of the view's epoch.  Owns: nothing; blobs are lent for the guard. */
 #pragma once
 
 #include "mvcc/span.h"

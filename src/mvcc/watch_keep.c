@@ -1,10 +1,10 @@
-/* What the store must keep although it be compacted, because somebody has yet to be told of it:
+/* The changes that the store must keep despite compactions, because they are not delivered yet:
  *
- *     live watchers     from `delivered` on
- *     walks             from their places on
- *     kept streams      from where each was when its client stopped reading; a minute at most. As
- *                       `delivered` never falls, the oldest of them wants most
- *     keeps             from the first change of a message that is read as its client takes it
+ *     live watchers   from `delivered` on
+ *     walks           from their positions on
+ *     kept streams    from where each was when its client stopped reading, for WATCH_KEPT_MS;
+ *                     the oldest needs most, because `delivered` never falls
+ *     keeps           from the first change of a response that is read as its client takes it
  *
  * One pin lies below all of them. */
 #include "mvcc/watch_internal.h"

@@ -8,7 +8,8 @@ static uint64_t mix(uint64_t a, uint64_t b)
     return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
-/* Multiply and fold, eight bytes a step; the seed is secret, so a client cannot aim. */
+/* Multiply and fold, eight bytes a step. The seed is secret, so a client cannot choose
+ * collisions. */
 uint64_t watch_hash(uint64_t seed, struct bytes what)
 {
     const uint64_t odd = 0x9e3779b97f4a7c15ULL;

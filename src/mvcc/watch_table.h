@@ -3,7 +3,7 @@
  * of a millisecond.
  *
  *     parts   one at first; WATCH_TABLE_PARTS from WATCH_TABLE_SPLIT numbers on,
- *             chosen by the hash's top bits
+ *             chosen by the hash's upper half
  *     slots   linear probing, at most 3/4 full; a removal shifts numbers back, so that
  *             no slot between a number's home and its place is empty
  *

@@ -1,26 +1,27 @@
-/* Walks bring up who is behind.
+/* Walks let watchers that are behind catch up.
  *
  *     waiting on its stream ──> a walk ──┬─ its stream takes no more ──> waiting again
  *                                        ├─ the walk reaches the next one ──> that one
  *                                        └─ it reaches the live ones ──> live
  *
- * A walk is a place in the history and the watchers that have been told all before it. Each change
- * is read once for all of them. Walks take turns, a chunk each: first the foremost, so that whoever
- * is nearly there gets there at once, however much others have yet to read; then the hindmost,
- * which takes along those that it reaches, so that all together read the history about twice.
+ * A walk is a position in the history, and the watchers that have had everything before it. Each
+ * change is read once for all of them. Walks take turns, one chunk each. First comes the foremost,
+ * so that a watcher that is nearly live gets there at once. Then comes the hindmost, which absorbs
+ * the walks that it reaches, so that all together read the history about twice.
  *
- * 1. Nobody waits for another's history: a watcher joins a walk behind its own place only where the
- *    way up to there is no longer than its own way to the end.
- * 2. A walk stands where a revision begins, so that none is cut.
+ * 1. No watcher waits for another's history. It joins an earlier walk only if that walk's distance
+ *    to it is at most its own distance to the end.
+ * 2. A walk always stands at the start of a revision, so no revision is split.
  * 3. A walk ends with its last watcher.
- * 4. Walks are joined and left for another place only between chunks; a watcher becomes live only
- *    while no live response is in the making, at equal places. */
+ * 4. Watchers join or change walks only between chunks. They become live only at the live position,
+ *    and only while no live chunk is being sent. */
 #include "base/bug.h"
 #include "mvcc/watch_internal.h"
 
 #include "base/check.h"
 
-/* Changes that are read in less than a millisecond: for so few no walk of its own is begun. */
+/* A watcher joins a walk that is at most this many changes behind it: less than a millisecond's
+ * reading. */
 #define WALK_NEAR 1000
 
 static unsigned place_of(const struct watch_walks *self, const struct watch_walk *walk)
@@ -85,7 +86,7 @@ static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
     const struct watcher *watcher = watcher_at(hub, number);
     int64_t least = (int64_t)watcher->least;
     uint64_t before;
-    /* The number of one that has gone may name another by now, wherever that stands. */
+    /* The number may have been reused for another watcher. */
     if (watcher->place != WATCHER_WAITING || watcher->stream != stream->number)
         return OK;
     if (is_gone(stream, least, view->compact_revision)) {
@@ -121,7 +122,7 @@ static bool has_arrived(const struct watch_hub *hub, const struct watch_walk *wa
     return walk->seq + BUG(watch_arrives_early) > hub->delivered_seq;
 }
 
-/* NULL: none can go on before the live ones have been told what is in the making. */
+/* NULL if every walk must wait for the live chunk to finish. */
 static struct watch_walk *choose(struct watch_hub *hub)
 {
     struct watch_walks *self = &hub->walks;
@@ -150,7 +151,8 @@ static struct watch_walk *next_ahead(struct watch_walks *self, const struct watc
     return ahead;
 }
 
-/* Its watchers go to an equal place, in slices. into NULL: to the live ones. */
+/* Moves the walk's watchers, in slices, to another walk at the same position, or makes them live if
+ * into is NULL. */
 static void arrive(struct watch_hub *hub, struct watch_walk *walk, struct watch_walk *into,
                    unsigned *budget)
 {

@@ -324,7 +324,7 @@ static err give_name(struct restoring *self)
     err e = offline_sync_dir(self->unfinished);
     if (err_ok(e))
         e = io_rename(offline_fs(), IO_CWD, self->unfinished, IO_CWD, member);
-    if (err_ok(e) && *self->options->wal_dir) /* harmless where the end comes before this */
+    if (err_ok(e) && *self->options->wal_dir) /* harmless if the end comes before this */
         e = io_unlink(&io_fs_real, IO_CWD, arena_printf(self->arena, "%s/wal-dir", member));
     if (err_ok(e))
         e = offline_sync_dir(self->data);

@@ -16,7 +16,7 @@ struct rewrite_options {
     const char *storage_version; /* NULL: as it is; "": none */
 };
 
-/* Whose data directory it is. Fails: ERR_NOT_FOUND where it is neither's. */
+/* Whose data directory it is. Fails: ERR_NOT_FOUND if it is neither's. */
 enum data_dir_kind { DATA_DIR_OURS, DATA_DIR_OF_ETCD };
 MUST err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind *ret_kind,
                        const char **ret_reason);

@@ -18,7 +18,7 @@ struct snapshot_file {
 };
 
 /* Opens the file and walks all of it.
- * Fails: ERR_NOT_FOUND, ERR_ACCESS, ERR_IO; ERR_CORRUPT where it is no store, or damaged. */
+ * Fails: ERR_NOT_FOUND, ERR_ACCESS, ERR_IO; ERR_CORRUPT if it is no store, or damaged. */
 MUST err snapshot_file_open(struct snapshot_file *self, const char *path, struct arena *arena,
                             const char **ret_reason);
 /* The same without the walk, for a file that was just written. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #define BLOB_BYTES_MIN 256
-/* What may stay unused behind the bytes for as long as the log keeps the entries. */
+/* Limits a blob's unused capacity, which stays allocated while the log keeps the entries. */
 #define BLOB_WASTE_BYTES_MAX 512
 
 static void blob_release(struct raft_blob *blob)
@@ -49,7 +49,7 @@ void peer_blob_fit(struct peer_blob **self)
 
 void peer_blob_bind(struct peer_blob *self, const struct raft_message *message)
 {
-    /* They lie in the decoder's arena, which is ours to write. */
+    /* The entries are in the decoder's own arena, so casting const away is safe. */
     struct raft_entry *entries = (struct raft_entry *)message->entries;
     for (size_t i = 0; i < message->entry_count; i++)
         entries[i].blob = entries[i].data.len ? &self->blob : NULL;

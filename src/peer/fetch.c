@@ -169,7 +169,7 @@ static bool run_input(void *ctx)
     return peer_conn_net_input(&self->net);
 }
 
-/* The last of a pass: here it may end its own life. */
+/* This is the fetch's last stage in a pass, so the fetch may be freed here. */
 static bool run_output(void *ctx)
 {
     struct peer_fetch *self = ctx;
@@ -217,7 +217,7 @@ err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch *
     io_loop_stage_add(config->loop, &self->input_stage);
     io_loop_stage_add(config->loop, &self->output_stage);
     io_timer_init(&self->timer, fire, self);
-    /* From the loop, so that done never comes before this returns. */
+    /* Start from a timer, so that `done` is never called before this function returns. */
     io_loop_timer_after(config->loop, &self->timer, 0);
     *ret_fetch = self;
     return OK;

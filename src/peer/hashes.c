@@ -3,8 +3,7 @@
  *     peers_ask_hash ── GET /members/hashkv ──> member ── URL after URL ──> hash_answered, once
  *     GET /members/hashkv ──> hash_asked ─ … ─> peers_hash_reply ──> 200, 400
  *
- * Body and answer are JSON. A question has a connection of its own; both directions are bounded.
- * Source: etcd's interface, table http (listener peer). */
+ * Body and answer are JSON. A question has a connection of its own; both directions are bounded. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -19,7 +18,7 @@
 #define BODY_BYTES_MAX ((size_t)4 << 10)
 #define JSON           "application/json"
 
-/* One that a member of the cluster is asked. */
+/* A request for another member's hash. */
 struct hash_question {
     struct list node;
     struct peer_hashes *hashes;
@@ -177,7 +176,7 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
 
 /* ---- From others ------------------------------------------------------------------------ */
 
-/* Who does not name a cluster is an old member of it. */
+/* Old versions of etcd send no cluster id, so a missing id is accepted. */
 static bool is_of_another_cluster(const struct peers *self, const struct http_exchange *exchange)
 {
     struct bytes named = http_exchange_header(exchange, "X-Etcd-Cluster-ID");
@@ -233,7 +232,7 @@ static void serve_hash(struct peers *self, struct http_exchange *exchange,
     peer_serve_body(self, exchange, 200, JSON, buf_bytes(&page));
 }
 
-/* As the store itself words it: what the texts of clients' calls begin with is left out. */
+/* Strips "etcdserver: ", which only the errors sent to clients carry. */
 static const char *store_text(err error)
 {
     const char *text = err_text(error);

@@ -51,7 +51,7 @@ size_t peer_request_headers(const struct peers *self, const char *to, const char
     return n;
 }
 
-/* Absent: 2.0.0, as members said nothing then. */
+/* A missing header means 2.0.0, which sent none. */
 static err header_version(const struct http_exchange *exchange, const char *name,
                           struct cluster_version *ret_version)
 {

@@ -1,16 +1,15 @@
-/* Questions about leases that only the leader can answer, either way:
+/* Sends and serves lease requests that only the leader can answer.
  *
  *     peers_ask_leases ── queue ── line: POST /leases, /leases/internal ──> leader
  *                                    └─ answer ─> lease_answered, in the next input stage
  *     POST /leases, /leases/internal ──> lease_asked ─ … ─> peers_lease_reply ──> 200, 404, …
  *
- * A line carries one question at a time over a connection that is kept for the next; a line turns
- * to another member when the leader changes, and lets go of what it asked the one before. A few
- * lines are enough where the leader is near. With a long round trip questions would pile up behind
- * them: while some have waited for longer than a moment, each answer opens one more line. What
- * fails goes back to the replica, which asks again. Both directions are bounded: what is beyond
- * fails at once.
- */
+ * A "line" is a reusable connection that carries one question at a time. When the leader changes,
+ * lines drop their questions and turn to the new leader. A few lines suffice for a nearby leader.
+ * While questions wait longer than LINE_WAIT_MS, each answer opens one more line.
+ *
+ * A failed question returns to the replica, which asks again. Questions beyond QUEUE_MAX or
+ * SERVED_MAX fail at once. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -32,7 +31,7 @@
 #define TIMED_OUT_TEXT  "waiting for node to catch up its applied index has timed out"
 #define LINE_IDLE_MS    30000
 
-/* One that is on its way to the leader. */
+/* A question for the leader. */
 struct question {
     struct list node;
     struct replica_lease_forward what;
@@ -51,7 +50,7 @@ struct line {
     uint64_t idle_since_ms;
 };
 
-/* One that another member sent. */
+/* A question from another member. */
 struct lease_served {
     struct served served; /* first */
     int64_t lease_id;
@@ -242,7 +241,7 @@ static void line_run(struct line *self)
     }
 }
 
-/* Whoever led before may stand still, and nobody waits for its answers any more. */
+/* Drops questions for former leaders, which may hang and whose answers are no longer needed. */
 static void give_up_others(struct peer_leases *self, uint64_t leader_id)
 {
     LIST_FOREACH_SAFE (node, after, &self->queue) {
@@ -279,7 +278,7 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
         list_push(&leases->queue, &question->node);
         leases->queued++;
     }
-    /* Those that have a connection, and the first few. */
+    /* Use the first LINES lines, and any other line that is still connected. */
     for (unsigned i = 0; i < LINES_MAX && leases->queued; i++) {
         struct line *line = &leases->lines[i];
         if (!line->question && (i < LINES || line->conn))
@@ -366,7 +365,7 @@ bool peer_leases_serve(struct peers *self, struct http_exchange *exchange, struc
     return true;
 }
 
-/* Their keys; false: too many for one answer. */
+/* Adds the lease's keys. Returns false if they do not fit in one answer. */
 static bool put_keys(const struct replica_view *view, const struct lease_served *self,
                      struct arena *arena, Etcdserverpb__LeaseTimeToLiveResponse *response)
 {

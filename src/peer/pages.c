@@ -1,4 +1,4 @@
-/* Answers that are texts made of the view: who the members are, which versions run. */
+/* The pages /members and /version of the peer port. */
 #include "peer/peers_internal.h"
 
 #include <stdio.h>

@@ -12,11 +12,10 @@
 #define SWEEP_MS                1000
 #define ACCEPTED_MAX            2048
 
-enum link_state { PEER_CONN_LOOKUP, PEER_CONN_CONNECTING, PEER_CONN_OPEN, PEER_CONN_CLOSING };
+enum conn_state { PEER_CONN_LOOKUP, PEER_CONN_CONNECTING, PEER_CONN_OPEN, PEER_CONN_CLOSING };
 
-/* A lookup cannot be called back, so it lives by itself and forgets its connection when that goes.
- */
-struct link_lookup {
+/* A lookup cannot be cancelled, so it is allocated separately and may outlive its connection. */
+struct conn_lookup {
     struct io_lookup lookup;
     struct peer_conn *conn;
 };
@@ -31,11 +30,11 @@ struct peer_conn {
     struct http_fetch *fetch;
     const struct peer_conn_owner *owner; /* NULL: accepted, or given up */
     void *ctx;
-    enum link_state state;
+    enum conn_state state;
     bool writable;
     bool has_socket;
     err why;
-    struct link_lookup *lookup;
+    struct conn_lookup *lookup;
     struct io_address addresses[PEER_CONN_ADDRESSES_MAX];
     unsigned address_count, address_at;
     uint64_t dial_timeout_ms, read_timeout_ms;
@@ -50,8 +49,8 @@ static void mark_output(struct peer_conn *self)
         list_push(&self->net->output, &self->output_node);
 }
 
-/* Ends it in the next output. The first reason stays. */
-static void link_fail(struct peer_conn *self, err why)
+/* Closes the connection in the next output stage. The first reason is kept. */
+static void conn_fail(struct peer_conn *self, err why)
 {
     if (self->state == PEER_CONN_CLOSING)
         return;
@@ -96,7 +95,7 @@ static void on_fetched(void *ctx, struct http_fetch *fetch, err result)
         self->owner->fetched(self->ctx, self, result);
     self->fetch = self->fetch == fetch ? NULL : self->fetch;
     if (!err_ok(result) && !err_is(result, ERR_LIMIT))
-        link_fail(self, result);
+        conn_fail(self, result);
 }
 
 static void on_writable(void *ctx, struct http_fetch *fetch)
@@ -111,7 +110,7 @@ static const struct http_fetch_handler fetch_handler = {
 
 /* ---- Dialling --------------------------------------------------------------------------- */
 
-static struct peer_conn *link_new(struct peer_conn_net *net)
+static struct peer_conn *conn_new(struct peer_conn_net *net)
 {
     struct peer_conn *self = calloc(1, sizeof(*self));
     CHECK(self);
@@ -174,12 +173,12 @@ static void dial_failed(struct peer_conn *self, err why)
         io_socket_close(&self->socket);
     self->has_socket = false;
     if (!connect_next(self))
-        link_fail(self, why);
+        conn_fail(self, why);
 }
 
 static void looked_up(struct io_lookup *lookup)
 {
-    struct link_lookup *job = LIST_ENTRY(lookup, struct link_lookup, lookup);
+    struct conn_lookup *job = LIST_ENTRY(lookup, struct conn_lookup, lookup);
     struct peer_conn *self = job->conn;
     if (self) {
         self->lookup = NULL;
@@ -191,14 +190,14 @@ static void looked_up(struct io_lookup *lookup)
         else
             self->address_count = 0;
         if (!connect_next(self))
-            link_fail(self, err_ok(lookup->result) ? ERR_UNREACHABLE : lookup->result);
+            conn_fail(self, err_ok(lookup->result) ? ERR_UNREACHABLE : lookup->result);
     }
     free(job);
 }
 
 static err start_lookup(struct peer_conn *self, const struct peer_url *url)
 {
-    struct link_lookup *job = calloc(1, sizeof(*job));
+    struct conn_lookup *job = calloc(1, sizeof(*job));
     CHECK(job);
     job->conn = self;
     err e = io_lookup_start(&job->lookup, self->net->workers, self->net->loop, url->host, url->port,
@@ -214,7 +213,7 @@ static err start_lookup(struct peer_conn *self, const struct peer_url *url)
 
 struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_conn_dial *dial)
 {
-    struct peer_conn *self = link_new(net);
+    struct peer_conn *self = conn_new(net);
     self->owner = dial->owner;
     self->ctx = dial->ctx;
     self->dial_timeout_ms = dial->dial_timeout_ms;
@@ -227,17 +226,17 @@ struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_co
     if (err_ok(e)) {
         self->address_count = 1;
         if (!connect_next(self))
-            link_fail(self, self->why);
+            conn_fail(self, self->why);
         return self;
     }
     if (!dial->url->is_unix)
         e = start_lookup(self, dial->url);
     if (!err_ok(e))
-        link_fail(self, e);
+        conn_fail(self, e);
     return self;
 }
 
-static void link_opened(struct peer_conn *self)
+static void conn_opened(struct peer_conn *self)
 {
     struct rpc_client_config config = {.protocol = RPC_CLIENT_HTTP1,
                                        .authority = bytes_str(self->url.authority),
@@ -252,13 +251,13 @@ static void link_opened(struct peer_conn *self)
 
 /* ---- Accepting -------------------------------------------------------------------------- */
 
-/* The idle one that came first makes room: whoever asks nothing shall not keep members out. */
+/* Closes the oldest idle connection, so that idle strangers cannot lock members out. */
 static bool evict_idle(struct peer_conn_net *net)
 {
     LIST_FOREACH (node, &net->conns) {
         struct peer_conn *conn = LIST_ENTRY(node, struct peer_conn, node);
         if (conn->http && conn->state == PEER_CONN_OPEN && rpc_conn_open_count(conn->http) == 0) {
-            link_fail(conn, ERR_LIMIT);
+            conn_fail(conn, ERR_LIMIT);
             return true;
         }
     }
@@ -267,7 +266,7 @@ static bool evict_idle(struct peer_conn_net *net)
 
 struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls_session *session)
 {
-    struct peer_conn *self = link_new(net);
+    struct peer_conn *self = conn_new(net);
     err e = tls_socket_adopt(&self->socket, net->loop, fd, session, &net->ready);
     if (!err_ok(e)) {
         list_remove(&self->node);
@@ -281,7 +280,7 @@ struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls
     rpc_pool_set_now(net->pool, io_loop_now_ms(net->loop));
     self->http = rpc_conn_new(net->pool, RPC_PLAIN, net->handler, self);
     if (++net->accepted_count > net->accepted_max && !evict_idle(net)) {
-        link_fail(self, ERR_LIMIT);
+        conn_fail(self, ERR_LIMIT);
         return NULL;
     }
     return self;
@@ -306,17 +305,17 @@ static void read_end(struct peer_conn *self, err e)
     io_socket_want(&self->socket, self->socket.want & ~(unsigned)IO_READY_READ);
     if (!err_is(e, ERR_CLOSED)) {
         tell_tls_failure(self, tls_socket_failure(&self->socket));
-        link_fail(self, e);
+        conn_fail(self, e);
     } else if (self->client) {
         rpc_client_read_end(self->client, now_ms);
-        link_fail(self, ERR_CLOSED);
+        conn_fail(self, ERR_CLOSED);
     } else {
         rpc_conn_read_end(self->http, now_ms);
         mark_output(self);
     }
 }
 
-static void link_read(struct peer_conn *self)
+static void conn_read(struct peer_conn *self)
 {
     struct peer_conn_net *net = self->net;
     for (unsigned i = 0; i < PEER_CONN_READS_A_PASS && self->state == PEER_CONN_OPEN; i++) {
@@ -354,7 +353,7 @@ static bool is_finished(const struct peer_conn *self)
 }
 
 /* One write. False: nothing left, or the socket is full. */
-static bool link_write(struct peer_conn *self)
+static bool conn_write(struct peer_conn *self)
 {
     struct iovec iov[PEER_CONN_IOVECS];
     unsigned count;
@@ -371,13 +370,13 @@ static bool link_write(struct peer_conn *self)
     if (wrote)
         self->stalled_ms = 0;
     if (!err_ok(e) && !err_is(e, ERR_AGAIN))
-        link_fail(self, e);
+        conn_fail(self, e);
     self->writable = wrote == bytes;
     return self->writable && self->state == PEER_CONN_OPEN && wants_write(self);
 }
 
-/* Its events come here at the latest: exchanges and the fetch end, then the owner hears. */
-static void link_bury(struct peer_conn *self)
+/* Frees the connection. Its exchanges and its fetch end first, and then the owner is told. */
+static void conn_bury(struct peer_conn *self)
 {
     struct peer_conn_net *net = self->net;
     self->state = PEER_CONN_CLOSING;
@@ -396,14 +395,14 @@ static void link_bury(struct peer_conn *self)
     free(self);
 }
 
-/* Its turn: what goes is written. True: it would take more. */
-static bool link_output(struct peer_conn *self)
+/* Writes the connection's share of this pass. Returns true if it could write more. */
+static bool conn_output(struct peer_conn *self)
 {
     for (unsigned i = 0; i < PEER_CONN_WRITES_A_PASS; i++)
-        if (self->state != PEER_CONN_OPEN || !self->writable || !link_write(self))
+        if (self->state != PEER_CONN_OPEN || !self->writable || !conn_write(self))
             break;
     if (self->state == PEER_CONN_OPEN && is_finished(self))
-        link_fail(self, ERR_CLOSED);
+        conn_fail(self, ERR_CLOSED);
     return self->state == PEER_CONN_OPEN && self->writable && wants_write(self);
 }
 
@@ -411,15 +410,15 @@ bool peer_conn_net_output(struct peer_conn_net *self)
 {
     struct list busy;
     list_init(&busy);
-    /* Burying one may close or dial others: those come to the end of the list, and what comes
-     * there behind the last has its turn in the next pass. */
+    /* Freeing a connection may close or dial others. Those join the end of the list, and may have
+     * to wait for the next pass. */
     LIST_FOREACH_SAFE (node, after, &self->output) {
         struct peer_conn *conn = LIST_ENTRY(node, struct peer_conn, output_node);
         list_remove(node);
-        bool more = link_output(conn);
+        bool more = conn_output(conn);
         list_remove(node); /* events may have put it back */
         if (conn->state == PEER_CONN_CLOSING) {
-            link_bury(conn);
+            conn_bury(conn);
             continue;
         }
         update_want(conn);
@@ -437,14 +436,14 @@ bool peer_conn_net_output(struct peer_conn_net *self)
     return !list_empty(&self->output);
 }
 
-static void link_ready(struct peer_conn *self, unsigned ready)
+static void conn_ready(struct peer_conn *self, unsigned ready)
 {
     if (ready & IO_READY_FAILED) {
         dial_failed(self, self->socket.error);
         return;
     }
     if ((ready & IO_READY_CONNECTED) && self->state == PEER_CONN_CONNECTING)
-        link_opened(self);
+        conn_opened(self);
     if (self->state != PEER_CONN_OPEN)
         return;
     if (ready & IO_READY_WRITE) {
@@ -452,12 +451,12 @@ static void link_ready(struct peer_conn *self, unsigned ready)
         mark_output(self);
     }
     if (ready & IO_READY_READ)
-        link_read(self);
+        conn_read(self);
     if (is_finished(self))
         mark_output(self);
 }
 
-/* Links whose peer takes no bytes for too long. */
+/* Closes connections whose peer has taken no bytes for too long. */
 static void sweep(struct peer_conn_net *self)
 {
     uint64_t now_ms = io_loop_now_ms(self->loop);
@@ -468,7 +467,7 @@ static void sweep(struct peer_conn_net *self)
         else if (conn->stalled_ms == 0)
             conn->stalled_ms = now_ms;
         else if (now_ms - conn->stalled_ms > self->write_timeout_ms)
-            link_fail(conn, ERR_TIMED_OUT);
+            conn_fail(conn, ERR_TIMED_OUT);
     }
 }
 
@@ -489,7 +488,7 @@ bool peer_conn_net_input(struct peer_conn_net *self)
     while ((socket = io_socket_take_ready(&self->ready))) {
         unsigned ready = socket->ready;
         socket->ready = 0;
-        link_ready(socket->owner, ready);
+        conn_ready(socket->owner, ready);
         if (clock_mono_ns() - begin_ns > PEER_CONN_SLICE_NS)
             break;
     }
@@ -503,7 +502,7 @@ void peer_conn_close(struct peer_conn *self)
     if (!self)
         return;
     self->owner = NULL;
-    link_fail(self, ERR_CLOSED);
+    conn_fail(self, ERR_CLOSED);
 }
 
 bool peer_conn_usable(const struct peer_conn *self)
@@ -589,9 +588,9 @@ void peer_conn_net_init(struct peer_conn_net *self, struct io_loop *loop,
 
 void peer_conn_net_done(struct peer_conn_net *self)
 {
-    /* Nobody owns a connection any more, so that burying one touches no other. */
+    /* No connection has an owner any more, so freeing one cannot affect another. */
     LIST_FOREACH_SAFE (node, after, &self->conns)
-        link_bury(LIST_ENTRY(node, struct peer_conn, node));
+        conn_bury(LIST_ENTRY(node, struct peer_conn, node));
     io_loop_timer_stop(self->loop, &self->tick_timer);
     io_loop_timer_stop(self->loop, &self->sweep_timer);
     rpc_pool_free(self->pool);

@@ -1,16 +1,15 @@
-/* The members' protocol, as etcd's members speak it: streams, posts, probes and pages between
- * this member and the others, over HTTP/1.1.
+/* etcd's protocol between members: streams, posts, probes and pages over HTTP/1.1.
  *
- * Between two members A and B lie four streams, each an endless answer to a GET; who asks reads:
+ * There are four streams between two members A and B. Each is an endless answer to a GET:
  *
  *     A ── GET /raft/stream/msgapp/A  ──> B     B answers and writes its MsgApps to A
  *     A ── GET /raft/stream/message/A ──> B     B writes all its other messages to A
  *     B ── the same two, the other way ──> A
  *
- * so what A sends travels on connections that B opened, and A hears on connections of its own.
- * The way of a message out: MsgApp by the append stream, else by the message stream, else by
- * POST /raft; others by the message stream, else by POST. The ways reorder among each other. A
- * full way drops the message and reports the peer unreachable: nothing here ever waits.
+ * So A sends on connections that B opened, and receives on its own. A MsgApp takes the append
+ * stream if that is open. Otherwise, like all other messages, it takes the message stream or else a
+ * POST /raft. Messages on different ways can overtake each other. If a way is full, the message is
+ * dropped and the peer is reported unreachable: nothing here ever waits.
  *
  *     accepted fd ─> peer_conn ── serve.c ──┬─> pages, probes
  *                                           ├─> POST /raft ────────> step
@@ -19,16 +18,14 @@
  *               ├─> POST /raft/snapshot: a MsgSnap, then the state  <── peers_send_snapshot
  *               └─> probe: /raft/probing, /version ─> report, clock difference
  *
- * A message is stepped only when it is meant for us and its sender is a member of the cluster, or
- * a *remote*: one of the same cluster whom we do not know yet (we are behind) and who told its
- * URLs; remotes are answered by POST. That we are removed (403, 410) is answered from the applied
- * membership alone, and believed only of a member that names our cluster.
+ * A message is stepped only if it is addressed to us and comes from a member or from a *remote*. A
+ * remote is a member of the same cluster that we do not know yet, because we are behind, and that
+ * has sent its URLs; it is answered by POST. We tell a peer that it is removed (403, 410) only from
+ * the applied membership, and believe the same only from a member that names our cluster.
  *
- * Everything a peer can make us hold has a bound: memory grows as its bytes really arrive.
+ * Everything that a peer can make us hold is bounded, and memory grows only as its bytes arrive.
  *
- * Thread: the core's loop alone.  Owns: its connections and what waits in them.
- * Source: etcd's interface, on-disk formats "Peer transport" and "Version negotiation", table
- * http (listener peer), limits "Raft and cluster". */
+ * Thread: the core's loop.  Owns: its connections and their queues. */
 #pragma once
 
 #include "io/loop.h"
@@ -69,12 +66,12 @@ enum peer_notice_kind {
     PEER_NOTICE_REMOVED,               /* it says that we are removed from the cluster */
 };
 
-/* For the log. Repeated failures are said once until they are over. */
+/* An event for the log. A repeated failure is reported only once, until it is over. */
 struct peer_notice {
     enum peer_notice_kind kind;
     uint64_t peer; /* 0: not known */
     enum peer_direction direction;
-    const char *way; /* "msgapp", "message", "pipeline", "probe"; NULL where it has no sense */
+    const char *way; /* "msgapp", "message", "pipeline", "probe"; NULL if it has no sense */
     uint64_t since_ms;
     int64_t difference_ns; /* its clock less ours */
     uint64_t round_trip_ns;
@@ -131,8 +128,9 @@ struct peers_handler {
     /* As replica_lease_answered. Called in the input stage only. */
     void (*lease_answered)(void *ctx, uint64_t ask, err error,
                            const struct replica_lease_answer *answer);
-    /* A member asks that one be promoted, or whether a downgrade is under way, for which it wants
-     * a barrier: peers_question_reply answers. All three NULL: such questions are refused. */
+    /* A peer asks to promote a member, or asks whether a downgrade is under way (which needs a read
+     * barrier). Answer with peers_question_reply. If these two and promotion_answered are NULL,
+     * such questions are refused. */
     void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id, struct bytes token);
     void (*read_asked)(void *ctx, uint64_t number);
     /* As replica_promotion_answered. Called in the input stage only. */
@@ -140,11 +138,12 @@ struct peers_handler {
     /* A member asks for the hash of a revision (0: the current one): peers_hash_reply answers,
      * later. NULL: members are told that this one has none. */
     void (*hash_asked)(void *ctx, uint64_t number, int64_t revision);
-    /* What came of peers_ask_hash; where OK, *hash holds during the call. Called from within it
-     * where it cannot begin. */
+    /* The outcome of peers_ask_hash. If OK, *hash is valid during the call. May be called from
+     * inside peers_ask_hash, if the request cannot begin. */
     void (*hash_answered)(void *ctx, uint64_t number, err error, const struct peer_hash *hash);
-    /* A member begins to send its state, and message names which. The answer is what the next three
-     * are called with; NULL: not now. message: valid during the call. These may be NULL. */
+    /* A member begins to send the snapshot that message describes (valid during the call). Return
+     * the pointer for the next three functions, or NULL to refuse it for now. These four may be
+     * NULL. */
     void *(*snapshot_begin)(void *ctx, const struct raft_message *message,
                             struct peer_snapshot_in *from);
     /* The next bytes, valid during the call. False: no more until peers_snapshot_resume, but for
@@ -192,8 +191,8 @@ void peers_free(struct peers *self);
  * that has asked nothing for longest is closed. */
 void peers_accept(struct peers *self, int fd, struct tls_session *session);
 
-/* Dials who is new, drops who is gone, follows changed URLs. Call it at start and whenever
- * replica_effects.members_changed. */
+/* Dials new members, drops removed ones and follows changed URLs. Call it at start and whenever
+ * replica_effects.members_changed is set. */
 void peers_set_members(struct peers *self, const struct membership *members);
 
 /* Encodes and writes what a pass sends; the messages are borrowed during the call. What a socket
@@ -212,21 +211,21 @@ void peers_snapshot_answer(struct peer_snapshot_in *from, err error);
 /* Asks the leader that each one names; each is answered by lease_answered, at the latest after
  * dialling and reading have had their time. */
 void peers_ask_leases(struct peers *self, const struct replica_lease_forward *asks, size_t count);
-/* To what lease_asked asked; who asked may be gone. */
+/* Answers lease_asked. The peer that asked may be gone. */
 void peers_lease_reply(struct peers *self, uint64_t number, err error,
                        const struct replica_lease_answer *answer);
 
 /* The same for promotions; answered by promotion_answered. */
 void peers_ask_promotions(struct peers *self, const struct replica_promote_forward *asks,
                           size_t count);
-/* To what promotion_asked and read_asked asked; what the view shows then is told. */
+/* Answers promotion_asked or read_asked, from the newest view. */
 void peers_question_reply(struct peers *self, uint64_t number, err error);
 /* Asks a member, whatever it is to us yet, for the hash of a revision; answered once by
  * hash_answered with number: OK; ERR_COMPACTED, ERR_FUTURE_REV; ERR_REFUSED, ERR_SYNTAX;
  * ERR_UNREACHABLE; ERR_LIMIT. */
 void peers_ask_hash(struct peers *self, const struct member *member, int64_t revision,
                     uint64_t number);
-/* To what hash_asked asked; who asked may be gone. */
+/* Answers hash_asked. The peer that asked may be gone. */
 void peers_hash_reply(struct peers *self, uint64_t number, err error, const struct peer_hash *hash);
 
 /* No redials from now on, streams end cleanly after what is queued. */

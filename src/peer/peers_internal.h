@@ -174,9 +174,9 @@ void peers_learn_remote(struct peers *self, uint64_t id, struct bytes urls);
 void peers_notice(struct peers *self, const struct peer_notice *notice);
 /* Delivers the flags of a peer in the next input stage. */
 void peers_reports_later(struct peers *self);
-/* A message from the network: judged, counted, stepped. */
+/* Steps a message from the network, if its sender and recipient are right. */
 void peers_step(struct peers *self, struct peer *from, const struct raft_message *message);
-/* Both message streams stand, or no more; lost: the direction that has changed. */
+/* A peer is active while both of its message streams are open. Call after one has changed. */
 void peer_update_active(struct peer *self, enum peer_direction changed, err why);
 void peer_report_unreachable(struct peer *self);
 /* That URL did not work: the next one's turn. */
@@ -185,12 +185,12 @@ void peer_url_failed(struct peer *self, size_t url_at);
  * it named, 0: none. */
 void peer_refused(struct peer *self, const char *way, unsigned status, struct bytes text,
                   uint64_t theirs);
-/* Something works again: failures will be said anew. */
+/* Something has worked, so the next failure is logged again. */
 void peer_works(struct peer *self);
 void peer_failed(struct peer *self, const char *way, err why);
 struct peer_conn *peer_dial(struct peer *self, size_t *ret_url_at,
                             const struct peer_conn_owner *owner, void *ctx);
-/* For a body that takes its time: no answer is missed meanwhile. */
+/* Like peer_dial without a read timeout, for a request whose body takes long to send. */
 struct peer_conn *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
                                      const struct peer_conn_owner *owner, void *ctx);
 
@@ -243,7 +243,7 @@ void stream_out_done(struct stream_out *self);
 void stream_out_attach(struct stream_out *self, struct http_exchange *exchange);
 /* The exchange is gone. */
 void stream_out_detach(struct stream_out *self, err why);
-/* The peer is none any more: what was said to it is still written, then its stream ends. */
+/* The peer has been removed. Its queued messages are still written, then the stream ends. */
 void stream_out_leave(struct stream_out *self);
 bool stream_out_is_open(const struct stream_out *self);
 /* False: full; the message is to be dropped. */

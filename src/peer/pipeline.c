@@ -1,10 +1,12 @@
-/* Messages by POST /raft, where no stream is open: four posters take them from a queue, each with
- * a connection of its own that is kept for the next. A post that fails is lost, as raft expects
- * of messages, and its peer reported unreachable. So is one that has waited for longer than a post
- * may take: to a member that was cut off the queue would bring requests that have long failed.
+/* Sends messages by POST /raft while no stream is open. Four posters take messages from a queue,
+ * each over its own reusable connection.
  *
- *     IDLE ─ queue ─> has a post ─┬─ connection usable ──────────> fetch ─> fetched ─> IDLE or next
- *                                 └─ dial ─> opened ─────────┘  └─ closed: the post is lost */
+ * If a post fails, the message is dropped and the peer is reported unreachable. Raft tolerates such
+ * losses. A message that has waited longer than a post may take is dropped too. Otherwise a member
+ * that was cut off would later receive requests that have long failed.
+ *
+ *     IDLE ─> has a post ─┬─ connection usable ─┬─> fetch ─> fetched ─> IDLE or next post
+ *                         └─ dial ─> opened ────┘     └─ closed: the post is lost */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -127,7 +129,7 @@ static void poster_run(struct poster *self)
         send_post(self);
 }
 
-/* One with an open connection first. */
+/* Prefers a poster that has a connection. */
 static struct poster *find_idle(struct peer *peer)
 {
     struct poster *found = NULL;

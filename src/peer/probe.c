@@ -1,15 +1,15 @@
-/* Every few seconds: how far a peer is, how its clock goes, which version it runs.
+/* Measures each peer's round trip and clock difference, and asks its version, every few seconds.
  *
  *     IDLE ─ timer ─> [dial] ─> CLOCK: GET /raft/probing ─> VERSION: GET /version ─> IDLE
  *
- * The time of the round trip is that of the request alone, without the dial. */
+ * The round trip does not include the time to dial. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
 #include "base/clock.h"
 
 #define CLOCK_DIFFERENCE_NS_MAX INT64_C(1000000000)
-/* How often a clock that goes wrong is said, as etcd does. */
+/* The interval between warnings about a peer's clock, as in etcd. */
 #define CLOCK_SAID_MS 30000
 /* The interval while a peer reports other users than ours. `auth enable` may be waiting. */
 #define AUTH_DIFFERS_MS 250

@@ -24,7 +24,7 @@
 #define NOT_READY       NOT_LEARNER " which is in sync with leader"
 #define MEMBERSHIP_TEXT "membership: "
 
-/* One that is on its way to the leader. */
+/* A question for the leader. */
 struct asked {
     struct list node; /* peer_questions.asked, then .finished */
     struct peer_questions *questions;
@@ -35,7 +35,7 @@ struct asked {
     err error;
 };
 
-/* One that another member sent. */
+/* A question from another member. */
 struct question_served {
     struct served served; /* first */
     bool is_promotion;    /* else: is a downgrade under way */
@@ -171,7 +171,7 @@ void peer_questions_deliver(struct peer_questions *self)
 
 /* ---- From others ------------------------------------------------------------------------ */
 
-/* Its number; 0: too many, and answered. */
+/* Keeps the request for a later answer and returns its number. Refuses and returns 0 if full. */
 static uint64_t keep(struct peers *self, struct http_exchange *exchange, bool is_promotion)
 {
     struct peer_questions *questions = self->questions;

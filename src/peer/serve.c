@@ -1,4 +1,4 @@
-/* What other members (or anyone who reaches the port) ask of us.
+/* Routes the requests that arrive at the peer port.
  *
  *     POST /raft                    one message             204
  *     GET  /raft/stream/WAY/FROM    a stream of ours        200 and no end
@@ -7,9 +7,9 @@
  *     POST /leases, /leases/internal  leases.c
  *     other                         pages.c
  *
- * In the order of checks that etcd has: method, version, cluster, then who asks. 403 and 410 tell
- * a member that it is removed, which makes it stop: they come from the applied membership alone
- * and after the cluster id was found equal. */
+ * Checks run in etcd's order: method, version, cluster, sender. The statuses 403 and 410 tell a
+ * member that it is removed, which stops it. They are therefore sent only if the cluster id matches
+ * and the applied membership lists the member as removed. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -204,7 +204,7 @@ static void post_end(struct incoming *self)
         return;
     }
     if (message->to != peers->member_id) {
-        /* etcd says 403 here, which its senders take for their removal. */
+        /* etcd answers 403 here, which makes the sender believe that it was removed. */
         peer_serve_text(peers, exchange, 412, "to field mismatch");
         return;
     }
@@ -285,7 +285,7 @@ static void stream_begin(struct peers *self, struct http_exchange *exchange, str
     }
     struct peer *peer = peers_find(self, from);
     if (!peer) {
-        /* We may be behind, and it a member that we shall hear of. */
+        /* The sender may be a new member whose addition we have not applied yet. */
         peer_say_refused(self, from,
                          from == self->member_id ? "it says that it is this member"
                                                  : "a stream for nobody we know");

@@ -1,6 +1,6 @@
-/* What other members ask of this one and the core answers later: each waits in a list under a
- * number until its reply comes, though whoever asked may leave before. Thread: the core's loop.
- * Owns: those that wait. */
+/* Requests of peers that the core answers later. Each waits in a list under a number until its
+ * reply comes, even if the peer has left by then.
+ * Thread: the core's loop.  Owns: the waiting requests. */
 #pragma once
 
 #include "base/list.h"
@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What an exchange of ours carries as its data; the first of what stands for it. */
+/* The first field of whatever a served exchange carries as its data. It tells the kinds apart. */
 struct serving {
     bool is_snapshot;
     bool is_post; /* else a stream, */

@@ -4,8 +4,7 @@
  *     8       the message, a MsgSnap as in the body of POST /raft
  *
  * Bytes come in pieces of any size; what follows the head is left to the caller.
- * Thread: one.  Owns: what came of the message.
- * Source: etcd's interface, "Snapshots between members". */
+ * Thread: one.  Owns: what came of the message. */
 #pragma once
 
 #include "peer/stream.h"
@@ -22,6 +21,6 @@ void snapshot_head_init(struct snapshot_head *self, size_t message_bytes_max);
 void snapshot_head_done(struct snapshot_head *self);
 /* Takes what belongs to the head off the piece. *ret_whole: nothing more does, and the collector is
  * the caller's, to be ended and freed; NULL as long as some is missing.
- * Fails: ERR_LIMIT where the message is empty or too long. */
+ * Fails: ERR_LIMIT if the message is empty or too long. */
 MUST err snapshot_head_feed(struct snapshot_head *self, struct bytes *piece,
                             struct message_collector **ret_whole);

@@ -1,11 +1,11 @@
-/* A state that a member sends here: POST /raft/snapshot, as snapshot_out.c writes it.
+/* Receives a state by POST /raft/snapshot. snapshot_out.c describes the body.
  *
  *     head: 8 bytes of length ─> MsgSnap ─ judged ─> snapshot_begin ─> pieces… ─> end ─> answered
  *                                   │                     │
  *                                 refused          503: another is on its way
  *
- * The message is judged as one of POST /raft is; whether it is of use is known only when its state
- * is here. */
+ * The message is checked like one sent to POST /raft. Whether raft still needs the state is decided
+ * once the state has arrived. */
 #include "peer/peers_internal.h"
 #include "peer/snapshot_head.h"
 
@@ -60,7 +60,7 @@ void snapshot_in_begin(struct peers *self, struct http_exchange *exchange)
         peer_serve_text(self, exchange, 412, refusal);
         return;
     }
-    /* Before its bytes travel for nothing. */
+    /* Refuse now, before the sender transfers the body for nothing. */
     if (!self->handler.snapshot_begin || !list_empty(&self->snapshots_in)) {
         peer_serve_text(self, exchange, 503, "another snapshot is being received");
         return;

@@ -1,5 +1,5 @@
-/* A state on its way to a member: POST /raft/snapshot, whose body is the length of a MsgSnap (8
- * bytes, big endian), the message, and what peer_snapshot_body reads.
+/* Sends a state by POST /raft/snapshot. The body holds the length of a MsgSnap (8 bytes, big
+ * endian), that message, and the bytes that peer_snapshot_body reads.
  *
  *     dial ─> fix the moment (worker) ─> head ─> [ read (worker) ─> send ─> pause ]… ─> answer
  *
@@ -7,9 +7,9 @@
  * first page can be written. So the last HELD_BYTES that are ready to be sent are always held back,
  * and a timer sends them one by one while nothing else is ready.
  *
- * Reading pauses for as long as it took, so that it takes half a core at most, and it waits for the
- * socket: what is held is a chunk or two. One that a worker reads lives until that has come back,
- * whatever has become of its peer. */
+ * After each read the sender pauses for as long as the read took, so it uses at most half a core.
+ * It also waits for the socket, so it buffers only a chunk or two. A transfer is not freed while a
+ * worker reads for it, even if its peer is gone. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -18,7 +18,7 @@
 
 #include <stdlib.h>
 
-/* Behind the last byte the member has to sync what it has before it answers. */
+/* After the last byte, the receiver must sync the file before it answers. */
 #define ANSWER_TIMEOUT_MS 30000
 #define HELD_BYTES        4096 /* enough for an hour */
 #define DRIPS_PER_TIMEOUT 5
@@ -70,7 +70,7 @@ static void out_free(struct snapshot_out *self)
     free(self);
 }
 
-/* Off its peer; what a worker is busy with is freed when it has come back. */
+/* Detaches the transfer from its peer. If a worker is using it, it is freed later. */
 static void leave(struct snapshot_out *self, bool arrived)
 {
     struct peer *peer = self->peer;

@@ -3,7 +3,7 @@
  * message stream      8-byte BE length, then that many bytes of raftpb.Message. Link heartbeat: a
  *                     MsgHeartbeat from 0 to 0.
  * msgapp stream       one byte, then
- *   0x00              nothing: connection heartbeat
+ *   0x00              nothing: link heartbeat
  *   0x01              count u64 BE; count times: size u64 BE, raftpb.Entry; commit u64 BE
  *   0x02              size u64 BE, raftpb.Message
  *
@@ -15,8 +15,7 @@
  * 3. A reader whose place is not the writer's cannot tell; so a stream that lost a byte is cut.
  *
  * A decoder's memory follows what has arrived (doubling), never what a length announces.
- * Thread: the owner's.  Owns: the bytes of the frame that is being read.
- * Source: etcd's interface, on-disk formats, "Peer transport". */
+ * Thread: the owner's.  Owns: the bytes of the frame that is being read. */
 #pragma once
 
 #include "base/arena.h"

@@ -17,8 +17,7 @@
 
 #include <stdlib.h>
 
-/* A blob that nobody kept is used again up to this size; larger ones would pin room that their
- * next bytes do not need. */
+/* An unshared blob up to this size is reused. A larger blob could waste memory on a small entry. */
 #define SPARE_BYTES_MAX   512
 #define ARENA_BLOCK_BYTES 4096
 

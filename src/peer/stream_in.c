@@ -1,12 +1,11 @@
-/* What we hear: one GET a stream, kept open for ever.
+/* Receives raft messages. Each stream is one GET whose response never ends.
  *
  *     WAITING ─ timer or kick ─> DIALLING ─> ASKED ─ 200 ─> OPEN
  *        ▲                          │          │ other        │
  *        └──────────────────────────┴──────────┴──────────────┘ cut, timeout, malformed
  *
- * WAITING is connection == NULL, OPEN is open. Redials come after 100 ms, and twice as late after
- * each further failure, up to half a second; a peer that asks for our streams is dialled at once.
- */
+ * In WAITING, `conn` is NULL. The first redial comes after 100 ms, and the delay doubles up to 500
+ * ms. A peer that asks for our streams is evidently alive, and is dialled at once. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"

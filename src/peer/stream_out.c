@@ -1,5 +1,5 @@
-/* What we say on a stream: a pass's messages are gathered into one buffer, which rpc lends to the
- * socket and gives back when it is written. So each message is encoded and copied once.
+/* Sends raft messages on a stream. The messages of one pass are gathered in a buffer that the
+ * socket writes directly, so each message is encoded and copied only once.
  *
  *     stream_out_put … put ─> gathered ── flush ─> frame (a data source) ─> released when written
  *
@@ -58,7 +58,7 @@ void stream_out_init(struct stream_out *self, struct peer *peer, enum peer_way w
     list_init(&self->frames);
 }
 
-/* What is queued may still be with rpc; it counts for nobody any more. */
+/* rpc may still hold queued frames. They no longer count against this stream. */
 static void forget_frames(struct stream_out *self)
 {
     struct list *node;
@@ -133,7 +133,7 @@ void stream_out_detach(struct stream_out *self, err why)
     struct peer *peer = self->peer;
     self->exchange = NULL;
     forget_frames(self);
-    /* Nobody knows what of the last messages arrived: raft is to find out. */
+    /* The last messages may be lost, so raft must probe the peer again. */
     peer_report_unreachable(peer);
     peers_notice(peer->peers, &(struct peer_notice){.kind = PEER_NOTICE_STREAM_DOWN,
                                                     .peer = peer->id,
@@ -184,7 +184,7 @@ void stream_out_flush(struct stream_out *self)
 void stream_out_heartbeat(struct stream_out *self)
 {
     size_t before = self->gathered.len;
-    /* A peer that takes nothing needs no sign of life: the write timeout ends it. */
+    /* Skip the heartbeat if the queue is full. The write timeout handles a peer that is stuck. */
     if (!self->exchange || self->queued_bytes >= self->peer->peers->queue_bytes_max ||
         !err_ok(stream_encoder_put_heartbeat(&self->encoder, &self->gathered)))
         return;

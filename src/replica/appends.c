@@ -1,5 +1,5 @@
-/* Batches with the log. A batch carries what raft wants stored, and beside it the messages that
- * vouch for it: they stay here until the log has said that it is durable. */
+/* Batches for the log. A batch carries what raft wants stored. The messages that vouch for it stay
+ * here until the log reports it durable. */
 #include "base/bug.h"
 #include "replica/replica_internal.h"
 
@@ -76,7 +76,8 @@ void appends_sync_state(struct replica *self)
     a->out.hard_state = self->log.hard_state;
 }
 
-/* A member without room may find some in its own log, and takes no more entries until it does. */
+/* On a full disk a record is due sooner: it lets old segments go, and the member takes no more
+ * entries until it has room. */
 bool appends_record_due(const struct replica *self, uint64_t index)
 {
     uint64_t part = cluster_is_full(self) ? KEPT_PART_FULL : 2;
@@ -86,8 +87,8 @@ bool appends_record_due(const struct replica *self, uint64_t index)
                 self->appends.snapshot_recorded);
 }
 
-/* What no member may still ask for: all but the newest, for those that are heard of what they lack,
- * for nobody more than the bound in bytes (they are given a snapshot). */
+/* The index up to which the log may be released. Keep the newest entries and those that active
+ * followers lack, but never more than kept_bytes_max; a follower further behind gets a snapshot. */
 static uint64_t releasable(const struct replica *self, uint64_t recorded)
 {
     uint64_t kept = cluster_is_full(self) ? 0 : self->settings.kept_entries;
@@ -100,8 +101,8 @@ static uint64_t releasable(const struct replica *self, uint64_t recorded)
     return index < recorded ? index : recorded;
 }
 
-/* Lets go of the log: a snapshot record at the newest durable frame, and behind it what is
- * releasable. */
+/* If due, writes a snapshot record at the store's newest durable frame and releases older
+ * entries. */
 void appends_note_frame(struct replica *self)
 {
     uint64_t index = self->flush.synced.index;
@@ -130,7 +131,7 @@ static void append_finish(struct replica *self, struct append *a)
     for (size_t i = 0; i < a->response_count; i++) {
         struct raft_message *m = a->responses[i];
         if (m->to == self->member_id) {
-            /* One that no longer matches (its entries were replaced meanwhile) is refused. */
+            /* Raft refuses a response whose entries were replaced meanwhile. */
             (void)raft_step_local(self->raft, m).code;
             raft_message_free(m);
             continue;
@@ -151,7 +152,8 @@ void appends_done(struct replica *self, uint64_t batch)
     while (self->appends.first && self->appends.first->out.batch <= batch) {
         struct append *a = self->appends.first;
         if (a->out.installs) {
-            self->snapshots.installed = true; /* what vouches for it is said in the next life */
+            /* It is acknowledged after the member has restarted. */
+            self->snapshots.installed = true;
             return;
         }
         self->appends.first = a->next;

@@ -35,7 +35,7 @@ struct sends {
     size_t spent_count, spent_cap, spent_given;
 };
 
-/* The log has as much to write as it should be given. */
+/* True if so much waits for the log that it should be given no more. */
 bool appends_are_many(const struct replica *self);
 void appends_issue(struct replica *self, const struct raft_message *storage_append, bool must_sync);
 /* Makes the hard state that was issued last durable. */

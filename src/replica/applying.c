@@ -1,5 +1,5 @@
-/* Committed entries, all of them durable here, go into the state one after the other; a budget of
- * operations ends the pass, and an entry that takes longer goes on in the next one. */
+/* Applies committed, locally durable entries in order. A budget of operations ends the pass; an
+ * entry that needs more continues in the next pass. */
 #include "base/bug.h"
 #include "base/metrics.h"
 #include "replica/replica_internal.h"
@@ -7,7 +7,8 @@
 
 #include <stdlib.h>
 
-/* In milliseconds, as etcd has it: the unit of an observation is a second. */
+/* etcd's histograms here count milliseconds. metric_observe_ns counts seconds, so the values are
+ * scaled. */
 #define NS_PER_S  UINT64_C(1000000000)
 #define NS_PER_MS UINT64_C(1000000)
 static struct metric compaction_ms = {
@@ -49,7 +50,7 @@ static uint64_t clock_now_ns(const struct replica *self)
     return self->settings.clock_ns ? self->settings.clock_ns() : 0;
 }
 
-/* What went by since the last look goes to the entry at hand. */
+/* The time since the last call, which is charged to the current entry. */
 static uint64_t entry_time_ns(struct replica *self)
 {
     uint64_t now_ns = clock_now_ns(self);
@@ -89,8 +90,8 @@ void applying_free(struct replica *self)
 
 /* --- conf changes ------------------------------------------------------------------------ */
 
-/* Without it nothing could ever be agreed on again, so it stays; only a proposer that checks
- * nothing asks for that. */
+/* The only voter is never removed, because nothing could be committed afterwards. Only a proposer
+ * that skips the checks asks for that. */
 static bool is_only_voter(const struct replica *self, uint64_t id)
 {
     const struct raft_conf_state *conf = raft_conf(self->raft);
@@ -112,7 +113,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
     TRY(state_apply_conf_change(self->state, type, single->node_id, change->context));
     struct raft_conf_state conf;
     err e = raft_apply_conf_change(self->raft, change, &conf);
-    if (!err_ok(e)) { /* the members say yes and raft says no: the two have come apart */
+    if (!err_ok(e)) { /* the state's membership and raft's have diverged */
         self->failure = ERR_CORRUPT;
         return e;
     }
@@ -120,7 +121,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
         self->flush.next.conf = conf;
     if (type == STATE_CONF_REMOVE)
         cluster_forget(self, single->node_id);
-    /* What is given to it now is lost: it waits for the next leader. */
+    /* Proposals sent to a removed leader would be lost. Make them wait for the next leader. */
     if (type == STATE_CONF_REMOVE && single->node_id == raft_leader(self->raft) && !self->leading)
         raft_forget_leader(self->raft);
     if (type == STATE_CONF_REMOVE && single->node_id == self->member_id)
@@ -128,7 +129,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
     return OK;
 }
 
-/* A ConfChange of one member; the joint form is in no etcd's log and changes nothing here. */
+/* Applies a ConfChange of one member. etcd never logs the joint form, so it is ignored. */
 static void conf_entry_apply(struct replica *self, const struct raft_entry *entry)
 {
     struct raft_conf_change change;

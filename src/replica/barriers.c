@@ -1,20 +1,21 @@
-/* Read rounds: one collects, one flies. A barrier never joins a round whose question has left, so
- * the index that comes back is at or above everything acknowledged before the barrier arrived.
+/* Read rounds. One round collects barriers while the previous one is in flight. A barrier never
+ * joins a round whose request has left, so its read index covers every write that was acknowledged
+ * before the barrier arrived.
  *
  *     collecting ──start──> flying ──index──> group ──applied >= index──> answered
  *                             │ leader changed, too old
  *                             └──> answered with the error
  *
- * Questions get lost with messages and leaders, so a flying round asks again (with a new id) each
- * 500 ms and when a term's first entry is applied. The answer to any of its questions will do,
- * since all of them left after its barriers had arrived: on a link with a long round trip the
- * answer to the newest one never comes before the next is asked. */
+ * Requests get lost with messages and leaders, so a round in flight asks again (with a new id)
+ * every 500 ms and when a term's first entry is applied. The answer to any of its requests counts,
+ * because all of them left after its barriers had arrived. If only the newest counted, reads would
+ * never finish on a link whose round trip is longer than 500 ms. */
 #include "base/bug.h"
 #include "replica/replica_internal.h"
 
 #include <stdlib.h>
 
-/* No front's: its generation would have wrapped. */
+/* A token that no front makes. */
 #define TOKEN_LEASES UINT64_MAX
 
 static void barrier_answer(struct replica *self, const struct barrier *barrier, err error)

@@ -1,5 +1,5 @@
-/* What concerns the other members: who is connected and how old they are, what this member
- * proposes on its own, and when it lets another lead. */
+/* This member among the others: which peers are connected and which versions they run, the entries
+ * that it proposes on its own, and when it hands leadership over. */
 #include "base/etcd_version.h"
 #include "replica/replica_internal.h"
 
@@ -25,8 +25,8 @@ static struct replica_peer *peer_find(struct replica *self, uint64_t id)
     return NULL;
 }
 
-/* Of a member that was removed a last word may come after that. Those who are members stay: of a
- * connection that stands nobody would tell again. */
+/* A late report can bring a removed member back into the table; drop such peers. Members must stay,
+ * because a standing connection is not reported again. */
 static void forget_strangers(struct replica *self)
 {
     const struct membership *members = cluster_members(self);
@@ -57,9 +57,9 @@ void cluster_forget(struct replica *self, uint64_t id)
         *p = self->cluster.peers[--self->cluster.peer_count];
 }
 
-/* Members of etcd count by entries alone how far they are: one that starts with a state refuses all
- * requests as too many, its own publication too, until an entry comes behind it. Where nobody
- * writes, none would. */
+/* Proposes an empty entry after a snapshot was sent. etcd measures its progress by entries alone.
+ * After a snapshot it refuses all requests as too many, even its own publication, until another
+ * entry arrives. In an idle cluster none would. */
 static void follow_snapshot(struct replica *self)
 {
     if (self->leading && raft_role(self->raft) == RAFT_LEADER)
@@ -80,7 +80,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
     case PEER_INACTIVE:
         p->active_since_ms = 0;
         p->version_is_fresh = false;
-        raft_report_unreachable(self->raft, id); /* what was in flight is lost; no heir either */
+        raft_report_unreachable(self->raft, id); /* appends are lost; it is no heir now */
         break;
     case PEER_UNREACHABLE:
         raft_report_unreachable(self->raft, id);
@@ -128,14 +128,14 @@ bool replica_quorum_connected(const struct replica *self, uint64_t window_ms, ui
 
 /* --- own proposals ----------------------------------------------------------------------- */
 
-/* Own version and what the others were heard to be; how many. */
+/* Fills in each member's version (0 if unknown) and returns the number of members. */
 static size_t versions_heard(struct replica *self, struct cluster_version *heard)
 {
     const struct membership *members = cluster_members(self);
     for (size_t i = 0; i < members->count; i++) {
         uint64_t id = members->members[i].id;
         struct replica_peer *p = id == self->member_id ? NULL : peer_find(self, id);
-        if (id == self->member_id) /* who was told to stay below it speaks as those do */
+        if (id == self->member_id) /* with --cluster-version-max it acts as that version */
             heard[i] = self->settings.version_max;
         else
             heard[i] = p ? p->version : (struct cluster_version){0, 0};
@@ -143,8 +143,8 @@ static size_t versions_heard(struct replica *self, struct cluster_version *heard
     return members->count;
 }
 
-/* A cluster can be founded by a majority of its hosts. After a while those that have never been
- * heard are taken for as old as this member: clients would look in vain for the others' URLs. */
+/* A majority of its hosts can found a cluster. After a while, assume that members that were never
+ * heard run our version. Otherwise no member could publish its client URLs. */
 static enum request_form own_form(struct replica *self)
 {
     struct cluster_version heard[MEMBERS_MAX];
@@ -179,13 +179,13 @@ err cluster_propose_own(struct replica *self, struct bytes data)
     return e;
 }
 
-/* Dropped: proposed again when its time comes round. */
+/* A dropped proposal is repeated by its caller's timer. */
 static void propose_own(struct replica *self, struct bytes data)
 {
     (void)cluster_propose_own(self, data).code;
 }
 
-/* Name and client URLs, until the applied membership shows them. A follower's go to the leader. */
+/* Proposes this member's name and client URLs until the applied membership shows them. */
 static void publish_attributes(struct replica *self)
 {
     if (self->leader == RAFT_NONE || self->now_ms < self->cluster.publish_retry_ms ||
@@ -215,9 +215,9 @@ static bool alarm_is_raised(const struct replica *self, uint64_t member_id)
     return false;
 }
 
-/* A request that raises NOSPACE for a full disk begins its id as the member's does. So each member
- * knows which of these alarms end with their cause, whoever leads then. All others (the quota's, an
- * operator's) are an operator's to lower. */
+/* The id of a request that raises NOSPACE for a full disk begins like the member's id. So every
+ * future leader knows which alarms to lower when the disk has room again. An operator must lower
+ * all other alarms, the quota's included. */
 static uint64_t disk_alarm_request(struct replica *self, uint64_t member_id)
 {
     return (member_id & DISK_ALARM_MASK) | (request_ids_take(self->ids, 1) & ~DISK_ALARM_MASK);
@@ -245,8 +245,8 @@ bool cluster_is_full(const struct replica *self)
     return self->cluster.log_full || self->cluster.store_full;
 }
 
-/* Its leader sends no entries then, so nothing that is asked of this member would ever be answered:
- * clients are to hear at once that they should go to another. */
+/* The leader sends no entries to a full member, so its requests would never be answered. Refuse
+ * them at once, so that clients go to another member. */
 bool cluster_stands_back(const struct replica *self)
 {
     return cluster_is_full(self) && !self->leading && self->leader != RAFT_NONE &&
@@ -264,9 +264,9 @@ static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
     self->cluster.alarm_retry_ms = self->now_ms + election_ms(self);
 }
 
-/* A member without room for another file of its log or store steps back, and the others go on. Only
- * where those with room are no quorum all members are to refuse what would need some: its members
- * without room are named by alarms, which end with that, though one of them may be gone by then. */
+/* A member whose disk is full steps back, and the others go on. Only if the members with room are
+ * no quorum does the leader raise NOSPACE for each full member, so that all members refuse requests
+ * that need room. It lowers these alarms when that ends, even for a member that is gone by then. */
 static void watch_room(struct replica *self)
 {
     raft_set_no_room(self->raft, cluster_is_full(self));
@@ -376,9 +376,8 @@ static void move_version(struct replica *self)
 
 /* --- leadership -------------------------------------------------------------------------- */
 
-/* A log write that stalls past the election timeout: who has a disk that answers shall lead. So
- * shall who can send a follower its state, where this member's store is damaged; but where nobody
- * else can lead, this one still may. */
+/* Hands leadership over if a log write stalls for longer than the election timeout, or if the store
+ * is too damaged to send a follower a snapshot. If no other member can lead, this one still may. */
 static void watch_disk(struct replica *self)
 {
     uint64_t limit = election_ms(self);
@@ -472,8 +471,8 @@ static uint64_t stop_limit_ms(const struct replica *self)
     return self->cluster.stop_ms + (slow_ms > STOP_MS ? slow_ms : STOP_MS);
 }
 
-/* What was given to raft may still be committed while leadership moves; it is waited for. And once
- * we lead no more our vote may be the one that the next leader lacks. */
+/* A stopping leader waits for the handover. Its proposals may still be committed meanwhile, and the
+ * next leader may need its vote. */
 static void watch_stop(struct replica *self)
 {
     if (!self->stopping || self->effects.stopped)
@@ -485,7 +484,7 @@ static void watch_stop(struct replica *self)
             raft_transfer_leader(self->raft, heir);
         return;
     }
-    /* What others sent us before they heard of the new leader still goes on to it. */
+    /* Linger, to forward proposals that others sent before they heard of the new leader. */
     if (self->cluster.stop_led && self->leader != RAFT_NONE && !self->leading) {
         if (!self->cluster.stop_handed_ms)
             self->cluster.stop_handed_ms = self->now_ms;
@@ -501,8 +500,8 @@ static void watch_stop(struct replica *self)
 
 /* --- when ------------------------------------------------------------------------------- */
 
-/* The first election after a start need not wait for its whole timeout: a lone voter asks nobody,
- * and where a quorum is connected nobody leads that we would not have heard of within two ticks. */
+/* The first election after a start need not wait for its whole timeout. A lone voter has no rival,
+ * and if a quorum is connected an existing leader would be heard within two ticks. */
 void cluster_hasten_election(struct replica *self)
 {
     if (self->cluster.first_election_hastened || raft_leader(self->raft) != RAFT_NONE ||

@@ -41,16 +41,17 @@ const struct membership *cluster_members(const struct replica *self);
 void cluster_tick(struct replica *self);
 void cluster_run(struct replica *self);
 void cluster_hasten_election(struct replica *self);
-/* Only for what raft takes as it is now: a follower would forward it. */
+/* Gives an entry to raft at once, with no retry and no reply. On a follower raft forwards it. */
 MUST err cluster_propose_own(struct replica *self, struct bytes data);
-/* This member is to be removed: where it leads another shall lead first, or nobody would until an
- * election times out. True: that is under way; false: it cannot be helped, or we do not lead. */
+/* Call before this member's removal is proposed. A leader hands over first, or the cluster would
+ * have no leader until an election times out. Returns true while that is under way; false if this
+ * member does not lead or cannot hand over. */
 bool cluster_hands_over(struct replica *self);
-/* It was removed: the table has room for those who come. */
+/* Drops a removed member from the table of peers. */
 void cluster_forget(struct replica *self, uint64_t id);
 /* Log or store find no room for another file. */
 bool cluster_is_full(const struct replica *self);
-/* And the others go on without this member. */
+/* True if this member is full and the others go on without it. */
 bool cluster_stands_back(const struct replica *self);
 /* The entry of an alarm was applied. */
 void cluster_alarm_applied(struct replica *self, uint64_t request_id);

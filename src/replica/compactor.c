@@ -1,13 +1,13 @@
-/* Automatic compaction, by etcd's rules, so that a cluster of both kinds behaves alike whoever
- * leads.
+/* Automatic compaction. It follows etcd's rules, so that a mixed cluster behaves the same under any
+ * leader.
  *
- * By time: every member samples the revision ten times in the shorter of the period and an hour,
- * and keeps a period's samples. The leader compacts to the oldest one, first when a period has
- * passed since its start and then once in the shorter of both; what fails is tried again at the
- * next sample. By number: the leader compacts every five minutes to the present revision less the
- * number kept.
+ * By time: let the interval be the period or an hour, whichever is shorter. Every member samples
+ * the revision ten times an interval and keeps one period of samples. The leader compacts to the
+ * oldest sample, first one period after its start and then once an interval. A failed compaction is
+ * tried again at the next sample.
+ * By number: every five minutes the leader compacts to the current revision minus the number kept.
  *
- * Whether it was done is seen in the state: there is nobody to answer. */
+ * These proposals get no reply; the compactor sees their success in the state. */
 #include "replica/replica_internal.h"
 
 #include <stdlib.h>
@@ -95,7 +95,7 @@ void compactor_tick(struct replica *self)
     if (self->now_ms < self->compactor.next_ms)
         return;
     self->compactor.next_ms += self->compactor.interval_ms;
-    if (self->compactor.next_ms <= self->now_ms) /* time stood still */
+    if (self->compactor.next_ms <= self->now_ms) /* the process was paused */
         self->compactor.next_ms = self->now_ms + self->compactor.interval_ms;
     if (self->settings.compaction.period_ms)
         compact_by_time(self);

@@ -1,17 +1,15 @@
-/* What the core wants done, and the shapes that cross its border outwards.
+/* The work that a pass of the replica asks of its caller, and how the caller reports back.
  *
- *   append   a batch for the log            → replica_log_done(batch), cumulative, in order
- *   send     messages that may go now       to the peers; each borrows until the next event
- *   replies  one batch a front              → replica_replies_give_back
- *   flush    records up to an index, sync   → replica_flush_done
- *   snapshots  messages with the state that   → replica_peer_report(SENT or FAILED)
- *            the newest view shows
- *   installed  start anew from the disk        the staged store is what the log goes on from
- *   view     already published when replica_pass returns (replica_view_get)
+ *     appends     batches for the log              → replica_log_done, cumulative, in order
+ *     sends       messages that may go now         borrowed until the next event
+ *     replies     one batch for each front         → replica_replies_give_back
+ *     flush       records for the store to write   → replica_flush_done
+ *     snapshots   to send with the newest view     → replica_peer_report (SENT or FAILED)
+ *     installed   restart from the staged store
  *
- * No effect waits for another; messages that vouch for the disk stay inside the core until the
- * batch that they vouch for is done, so whatever is in `sends` may leave at once and should leave
- * before the appends are handed over.
+ * The new view is already published when replica_pass returns (replica_view_get).
+ * No effect waits for another. Messages that vouch for the disk stay in the replica until their
+ * batch is done. So `sends` may leave at once, and should leave before the appends are handed over.
  *
  * Thread: the core's, unless said otherwise at a field. */
 #pragma once
@@ -35,11 +33,11 @@ static inline uint64_t token_make(unsigned front, uint32_t slot, uint32_t genera
     return (uint64_t)front << 56 | (uint64_t)(slot & 0xffffffu) << 32 | generation;
 }
 
-/* A batch of the write-ahead log. The log writes entries, then hard state, then the snapshot
- * record, syncs if asked, and only then reports the batch. Entries replace what the log holds
- * from their first index on. Immutable and valid until replica_log_done names this batch or a
- * later one; the node is the log storage's to link it with. Its thread may read everything here and
- * the entries' data, but not count a blob. */
+/* A batch for the write-ahead log. The log writes the snapshot record, the entries and the hard
+ * state, syncs if asked, and only then reports the batch. Entries replace the log's from their
+ * first index on. The batch is immutable and valid until replica_log_done names it or a later one.
+ * `node` is for the log's use. The log's thread may read all fields and the entries' data, but must
+ * not touch a blob's reference count. */
 struct replica_append {
     struct mailbox_node node;
     uint64_t batch; /* dense from 1 */
@@ -47,8 +45,8 @@ struct replica_append {
     size_t entry_count;
     struct raft_hard_state hard_state;
     bool has_hard_state;
-    bool has_snapshot; /* write a snapshot record; it truncates nothing */
-    bool installs;     /* but here: entries before it are of no use, it replaces the log */
+    bool has_snapshot; /* write a snapshot record */
+    bool installs;     /* that snapshot replaces the whole log */
     bool must_sync;
     uint64_t snapshot_index;
     uint64_t snapshot_term;
@@ -58,7 +56,7 @@ struct replica_append {
 };
 
 enum replica_lease_kind {
-    LEASE_KEEP_ALIVE, /* full time again */
+    LEASE_KEEP_ALIVE, /* restarts the lease's full time */
     LEASE_TIME_LEFT,
     LEASE_LIST, /* of a leader with at most LEASE_LIST_MAX leases */
 };
@@ -66,10 +64,10 @@ enum replica_lease_kind {
 
 enum replica_reply_kind {
     REPLY_RESULT, /* a proposal: result */
-    REPLY_READ,   /* a barrier: result.error; where OK the view taken from now on is fit to read */
+    REPLY_READ,   /* a barrier: result.error; if OK, any later view may be read */
     REPLY_MEMBER, /* a conf change or a transfer of leadership: result.error */
     REPLY_LEASE,  /* a question about a lease: result.error, lease */
-    REPLY_TASK,   /* what another part than the replica was to do: result.error */
+    REPLY_TASK,   /* work done outside of the replica: result.error */
 };
 
 struct replica_lease_answer {
@@ -87,9 +85,9 @@ struct replica_reply {
     struct replica_lease_answer lease;
 };
 
-/* One front's replies of one pass. The front's from the moment it is handed over, until it is
- * posted back and the core takes it by replica_replies_give_back. Till then the pin keeps all that
- * the results promise readable; who reads longer than that takes a pin of its own first. */
+/* One front's replies of one pass. They belong to the front until it posts them back and the core
+ * calls replica_replies_give_back. Until then the pin keeps the changes that the results refer to.
+ * A request that reads them for longer must take a pin of its own first. */
 struct replica_replies {
     struct mailbox_node node;
     unsigned front;
@@ -102,9 +100,9 @@ struct replica_replies {
     struct replica_replies *next;
 };
 
-/* Write the store's records: up to seq, closed by a frame with the rest; and where open_seq is
- * above seq, also those of an entry that is not finished, with no frame behind them. Cumulative:
- * the newest flush covers all before it. */
+/* Asks the store to write the records up to seq and close them with a frame of these fields. If
+ * open_seq is above seq, the records of an unfinished entry follow, without a frame. The newest
+ * flush covers all before it. */
 struct replica_flush {
     uint64_t seq;
     uint64_t open_seq;
@@ -136,8 +134,8 @@ struct replica_effects {
     size_t append_count;
     const struct raft_message *sends;
     size_t send_count;
-    /* MsgSnaps for members that lack what the log no longer has. Each goes with the state that a
-     * view shows, the newest one or a later, and names its index, term and members. Borrowed like
+    /* MsgSnaps for members that need entries that the log has released. Send each with the state of
+     * the newest view or a later one, and with that view's index, term and members. Borrowed like
      * sends. */
     const struct raft_message *const *snapshots;
     size_t snapshot_count;
@@ -147,7 +145,7 @@ struct replica_effects {
     size_t lease_forward_count;
     const struct replica_promote_forward *promote_forwards;
     size_t promote_forward_count;
-    const err *promoted; /* what came of promotions that were judged here, for the metrics */
+    const err *promoted; /* outcomes of the promotions decided here, for metrics */
     size_t promoted_count;
     err failure;               /* this member cannot go on (its store is corrupt, its log
                                 * contradicts itself): it must end */
@@ -159,7 +157,8 @@ struct replica_effects {
     bool members_changed; /* peers are to be dialled or dropped */
     bool more;            /* call again without sleeping */
     bool stopped;         /* replica_stop has done what it could */
-    bool installed;       /* the log goes on from a snapshot: this member is to start anew, from its
-                           * disk, where the staged store lies. Said until then */
+    /* A received snapshot has replaced the log: restart this member from the staged store on its
+     * disk. Stays set until then. */
+    bool installed;
     uint64_t deadline_ms; /* call again by then */
 };

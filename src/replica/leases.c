@@ -1,5 +1,6 @@
-/* When leases end. Their deadlines are the leader's alone: nothing replicated tells the time, so a
- * new leader gives every lease its full (or last noted) time again, and an election timeout more.
+/* The expiry of leases. Only the leader knows their deadlines, because no clock is replicated. A
+ * new leader gives every lease its full (or last checkpointed) time again, plus an election
+ * timeout.
  *
  *     granted, taken up ──> queued at its deadline ──due──> revoke proposed ──applied──> gone
  *                              │    ▲                             │ 3 s
@@ -7,16 +8,18 @@
  *               only the deadline       has moved meanwhile
  *               moves
  *
- * 1. The queue is a heap by scheduled_ms, which is never above the lease's deadline: keeping alive
- *    costs no move in it.
- * 2. A deadline is valid where lease->term is lease_term; all others are still to be taken up.
- * 3. A revoke is proposed only to a raft that leads in lease_term, so it is never forwarded, and
- *    only after the time since the last pass was short or a quorum has confirmed us since.
- * 4. Questions are answered for no longer than an election timeout after we asked a quorum that
- * then confirmed us: nobody had been elected when we asked, and what a next leader adds to each
- * time is as much. Without it a leader that hears late answers, or loses its quorum just after it
- * was last checked, goes on for twice that.
- * 5. An expired lease is not kept alive any more: who asks for that waits until it is gone. */
+ * 1. The queue is a heap by scheduled_ms, which is never after the lease's deadline. So a keepalive
+ *    does not have to touch the heap.
+ * 2. A lease's deadline is valid only if lease->term is leases.term. Other leases must be taken up
+ *    first.
+ * 3. A revoke is proposed only while raft leads in leases.term, so it is never forwarded. After a
+ *    pause, a quorum must confirm the leader first.
+ * 4. The leader answers questions for at most an election timeout after it asked a quorum that then
+ *    confirmed it. No other leader existed when it asked, and the next leader adds as much to every
+ *    lease. Without this rule a leader that gets late answers, or loses its quorum just after a
+ *    check, could go on for twice that time, and a lease would end earlier than its client was
+ *    told.
+ * 5. An expired lease cannot be kept alive. Such a keepalive waits until the lease is gone. */
 #include "base/bug.h"
 #include "base/metrics.h"
 #include "replica/replica_internal.h"
@@ -32,9 +35,9 @@ struct lease_ask {
     struct replica_lease_ask what;
     uint64_t number; /* of a forward; 0: not away */
     uint64_t start_ms;
-    uint64_t retry_ms;   /* not asked of a leader before */
-    uint64_t wait_index; /* answered from a state that has applied so much */
-    uint64_t note_ms;    /* when it was last proposed to forget what was noted; 0: never */
+    uint64_t retry_ms;   /* not forwarded before this time */
+    uint64_t wait_index; /* answered only once this index is applied */
+    uint64_t note_ms;    /* when clearing the checkpoint was last proposed; 0: never */
 };
 
 static struct metric ttl_total = {.name = "etcd_debugging_lease_ttl_total",
@@ -114,8 +117,8 @@ static void queue_remove(struct replica *self, struct lease *lease)
 
 /* --- leadership -------------------------------------------------------------------------- */
 
-/* What leaders before us had proposed may be committed and not yet applied, an end of a lease among
- * it: until then nobody is told that it lives on. */
+/* An earlier leader's revoke may be committed but not yet applied. Until an entry of our own term
+ * is applied, tell no client that its lease lives on. */
 static bool knows_all_before(const struct replica *self)
 {
     return self->applied_term == self->leases.term ||
@@ -175,7 +178,7 @@ static void scan(struct replica *self)
         self->leases.scan_from = (uint64_t)ids[n - 1] + 1;
 }
 
-/* After a pause, whatever its cause, another may lead whose clients were told other deadlines. */
+/* During a pause of this process another member may have become leader and renewed leases. */
 static void watch_time(struct replica *self)
 {
     uint64_t gap_ms = (uint64_t)LEASE_GAP_HEARTBEATS * self->settings.heartbeat_ms;
@@ -221,7 +224,7 @@ void leases_on_removed(void *ctx, struct lease *lease)
         if (self->leases.revokes[i].id != lease->id)
             continue;
         self->leases.revokes[i] = self->leases.revokes[--self->leases.revoke_count];
-        /* One more for each that is done: a flood of them doubles its pace with each round. */
+        /* Each finished revoke widens the window by one, so it doubles with each round trip. */
         self->leases.revoke_window += self->leases.revoke_window < LEASE_REVOKES_MAX;
         self->leases.expired++;
         return;
@@ -238,7 +241,7 @@ static err propose_revoke(struct replica *self, int64_t id)
     return e;
 }
 
-/* Refused (by an alarm) or lost: once more. */
+/* Repeats revokes that were lost, or refused because of an alarm. */
 static void propose_again(struct replica *self)
 {
     for (size_t i = 0; i < self->leases.revoke_count; i++) {
@@ -251,8 +254,8 @@ static void propose_again(struct replica *self)
     }
 }
 
-/* The later the first of them is, the more end in a millisecond: a few are not late at all,
- * thousands take part of a second of which writers notice nothing, a million take seconds. */
+/* The more overdue the first lease is, the more are revoked in a millisecond. A few leases end on
+ * time, thousands within a second without disturbing writers, a million within seconds. */
 static size_t revokes_a_ms(const struct replica *self)
 {
     uint64_t due_ms = self->leases.queue_count ? self->leases.queue[0]->scheduled_ms : self->now_ms;
@@ -315,7 +318,7 @@ static void run_expiry(struct replica *self)
         return;
     propose_again(self);
     expire(self);
-    if (self->leases.revoke_count == 0) /* the flood is over: the next one begins as slowly */
+    if (self->leases.revoke_count == 0) /* the next burst begins slowly again */
         self->leases.revoke_window = LEASE_REVOKES_MIN;
 }
 
@@ -336,7 +339,7 @@ void leases_applied(struct replica *self, const struct state_result *result)
     uint64_t as_taken_up_ms = self->leases.led_ms + ttl_ms + election_ms(self);
     lease->term = self->leases.term;
     lease->deadline_ms = self->now_ms + ttl_ms;
-    /* Granted by who led before, who may have kept it alive since. */
+    /* An earlier leader granted it, and may have renewed it since. */
     if (self->applied_term != self->leases.term && lease->deadline_ms < as_taken_up_ms)
         lease->deadline_ms = as_taken_up_ms;
     queue_add(self, lease);
@@ -344,7 +347,8 @@ void leases_applied(struct replica *self, const struct state_result *result)
 
 /* --- what remains, for the next leader ---------------------------------------------------- */
 
-/* False: it is not worth noting. One that is kept alive never loses so much. */
+/* Whether the lease has lost enough time to be worth a checkpoint. One that is kept alive does
+ * not. */
 static bool has_lost_much(const struct replica *self, const struct lease *lease,
                           int64_t *ret_remaining_s)
 {
@@ -360,14 +364,14 @@ static void propose_notes(struct replica *self, const struct lease_note *notes, 
 {
     struct arena arena;
     arena_init(&arena, 4096);
-    /* Lost: the next turn, or the next renewal, says it again. */
+    /* If it is lost, the next turn or the next renewal repeats it. */
     (void)cluster_propose_own(
         self, request_lease_checkpoint(&arena, request_ids_take(self->ids, 1), notes, count))
         .code;
     arena_done(&arena);
 }
 
-/* A part of the turn around all leases, a heartbeat's. */
+/* Each heartbeat, checkpoints the next part of the leases. */
 static void note_remaining(struct replica *self)
 {
     if (!self->settings.lease_checkpoints || !self->leases.scanned ||
@@ -394,8 +398,8 @@ static void note_remaining(struct replica *self)
 
 /* --- questions --------------------------------------------------------------------------- */
 
-/* False: the next leader would still give the lease only what was noted as remaining of it. Its
- * client is told that it has the full time once an entry has said so to all members. */
+/* Returns false if the lease has a checkpoint, because the next leader would give it only that
+ * remaining time. The client gets its answer once an entry has cleared the checkpoint. */
 static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lease)
 {
     lease->deadline_ms = self->now_ms + (uint64_t)lease->ttl_s * MS_PER_S;
@@ -481,7 +485,7 @@ static bool fail(struct replica *self, const struct lease_ask *ask, err error)
     return true;
 }
 
-/* As the leader. False: it waits. */
+/* Answers as the leader. Returns false if the question must wait. */
 static bool answer_here(struct replica *self, struct lease_ask *ask)
 {
     if (self->now_ms > self->leases.confirmed_ms + election_ms(self) &&
@@ -500,7 +504,8 @@ static bool answer_here(struct replica *self, struct lease_ask *ask)
     return true;
 }
 
-/* True: it has been answered; false: it waits, or has a number and is away. */
+/* Returns true if the question was answered. Otherwise it waits, or has been numbered and
+ * forwarded. */
 static bool judge(struct replica *self, struct lease_ask *ask)
 {
     bool elsewhere = !self->leading || self->leader != self->member_id;
@@ -577,13 +582,13 @@ void leases_leader_changed(struct replica *self)
     struct list *node;
     while ((node = list_pop(&self->leases.away))) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        ask->number = 0; /* an answer that still comes finds nobody */
+        ask->number = 0; /* a late answer is ignored */
         ask->retry_ms = self->now_ms;
         list_push(&self->leases.waiting, &ask->node);
     }
 }
 
-/* What has waited too long, and what for. */
+/* Fails a question that has waited too long, with the error that names the cause. */
 static bool ask_expired(struct replica *self, const struct lease_ask *ask)
 {
     if (self->now_ms >= ask->start_ms + request_timeout_ms(self))

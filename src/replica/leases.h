@@ -59,10 +59,11 @@ void leases_applied(struct replica *self, const struct state_result *result);
 void leases_confirmed(struct replica *self, err error);
 /* True: call again soon. */
 bool leases_run(struct replica *self);
-/* When more may be ended than this pass did; UINT64_MAX: nothing waits for that. */
+/* When revoking may continue after this pass used up its pace; UINT64_MAX if it did not. */
 uint64_t leases_deadline_ms(const struct replica *self);
-/* What the leader alone may propose now, and the members will take in their stride. */
+/* True if this member may propose background work (revokes, checkpoints, compactions): it is the
+ * confirmed leader, is not stopping, and neither its log nor apply has a backlog. */
 bool leases_may_propose(const struct replica *self);
 void leases_fail_all(struct replica *self, err error);
-/* Questions that are with the leader of before are asked anew: it may stand still. */
+/* Asks forwarded questions again, because the old leader may never answer. */
 void leases_leader_changed(struct replica *self);

@@ -48,7 +48,7 @@ static void drop_first(struct log_cache *self)
     }
 }
 
-/* All chunks that there are have their places in the ring of now. */
+/* Doubles the ring, and moves each chunk to its position in the new one. */
 static void grow(struct log_cache *self)
 {
     size_t cap = self->chunk_cap ? self->chunk_cap * 2 : 4, begin = self->first / LOG_CACHE_CHUNK;

@@ -1,12 +1,12 @@
-/* The stable half of the log as raft reads it: the newest durable entries in memory up to a byte
- * bound, older ones by place through the storage.
+/* The durable part of the log, as raft reads it: the newest entries from memory, up to a bound in
+ * bytes, and older ones from the log's files.
  *
  *     first_index (storage) … | cached first … last |
  *
- * An entry gets in when its batch is durable; raft keeps it itself until then. What a batch
- * replaces is dropped from the cache as it comes in.
- * They lie in chunks: an array of them all that doubles would stop the core for as long as it takes
- * to touch as much fresh memory, 13 ms at 16,384 entries in a small virtual machine.
+ * An entry is added when its batch is durable; until then raft keeps it. Entries that a batch
+ * replaces are dropped at the same time.
+ * Entries lie in chunks, because doubling one large array would stop the core while it touches the
+ * fresh memory: 13 ms at 16,384 entries in a small virtual machine.
  * Thread: the core's.  Owns: references to cached entries. */
 #pragma once
 
@@ -31,7 +31,7 @@ struct log_cache {
     size_t bytes_max;
 };
 
-/* Fails: ERR_CORRUPT where the entries are not one run that ends at last_index. */
+/* Fails: ERR_CORRUPT if the entries are not one run that ends at last_index. */
 MUST err log_cache_init(struct log_cache *self, const struct replica_log *older,
                         const struct replica_start *start, size_t bytes_max);
 void log_cache_done(struct log_cache *self);

@@ -4,9 +4,8 @@
  *     promote ──> waiting ─┬─ leads: judged ──────────────────────> proposed
  *                          └─ follows: away, to the leader ─ answer ─> answered, or waiting again
  *
- * Only the leader knows how far a learner is, so a promotion goes to it whole. What is judged here
- * is judged again by membership_check when the entry is applied, there equally on all members.
- * Source: etcd's interface, limits "strict-reconfig-check", "learner promotion", "Check order". */
+ * Only the leader knows a learner's progress, so a promotion is forwarded to it as a request. When
+ * the entry is applied, membership_check checks it again, with the same result on all members. */
 #include "replica/replica_internal.h"
 
 #include "base/bug.h"
@@ -31,8 +30,8 @@ static size_t connected_voters(const struct replica *self, const struct membersh
     return n;
 }
 
-/* The new member counts as dead until it shows itself. A cluster of one may always grow: so lost
- * ones are rebuilt. */
+/* The new member counts as down until it starts. A cluster of one may always grow, because that is
+ * how a lost cluster is rebuilt. */
 static err may_add(const struct replica *self, const struct member *member)
 {
     const struct membership *members = state_members(self->state);
@@ -57,7 +56,7 @@ static err may_remove(const struct replica *self, uint64_t id)
     size_t started = membership_started_count(members) - (member && member->name[0] ? 1 : 0);
     if (started < quorum(left))
         return ERR_MEMBER_NOT_ENOUGH_STARTED;
-    /* Who is down is no part of the quorum that works. */
+    /* Removing a member that is down cannot break the working quorum. */
     if (id != self->member_id && !cluster_connected_since(self, id, self->now_ms))
         return OK;
     if (connected_voters(self, members) < quorum(voters - 1) + 1)
@@ -65,7 +64,8 @@ static err may_remove(const struct replica *self, uint64_t id)
     return OK;
 }
 
-/* As the leader. A voter passes: it is refused when the entry is applied, as etcd does it. */
+/* Checked on the leader. A voter passes here and is refused when the entry is applied, as in
+ * etcd. */
 static err may_promote(const struct replica *self, uint64_t id)
 {
     uint64_t match, own = raft_last_index(self->raft);
@@ -91,8 +91,8 @@ struct promotion {
     bool from_member;
     uint64_t number; /* of a forward; 0: not away */
     uint64_t start_ms;
-    uint64_t retry_ms;   /* not asked of a leader before */
-    uint64_t wait_index; /* judged by a state that has applied so much */
+    uint64_t retry_ms;   /* not forwarded before this time */
+    uint64_t wait_index; /* decided only once this index is applied */
 };
 
 void members_promoted(struct replica *self, err error)
@@ -116,7 +116,7 @@ static bool fail(struct replica *self, const struct promotion *p, err error)
     return true;
 }
 
-/* As the leader. True: it has been answered, or an entry will. */
+/* Decides as the leader. Returns true if the promotion was answered or proposed. */
 static bool judge_here(struct replica *self, const struct promotion *p)
 {
     err e = OK;

@@ -15,6 +15,6 @@ struct promotions {
 };
 
 void members_run(struct replica *self);
-/* A promotion that was judged here has come to this end. */
+/* Records, for metrics, the outcome of a promotion that this leader decided. */
 void members_promoted(struct replica *self, err error);
 void members_free(struct replica *self);

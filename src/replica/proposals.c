@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* What is kept of others' proposals during a handover; more is lost, as in etcd all are. */
+/* Bounds on the proposals that proposals_hold keeps. Further ones are lost, as all are in etcd. */
 #define HELD_MESSAGES_MAX 4096
 #define HELD_BYTES_MAX    ((size_t)16 << 20)
 
@@ -27,7 +27,7 @@ static void pending_free(struct replica *self, struct pending *p)
     free(p);
 }
 
-/* unsent: which of the two lists. NULL: refused, and answered. */
+/* Queues a proposal in the list `unsent`. Returns NULL if it was refused and answered. */
 static struct pending *pending_new(struct replica *self, uint64_t token, uint64_t request_id,
                                    enum replica_reply_kind kind, struct list *unsent,
                                    struct bytes data)
@@ -125,7 +125,7 @@ static bool send_conf_change(struct replica *self, const struct pending *p)
     return err_ok(raft_propose_conf_change(self->raft, &change, true));
 }
 
-/* As many as one message takes, from the front of the list; how many went. */
+/* Gives raft as many of the oldest proposals as fit into one message. Returns how many. */
 static size_t send_entries(struct replica *self)
 {
     struct raft_entry entries[FORWARD_ENTRIES_MAX];
@@ -149,8 +149,8 @@ static void note_end(struct replica *self, uint64_t end_ms)
         self->proposals.forward_end_ms = end_ms;
 }
 
-/* What waits elsewhere ends a moment before its client is told that it failed: it would still have
- * to be committed. */
+/* A forwarded proposal expires a little before its client's timeout, to leave time for the
+ * commit. */
 static void mark_sent(struct replica *self, struct pending *p)
 {
     list_remove(&p->unsent);
@@ -167,7 +167,7 @@ uint64_t proposals_time_left_ms(const struct replica *self)
                : 1;
 }
 
-/* Raft turns a change into nothing while the one before is not applied. */
+/* One at a time: raft turns a change into an empty entry while the previous one is not applied. */
 static void send_changes(struct replica *self)
 {
     while (!list_empty(&self->proposals.unsent_changes) && !raft_conf_change_pending(self->raft)) {
@@ -240,8 +240,8 @@ bool proposals_hold(struct replica *self, const struct raft_message *message)
         self->proposals.held_bytes + bytes > HELD_BYTES_MAX ||
         self->proposals.held_count >= HELD_MESSAGES_MAX)
         return false;
-    /* Members of etcd do not say how long their clients wait: theirs are held for as long as a
-     * handover may take. */
+    /* etcd does not say how long its clients wait. Hold its proposals for as long as a handover may
+     * take. */
     uint64_t left_ms = message->reject_hint ? message->reject_hint : election_ms(self);
     if (left_ms > request_timeout_ms(self))
         left_ms = request_timeout_ms(self);
@@ -389,7 +389,8 @@ void proposals_expire(struct replica *self)
         struct pending *p = LIST_ENTRY(self->proposals.sweeping.next, struct pending, by_age);
         if (self->now_ms < p->start_ms + request_timeout_ms(self))
             break;
-        publish_reply(self, p->token, reply_kind(p), &p->swept); /* it holds; it is only slow */
+        /* applied; only the sweep is slow. */
+        publish_reply(self, p->token, reply_kind(p), &p->swept);
         pending_free(self, p);
     }
 }

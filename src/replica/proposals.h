@@ -48,23 +48,24 @@ struct proposals {
 };
 
 void proposals_send(struct replica *self);
-/* Others' proposals that come while leadership is handed over, and their changes of members while
- * one is under way: raft would drop them, and who sent them would never know. They go on to whoever
- * leads then. False: it is raft's. */
+/* Holds another member's proposals if they arrive during a handover, or if they change members
+ * while another change is under way. Raft would drop them without telling the sender.
+ * proposals_unhold passes them on to the member that leads then. Returns false if the caller should
+ * give the message to raft. */
 bool proposals_hold(struct replica *self, const struct raft_message *message);
-/* This member stood still, and the proposals may have waited in its sockets for longer than their
- * clients did. */
+/* True if this process was paused for so long that the proposals' clients may have timed out while
+ * the message lay in the socket. */
 bool proposals_are_late(const struct replica *self, const struct raft_message *message);
 void proposals_unhold(struct replica *self);
-/* How long the clients of what raft forwards now will still wait; 0: nobody waits. */
+/* How long the clients of the proposals that raft forwards now will still wait; 0 if none waits. */
 uint64_t proposals_time_left_ms(const struct replica *self);
 void proposals_free(struct replica *self);
 void proposals_expire(struct replica *self);
-/* The entry with this id was applied; takes it off. NULL where nobody here proposed it. */
+/* Removes the proposal whose entry was applied. NULL if it was not proposed here. */
 struct pending *proposals_take(struct replica *self, uint64_t request_id);
 void proposals_answer(struct replica *self, struct pending *pending,
                       const struct state_result *result);
-/* As its entry's proposer; answered like any. */
+/* Proposes a change of members, which is answered like any proposal. */
 void proposals_change_members(struct replica *self, uint64_t token,
                               const struct member_change *change);
 void proposals_fail_all(struct replica *self, err error);

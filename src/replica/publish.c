@@ -18,8 +18,8 @@ static struct cluster_version storage_version(struct cluster_version cluster)
     return cluster_version_compare(cluster, oldest) > 0 ? cluster : oldest;
 }
 
-/* old: where something was applied that cannot be published yet, all that apply touches stays as
- * it was shown last. NULL: nothing was. */
+/* Pass `old` if entries were applied that cannot be published yet. The fields that apply changes
+ * are then copied from it. Otherwise pass NULL. */
 static struct replica_view view_of(struct replica *self, const struct mvcc_view *mvcc,
                                    const struct replica_view *old)
 {
@@ -83,7 +83,7 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->leader_since_ms == b->leader_since_ms &&
            a->leaderless_since_ms == b->leaderless_since_ms && a->is_removed == b->is_removed &&
            a->disk_stalled == b->disk_stalled && a->disk_full == b->disk_full &&
-           /* what seldom changes and then alone: otherwise nobody would hear of it */
+           /* these can change alone, and would then never be published */
            a->versions.unreached_id == b->versions.unreached_id &&
            cluster_version_compare(a->versions.lowest, b->versions.lowest) == 0 &&
            a->reads_failed == b->reads_failed && a->reads_slow == b->reads_slow &&
@@ -110,8 +110,8 @@ void publish_view(struct replica *self)
         CHECK(view);
         *view = next;
         atomic_store_explicit(&self->published.view, view, memory_order_release);
-        /* Said with the view that shows them. The entry may have been applied passes ago, if a
-         * long one behind it kept this view back. */
+        /* Report changed members with the view that shows them. Their entry may have been applied
+         * passes ago, if a long entry after it held this view back. */
         bool told = !BUG(member_never_called) || self->applying.conf_applied;
         self->effects.members_changed |= !old || (old->members != next.members && told);
         if (old)
@@ -229,8 +229,8 @@ void publish_hand_out(struct replica *self)
             continue;
         self->published.open_replies[front] = NULL;
         struct mvcc_pins *pins = mvcc_store_pins(state_store(self->state));
-        /* No sweep runs between apply and here, so what is promised is still there. Without a
-         * free pin it stays readable until the next compaction. */
+        /* No sweep runs between apply and here, so the changes that the results refer to still
+         * exist. */
         if (r->seq_min)
             (void)mvcc_pin_take(pins, r->seq_min, self->now_ms, &r->pin).code;
         r->next = self->effects.replies;
@@ -263,9 +263,8 @@ static void note_frame(struct replica *self)
     note->conf = self->flush.next.conf;
 }
 
-/* What is written should also be synced: the log waits for it to let go, or a compaction to
- * sweep. A sync reaches up to the newest frame: the records of an entry that is not finished have
- * none yet, and a sync asked for their sake would change nothing. */
+/* A sync is wanted if the log waits for it to release entries, or a compaction to sweep. A sync
+ * counts only up to the newest frame, so it is useless for the records of an unfinished entry. */
 static bool sync_is_wanted(const struct replica *self)
 {
     if (self->flush.written_index <= self->flush.synced_index)
@@ -275,8 +274,8 @@ static bool sync_is_wanted(const struct replica *self)
     return sweep_waits || appends_record_due(self, self->flush.written_index);
 }
 
-/* At a megabyte or a tenth of a second, whichever comes first, one at a time; and whatever there
- * is where the tail is full, in the middle of an entry too. */
+/* Asks for a flush after flush_bytes or flush_ms, one at a time. If the tail is full it flushes at
+ * once, even in the middle of an entry. */
 void publish_flush(struct replica *self)
 {
     bool moved = self->flush.next.open_seq > self->flush.asked.open_seq ||

@@ -39,10 +39,10 @@ void publish_view(struct replica *self);
 void publish_reply(struct replica *self, uint64_t token, enum replica_reply_kind kind,
                    const struct state_result *result);
 void publish_error(struct replica *self, uint64_t token, enum replica_reply_kind kind, err error);
-/* ids lie wherever; they are copied. */
+/* The answer's ids are copied. */
 void publish_lease(struct replica *self, uint64_t token, err error,
                    const struct replica_lease_answer *answer);
 void publish_flush(struct replica *self);
-/* The pass's replies go out, unless something that they rest on is not published. */
+/* Hands out this pass's replies, unless they depend on changes that are not published yet. */
 void publish_hand_out(struct replica *self);
 void publish_free(struct replica *self);

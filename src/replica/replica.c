@@ -206,10 +206,10 @@ static bool has_joint_change(const struct raft_message *message)
 void replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    /* More than the log can take: the leader sends them again. */
+    /* The log has too much to write. The leader will send these entries again. */
     if (message->type == RAFT_MSG_APP && message->entry_count && appends_are_many(self))
         return;
-    /* What it would refuse for now it can take once the state that is arriving is here. */
+    /* See replica_set_staging. */
     if (message->type == RAFT_MSG_APP && self->snapshots.staging &&
         message->index > raft_last_index(self->raft))
         return;
@@ -253,7 +253,7 @@ static void pass_begin(struct replica *self, uint64_t now_ms)
     self->applying.conf_applied = false;
 }
 
-/* What the last pass lent out goes now; what came in since stays for this one. */
+/* Frees the effects that the last pass lent out, and keeps those that were added since. */
 static void pass_free_spent(struct replica *self)
 {
     snapshots_free_spent(self);
@@ -275,7 +275,7 @@ static void pass_free_spent(struct replica *self)
     self->leases.forward_given = 0;
 }
 
-/* One that leaves later than two intervals after the last comes too late to each of the others. */
+/* A heartbeat more than two intervals after the previous one counts as late, once for each peer. */
 static void note_late_heartbeat(struct replica *self)
 {
     const struct raft_conf_state *conf = raft_conf(self->raft);
@@ -324,10 +324,9 @@ static void pass_leadership(struct replica *self, const struct raft_soft_state *
     barriers_leader_changed(self);
 }
 
-/* That a change of members is committed is made durable at once: who was removed stops soon, and
- * where it was one of two the other one could not elect itself if it had forgotten that. Raft may
- * have said how far is committed in an earlier ready, while the change was still being written:
- * that was not waited for. */
+/* The commit of a membership change is synced at once. A removed member stops soon, and if it was
+ * one of two, the survivor could not elect itself after forgetting the commit in a crash. An
+ * earlier ready may already have carried that commit index, but without a sync. */
 static bool commits_change(const struct raft_ready *ready)
 {
     if (BUG(change_commit_unsynced))
@@ -426,7 +425,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     proposals_send(self);
     if (err_ok(self->failure))
         pass_ready(self);
-    applying_sweep(self); /* before apply promises what a sweep could take */
+    applying_sweep(self); /* first, so that it cannot drop what this pass's results refer to */
     bool more = applying_run(self);
     if (self->applying.empty_applied)
         barriers_start_round(self);

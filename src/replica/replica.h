@@ -9,23 +9,25 @@
  *                                                                              └──> flush
  *
  * 1. A message that vouches for the disk leaves only after replica_log_done of its batch.
- * 2. Only what is durable here is applied; a view never shows more than that.
- * 3. A reply leaves after the view that it depends on was published.
- * 4. A barrier answers after a commit in the leader's term and a round of a quorum that began
- *    after the barrier arrived, and after everything up to its index was applied.
- * 5. A proposal is answered exactly once: by its entry's result or by an error. After an error
- *    the entry may still be applied, as with etcd.
- * 6. A received state is installed by a new life: nothing of this one speaks for it.
- * 7. What the leader proposes on its own (the cluster version, revokes) is never forwarded.
- * 8. A lease ends by an entry that a leader proposed who, after its last pause of more than three
- *    heartbeats, has been confirmed by a quorum; never before its time as any leader told it.
+ * 2. Only entries that are durable here are applied, so a view never shows any others.
+ * 3. A reply leaves only after the view that it depends on was published.
+ * 4. A barrier is answered only after the leader has committed in its term, a quorum has confirmed
+ *    the leader in a round that began after the barrier arrived, and the read index is applied.
+ * 5. A proposal is answered exactly once: with its entry's result or with an error. After an error
+ *    the entry may still be applied, as in etcd.
+ * 6. A received snapshot is installed by restarting the member within its process. The old replica
+ *    never acknowledges it.
+ * 7. The leader's own proposals (the cluster version, revokes) are never forwarded.
+ * 8. A lease never expires earlier than any leader told its client. So a leader that was paused for
+ *    more than three heartbeats revokes no lease until a quorum has confirmed it: another leader
+ *    may have renewed the lease meanwhile.
  *
  * A pass: the caller steps what has arrived, then calls replica_pass, which ticks at most once
  * (missed ticks are dropped), applies at most apply_ops_max operations, publishes and returns the
  * effects.
  *
- * Thread: the core's alone, but for replica_view_get.
- * Source: design of the core; Ongaro's thesis (2014) chapters 3, 4, 6.4, 9.6. */
+ * Thread: the core's, except replica_view_get.
+ * Source: Ongaro's thesis (2014), chapters 3, 4, 6.4, 9.6. */
 #pragma once
 
 #include "base/epoch.h"
@@ -38,9 +40,9 @@ struct replica;
 struct request_ids;
 struct tail;
 
-/* The storage's half of the log: what lies on disk and no more in memory. As raft_storage's calls
- * of the same names (raft/storage.h), for entries that were reported durable. Called on the core's
- * thread; may touch mapped files, waits for nothing else. */
+/* Reads durable entries that are no longer in memory. The functions behave like raft_storage's of
+ * the same names (raft/storage.h). They run on the core's thread and may block only on mapped
+ * files. */
 struct replica_log {
     void *ctx;
     err (*entries)(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
@@ -52,7 +54,7 @@ struct replica_log {
     uint64_t (*first_within)(void *ctx, uint64_t bytes);
 };
 
-/* Where the node stands when it starts, as the table of starts decided it. */
+/* The node's position at its start, as wal/start.h decided it. */
 struct replica_start {
     struct raft_hard_state hard_state; /* commit not below applied_index */
     struct raft_conf_state conf;       /* at applied_index; empty before the first entry */
@@ -90,10 +92,10 @@ struct replica_config {
     unsigned snapshot_entries; /* a snapshot record after so many; 0: 10,000 */
     unsigned kept_entries;     /* and so many before it stay readable; 0: 5,000 */
     bool strict_reconfig;      /* --strict-reconfig-check */
-    bool release_log; /* old entries may go: members that fall behind are given a snapshot. Not
-                       * where nobody carries effects.snapshots out */
-    uint64_t kept_bytes_max;  /* of the log: above it older entries go, whoever still wants them,
-                               * and a snapshot record comes sooner; 0: 512 MiB */
+    bool release_log; /* release old entries; the caller must then send effects.snapshots */
+    /* Above this size old entries are released even if a follower needs them, and a snapshot record
+     * comes sooner; 0: 512 MiB. */
+    uint64_t kept_bytes_max;
     size_t message_bytes_max; /* of entries in one message, but for a single one; 0: as etcd */
     uint64_t seed;
     uint64_t now_ms;
@@ -121,7 +123,7 @@ struct replica_config {
     void *trace_ctx;
 };
 
-/* Fails: ERR_CORRUPT where the pieces contradict each other (commit beyond the log, applied
+/* Fails: ERR_CORRUPT if the pieces contradict each other (commit beyond the log, applied
  * behind the log's first entry): the caller then still owns config->state. */
 MUST err replica_new(const struct replica_config *config, struct replica **ret_replica);
 /* Histograms of the core's own. Once, before threads start. */
@@ -131,20 +133,20 @@ void replica_free(struct replica *self);
 
 /* --- events ------------------------------------------------------------------------------ */
 
-/* A message of another member, its sender already checked against the membership. Entries are
- * referenced, not copied. Dropped, as if it had been lost: what raft refuses; MsgApp while the log
- * has more than it can take; MsgSnap (below); a proposal that no member of etcd bears in its log
- * (ConfChangeV2). */
+/* Steps a message from another member, whose sender the caller has checked against the membership.
+ * Entries are referenced, not copied. These are silently dropped: messages that raft refuses;
+ * MsgApp while the log has too much to write; MsgSnap (see below); and a proposed ConfChangeV2,
+ * which etcd cannot apply. */
 void replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms);
 
-/* A MsgSnap whose state lies staged beside the store, whole and synced. True: raft goes on from it;
- * once the log has its record effects.installed says so, and this replica's life ends. False: it
- * brings nothing, the staged state may go. */
+/* Steps a MsgSnap whose state is completely staged and synced beside the store. Returns true if
+ * raft accepts it: effects.installed is then set once the log has its record, and this replica must
+ * be replaced. Returns false if the snapshot is of no use and the staged store can be removed. */
 bool replica_step_snapshot(struct replica *self, const struct raft_message *message,
                            uint64_t now_ms);
-/* From when the leader has been told that a state has arrived here until it was stepped or given
- * up: the appends that follow on it are dropped, so that the leader does not take their refusal for
- * a reason to send it once more. */
+/* Set this from when the leader is told that its snapshot has arrived until the snapshot is stepped
+ * or given up. Appends beyond our log are dropped meanwhile instead of rejected, because a
+ * rejection would make the leader send the snapshot again. */
 void replica_set_staging(struct replica *self, bool staging);
 
 struct replica_proposal {
@@ -165,20 +167,21 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
 /* Barriers, each answered by one REPLY_READ: OK, ERR_TIMEOUT, ERR_LEADER_CHANGED, ERR_STOPPED. */
 void replica_read(struct replica *self, const uint64_t *tokens, size_t count, uint64_t now_ms);
 
-/* A change of members; answered by one REPLY_MEMBER: where it may not be made
- * (config.strict_reconfig) with ERR_MEMBER_NOT_ENOUGH_STARTED or ERR_UNHEALTHY, else with what
- * membership_check says when it is applied, or as a proposal fails. Changes are made one after the
- * other: who leads keeps others waiting, where etcd lets them time out.
- * A promotion also: ERR_LEARNER_NOT_READY, ERR_NO_LEADER, ERR_TIMEOUT_WAIT_APPLIED_INDEX; a
- * follower hands it out as promote_forward and asks again until its time is up, but for one that
- * another member sent here (from_member), which fails with ERR_NOT_LEADER at once.
- * The change's texts are copied. */
+/* Asks for a change of members; its texts are copied. One REPLY_MEMBER answers it. With
+ * config.strict_reconfig it may fail with ERR_MEMBER_NOT_ENOUGH_STARTED or ERR_UNHEALTHY. It may
+ * also fail like any proposal, or with membership_check's error when it is applied. The leader
+ * makes changes one at a time and queues the others (etcd lets them time out).
+ * A promotion may also fail with ERR_LEARNER_NOT_READY, ERR_NO_LEADER or
+ * ERR_TIMEOUT_WAIT_APPLIED_INDEX. A follower hands it out as a promote_forward and retries until
+ * its time is up, except if another member sent it (from_member): then it fails with ERR_NOT_LEADER
+ * at once. */
 void replica_change_members(struct replica *self, uint64_t token,
                             const struct member_change *change, bool from_member, uint64_t now_ms);
-/* A member of this cluster says that this one is removed. What was asked for here to that end is
- * answered: its entry may never be seen here, as nobody sends us any more. */
+/* A peer reports that this member has been removed. Answers the local requests for that removal,
+ * because no peer will send this member the committed entry any more. */
 void replica_told_removed(struct replica *self, uint64_t now_ms);
-/* What came of a promote_forward. Other errors than the leader's own: nobody answered. */
+/* The outcome of a promote_forward. An error that is not one of the leader's refusals means that no
+ * answer came. */
 void replica_promotion_answered(struct replica *self, uint64_t ask, err error, uint64_t now_ms);
 /* Answered by one REPLY_MEMBER once target leads, with ERR_NOT_LEADER, ERR_BAD_LEADER_TRANSFEREE
  * or ERR_TIMEOUT_LEADER_TRANSFER. */
@@ -198,15 +201,16 @@ struct replica_lease_ask {
 };
 void replica_ask_leases(struct replica *self, const struct replica_lease_ask *asks, size_t count,
                         uint64_t now_ms);
-/* What came of a lease_forward. error: nobody answered, or not as the leader. */
+/* The outcome of a lease_forward. An error means that no leader answered. */
 void replica_lease_answered(struct replica *self, uint64_t ask, err error,
                             const struct replica_lease_answer *answer, uint64_t now_ms);
 
-/* The leader raises an alarm of a member, once: lost where it does not lead (any more). */
+/* Proposes an alarm for a member, once. It is lost if this member is not, or ceases to be, the
+ * leader. */
 void replica_raise_alarm(struct replica *self, uint64_t member_id, enum alarm_type type);
 
-/* What another part of this member was asked to do by a front has come to its end: one REPLY_TASK,
- * in order with the replica's own replies and after the view of the next pass. */
+/* A task that a front asked of another part of this member has ended. Sends one REPLY_TASK, in
+ * order with the replica's own replies and after the view of the next pass. */
 void replica_task_done(struct replica *self, uint64_t token, err error);
 
 /* All batches up to this one are durable. */
@@ -226,9 +230,10 @@ void replica_flush_done(struct replica *self, const struct replica_flushed *flus
 /* A compaction has freed room without a flush. Without this call, the quota would count that room
  * until the next write. */
 void replica_store_resized(struct replica *self, int64_t size_bytes, int64_t size_in_use_bytes);
-/* The log found no room for another segment, or found it again. As with a full store, this member
- * leaves it to the others to lead and to write; if those with room are no quorum, an alarm makes
- * all members refuse what needs room, and what the log still holds is for raft's own records. */
+/* The log has no room for another segment, or has room again. As with a full store, this member
+ * then leaves leading and writing to the others. If the members with room are no quorum, an alarm
+ * makes all members refuse requests that need room, and the rest of the log is kept for raft's own
+ * records. */
 void replica_log_full(struct replica *self, bool full, uint64_t now_ms);
 
 enum replica_peer_event {
@@ -243,9 +248,9 @@ enum replica_peer_event {
 void replica_peer_report(struct replica *self, uint64_t peer, enum replica_peer_event event,
                          struct cluster_version version, uint64_t now_ms);
 
-/* Hands leadership over, refuses new work, answers what waits with ERR_STOPPED. effects->stopped
- * says when the process may end: leadership is with another, nobody can take it, or the time for
- * that has passed: half a second, or three heartbeats if that is longer. */
+/* Hands leadership over, refuses new work and fails waiting requests with ERR_STOPPED.
+ * effects->stopped is set once the process may end: another member leads, no member can take over,
+ * or half a second (at least three heartbeats) has passed. */
 void replica_stop(struct replica *self, uint64_t now_ms);
 
 /* --- effects ----------------------------------------------------------------------------- */
@@ -260,7 +265,7 @@ void replica_replies_give_back(struct replica *self, struct replica_replies *rep
 /* The newest published view. Thread: any, inside a guard of config->epoch. */
 const struct replica_view *replica_view_get(const struct replica *self);
 
-/* Whether every compaction has marked what it lets go. */
+/* Whether the sweep of every compaction has finished. */
 bool replica_is_swept(const struct replica *self);
 
 struct replica_status {

@@ -1,13 +1,13 @@
-/* States that travel whole: to members that lack what the log no longer has, and from a leader
- * whose log no longer has what this member lacks.
+/* Snapshots for members that need entries that the leader's log has released: sending and
+ * receiving.
  *
  *     raft asks (snapshots_offer) ─> MsgSnap ─> effects.snapshots ─> PEER_SNAPSHOT_SENT or _FAILED
  *
  *     replica_step_snapshot ─> append: record and commit ─> log_done ─> effects.installed
  *
- * What raft is told at first is the index that is published then; the message that leaves carries
- * that of the view that is newest when it is handed out, and whoever sends it may take a later one
- * still: raft copes with that. */
+ * Raft is first offered the published index. The message that is handed out carries the index of
+ * the view that is newest then, and its sender may choose a later one still. Raft copes with
+ * that. */
 #include "replica/replica_internal.h"
 
 #include <stdlib.h>

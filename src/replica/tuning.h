@@ -8,11 +8,11 @@ enum {
     REQUEST_TIMEOUT_MS = 5000, /* and two election timeouts */
     READ_RETRY_MS = 500,
     STOP_MS = 500,
-    STOP_HEARTBEATS = 3, /* on links that are slow: an heir gets the last entries, then the word */
-    STOP_LINGER_MS = 10, /* after leadership has moved */
+    STOP_HEARTBEATS = 3,     /* on slow links: time for the last entries and MsgTimeoutNow */
+    STOP_LINGER_MS = 10,     /* after leadership has moved */
     PUBLISH_RETRY_MS = 1000, /* sooner than the timeout: a young cluster loses messages */
     VERSION_PERIOD_MS = 4000,
-    UNHEARD_MS = 15000, /* a leader stands, and a member was never heard */
+    UNHEARD_MS = 15000, /* with a leader, until a member never heard is no longer waited for */
     FAST_START_MS = 5000,
     SNAPSHOT_ENTRIES = 10000,
     KEPT_ENTRIES = 5000,
@@ -24,7 +24,7 @@ enum {
     HANDOVER_PAUSE_ELECTIONS = 4,
     PIN_CHECK_MS = 1000,
     WAIT_APPLIED_MS = 1000,
-    ASK_RETRY_MS = 50, /* what only the leader answers */
+    ASK_RETRY_MS = 50, /* between forwards to the leader */
     HEALTH_MS = 5000,  /* connected for so long counts as healthy */
     LEARNER_READY_PERCENT = 90,
     LEASE_REVOKE_RETRY_MS = 3000,
@@ -36,7 +36,7 @@ enum {
     LEASE_SCAN_COUNT = 1000,  /* leases that a pass takes up after a change of leader */
     LEASE_GAP_HEARTBEATS = 3,
     LEASE_NOTE_TURN_MS = 60000, /* all leases are looked at once in such a time */
-    LEASE_NOTE_LOST_S = 300,    /* so much must be gone since it was noted last */
+    LEASE_NOTE_LOST_S = 300,    /* time that a lease must have lost since its last checkpoint */
 };
 #define APPEND_BYTES_MAX      ((size_t)64 << 20)
 #define APPENDS_MAX           2048 /* that wait for the log, however small */
@@ -45,5 +45,6 @@ enum {
 #define FORWARD_ENTRIES_MAX   512u
 #define MESSAGE_BYTES_MAX     (UINT64_C(1) << 20)
 #define INFLIGHT_MESSAGES_MAX 512u
-/* Unacknowledged by one member: memory of its queue. Far more than a round trip takes. */
+/* Unacknowledged bytes for one member. Bounds its queue's memory; far more than a round trip
+ * needs. */
 #define INFLIGHT_BYTES_MAX (UINT64_C(16) << 20)

@@ -62,11 +62,11 @@ struct replica_view {
     bool disk_full;
 };
 
-/* A leader that has stood for so long makes a member ready that could not publish itself: in a
- * cluster of which a member was never heard, nobody publishes (request_form_of). */
+/* A member that could not publish itself counts as ready once a leader has stood for this long. No
+ * member publishes while the version of another is unknown (request_form_of). */
 #define REPLICA_READY_LEADER_MS 1000
 
-/* May clients be served? Once true, for good. */
+/* Whether clients may be served. Callers remember the first true. */
 static inline bool replica_view_is_ready(const struct replica_view *self, uint64_t now_ms)
 {
     if (self->is_published && self->version.major)

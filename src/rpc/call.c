@@ -1,12 +1,13 @@
-/* gRPC calls on the server: their heads are judged, their messages delivered, their answers sent.
+/* The server's side of a gRPC call: checks its headers, delivers its messages, sends its answers.
  *
  *   head whole ─ judge ─┬─> refused: trailers-only, the handler never hears of it
  *                       ├─> exchange (TLS, not gRPC)
  *                       └─> call_begin ─> messages ─> half-closed ─> … ─> stream closed ─> freed
  *
- * Invariants: (1) call_closed is said exactly for the calls that call_begin was said for;
- * (2) after `over` the handler hears of nothing but call_cancelled (once, if it was not the
- * handler who ended the call) and call_closed; (3) a call is freed in call_deliver only. */
+ * 1. The handler gets call_closed for exactly those calls for which it got call_begin.
+ * 2. Once a call is `over`, the handler gets only call_cancelled (once, unless the handler itself
+ *    ended the call) and call_closed.
+ * 3. Only call_deliver frees a call. */
 #include "rpc/conn_internal.h"
 
 #include "base/check.h"
@@ -101,7 +102,7 @@ static void trailer_fields(const struct rpc_call *self, nghttp2_nv out[2])
 
 static void check_submitted(struct rpc_call *self, int rv)
 {
-    /* The stream may be gone already, in the output of the same pass; that is said by its close. */
+    /* Other errors mean that the stream is already gone, which its close event reports. */
     if (rv == NGHTTP2_ERR_NOMEM)
         self->stream.link->failed = true;
 }
@@ -134,7 +135,7 @@ static void put_text(struct rpc_call *self, struct bytes text)
     grpc_message_encode(text, self->text);
 }
 
-/* No more from the handler; what the client still sends is dropped. */
+/* Ends the handler's part. Anything that the client still sends is dropped. */
 static void end_local(struct rpc_call *self)
 {
     self->over = true;
@@ -171,7 +172,7 @@ static void finish(struct rpc_call *self, enum grpc_status status, struct bytes 
     conn_touch(self->conn);
 }
 
-/* Before the handler heard of the call. accepts: says which encodings there are. */
+/* Refuses a call before the handler sees it. `accepts` adds the list of supported encodings. */
 static void refuse(struct rpc_call *self, const char *http_status, enum grpc_status status,
                    struct bytes text, bool accepts)
 {
@@ -210,7 +211,7 @@ void rpc_call_headers(struct rpc_call *self)
     conn_touch(self->conn);
 }
 
-/* True: too long, the call is finished with the text for it. */
+/* If the message is too long to send, fails the call and returns true. */
 static bool refuse_long(struct rpc_call *self, size_t len)
 {
     size_t max = self->conn->pool->limits.send_bytes_max;
@@ -259,7 +260,7 @@ void rpc_call_answer_source(struct rpc_call *self, const struct rpc_data_source 
     rpc_call_finish(self, GRPC_OK, BYTES_NONE);
 }
 
-/* Parts that the fast way takes: more are copied first. */
+/* An answer with more parts is copied before it is framed. */
 #define ANSWER_PARTS_MAX 15
 
 void rpc_call_answer(struct rpc_call *self, const struct bytes *parts, unsigned part_count)
@@ -275,7 +276,7 @@ void rpc_call_answer(struct rpc_call *self, const struct bytes *parts, unsigned 
         rpc_call_finish(self, GRPC_OK, BYTES_NONE);
         return;
     }
-    /* Framed at once out of the caller's memory; only what no window takes is copied. */
+    /* Frame straight from the caller's memory, and keep a copy only of what exceeds the window. */
     uint8_t prefix[GRPC_PREFIX_BYTES];
     grpc_prefix_put(prefix, (uint32_t)len);
     struct bytes lent[ANSWER_PARTS_MAX + 1];
@@ -315,7 +316,7 @@ void call_cancel(struct rpc_call *self, enum rpc_cancel why, uint32_t http2_erro
     conn_touch(self->conn);
 }
 
-/* The call broke a rule: it gets its status, and its handler hears that it is over. */
+/* Fails a call that the handler already knows, and tells the handler. */
 static void call_refuse_begun(struct rpc_call *self, enum grpc_status status, struct bytes text)
 {
     if (self->over)
@@ -420,15 +421,15 @@ static bool judge_timeout(struct rpc_call *self)
         refuse(self, "200", GRPC_DEADLINE_EXCEEDED, BYTES_LIT("context deadline exceeded"), false);
         return false;
     }
-    /* The clock shows whole milliseconds, rounded down: without the one more, the call would end
-     * before its client's own time is over, which takes that for somebody's wish to cancel it. */
+    /* Add 1 ms because the clock rounds down. Otherwise the call could end before the client's own
+     * deadline, and the client would report a cancellation instead of a timeout. */
     self->deadline_ms = pool_now_ms(self->conn->pool) + timeout_ms + 1;
     pool_timer_init(&self->deadline, deadline_fire);
     pool_timer_set(self->conn->pool, &self->deadline, self->deadline_ms);
     return true;
 }
 
-/* In the order in which grpc-go judges. False: refused. */
+/* Checks the headers in the same order as grpc-go. Returns false if the call was refused. */
 static bool judge_head(struct rpc_call *self)
 {
     struct bytes method = rcbuf_bytes(self->head[HEAD_METHOD]);
@@ -463,7 +464,7 @@ static bool judge_head(struct rpc_call *self)
     return true;
 }
 
-/* A client that does not take its answers is slowed down: nothing new begins until it has. */
+/* Holds back new calls of a client that does not read its answers. */
 static bool hold(struct rpc_call *self)
 {
     struct h2_server *h2 = self->conn->h2;
@@ -474,7 +475,7 @@ static bool hold(struct rpc_call *self)
     return !list_empty(&self->held);
 }
 
-/* False: the call waits, was refused, or is an exchange now and gone. */
+/* Returns false if the call waits, was refused, or was turned into an HTTP exchange. */
 static bool call_begin(struct rpc_call *self, bool *ret_gone)
 {
     struct rpc_conn *conn = self->conn;
@@ -538,7 +539,7 @@ void call_free(struct rpc_call *self)
     pool_release(pool, self);
 }
 
-/* Room for a long message: asked for once, then the window grows to take it whole. */
+/* Asks the handler once for room for a long message, then opens the window for all of it. */
 static void ask_for_room(struct rpc_call *self)
 {
     const struct rpc_handler *handler = self->conn->handler;

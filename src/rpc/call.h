@@ -53,11 +53,11 @@ void rpc_call_set_unary(struct rpc_call *self);
  * rpc_conn_output. */
 void rpc_call_pause(struct rpc_call *self);
 void rpc_call_resume(struct rpc_call *self);
-/* The handler's `reserve` said no before: the bytes are granted now. */
+/* Grants the bytes for which the handler's `reserve` returned false. */
 void rpc_call_grant(struct rpc_call *self);
-/* Inside call_message only: takes over the memory in which the message lies, so that it outlives
- * the event; free() what is returned. A message that lies in the connection's input is copied
- * first. With it goes the reservation. */
+/* Inside call_message only: takes over the message's memory, so that it outlives the event. The
+ * caller frees the returned pointer, and takes over the reservation too. A message that lies in the
+ * connection's input is copied first. */
 void *rpc_call_take_message(struct rpc_call *self, struct bytes *ret_message);
 
 /* Sends the response headers now; otherwise they go with the first message. */
@@ -67,8 +67,8 @@ void rpc_call_headers(struct rpc_call *self);
 void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned part_count);
 /* One message whose bytes are made at write time. Takes the data source over in every case. */
 void rpc_call_send_source(struct rpc_call *self, const struct rpc_data_source *source);
-/* Trailers: after what was sent before; trailers-only where nothing was. text: unencoded, copied.
- */
+/* Sends the trailers after all earlier messages, or a trailers-only response if nothing was sent.
+ * text is not percent-encoded yet, and is copied. */
 void rpc_call_finish(struct rpc_call *self, enum grpc_status status, struct bytes text);
 /* Headers, one message, trailers OK: the cheapest way to answer a unary call. */
 void rpc_call_answer(struct rpc_call *self, const struct bytes *parts, unsigned part_count);
@@ -82,5 +82,6 @@ void rpc_call_finish_unknown(struct rpc_call *self, bool service_known);
 
 /* Message bytes that no window has taken yet. */
 size_t rpc_call_unsent_bytes(const struct rpc_call *self);
-/* Below call_unsent_bytes_max. Where it was not, call_writable comes when half of it is free. */
+/* True below call_unsent_bytes_max. After a false, call_writable comes once half of that is
+ * free. */
 bool rpc_call_writable(const struct rpc_call *self);

@@ -180,7 +180,7 @@ size_t rpc_client_output(struct rpc_client *self, struct iovec *iov, unsigned io
     }
     self->busy = false;
     if (n == 0) {
-        /* What handlers have caused meanwhile is said anew. */
+        /* Handlers may have queued more output, so mark the connection active again. */
         self->active = false;
         if (rpc_client_wants_write(self))
             client_touch(self);

@@ -81,7 +81,7 @@ struct rpc_client_start {
                             the call ends DeadlineExceeded */
 };
 
-/* Fails: ERR_CLOSED where the connection is not usable. */
+/* Fails: ERR_CLOSED if the connection is not usable. */
 MUST err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_start *start,
                                const struct rpc_client_call_handler *handler, void *ctx,
                                struct rpc_client_call **ret_call);
@@ -95,8 +95,8 @@ void rpc_client_call_cancel(struct rpc_client_call *self);
 void rpc_client_call_pause(struct rpc_client_call *self);
 void rpc_client_call_resume(struct rpc_client_call *self);
 size_t rpc_client_call_unsent_bytes(const struct rpc_client_call *self);
-/* In closed: the server has surely not looked at the call (REFUSED_STREAM, or above the last
- * stream of its GOAWAY, or it never left): sending it again is safe. */
+/* Inside `closed`: true if the server has certainly not processed the call (REFUSED_STREAM, above
+ * the last stream of its GOAWAY, or never sent). Sending it again is then safe. */
 bool rpc_client_call_unprocessed(const struct rpc_client_call *self);
 
 /* ---- HTTP/1.1 --------------------------------------------------------------------------- */
@@ -125,7 +125,7 @@ struct http_fetch_start {
     uint64_t timeout_ms;      /* for the whole exchange; UINT64_MAX: none */
 };
 
-/* Fails: ERR_CLOSED where the connection is not usable. */
+/* Fails: ERR_CLOSED if the connection is not usable. */
 MUST err http_fetch_start(struct rpc_client *client, const struct http_fetch_start *start,
                           const struct http_fetch_handler *handler, void *ctx,
                           struct http_fetch **ret_fetch);

@@ -4,7 +4,7 @@
 
 static const uint8_t preface[H2_PREFACE_BYTES + 1] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/* A peer that has been told to go and does not take the message is cut off after it. */
+/* A closing connection is cut after this time if the peer does not read our last bytes. */
 #define CLOSING_TIMEOUT_MS 5000
 
 /* The last answer of an HTTP/1.1 connection may be a long list: its client reads it at its pace. */
@@ -39,7 +39,7 @@ void rpc_conn_free(struct rpc_conn *self)
         return;
     CHECK(!self->busy);
     self->closing = self->failed = true;
-    self->active = true; /* nobody wants to hear of it any more */
+    self->active = true; /* suppresses further conn_active events */
     if (self->h2)
         h2_server_free(self->h2);
     if (self->h1)
@@ -126,7 +126,8 @@ static void timer_fire(struct pool_timer *timer)
 
 /* ---- input ------------------------------------------------------------------------------ */
 
-/* Looks for the preface. True: the protocol is known, what was kept has been fed. */
+/* Looks for the HTTP/2 preface. Returns true once the protocol is known and has the bytes so
+ * far. */
 static bool sniff(struct rpc_conn *self, struct bytes *in)
 {
     size_t n = H2_PREFACE_BYTES - self->sniffed;
@@ -237,7 +238,7 @@ size_t rpc_conn_output(struct rpc_conn *self, struct iovec *iov, unsigned iov_ma
     }
     self->busy = false;
     if (n == 0) {
-        /* What handlers have caused meanwhile is said anew. */
+        /* Handlers may have queued more output, so mark the connection active again. */
         self->active = false;
         if (rpc_conn_wants_write(self))
             conn_touch(self);

@@ -32,17 +32,17 @@ enum rpc_cancel {
     RPC_CANCEL_REFUSED,  /* what it sent broke a rule; rpc has answered with the status for it */
 };
 
-/* All functions may be NULL but those of the kinds of request that the caller serves: without
- * call_begin every call is Unimplemented, without http_request every exchange 404.
- * ctx is the connection's own pointer, given at rpc_conn_new. */
+/* Any function may be NULL, except those for the kinds of request that the caller serves. Without
+ * call_begin every call is Unimplemented; without http_request every exchange gets 404. ctx is the
+ * pointer given to rpc_conn_new. */
 struct rpc_handler {
-    /* There is something to write, or the connection is finished, and it was not so before: call
-     * rpc_conn_output until it gives 0, then ask rpc_conn_finished. May come from inside any
-     * function of this folder; only mark the connection in it. */
+    /* The connection now has output, or is finished. Later, call rpc_conn_output until it returns
+     * 0, then ask rpc_conn_finished. This event may come from inside any function of this folder,
+     * so it should only mark the connection. */
     void (*conn_active)(void *ctx, struct rpc_conn *conn);
 
-    /* Asked before each call. False: the client has not taken what it was answered, so that its
-     * next calls wait, unheard of. Asked again as its output goes. */
+    /* Asked before each call begins. Return false if the client has too many unread answers: its
+     * new calls then wait without any event. Asked again as output leaves. */
     bool (*call_room)(void *ctx);
     /* Headers are there, checked and split. May answer at once. */
     void (*call_begin)(void *ctx, struct rpc_call *call);
@@ -53,11 +53,10 @@ struct rpc_handler {
     void (*call_cancelled)(void *ctx, struct rpc_call *call, enum rpc_cancel why);
     void (*call_writable)(void *ctx, struct rpc_call *call);
     void (*call_closed)(void *ctx, struct rpc_call *call);
-    /* A message of so many bytes, more than its stream's window, is about to arrive. True: room is
-     * reserved. False: not now; the client waits until rpc_call_grant. */
+    /* A message of len bytes, more than its stream's window, is about to arrive. Return true if
+     * memory is reserved for it. After false the client waits until rpc_call_grant. */
     bool (*reserve)(void *ctx, struct rpc_call *call, size_t len);
-    /* What was asked for is free again, or is wanted no more (not called for messages that were
-     * taken over). */
+    /* The reservation is no longer needed. Not called after rpc_call_take_message. */
     void (*unreserve)(void *ctx, struct rpc_call *call, size_t len);
 
     void (*http_begin)(void *ctx, struct http_exchange *exchange);
@@ -65,9 +64,9 @@ struct rpc_handler {
     void (*http_body)(void *ctx, struct http_exchange *exchange, struct bytes piece);
     void (*http_body_end)(void *ctx, struct http_exchange *exchange);
     void (*http_writable)(void *ctx, struct http_exchange *exchange);
-    /* HTTP/1.1: the client has sent its last byte while it waits for this answer. It may read on,
-     * or have left: both look the same until something is sent. What may wait without end is
-     * better aborted (http_exchange_abort). */
+    /* HTTP/1.1: the client has shut down its sending side before this answer. It may still read, or
+     * it may have left; the two look the same until something is sent. Abort an exchange that could
+     * wait for ever (http_exchange_abort). */
     void (*http_half_closed)(void *ctx, struct http_exchange *exchange);
     /* complete: the whole answer was handed to the socket's output. */
     void (*http_closed)(void *ctx, struct http_exchange *exchange, bool complete);

@@ -43,9 +43,9 @@ struct rpc_conn {
     bool read_end;
 };
 
-/* Says conn_active once. */
+/* Calls conn_active, unless the connection is already active. */
 void conn_touch(struct rpc_conn *self);
-/* Reads no more; finished when the output is out, or after a while without. */
+/* Stops reading. The connection finishes once its output is sent, or after a timeout. */
 void conn_close_soon(struct rpc_conn *self);
 /* The timer fires at due_ms at the latest. */
 void conn_timer_by(struct rpc_conn *self, uint64_t due_ms);
@@ -95,7 +95,7 @@ struct rpc_call {
     size_t text_len;
     size_t reserved;  /* bytes granted for the message in the making */
     struct list held; /* h2_server.held */
-    bool released;    /* it has been there */
+    bool released;    /* it has left h2_server.held */
     bool head_whole;
     bool head_regular; /* a field that is no pseudo-header has come */
     bool head_malformed;
@@ -144,7 +144,7 @@ struct http_exchange {
 struct h2_server {
     struct h2_link link; /* first: nghttp2's user data */
     struct rpc_conn *conn;
-    struct list held;         /* calls that wait until the client has taken what others answered */
+    struct list held;         /* calls that wait until the client has read earlier answers */
     struct rpc_call *heading; /* its header block is arriving */
     uint64_t heading_since_ms;
     uint64_t last_ping_ms; /* of the client; 0: none yet */
@@ -159,15 +159,15 @@ void h2_server_new(struct rpc_conn *conn);
 void h2_server_free(struct h2_server *self);
 void h2_server_read(struct h2_server *self, struct bytes in);
 bool h2_server_wants_read(const struct h2_server *self);
-/* So much waits for the client that no further call begins. */
+/* True if the client has so many unread answers that no further call may begin. */
 bool h2_server_full(const struct h2_server *self);
-/* Calls wait that may begin now; begins some of them. */
+/* Whether held calls may begin now; and beginning some of them. */
 bool h2_server_releases(const struct h2_server *self);
 void h2_server_release(struct h2_server *self);
 /* Delivers what the streams have to tell. */
 void h2_server_deliver(struct h2_server *self);
 void h2_server_shutdown(struct h2_server *self);
-/* When its timers want to look again, and the look. */
+/* The next deadline, and the function to call then. */
 uint64_t h2_server_due_ms(const struct h2_server *self);
 void h2_server_tick(struct h2_server *self, uint64_t now_ms);
 bool h2_server_finished(const struct h2_server *self);
@@ -195,10 +195,10 @@ void exchange_body(struct http_exchange *self, struct bytes piece);
 void exchange_body_end(struct http_exchange *self);
 /* Its client is gone, or it could not be sent: closed comes next. */
 void exchange_gone(struct http_exchange *self);
-/* Says closed and frees. */
+/* Calls http_closed and frees the exchange. */
 void exchange_close(struct http_exchange *self);
 void exchange_deliver(struct http_exchange *self);
-/* Answers by itself, in plain text. */
+/* Answers with a plain-text error, without the handler. */
 void exchange_refuse(struct http_exchange *self, unsigned status);
 
 /* ---- HTTP/1.1 --------------------------------------------------------------------------- */

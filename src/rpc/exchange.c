@@ -478,7 +478,7 @@ void exchange_refuse(struct http_exchange *self, unsigned status)
 {
     if (self->over)
         return;
-    /* Its handler answers already: cutting it is all that can be said. */
+    /* The response has begun, so the only way to report the error is to abort. */
     if (self->responding) {
         http_exchange_abort(self);
         return;

@@ -64,7 +64,7 @@ void grpc_message_encode(struct bytes text, uint8_t *out);
 size_t grpc_message_decode(struct bytes text, uint8_t *out);
 
 /* "/etcdserverpb.KV/Range" -> "etcdserverpb.KV", "Range"; both lie inside path.
- * Fails: ERR_SYNTAX where there is no leading or no second slash ("malformed method name"). */
+ * Fails: ERR_SYNTAX if there is no leading or no second slash ("malformed method name"). */
 MUST err grpc_path_split(struct bytes path, struct bytes *ret_service, struct bytes *ret_method);
 
 /* Is it application/grpc, with a subtype (+proto) or parameters (;…) or without? */

@@ -191,7 +191,7 @@ void h1_client_read(struct rpc_client *client, struct bytes in)
 {
     struct h1_client *self = client->h1;
     if (!self->fetch) {
-        /* An answer to nothing. */
+        /* The server sent bytes without a request. */
         h1_client_cut(client, ERR_SYNTAX);
         return;
     }
@@ -354,7 +354,7 @@ void http_fetch_send_end(struct http_fetch *self)
     if (self->over || self->sent)
         return;
     if (!self->chunked) {
-        /* Fewer bytes than announced: only cutting tells the server. */
+        /* The body is shorter than announced. Only closing the connection can tell the server. */
         http_fetch_abort(self);
         return;
     }

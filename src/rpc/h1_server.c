@@ -177,7 +177,8 @@ static void answer_error(struct h1_server *self, unsigned status)
     conn_close_soon(self->conn);
 }
 
-/* The parser refused: whoever is being served ends, the client hears why where that is possible. */
+/* Handles a parse error: ends the current exchange, and sends the status if that is still
+ * possible. */
 static void fail(struct h1_server *self, unsigned status)
 {
     struct http_exchange *exchange = self->exchange;
@@ -327,7 +328,7 @@ void h1_server_deliver(struct h1_server *self)
             conn->handler->http_writable(conn->ctx, exchange);
         settle(self);
     }
-    /* Requests that came before the client's end are answered, then it is over. */
+    /* After the client has closed its side, answer its remaining requests and then close. */
     if (conn->read_end && !self->exchange && !unread_wait(self))
         conn_close_soon(conn);
 }

@@ -59,7 +59,7 @@ static void deadline_fire(struct pool_timer *timer)
     end_and_reset(self, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
 }
 
-/* What a stream that closed amounts to. */
+/* Derives the call's status from the way its stream closed. */
 static void end_by_close(struct rpc_client_call *self)
 {
     uint32_t error = self->stream.close_error;
@@ -307,7 +307,7 @@ static void call_deliver(struct rpc_client_call *self)
     if (!self->over && !waits && (stream->closed || stream->remote_closed)) {
         bool reset = !stream->closed;
         end_by_close(self);
-        /* The server is done; what we have not sent yet nobody wants. */
+        /* The server has finished, so drop what we have not sent yet. */
         if (reset)
             h2_stream_reset(stream, NGHTTP2_NO_ERROR);
     }

@@ -1,6 +1,7 @@
-/* A request's header block becomes a call, or is refused before anybody has heard of it.
+/* Turns a request's header block into a call, or refuses it before the handler sees it.
  *
- * nghttp2's own judgement of fields is off (no_http_messaging): it ends calls that etcd serves. */
+ * nghttp2's own validation is off (no_http_messaging), because it rejects calls that etcd
+ * serves. */
 #include "rpc/conn_internal.h"
 
 #include <strings.h>
@@ -49,9 +50,9 @@ static void call_keep_field(struct rpc_call *call, nghttp2_rcbuf *name, nghttp2_
     call->stream.head_bytes += rcbuf_bytes(name).len + rcbuf_bytes(value).len;
 }
 
-/* What RFC 9113 (8.2, 8.3) calls malformed and what passes here nevertheless: any text as
- * :authority, for etcdctl 3.4 sends "http://host:port"; blanks around values.
- * False: the field is left out, or the whole head is malformed. */
+/* Checks a field by RFC 9113 (8.2, 8.3), with two exceptions: blanks around values are allowed, and
+ * :authority may be any text, because etcdctl 3.4 sends "http://host:port". Returns false if the
+ * field is to be ignored or makes the head malformed. */
 static bool judge_field(struct rpc_call *call, struct bytes name, struct bytes value)
 {
     static const char *const of_connections[] = {"connection", "keep-alive", "proxy-connection",
@@ -113,7 +114,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     self->heading_since_ms = pool_now_ms(conn->pool);
     uint32_t most = limits->streams_announced < limits->streams_max ? limits->streams_announced
                                                                     : limits->streams_max;
-    /* Behind the last stream that GOAWAY names nothing may run: the client will ask again. */
+    /* A stream after the final GOAWAY must not run, because the client will send it again. */
     if (conn->open_count >= most || h2_window_crowded(&self->link) || conn->closing ||
         self->goaway_final) {
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,

@@ -96,9 +96,9 @@ void h2_link_callbacks(nghttp2_session_callbacks *callbacks)
 #define FRAME_TYPE_AT       3
 #define SETTINGS_ENTRY_SIZE 6
 
-/* Adds MAX_CONCURRENT_STREAMS to our first SETTINGS behind nghttp2's back: told about it, nghttp2
- * would end the connection of a client that goes above it, where grpc clients are used to
- * REFUSED_STREAM for the one call. */
+/* Adds MAX_CONCURRENT_STREAMS to our first SETTINGS without telling nghttp2. nghttp2 would close
+ * the connection of a client that exceeds the limit, but gRPC clients expect REFUSED_STREAM for
+ * just the extra call. */
 static void put_first_settings(struct h2_link *self, struct bytes frame)
 {
     uint32_t n = self->announce_streams;

@@ -1,10 +1,11 @@
-/* What both ends of an HTTP/2 connection have in common: a session of nghttp2 whose output goes
- * into an output queue, and streams with something to send, to receive, and events to tell.
+/* The part of HTTP/2 that client and server share: an nghttp2 session that writes into an output
+ * queue, and its streams.
  *
- * No handler ever runs inside a callback of nghttp2: a callback notes what happened in the
- * stream and puts the stream on the link's work list; the owner delivers the list afterwards.
- * DATA is answered by a data source of n bytes (NO_COPY), so that nghttp2 never copies a body; it
- * is told to pause when a slice is full. Thread: the connection's.  Owns: the session. */
+ * No handler ever runs inside a callback of nghttp2. A callback notes the event in the stream and
+ * puts the stream on the work list, which the owner delivers afterwards.
+ * DATA frames use NO_COPY, so nghttp2 never copies a body. It is told to pause when a slice is
+ * full.
+ * Thread: the connection's.  Owns: the session. */
 #pragma once
 
 #include "rpc/inbox.h"
@@ -24,7 +25,7 @@ struct h2_window {
     unsigned settings_unacked; /* of ours */
     size_t owed_bytes;         /* of the connection's window, not given back yet */
     size_t unfinished_bytes; /* messages that have come in part, without those that were granted */
-    size_t arriving_bytes;   /* they, calls without a message, and all calls' headers */
+    size_t arriving_bytes;   /* the same, plus calls without a message and all calls' headers */
     bool narrow;
 };
 
@@ -57,7 +58,7 @@ struct h2_stream {
     size_t head_bytes;                       /* of its header list that are kept */
     uint64_t progress_ms;                    /* bytes were last framed, or first put */
     uint32_t close_error;                    /* of RST_STREAM or GOAWAY; valid when closed */
-    bool with_body;                          /* a data source was submitted */
+    bool with_body;                          /* a data provider was submitted to nghttp2 */
     bool deferred;                           /* nghttp2 waits for nghttp2_session_resume_data */
     bool finishing;                          /* nothing more will be put into the outbox */
     bool with_trailers;                      /* the end is trailers, not END_STREAM of DATA */
@@ -69,7 +70,7 @@ struct h2_stream {
     bool awaits_message; /* a call whose first message has not come */
     bool paused;         /* no messages, by the handler's wish */
     bool waits_for_grant;
-    bool discard; /* what still arrives is nobody's business */
+    bool discard; /* further input is dropped */
 };
 
 void h2_link_init(struct h2_link *self, struct rpc_pool *pool, struct out *out,
@@ -109,8 +110,8 @@ void h2_stream_fed(struct h2_stream *self, struct bytes chunk);
 /* Sends the first SETTINGS, with the size of a stream's window, and opens the connection's. */
 void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings, size_t count,
                     uint32_t stream_bytes);
-/* A message has come in part. Sees to it that its rest fits into the window. False: it is longer
- * than a window, so that room must be granted first (inbox_grant); then call it again. */
+/* Part of a message has arrived: opens the window for the rest. Returns false if the message is
+ * longer than a window; reserve memory for it (inbox_grant) and call again. */
 bool h2_stream_expect(struct h2_stream *self);
 /* n wire bytes were delivered: the window opens again. */
 void h2_stream_consumed(struct h2_stream *self, size_t n);
@@ -119,10 +120,11 @@ void h2_window_received(struct h2_link *self, size_t n);
 void h2_window_settings_acked(struct h2_link *self);
 /* Counts what the stream holds of messages that are not whole; after each change of its inbox. */
 void h2_stream_count_arriving(struct h2_stream *self);
-/* Once a pass: makes the streams' windows narrow where the connection holds too much that is
- * unfinished, and wide again. */
+/* Once a pass: narrows the streams' windows if the connection holds too many unfinished bytes, or
+ * widens them again. */
 void h2_window_judge(struct h2_link *self);
-/* The connection's calls without a message take more than the others leave: no further ones. */
+/* True if the connection's calls without a message hold more memory than is left for others.
+ * Further calls are then refused. */
 bool h2_window_crowded(const struct h2_link *self);
 
 #define H2_NV(name_, value_, flags_)                                             \

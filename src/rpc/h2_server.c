@@ -1,14 +1,14 @@
-/* The server's HTTP/2 session: what its client may do for nothing, the end, and time.
+/* The server's HTTP/2 session: limits on floods, shutdown and timeouts.
  *
- * No honest client may meet a limit here, so what costs no more than other requests is not counted
- * at all: PING, empty DATA, calls that are opened and cancelled. Each pass reads 16 KiB of a
- * connection at most, and none while too many frames wait for its socket. Counted are SETTINGS,
- * which nghttp2 carries to each open stream, and PRIORITY, which may cost a walk along them.
+ * An honest client must never hit a limit. Frames that cost no more than ordinary requests are
+ * therefore not counted: PING, empty DATA, and calls that are opened and cancelled. A pass reads at
+ * most 16 KiB from a connection, and nothing while too many frames wait for its socket. SETTINGS
+ * and PRIORITY are counted, because each may make nghttp2 visit every open stream.
  *
- * PINGs are judged as grpc-go does: a ping is a strike unless HEADERS or DATA went out since the
- * one before (a client that measures its bandwidth pings after nearly each answer), if it comes
- * nearer to it than ping_min_ms (two hours without open calls); the third is answered with GOAWAY
- * ENHANCE_YOUR_CALM, "too_many_pings". */
+ * Pings follow grpc-go's rule. A ping is a strike if it comes within ping_min_ms of the previous
+ * ping (two hours if no call is open) and we sent no HEADERS or DATA in between. The last condition
+ * spares clients that ping after each answer to measure bandwidth. The third strike is answered
+ * with GOAWAY ENHANCE_YOUR_CALM, "too_many_pings". */
 #include "rpc/conn_internal.h"
 
 #include "base/check.h"
@@ -139,8 +139,8 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     }
 }
 
-/* Our side of the stream has ended: a client that still sends is told not to (contract: grpc).
- * Only now, because nghttp2 drops what waits in a stream once its RST_STREAM is submitted. */
+/* Once our side of a stream has ended, resets the stream if the client is still sending. This
+ * cannot be done earlier, because nghttp2 drops a stream's queued frames on RST_STREAM. */
 static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) ||
@@ -237,14 +237,15 @@ bool h2_server_full(const struct h2_server *self)
     size_t all = pool->unsent_bytes, max = pool->limits.unsent_bytes_max;
     size_t left = all < max ? max - all : 0;
     size_t most = pool->limits.conn_unsent_bytes_max;
-    /* The more the others leave unread, the sooner one is held. */
+    /* The more other connections leave unread, the lower this connection's limit. */
     if (left < most)
         most = left > UNSENT_BYTES_MIN ? left : UNSENT_BYTES_MIN;
     return self->link.unsent_bytes > most ||
            (conn->handler->call_room && !conn->handler->call_room(conn->ctx));
 }
 
-/* Begun in one pass; the next ones see what these have added. */
+/* Limits the held calls released in one pass, so that their answers count before more are
+ * released. */
 #define RELEASED_MAX 64
 
 void h2_server_release(struct h2_server *self)
@@ -266,7 +267,7 @@ void h2_server_deliver(struct h2_server *self)
     struct list batch;
     if (list_empty(&self->link.work))
         return;
-    /* What handlers cause comes with the next output, so that they can't keep us here. */
+    /* Work that handlers add waits for the next output, so that this loop ends. */
     batch = self->link.work;
     batch.next->prev = batch.prev->next = &batch;
     list_init(&self->link.work);
@@ -323,7 +324,7 @@ uint64_t h2_server_due_ms(const struct h2_server *self)
     return due_ms;
 }
 
-/* A finished answer that no window lets out gives back what it holds. */
+/* Drops finished answers that a closed window has blocked for too long, to free their memory. */
 static void drop_stalled(struct h2_server *self, uint64_t now_ms)
 {
     uint32_t timeout_ms = self->conn->pool->limits.stall_timeout_ms;

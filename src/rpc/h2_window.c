@@ -1,20 +1,18 @@
-/* The windows that we open for the peer.
+/* Flow control for incoming data.
  *
- * nghttp2 keeps each window's sum: what may still come is its size less what has come and was not
- * given back. That sum is asked for at each use and never kept a second time here, because the
- * peer's acknowledgement of our SETTINGS changes it for all streams at once. Windows only ever
- * grow by WINDOW_UPDATE; they shrink by SETTINGS alone, which the peer hears of. */
+ * nghttp2 tracks how much of each window is open. We ask it every time and keep no copy, because
+ * the peer's acknowledgement of our SETTINGS changes all streams at once. Windows grow by
+ * WINDOW_UPDATE and shrink only by SETTINGS, so the peer always knows their size. */
 #include "rpc/h2_link.h"
 
 #include "base/check.h"
 
-/* Of a connection: so much may be on its way before we have read anything. One request of etcd's
- * default size fits, so that its sender does not wait. */
+/* Large enough for one request of etcd's default maximum size, so that its sender need not wait. */
 #define CONNECTION_WINDOW_BYTES (2 << 20)
-/* Of a stream while its connection holds too much that is unfinished: small requests still pass
- * without waiting for a WINDOW_UPDATE. */
+/* The stream window while a connection buffers too many incomplete messages. Small requests still
+ * fit without a WINDOW_UPDATE. */
 #define NARROW_WINDOW_BYTES 1024
-/* What a connection may always hold, however much the others do. */
+/* A connection may always buffer this much, regardless of other connections. */
 #define SHARE_BYTES_MIN ((size_t)64 << 10)
 #define CALLS_BYTES_MIN ((size_t)1 << 20)
 
@@ -87,7 +85,7 @@ void h2_stream_consumed(struct h2_stream *self, size_t n)
 
 void h2_stream_count_arriving(struct h2_stream *self)
 {
-    /* What a message was granted is counted by who has granted it. */
+    /* The handler accounts for the room that it has granted. */
     size_t unfinished = self->inbox.granted ? 0 : self->inbox.cap;
     size_t all = unfinished + self->head_bytes + (self->awaits_message ? CALL_BYTES : 0);
     self->link->window.unfinished_bytes += unfinished - self->unfinished_bytes;
@@ -103,8 +101,8 @@ static size_t room_left(const struct rpc_pool *pool)
     return pool->arriving_bytes < max ? max - pool->arriving_bytes : 0;
 }
 
-/* More than the connection's part of what the others leave. Whoever comes later finds room, too:
- * the more connections hold, the less each of them may. */
+/* Whether the connection exceeds its share of the remaining room. Shares shrink as the room fills,
+ * so that later connections still find some. */
 static bool too_much(const struct h2_link *self)
 {
     size_t share = room_left(self->pool) / 8;
@@ -136,7 +134,7 @@ void h2_window_settings_acked(struct h2_link *self)
         self->failed = true;
     if (!window->narrow)
         return;
-    /* The windows have shrunk under what was on its way. */
+    /* The windows have shrunk, so streams with data in flight may need more room. */
     LIST_FOREACH (node, &self->streams) {
         struct h2_stream *stream = LIST_ENTRY(node, struct h2_stream, node);
         if (inbox_waiting(&stream->inbox) > 0)

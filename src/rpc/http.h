@@ -64,7 +64,8 @@ bool http_response_has_begun(const struct http_exchange *self);
 void http_response_body(struct http_exchange *self, struct bytes piece);
 /* Takes the data source over in every case. */
 void http_response_body_source(struct http_exchange *self, const struct rpc_data_source *source);
-/* All said. With fewer bytes than announced the connection (HTTP/1.1) or stream is cut. */
+/* Ends the response. If it is shorter than announced, the connection (HTTP/1.1) or stream is
+ * cut. */
 void http_response_end(struct http_exchange *self);
 /* Gives the exchange up: the client sees the connection or stream cut. */
 void http_exchange_abort(struct http_exchange *self);

@@ -68,7 +68,7 @@ static enum inbox_result bad(struct inbox_bad *ret_bad, enum grpc_status status,
     return INBOX_BAD;
 }
 
-/* All members one after the other: a packed message may be several (RFC 1952, 2.2). */
+/* A gzip message may consist of several members (RFC 1952, 2.2). */
 static enum libdeflate_result unpack_members(struct libdeflate_decompressor *decompressor,
                                              struct bytes packed, uint8_t *out, size_t cap,
                                              size_t *ret_len)

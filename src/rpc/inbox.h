@@ -38,8 +38,8 @@ void inbox_done(struct inbox *self);
 /* More input; valid until inbox_settle. */
 void inbox_feed(struct inbox *self, struct bytes chunk);
 enum inbox_result inbox_next(struct inbox *self, struct rpc_pool *pool, struct inbox_bad *ret_bad);
-/* Wire bytes that the message in the making, the first one here, still lacks; 0: none has begun.
- * *ret_total: all of its bytes, as far as they are known. */
+/* The wire bytes that the first incomplete message still lacks; 0 if none has begun. *ret_total is
+ * its whole size, as far as that is known. */
 size_t inbox_rest(const struct inbox *self, size_t *ret_total);
 /* Room for that message is reserved. */
 void inbox_grant(struct inbox *self);

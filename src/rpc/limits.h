@@ -13,35 +13,41 @@ struct rpc_limits {
     size_t send_bytes_max;    /* one message sent; longer ones end their call */
 
     /* HTTP/2. */
-    uint32_t streams_announced;   /* MAX_CONCURRENT_STREAMS; UINT32_MAX: not announced, because
-                                     clients queue above it without a word */
-    uint32_t streams_max;         /* calls open on one connection, announced or not: work that
-                                     touches them all; above it REFUSED_STREAM */
+    /* MAX_CONCURRENT_STREAMS. UINT32_MAX announces none, because clients silently queue calls above
+     * it. */
+    uint32_t streams_announced;
+    /* Open calls of one connection, whatever was announced; further ones get REFUSED_STREAM. Bounds
+     * the work of events that touch every stream. */
+    uint32_t streams_max;
     size_t header_list_bytes_max; /* one header list, names + values + 32 each: HPACK bombs; above
                                      it RST_STREAM FRAME_SIZE_ERROR; for HTTP/1.1 431 */
     size_t window_bytes; /* a stream's receive window until its message's length is known */
-    size_t
-        arriving_bytes_max; /* of all connections: messages that have come in part, calls that
-                               have none yet, headers of open calls. The nearer it is, the smaller
-                               are the windows of connections that hold much; a connection that
-                               holds more than is left gets REFUSED_STREAM for further calls */
-    uint32_t control_burst; /* SETTINGS and PRIORITY frames at once … (SETTINGS count once more for
-                               each thousand streams, which they all touch) */
-    uint32_t control_per_s;        /* … and a second: floods; above: GOAWAY ENHANCE_YOUR_CALM */
+    /* Memory of all connections for partly received messages, calls without a message yet, and
+     * the headers of open calls. As it fills, connections that hold much get smaller windows. A
+     * connection that holds more than is left gets REFUSED_STREAM for further calls. */
+    size_t arriving_bytes_max;
+    /* SETTINGS and PRIORITY frames allowed in a burst. A SETTINGS frame counts once more for each
+     * thousand streams, because it touches them all. */
+    uint32_t control_burst;
+    /* The same frames allowed each second. A flood gets GOAWAY ENHANCE_YOUR_CALM. */
+    uint32_t control_per_s;
     uint32_t continuations_max;    /* CONTINUATION frames after one HEADERS; above: GOAWAY */
     uint32_t settings_entries_max; /* entries of one SETTINGS frame; above: GOAWAY */
-    uint32_t queued_frames_max;    /* frames but DATA that wait for the socket: who asks without
-                                      reading what comes back; from there on it is not read from */
+    /* Frames other than DATA that wait for the socket. If a client sends requests but does not read
+     * the answers, the server stops reading from it at this number. */
+    uint32_t queued_frames_max;
 
     /* Output. */
     size_t slice_bytes;           /* output made ahead of the socket, per connection */
     size_t call_unsent_bytes_max; /* a call is writable below it (rpc_call_writable) */
-    size_t conn_unsent_bytes_max; /* answers waiting for a client's windows: above it its new calls
-                                     wait, too */
-    size_t unsent_bytes_max;      /* those of all connections: the nearer it is, the sooner calls of
-                                     a connection that holds more than is left wait */
-    uint32_t stall_timeout_ms;    /* a finished answer of which nothing could be sent for so long is
-                                     dropped: zero windows that pin what answers hold */
+    /* Answers that wait for one client's windows. Above this, its new calls wait too. */
+    size_t conn_unsent_bytes_max;
+    /* The same for all connections. New calls wait on a connection that holds more than is left of
+     * it. */
+    size_t unsent_bytes_max;
+    /* A finished answer that makes no progress for this long is dropped. Otherwise a client with a
+     * zero window could hold its memory and pins for ever. */
+    uint32_t stall_timeout_ms;
 
     /* HTTP/1.1. */
     size_t body_bytes_max;     /* a body collected whole; above it 413 */
@@ -57,7 +63,7 @@ struct rpc_limits {
     uint32_t body_timeout_ms;    /* between two arrivals of a body that is collected whole */
     uint32_t idle_timeout_ms;    /* HTTP/1.1: kept alive without a request; 0: for ever */
 
-    /* Keepalive (contract: limits, grpc-keepalive-*). */
+    /* Keepalive (--grpc-keepalive-*). */
     uint64_t ping_interval_ms; /* server's PING after so long without input; 0: never */
     uint64_t ping_timeout_ms;  /* no input since that PING: closed */
     bool ping_policing;        /* strikes; a plain port only */

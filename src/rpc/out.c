@@ -191,7 +191,7 @@ static void show_zeros(struct rpc_slice *slice)
     }
 }
 
-/* Shows want bytes of the data source; fewer where iovecs ran out. */
+/* Adds `want` bytes of the data source to the slice, or fewer if the iovecs run out. */
 static void show_source(struct out *self, struct out_source *source, struct rpc_slice *slice,
                         size_t want)
 {
@@ -206,7 +206,8 @@ static void show_source(struct out *self, struct out_source *source, struct rpc_
         source->shown = true;
         err e = source->source.ops->produce(source->source.ctx, slice);
         if (!err_ok(e) || (slice->room == before && slice->count < slice->max)) {
-            /* The last bytes are framed already: zeros would complete a false message. */
+            /* If the last bytes are already framed, padding with zeros would complete a corrupt
+             * message. Break the connection instead. */
             if (source->unframed == 0)
                 self->broken = true;
             source->broken = true;

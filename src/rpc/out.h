@@ -1,14 +1,14 @@
 /* A connection's output queue: literal bytes, and data sources whose bytes are made at write time.
  *
- *     segments   [lit 9][data source A 16384][lit 9][data source A 16384][lit 120][data source B …
- *     blocks      ▔▔▔▔▔▔▔▔▔▔▔▔▔▔▔▔ literal bytes lie in 16 KiB blocks, one after the other
+ *     segments   [literal 9][source A 16384][literal 9][source A 16384][literal 120][source B …
  *
- * A short write moves the front by what went. An idle queue holds no memory.
- * Invariants: (1) bytes = sum of the segments' lengths; (2) blocks are in the order of their
- * bytes, and the first is freed when its last byte went; (3) a data source's framed bytes are those
- * in its segments; it is released when all its bytes went, or at once when it is dropped: then
- * its segments give zeros, as the peer has been told how many bytes come.
- * Thread: the connection's.  Owns: blocks; data source runs by count. */
+ * Literal bytes lie one after the other in blocks of 16 KiB. An idle queue holds no memory.
+ * 1. bytes is the sum of the segments' lengths.
+ * 2. Blocks are in the order of their bytes; the first is freed when its last byte is written.
+ * 3. A source's framed bytes are those in its segments. It is released when all its bytes are
+ *    written, or at once if it is dropped. Its segments then give zeros, because the peer has
+ *    already been told their length.
+ * Thread: the connection's.  Owns: blocks, and references to sources. */
 #pragma once
 
 #include "rpc/data_source.h"
@@ -55,7 +55,8 @@ size_t out_show(struct out *self, struct iovec *iov, unsigned iov_max, unsigned 
 void out_wrote(struct out *self, size_t n);
 
 struct out_source *out_source_new(struct rpc_pool *pool, const struct rpc_data_source *source);
-/* Releases it now if it was not: what is framed goes out as zeros, the rest never. */
+/* Releases the source now. Bytes that are already framed go out as zeros; the rest is never
+ * sent. */
 void out_source_drop(struct rpc_pool *pool, struct out_source *self);
 /* The sender's reference. */
 void out_source_unref(struct rpc_pool *pool, struct out_source *self);

@@ -12,7 +12,7 @@ size_t parts_len(const struct bytes *parts, unsigned part_count)
     return len;
 }
 
-/* A lent item is its lender's. */
+/* A lent item belongs to the caller that lent it. */
 static void item_free(struct outbox_item *item, struct rpc_pool *pool)
 {
     if (item->lent)
@@ -46,7 +46,7 @@ static void item_push(struct outbox *self, struct outbox_item *item)
     self->bytes += item->len - item->taken;
 }
 
-/* The first one is of its own size: most answers are alone, and many streams have but one. */
+/* The first block has the exact size, because most streams send only one answer. */
 static size_t block_bytes(const struct outbox_item *last, size_t len)
 {
     size_t bytes = sizeof(*last) + len;
@@ -132,7 +132,7 @@ static void lent_copy(const struct outbox_item *item, size_t from, size_t n, uin
 
 void outbox_unlend(struct outbox *self, struct rpc_pool *pool, struct outbox_item *item)
 {
-    /* Taken whole, it has left the list by itself; dropped with its stream too. */
+    /* The item has already left the list if it was sent in full or dropped with its stream. */
     if (item->taken == item->len || self->last != item)
         return;
     struct outbox_item **link = &self->first;

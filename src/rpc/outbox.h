@@ -5,8 +5,8 @@
 
 #include "rpc/out.h"
 
-/* Where many parts of one message wait: copied, or lent for the length of one function (the
- * fast way of a unary answer, which usually leaves nothing behind to copy). */
+/* One waiting run of output. Literal parts are copied, or lent for the duration of one function.
+ * Lending is the fast path of a unary answer, which usually leaves nothing to copy. */
 struct outbox_item {
     struct outbox_item *next;
     struct out_source *source; /* NULL: literal */

@@ -136,11 +136,11 @@ static void options_init(struct rpc_pool *self)
         nghttp2_option_set_no_auto_window_update(both[i], 1);
         nghttp2_option_set_max_continuations(both[i], limits->continuations_max);
         nghttp2_option_set_max_settings(both[i], limits->settings_entries_max);
-        /* Never reached: a peer with queued_frames_max of them waiting is not read from, and one
-         * read brings less than another thousand. */
+        /* This limit is never reached. We stop reading at queued_frames_max waiting frames, and one
+         * read adds fewer than a thousand. */
         nghttp2_option_set_max_outbound_ack(both[i], (size_t)limits->queued_frames_max * 2 + 1000);
     }
-    /* Calls that are opened and cancelled cost what other calls cost, and their clients mean it. */
+    /* Do not limit cancellations: honest clients make many, and they cost no more than calls. */
     nghttp2_option_set_stream_reset_rate_limit(self->server_option, UINT64_MAX, UINT64_MAX);
     nghttp2_option_set_no_http_messaging(self->server_option, 1); /* h2_head.c judges */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(self->client_option, 1);

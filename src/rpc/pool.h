@@ -13,9 +13,9 @@ struct rpc_pool *rpc_pool_new(const struct rpc_limits *limits, uint64_t now_ms);
 void rpc_pool_free(struct rpc_pool *self);
 const struct rpc_limits *rpc_pool_limits(const struct rpc_pool *self);
 
-/* Deadlines of what is begun next count from here. The pool learns the time from what is read and
- * from ticks, and an idle one from neither: to be called before a connection is made or a request
- * is begun. */
+/* Sets the time from which new deadlines count. Call it before making a connection or beginning a
+ * request: the pool otherwise learns the time only from reads and ticks, so an idle pool would set
+ * deadlines that have already passed. */
 void rpc_pool_set_now(struct rpc_pool *self, uint64_t now_ms);
 /* Runs what is due: call deadlines, keepalive, timeouts; the events come through the handlers.
  * Never call it from inside a handler. */
@@ -24,8 +24,8 @@ void rpc_pool_tick(struct rpc_pool *self, uint64_t now_ms);
 uint64_t rpc_pool_next_ms(const struct rpc_pool *self);
 /* Bytes that the pool holds from malloc, in use or kept for reuse. */
 size_t rpc_pool_bytes(const struct rpc_pool *self);
-/* How far what is in use has fallen below its most since the last call of the second. */
+/* How far the memory in use has fallen below its peak since the last rpc_pool_forget_freed. */
 size_t rpc_pool_freed_bytes(const struct rpc_pool *self);
 void rpc_pool_forget_freed(struct rpc_pool *self);
-/* What has come in part, calls without a message, headers of open calls. */
+/* The memory that counts against limits.arriving_bytes_max. */
 size_t rpc_pool_arriving_bytes(const struct rpc_pool *self);

@@ -54,7 +54,7 @@ static inline void pool_set_now(struct rpc_pool *self, uint64_t now_ms)
         self->now_ms = now_ms;
 }
 
-/* Never NULL: an allocation that fails ends the process (STYLE: out of memory). Not zeroed. */
+/* Never NULL: a failed allocation ends the process. Not zeroed. */
 void *pool_alloc(struct rpc_pool *self, size_t n);
 void *pool_calloc(struct rpc_pool *self, size_t n);
 void *pool_realloc(struct rpc_pool *self, void *p, size_t n);

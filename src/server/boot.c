@@ -35,8 +35,8 @@ static const char *store_parent(struct boot *self, const struct config *config)
 
 /* ── Directories ────────────────────────────────────────────────────────────────────────────── */
 
-/* Makes path's own name durable: all that is synced below it is worth no more. One that is there
- * already may have been made by a life that ended before its name was. */
+/* Syncs the parent directory, or a power cut could lose `path` with everything synced inside it. An
+ * existing path needs this too: an earlier run may have died between mkdir and the sync. */
 static err name_sync(struct boot *self, const struct io_fs *fs, const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -47,7 +47,7 @@ static err name_sync(struct boot *self, const struct io_fs *fs, const char *path
     int dir;
     err e = io_open(fs, IO_CWD, parent, IO_READ | IO_DIRECTORY, 0, &dir);
     if (err_is(e, ERR_ACCESS))
-        return OK; /* an operator's directory that is not ours to read */
+        return OK; /* the operator need not let us read the parent */
     TRY(e);
     e = io_sync_dir(fs, dir);
     io_close(fs, dir);
@@ -73,8 +73,8 @@ static bool dir_exists(const struct io_fs *fs, const char *path)
     return true;
 }
 
-/* Of a directory that people name before its parents are there. What fails here fails again where
- * the directory itself is made, and is told there. */
+/* Creates missing parent directories. Errors are ignored here, because creating the directory
+ * itself then fails and reports them. */
 static void make_parents(struct boot *self, const struct io_fs *fs, const char *path)
 {
     if (!path[0] || dir_exists(fs, path))
@@ -145,7 +145,7 @@ static err join_begin(struct boot *self, const struct boot_config *config,
     return OK;
 }
 
-/* To a cluster that runs; its log tells the rest. */
+/* Joins a running cluster. */
 static err join_members(struct boot *self, const struct boot_config *config,
                         const char **ret_reason)
 {
@@ -191,8 +191,8 @@ static struct storage_log_config log_config(struct boot *self, const struct boot
                                        .now_ctx = config->now_ctx};
 }
 
-/* One committed conf change a member, as every etcd begins; where a cluster is joined none, as its
- * log has them. */
+/* As in etcd, a new cluster's log starts with one committed configuration change for each member. A
+ * member that joins starts with an empty log. */
 static err create_log(struct boot *self, const struct boot_config *config, bool joins,
                       const char **ret_reason)
 {
@@ -231,11 +231,11 @@ static err log_refused(struct boot *self, const char *dir, err e, const struct w
     return e;
 }
 
-/* The log is read beside the store: each is as long as the other. */
+/* A worker reads the log while the store opens, because both take about equally long. */
 struct log_reading {
     struct io_job job;
     struct boot *boot;
-    struct bytes metadata; /* as it is promised before all is read */
+    struct bytes metadata; /* read ahead of the rest of the log */
     struct wal_fault fault;
     err error;
     bool posted;
@@ -270,7 +270,7 @@ static err log_read_begin(struct boot *self, const struct boot_config *config,
     return e.code ? refuse(self, ret_reason, e, "the write-ahead log's metadata") : OK;
 }
 
-/* Whatever came of the beginning. */
+/* Must be called even if the reading failed to start. */
 static err log_read_end(struct boot *self, const struct boot_config *config,
                         struct log_reading *reading, const char **ret_reason)
 {
@@ -334,7 +334,7 @@ static err facts_fill(struct boot *self, const struct boot_config *config, bool 
                                &ret_facts->staged);
 }
 
-/* *ret_install: the staged store at the log's newest snapshot is to be opened instead. */
+/* Sets *ret_install if the staged store of the log's newest snapshot must be opened instead. */
 static err decide(struct boot *self, const struct boot_config *config, bool has_store,
                   bool *ret_install, const char **ret_reason)
 {
@@ -391,7 +391,7 @@ static err fill_start(struct boot *self, const char **ret_reason)
         log->last_index + 1 > BOOT_ENTRIES_MAX ? log->last_index + 1 - BOOT_ENTRIES_MAX : 1;
     lo = lo < log->first_index ? log->first_index : lo;
     start->entries = self->entries;
-    /* The newest entries, as far as they go in one read: the rest is read by place. */
+    /* Keep only the last batch of entries in memory. Older entries are read on demand. */
     while (lo <= log->last_index) {
         size_t count;
         err e = storage_log_entries(self->log, lo, log->last_index + 1, (uint64_t)16 << 20,
@@ -453,7 +453,7 @@ static err check_learners(const struct boot *self, const struct config *config,
     return ERR_MISMATCH;
 }
 
-/* The store that was open, if any, is closed before. */
+/* Closes the open store first, if there is one. */
 static err open_store(struct boot *self, const struct boot_config *config, uint64_t index,
                       const char **ret_reason)
 {
@@ -478,7 +478,7 @@ struct storage_build_config boot_build_config(struct boot *self, const struct bo
         .fatal_ctx = config->fatal_ctx};
 }
 
-/* What another etcd has left here. */
+/* Imports the data that etcd has left in the directory. */
 static err take_over(struct boot *self, const struct boot_config *config, bool *has_store,
                      const char **ret_reason)
 {
@@ -512,8 +512,8 @@ static err prepare_log(struct boot *self, const char **ret_reason)
     return e.code ? refuse(self, ret_reason, e, "cannot write to WAL directory") : OK;
 }
 
-/* The log goes on from a received store. A life that was killed may not have synced the record that
- * says so; the store's new name must not outlive it. */
+/* Installs a received store. The log is synced first: a killed run may not have synced the snapshot
+ * record, and the store's new name must not survive a power cut without that record. */
 static err install(struct boot *self, const struct boot_config *config, const char **ret_reason)
 {
     uint64_t index = self->log_recovery.snapshot.index;
@@ -535,7 +535,7 @@ static err open_both(struct boot *self, const struct boot_config *config, bool h
     if (err_ok(e) && reading.metadata.len && has_store)
         e = open_store(self, config, index, ret_reason);
     err log_error = log_read_end(self, config, &reading, &log_reason);
-    if (log_error.code) { /* what the store says then may follow from it */
+    if (log_error.code) { /* an error of the store may be a mere consequence */
         *ret_reason = log_reason;
         return log_error;
     }
@@ -579,7 +579,7 @@ err boot_open(struct boot *self, const struct boot_config *config, const char **
     memset(self, 0, sizeof(*self));
     arena_init(&self->arena, 65536);
     err e = open_all(self, config, ret_reason);
-    /* Settings that are refused leave nothing behind; what holds anything stays. */
+    /* After a failed start, remove the directories that it created, if they are empty. */
     for (unsigned i = self->made_count; e.code && i > 0; i--)
         (void)io_rmdir(config->fs, IO_CWD, self->made_dirs[i - 1]).code;
     return e;

@@ -1,5 +1,5 @@
-/* From settings and what lies in the data directory to a member that may start: ids, log, store,
- * state, as the table of starts (wal/start.h) decides.
+/* Opens or creates the data directory and prepares what a member starts from: ids, log, store and
+ * state. wal/start.h decides how log and store fit together.
  *
  *     DATA/member/wal         the write-ahead log (or --wal-dir)
  *     DATA/member/store/%016x the revision log, named by the applied index it began with
@@ -21,16 +21,16 @@ struct boot_config {
     const struct io_fs *fs;
     struct epoch *epoch;
     struct io_workers *workers;
-    const struct peer_dialer *dialer;  /* borrowed; NULL: http URLs only */
-    bool may_ask;                      /* other members, before there is a log (server/join.h) */
-    const struct join_wire *join_wire; /* how, where there is no network; NULL: over one */
+    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
+    bool may_ask; /* may ask other members before it has a log (server/join.h) */
+    const struct join_wire *join_wire; /* for the simulator; NULL: over the network */
     struct mailbox *log_completions;
     struct mailbox *store_completions;
     uint64_t seed;
-    /* As the stages call it: must not return. */
+    /* Called by log and store; must not return. */
     void (*fatal)(void *ctx, const char *what, const char *file, err e);
     void *fatal_ctx;
-    /* As the stages' own configs have them; 0 and NULL: the usual ones. */
+    /* Passed on to log and store; 0 and NULL choose their defaults. */
     uint64_t log_segment_bytes, store_segment_bytes, checkpoint_bytes;
     struct tail_limits tail;
     uint64_t (*now_ns)(void *ctx);
@@ -66,9 +66,9 @@ struct boot {
 MUST err boot_open(struct boot *self, const struct boot_config *config, const char **ret_reason);
 /* For stores that are built beside the one in use; index and suffix are the caller's. */
 struct storage_build_config boot_build_config(struct boot *self, const struct boot_config *config);
-/* The replica has begun: lets go of the entries that it began with, so that the log may let go of
- * the segments they lie in. */
+/* Call once the replica runs. Drops the references to its first entries, so that the log can
+ * release their segments. */
 void boot_handed_on(struct boot *self);
-/* Gives back what was not handed on: after a failure all, after the replica took the state the
- * rest. Stages must have stopped. */
+/* Frees whatever was not handed on: everything after a failure, the rest after the replica took the
+ * state. The threads of log and store must have stopped. */
 void boot_done(struct boot *self);

@@ -105,7 +105,7 @@ static bool has_host(const struct url_list *self, const char *host)
     return false;
 }
 
-/* The settings of another host, copied but for one line: clients would be sent to that host. */
+/* Catches client URLs copied from another member's settings, which would send clients there. */
 static err check_client_urls(struct arena *arena, const struct cluster_list *self,
                              const struct cluster_member *own, const struct config *config,
                              const char **ret_reason)

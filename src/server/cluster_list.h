@@ -1,6 +1,5 @@
 /* --initial-cluster: NAME=URL,NAME=URL,… into members, with the checks that a new cluster makes.
- * Thread: any.  Owns: nothing; texts live in the arena. Source: etcd's interface, start-up
- * refusals; configuration rules. */
+ * Thread: any.  Owns: nothing; texts live in the arena. */
 #pragma once
 
 #include "server/config.h"

@@ -35,7 +35,7 @@ const char *config_gate_stage(unsigned gate)
     return gates[gate].stage;
 }
 
-/* Accepted without a meaning, as etcd still does for scripts of its first years. */
+/* Flags of early etcd versions. They are accepted and ignored, as in etcd. */
 static const char *const ignored_flags[] = {
     "cluster-active-size",
     "cluster-remove-delay",
@@ -370,7 +370,7 @@ static void set_defaults(struct config *self)
                                 &unused)));
 }
 
-/* The file's path counts from the variable too; all other settings then come from the file. */
+/* The path may also come from ETCD_CONFIG_FILE. With a file, all settings come from the file. */
 static const char *file_path(const struct config *self, char *const *environment)
 {
     if (self->config_file[0])

@@ -2,7 +2,7 @@
  * Values come from flags and from the environment; the same setting in both is refused. With
  * --config-file all other flags and the environment are ignored.
  * Thread: the starting one; read-only afterwards, so any.
- * Owns: all texts (its arena). Source: etcd's interface, flags and configuration rules. */
+ * Owns: all texts (its arena). */
 #pragma once
 
 #include "base/arena.h"
@@ -114,12 +114,12 @@ MUST err config_version_max(const struct config *self, struct cluster_version *r
  * or both are 0. Fails: ERR_SYNTAX, with *ret_reason in the arena. */
 MUST err config_compaction(const struct config *self, struct arena *arena, int64_t *ret_period_ns,
                            int64_t *ret_revisions, const char **ret_reason);
-/* A remark behind a value: a file of settings was copied with those of its author, and systemd
- * hands them over as part of the value; behind a closing quote it drops the blank between the two.
- * A name or a path would take anything. NULL: there is none. */
+/* Finds a trailing comment in a value; NULL if there is none. People copy files of settings with
+ * such comments, and systemd passes them on as part of the value (after a closing quote it drops
+ * the blank between the two). A name or a path would silently accept them. */
 const char *config_find_remark(const char *value);
-/* What stands beside a value without showing, or is not the quote that it looks like; NULL:
- * nothing. A directory of such a name would be a new, empty one. */
+/* Describes an invisible character beside a value, or a typographic quote; NULL if there is none. A
+ * data directory of such a name would be a new, empty one. */
 const char *config_text_fault(struct bytes text);
 /* NAME=URL,NAME=URL without the blanks that people write behind a comma. */
 const char *config_list_text(struct arena *arena, const char *text);

@@ -16,7 +16,7 @@
 
 #define FILE_BYTES_MAX (1 << 20)
 #define DEPTH_MAX      8
-/* Of all keys and texts that are looked at, each time they are. */
+/* Limits the bytes of keys and values visited. An alias counts each time it is followed. */
 #define SEEN_BYTES_MAX  (4 * FILE_BYTES_MAX)
 #define SEEN_BYTES_EACH 100
 #define NUMBER_MAX      64
@@ -79,7 +79,7 @@ static bool is_one_of(const char *text, const char *const *words)
     return *words != NULL;
 }
 
-/* Has no quotes, or says that it is none the less what it looks like. */
+/* Whether the scalar is unquoted, or has an explicit tag other than "string". */
 static bool is_plain(const yaml_node_t *node)
 {
     return node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE ||
@@ -100,7 +100,7 @@ static const char *bool_text(const char *text)
     return is_one_of(text, yes) ? "true" : is_one_of(text, no) ? "false" : text;
 }
 
-/* Without underscores, and a whole number in exponents or with a point as one without. */
+/* Removes underscores, and rewrites whole numbers such as 1e3 or 5.0 as plain integers. */
 static const char *number_text(struct arena *arena, const char *text)
 {
     char digits[NUMBER_MAX];
@@ -136,7 +136,7 @@ static const char *flag_text(struct reader *self, const struct setting *setting,
         return number_text(arena, text);
     if (setting->kind != KIND_DURATION)
         return text;
-    /* Integer nanoseconds here; Go's text is taken too. */
+    /* A bare integer means nanoseconds. Durations such as "5s" are accepted too. */
     const char *ns = number_text(arena, text);
     return ns[0] && strspn(ns, "0123456789") == strlen(ns) ? arena_printf(arena, "%sns", ns) : text;
 }
@@ -195,7 +195,7 @@ static err notice_unknown(struct reader *self, const char *path, size_t line)
 
 static err take_mapping(struct reader *self, const yaml_node_t *mapping);
 
-/* What stands behind a key. */
+/* Reads the value of the current key. */
 static err take_node(struct reader *self, const yaml_node_t *node)
 {
     const char *path = join_path(self), *text = NULL;
@@ -238,7 +238,7 @@ static err merge(struct reader *self, const yaml_node_t *from)
     return e;
 }
 
-/* One mapping, or a list of them, of which the first counts most. */
+/* Merges a mapping or a list of mappings. Earlier mappings in a list win. */
 static err merge_all(struct reader *self, const yaml_node_t *from)
 {
     if (from->type != YAML_SEQUENCE_NODE)

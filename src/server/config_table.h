@@ -1,4 +1,4 @@
-/* Every setting of the server, one row each: kind, field of struct server_config, flag name,
+/* Every setting of the server, one row each: kind, field of struct config, flag name,
  * default, key of the configuration file (NULL: same as the flag, "-": none), standing, meaning.
  * Included several times by config.h and config.c; so no include guard.
  * Facts (names, types, defaults, keys) are those of etcd 3.7.

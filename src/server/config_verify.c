@@ -198,8 +198,8 @@ static err verify_choices(struct config *self, const char **ret_reason)
 
 #define HOUR_NS INT64_C(3600000000000)
 
-/* A plain number counts revisions or hours; anything else is a duration, whose nanoseconds count
- * revisions where those are asked for. */
+/* A plain number means revisions or hours, depending on the mode. Anything else is a duration. In
+ * revision mode, a duration's nanoseconds count as revisions. */
 static err parse_retention(const char *text, bool by_number, int64_t *ret_value)
 {
     char *end;

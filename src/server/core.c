@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-/* How often pins that stand still are looked for. */
+/* The interval between checks for stalled pins. */
 #define PINS_EXPIRE_MS 1000
 
 struct core {
@@ -24,7 +24,7 @@ struct core {
     bool running;
     bool woken;
     bool told_stopped;
-    bool store_full, store_fault; /* as last said */
+    bool store_full, store_fault; /* as last reported */
     struct defragment defragment;
 };
 
@@ -64,7 +64,7 @@ struct mailbox *core_store_completions(struct core *self)
     return &self->store_completions;
 }
 
-/* What few appends carry beside entries and state. */
+/* The rarely used parts of an append. */
 struct append_extra {
     uint64_t release_index;
     struct buf conf_state; /* of a snapshot record */
@@ -243,7 +243,7 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
         config->view_changed(config->ctx);
     if (effects->send_count)
         config->send(config->ctx, effects->sends, effects->send_count);
-    if (effects->members_changed) /* who is removed is told so before its streams end */
+    if (effects->members_changed) /* after sending, so that a removed member gets the news */
         config->members_changed(config->ctx);
     for (size_t i = 0; i < effects->append_count; i++)
         submit(self, effects->appends[i]);
@@ -337,7 +337,7 @@ static bool run(void *ctx)
 
 static void timer_fired(void *ctx)
 {
-    /* The pass that follows is all there is to do. */
+    /* The timer only has to wake the loop. */
     (void)ctx;
 }
 

@@ -1,4 +1,4 @@
-/* The core's role on its loop: feeds the replica with what has arrived and carries its effects out.
+/* Runs the replica on its loop: feeds it what has arrived, and carries out its effects.
  *
  *     log's and store's completions ─┐                    ┌─> members: messages, first of all
  *     fronts' batches ───────────────┼─> replica_pass ────┼─> log: appends
@@ -17,7 +17,7 @@ enum { CORE_STAGE = 30 };
 
 struct core;
 
-/* What people should know of the disk. Said once until it is over. */
+/* Events of the disk that the operator should know of. Each is reported once. */
 enum core_notice {
     CORE_LOG_FULL,   /* no room for a further segment of the write-ahead log */
     CORE_LOG_ROOM,   /* there is again */
@@ -39,17 +39,17 @@ struct core_config {
     void (*send)(void *ctx, const struct raft_message *messages, size_t count);
     /* A MsgSnap with the state that the newest view shows; borrowed for the call. */
     void (*send_snapshot)(void *ctx, const struct raft_message *message);
-    /* The log goes on from a received state: this life is to end, and the next one to begin. Said
-     * until then. */
+    /* A received snapshot has replaced the log: the member must restart within its process. Called
+     * in every pass until it does. */
     void (*installed)(void *ctx);
     /* The membership changed: peers are to be dialled or dropped. */
     void (*members_changed)(void *ctx);
-    /* What only the leader answers, and answers to what members asked here; the latter are borrowed
-     * for the call. */
+    /* Forward questions to the leader, and answer the questions of other members. replies are
+     * borrowed for the call. */
     void (*ask_leader)(void *ctx, const struct replica_lease_forward *asks, size_t count);
     void (*ask_promotion)(void *ctx, const struct replica_promote_forward *asks, size_t count);
     void (*member_replies)(void *ctx, const struct replica_replies *replies);
-    /* A promotion that was judged here has come to this end. */
+    /* The outcome of a promotion that this leader decided. */
     void (*promoted)(void *ctx, err outcome);
     /* A new view is out. */
     void (*view_changed)(void *ctx);
@@ -63,8 +63,8 @@ struct core_config {
     void *ctx;
 };
 
-/* The mailboxes exist before the rest does: log, store and fronts are made with them.
- * loop NULL: passes are called for (core_attach, core_pass), nobody is woken. */
+/* Makes the mailboxes, which log, store and fronts need before the core starts. With a NULL loop
+ * the caller runs the passes itself (core_attach, core_pass). */
 struct core *core_new(struct io_loop *loop);
 void core_free(struct core *self);
 struct core_inbox *core_inbox(struct core *self);
@@ -78,9 +78,9 @@ void core_stop(struct core *self);
  * *ret_deadline_ms or when something has arrived. */
 void core_attach(struct core *self, const struct core_config *config);
 bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms);
-/* After the stages have stopped: takes the completions that are left. */
+/* Takes the remaining completions, after the threads of log and store have stopped. */
 void core_drain(struct core *self, uint64_t now_ms);
-/* The same where passes never began: all that there can be is what the store's thread has said. */
+/* The same if no pass ever ran. Only the store can have posted anything then. */
 void core_settle_store(struct core *self, struct storage_store *store);
 /* Something was stepped into the replica: run a pass soon. */
 void core_wake(struct core *self);

@@ -7,22 +7,25 @@
 
 #include <stdlib.h>
 
-/* Between a difference and looking once more. */
+/* The delay between a mismatch and the second check. */
 #define AGAIN_MS         2000
 #define STAGE_ORDER      70
 #define FIRST_TIMEOUT_MS 7000
-/* Who is behind the revision is asked again, so often. */
+/* A member that has not applied the revision yet is asked again after this delay, at most this
+ * often. */
 #define BEHIND_MS       500
 #define BEHIND_ASKS_MAX 10
-/* Between a member's coming and looking at all; no more than so many looks in a window. */
+/* A full check runs CAME_MS after a member connects, but at most CAME_LOOKS_MAX times within
+ * CAME_LOOKS_WITHIN ms, so that a flapping link does not keep all members hashing. */
 #define CAME_MS           10000
 #define CAME_LOOKS_MAX    3
 #define CAME_LOOKS_WITHIN 180000
-/* Numbers of questions: the check's, then the member's place. */
+/* A question's number is the check's number, followed by this many bits for the member's
+ * position. */
 #define NUMBER_BITS 8
 _Static_assert(MEMBERS_MAX <= 1 << NUMBER_BITS, "a place fits");
 
-/* What one member says; our own is the first. */
+/* One member's answer. Our own is the first. */
 struct voice {
     uint64_t member_id;
     uint32_t hash;
@@ -66,7 +69,7 @@ struct corruption {
     unsigned came_looks;
     int64_t logged_revision;
     int64_t agreed_revision;        /* of the newest compaction that all members agree on */
-    uint64_t suspects[MEMBERS_MAX]; /* the odd ones, until the second look has ended */
+    uint64_t suspects[MEMBERS_MAX]; /* members that differed, until the second check ends */
     unsigned suspect_count;
 };
 
@@ -93,7 +96,7 @@ static unsigned count_comparable(const struct check *check)
     return count;
 }
 
-/* The voice whose hash most share. */
+/* An answer with the most common hash. */
 static const struct voice *loudest(const struct check *check)
 {
     const struct voice *best = &check->voices[0];
@@ -139,7 +142,7 @@ static void raise_alarm(struct corruption *self, const struct voice *odd, const 
     self->config.wake(self->config.ctx);
 }
 
-/* Some differ. */
+/* Called if the hashes differ. */
 static void judge(struct corruption *self)
 {
     struct check *check = &self->check;
@@ -205,7 +208,7 @@ static void check_end(struct corruption *self)
 
 /* ── Asking ─────────────────────────────────────────────────────────────────────────────────── */
 
-/* Our own hash is known. */
+/* Called once our own hash is known. */
 static void ask_others(struct corruption *self, uint32_t hash)
 {
     struct check *check = &self->check;
@@ -229,7 +232,7 @@ static void ask_others(struct corruption *self, uint32_t hash)
                        check->asked_revision, number | i);
 }
 
-/* It has not applied the revision yet: a follower always is a little behind. */
+/* The member has not applied the revision yet, as is normal for a follower. */
 static void ask_later(struct corruption *self, struct voice *voice)
 {
     voice->behind = true;
@@ -256,8 +259,8 @@ static void behind_due(void *ctx)
     }
 }
 
-/* Etcd before 3.6 does not say which revision it has hashed. Asked for one it was that one; asked
- * for its present one it was none above what it says beside. */
+/* etcd before 3.6 does not say which revision it hashed. If we named a revision, it hashed that
+ * one. If we asked for its current one, it hashed at most the revision in its header. */
 static bool is_comparable(const struct check *check, const struct peer_hash *hash)
 {
     int64_t revision = hash->hash_revision;
@@ -290,8 +293,8 @@ void corruption_hash_answered(struct corruption *self, uint64_t number, err erro
         check_end(self);
 }
 
-/* A second look asks for the first one's revision again; where that was compacted since, or was the
- * compacted one itself, nobody goes on from what he has kept. */
+/* A second check must hash from scratch on every member. So it asks for the first check's revision
+ * again. If that is compacted by now, no member can continue a kept hash anyway. */
 static void begin_full(struct corruption *self)
 {
     struct check *check = &self->check;
@@ -309,14 +312,14 @@ static void begin_full(struct corruption *self)
     check->revision = check->job.hash.hash_revision;
     check->compact_revision = check->job.hash.compact_revision;
     check->base_revision = check->job.hash.base_revision;
-    /* For a revision that was compacted to exactly, others may have kept what the compaction left,
-     * which is another hash. */
+    /* Do not name the compacted revision. Others could answer with the hash that the compaction
+     * stored, which is a different one. */
     bool at_compaction = check->revision == check->compact_revision && !check->first_of_all;
     check->asked_revision = at_compaction ? 0 : check->revision;
     io_loop_wake(self->config.loop);
 }
 
-/* The newest that is not agreed on. */
+/* Checks the newest compaction that the members have not agreed on yet. */
 static void begin_compaction(struct corruption *self)
 {
     struct check *check = &self->check;
@@ -340,7 +343,7 @@ static bool is_busy(const struct corruption *self)
     return self->check.runs || self->suspect_count;
 }
 
-/* A second look comes before any other. */
+/* A pending second check takes precedence over all others. */
 static void begin(struct corruption *self, bool full, bool second)
 {
     struct check *check = &self->check;
@@ -382,7 +385,7 @@ static void full_due(void *ctx)
     full_next(self, busy && period_ms > AGAIN_MS ? AGAIN_MS : period_ms);
 }
 
-/* Somebody has come: looked at soon, so that a state that changed while it was away is found. */
+/* A member has connected. Check soon, to find a state that was damaged while it was away. */
 static void look_soon(struct corruption *self)
 {
     if (self->came || !self->config.full_check_ms)
@@ -429,7 +432,7 @@ static void again_due(void *ctx)
     struct corruption *self = ctx;
     begin(self, self->check.full, true);
     if (!self->check.runs)
-        self->suspect_count = 0; /* it leads no more, or there is nothing to look at */
+        self->suspect_count = 0; /* we no longer lead, or there is nothing to check */
 }
 
 /* ── Hashing ────────────────────────────────────────────────────────────────────────────────── */

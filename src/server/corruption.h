@@ -1,4 +1,4 @@
-/* Whether the members hold the same: the leader compares hashes with all others.
+/* Detects members whose data differ: the leader compares its hashes with those of all others.
  *
  *   what                             when                          compared at
  *   the hash a compaction left       --compact-hash-check-time     the newest compaction not yet
@@ -8,16 +8,15 @@
  *                                    this one began to lead
  *   the same, before serving         gate InitialCorruptCheck      this member's revision
  *
- * CORRUPT stops a whole cluster, so it is raised only where hashes of the same (revision, compact
- * revision) differ, twice, and a majority of all members agrees against the odd one, which is the
- * one that the alarm names. Differences without a majority are only said.
+ * CORRUPT stops a whole cluster. So it is raised only if hashes of the same revision and compact
+ * revision differ in two checks, and a majority of all members agrees against the member that the
+ * alarm names. A difference without such a majority is only logged.
  *
- * Comparing what compactions left costs nothing beside them. A hash of everything runs in slices
- * beside everything else, and goes on from the one before where nothing was compacted since
- * (mvcc/hash_base.h): the leader's for its checks, the others' for what they are asked. A second
- * look is from scratch everywhere, so that nothing kept from earlier raises an alarm: it asks for
- * the same revision again, and a question for the revision that was answered last, or behind
- * another compaction, goes on from nothing.
+ * Comparing the hashes of compactions costs nothing extra. A full hash runs in slices, and
+ * continues from the previous one if nothing was compacted since (mvcc/hash_base.h). The second
+ * check is from scratch on every member, so that kept state alone cannot raise an alarm: it asks
+ * for the same revision again, and a hash never continues from one of the same revision or from
+ * before a compaction.
  *
  * Thread: the core's loop. */
 #pragma once
@@ -52,14 +51,14 @@ void corruption_hash_asked(struct corruption *self, uint64_t number, int64_t rev
 void corruption_hash_answered(struct corruption *self, uint64_t number, err error,
                               const struct peer_hash *hash);
 
-/* Messages go to and from another member from now on. */
+/* Another member has become connected. */
 void corruption_member_came(struct corruption *self);
 /* The newest view is another one. */
 void corruption_view_changed(struct corruption *self);
 
-/* Before anything is served: runs the loop until every other member has answered or not. Members
- * that agree with this one and that do not are weighed. Fails: ERR_CORRUPT: more of those that
- * could be compared differ from this member than agree with it; ERR_LIMIT. */
+/* The check before anything is served. Runs the loop until every other member has answered or
+ * failed to. Fails: ERR_CORRUPT if more of the comparable members differ from this one than agree
+ * with it; ERR_LIMIT. */
 MUST err corruption_check_first(struct corruption *self);
 /* From here on checks are made when their time comes. */
 void corruption_start(struct corruption *self);

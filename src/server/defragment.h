@@ -1,8 +1,8 @@
-/* Defragmenting the store when clients ask for it. Nothing stops for it: the store's thread seals
- * what is written and cleans what is more than 5 % dead between its other work. Who asked is
- * answered when that is done, and otherwise after DEFRAGMENT_ANSWER_MS, while it goes on.
+/* Defragments the store at a client's request, without stopping anything. The store's thread seals
+ * the open segment and, between its other work, cleans segments that are more than 5 % dead. The
+ * client is answered when that is done, or after DEFRAGMENT_ANSWER_MS while the work goes on.
  *
- *     asked ──a compaction under way has marked what it lets go──> store ──cleaned──> answered
+ *     asked ──a running compaction has finished its sweep──> store ──cleaned──> answered
  *
  * Thread: the core's. */
 #pragma once
@@ -31,7 +31,7 @@ void defragment_ask(struct defragment *self, struct replica *replica, uint64_t t
 /* The store says `cleaned`. */
 void defragment_cleaned(struct defragment *self, struct replica *replica, const struct revlog *log,
                         uint64_t now_ms);
-/* Each pass: begins what may begin, answers who has waited long enough. Returns when it is to be
- * called again at the latest; UINT64_MAX: never. */
+/* Call in each pass. Begins a waiting defragmentation, and answers clients that have waited long
+ * enough. Returns the time by which to call again, or UINT64_MAX. */
 uint64_t defragment_tick(struct defragment *self, struct replica *replica,
                          struct storage_store *store, const struct revlog *log, uint64_t now_ms);

@@ -157,7 +157,7 @@ void event_log_disk(enum core_notice kind, const struct revlog_fault *fault)
     }
 }
 
-/* Places that were told of, so that a client that asks again and again does not fill the log. */
+/* Remembers logged damage, so that a client that keeps retrying does not fill the log. */
 #define DAMAGES_TOLD 64
 #define DAMAGE_MS    UINT64_C(1000)
 

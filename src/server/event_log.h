@@ -1,5 +1,5 @@
-/* What the log says of members and of this member's own progress.
- * Thread: the core's loop.  Source: etcd's interface, "Log lines". */
+/* Writes the log lines about peers, the disk and this member's own progress.
+ * Thread: the core's loop. */
 #pragma once
 
 #include "front/front.h"
@@ -19,7 +19,8 @@ void event_log_disk(enum core_notice kind, const struct revlog_fault *fault);
 /* Any thread. */
 void event_log_slow_call(const struct front_slow_call *call);
 void event_log_snapshot(uint64_t bytes, const char *version);
-/* Bad bytes that a client came upon: one line a place, and at most one a second. */
+/* Logs damaged bytes that a client's read found: once for each place, and at most one line a
+ * second. */
 void event_log_damage(const struct revlog_fault *fault);
 /* A pass of the core, or an entry that took several; index: of the last one applied. */
 void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index);

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-/* What a member is given that its own cluster does not know, as etcd does it. */
+/* As in etcd, a member that is missing from its own cluster is added with these URLs. */
 static const char *const default_urls[] = {"http://localhost:2380", "http://localhost:7001"};
 
 /* ── Who the members are ────────────────────────────────────────────────────────────────────── */
@@ -20,13 +20,13 @@ static err apply_entry(const struct raft_entry *entry, struct raft_conf_state *c
         return OK;
     TRY(raft_conf_change_decode(entry->type, entry->data, &change));
     struct raft_conf_state next;
-    /* One that was refused when it was applied does no harm here: too many are removed. */
+    /* Counting a change that the state refused is harmless: it only causes an extra removal. */
     if (raft_conf_apply(conf, &change, &next) == RAFT_CONF_FINE)
         *conf = next;
     return OK;
 }
 
-/* After the whole log. */
+/* Computes the configuration at the end of the log. */
 static err effective_conf(struct boot *self, struct raft_conf_state *ret_conf)
 {
     struct raft_entry entries[64];
@@ -77,7 +77,7 @@ static void add(struct making *self, enum raft_conf_change_type type, uint64_t i
                             .data = arena_copy(&self->boot->arena, buf_bytes(&data))};
 }
 
-/* First a voter that stays, then the others go. */
+/* Makes this member a voter, which must happen before the others are removed. */
 static void make_voter(struct making *self, const struct raft_conf_state *conf)
 {
     uint64_t id = self->boot->member_id;

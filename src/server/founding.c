@@ -57,7 +57,7 @@ err founding_entries(const struct membership *members, struct arena *arena,
     return OK;
 }
 
-/* Both fields always there. */
+/* Writes both fields even if they are zero. */
 struct bytes founding_metadata(uint64_t member_id, uint64_t cluster_id, struct arena *arena)
 {
     uint8_t *bytes = arena_alloc_bytes(arena, (size_t)2 * (1 + VARINT_BYTES_MAX));

@@ -1,8 +1,7 @@
 /* What a new cluster begins with, alike on each of its members: ids out of --initial-cluster and
  * its token, and a log whose first entries add the members.
  *
- * Thread: any one.  Owns: its membership; the rest lies in the arena.
- * Source: etcd's interface, on-disk formats, "IDs and raft entries". */
+ * Thread: any one.  Owns: its membership; the rest lies in the arena. */
 #pragma once
 
 #include "raft/types.h"
@@ -21,7 +20,7 @@ struct founding {
 MUST err founding_of(const struct config *config, struct arena *arena,
                      struct founding *ret_founding, const char **ret_reason);
 /* One committed conf change a member, ascending id, from index 1 in term 1.
- * Fails: ERR_LIMIT where a member's URLs are too long. */
+ * Fails: ERR_LIMIT if a member's URLs are too long. */
 MUST err founding_entries(const struct membership *members, struct arena *arena,
                           struct raft_entry **ret_entries);
 /* The log's metadata: etcdserverpb.Metadata's bytes. */

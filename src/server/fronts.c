@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* CORACLE_FRONTS=N chooses the map of roles to loops: 0 is core and front on one. */
+/* CORACLE_FRONTS=N sets the number of front threads. With 0, the front runs on the core's
+ * thread. */
 static unsigned fronts_wanted(void)
 {
     const char *chosen = getenv("CORACLE_FRONTS");
@@ -37,7 +38,7 @@ static const char **list_of(const struct str_list *list)
     return copy;
 }
 
-/* 0 is etcd's ten minutes; shorter than 100 ms is not. */
+/* As in etcd, the default is ten minutes and the minimum is 100 ms. */
 static uint64_t watch_progress_ms(const struct config *config)
 {
     int64_t ms = config->watch_progress_ns / 1000000;

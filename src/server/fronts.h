@@ -1,6 +1,6 @@
-/* The fronts of a member, and the loops and threads they run on: beside the core on its loop, or
- * apart, each on one of its own.
- * Thread: the core's, but for what a front's own thread runs. */
+/* A member's fronts. Either one front shares the core's loop, or each has a loop and thread of its
+ * own.
+ * Thread: the core's. */
 #pragma once
 
 #include "front/front.h"
@@ -44,17 +44,18 @@ void fronts_init(struct fronts *self);
 MUST err fronts_open(struct fronts *self, const struct fronts_config *config);
 /* Starts the threads. Fails: ERR_LIMIT. */
 MUST err fronts_start(struct fronts *self);
-/* Hands a socket to the emptiest. */
+/* Hands a socket to the front with the fewest connections. */
 void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enum front_kind kind);
 void fronts_wake(struct fronts *self);
 void fronts_view_changed(struct fronts *self, const struct replica_view *view);
-/* On each one's own thread. */
+/* Runs `what` for each front, on that front's thread. */
 void fronts_tell(struct fronts *self, void (*what)(struct front *front));
 /* No connection is open. */
 bool fronts_idle(const struct fronts *self);
 
-/* In this order: streams end and threads are joined; connections close; memory goes, once replica
- * and log have let go of the last entry; and the loops, once nothing is posted to them any more. */
+/* Call in this order. stop ends streams and joins the threads. close closes the connections. free
+ * must wait until replica and log have released the last entry, and loops_free until nothing is
+ * posted to the loops any more. */
 void fronts_stop(struct fronts *self);
 void fronts_close(struct fronts *self);
 void fronts_free(struct fronts *self);

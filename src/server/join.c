@@ -8,10 +8,11 @@
 
 #define MEMBERS_TIMEOUT_MS 10000
 #define NEW_TIMEOUT_MS     1000
-/* It takes a read with a quorum: where none stands, as while the second member of a cluster starts,
- * no answer comes, which counts as no. */
+/* Asking about a downgrade needs a quorum. Without one, as when a cluster's second member starts,
+ * no answer comes, and we assume that there is no downgrade. */
 #define DOWNGRADE_TIMEOUT_MS 1500
-/* Heartbeat intervals beside, each about a round trip: to connect, to ask, and one to spare. */
+/* Extra time for slow networks, in heartbeat intervals (about a round trip each): one to connect,
+ * one to ask and one to spare. */
 #define SLOW_HEARTBEATS 3u
 
 /* ── One question ───────────────────────────────────────────────────────────────────────────── */
@@ -96,7 +97,7 @@ static bool texts_equal(const char *const *a, const char *const *b, size_t count
     return true;
 }
 
-/* The same texts, or the same addresses behind them. */
+/* Whether the URLs are equal as text, or resolve to the same addresses. */
 static bool urls_equal(struct arena *arena, const struct url_list *ours, struct text_list theirs)
 {
     size_t count = ours->count;
@@ -146,7 +147,7 @@ static const char *cluster_text(struct arena *arena, uint64_t cluster_id,
     return arena_printf(arena, "%s] RemovedMemberIDs:[]}", text);
 }
 
-/* Finds who we are among them, by our URLs; each of them must be in --initial-cluster. */
+/* Finds our id by our URLs. Every member must appear in --initial-cluster. */
 static err match(const struct join *self, const struct membership *members, uint64_t *ret_member_id,
                  const char **ret_why)
 {
@@ -252,16 +253,15 @@ static err check_members(const struct join *self, const struct membership *membe
         *ret_reason = "membership: too many learner members in cluster";
         return ERR_MISMATCH;
     }
-    /* Its votes and acknowledgements are lost with its disk: under this id it may never come back,
-     * it is to be removed and added anew. etcd lets it start, and it falls at the first heartbeat.
-     */
+    /* This member has run before and has lost its votes and acknowledgements with its disk. It must
+     * be removed and added under a new id. etcd starts, then dies at the first heartbeat. */
     if (membership_find(members, id)->client_urls.count)
         return refuse_bootstrapped(self, id, ret_reason);
     *ret_member_id = id;
     return OK;
 }
 
-/* Whom a cluster knows by our URLs, as somebody who has not been there before; 0: nobody. */
+/* Returns the id of the unstarted member that has our URLs, or 0. */
 static uint64_t known_as(const struct join *self, const struct membership *members)
 {
     for (size_t i = 0; i < self->list->count; i++) {
@@ -278,20 +278,20 @@ static uint64_t known_as(const struct join *self, const struct membership *membe
 
 /* What members have said so far. */
 struct joined {
-    struct membership *members; /* NULL: none has us yet */
+    struct membership *members; /* NULL until an answer includes us */
     uint64_t member_id, cluster_id;
-    uint64_t known_as;  /* by the first who knows our URLs */
-    bool contradicted;  /* by another one, under another id */
-    uint64_t index;     /* members are as of this entry; 0: not said, as etcd does not */
-    uint64_t newest;    /* the greatest that was said, */
-    uint64_t newest_as; /* and whom that one knows by our URLs */
+    uint64_t known_as;  /* our id in the first answer with our URLs */
+    bool contradicted;  /* another answer gave us a different id */
+    uint64_t index;     /* the log index of `members`; 0 from etcd */
+    uint64_t newest;    /* the greatest index in any answer */
+    uint64_t newest_as; /* our id in that answer */
     const char **heard; /* the URLs at which somebody answered */
     size_t heard_count;
-    err refused;        /* by the first to have refused, */
+    err refused;        /* the first refusal */
     const char *reason; /* and why */
 };
 
-/* Of one member. Once one has us, the others can but contradict. */
+/* Asks one member. Once an answer includes us, later answers can only contradict it. */
 static void join_by(const struct join *self, struct text_list url, struct joined *joined)
 {
     struct answer answer = {0};
@@ -339,7 +339,7 @@ static bool was_heard(const struct join *self, const struct joined *joined, stru
     return false;
 }
 
-/* Those who answered and we are enough to lead. */
+/* Whether we and the members that answered form a quorum. */
 static bool are_enough(const struct join *self, const struct joined *joined)
 {
     size_t voters = 0, heard = 0;
@@ -361,13 +361,15 @@ static void refuse_joined(struct joined *self, err e, const char *reason)
     self->reason = reason;
 }
 
-/* A member that lags may not know of us yet, and be behind for as long as we are missing. So each
- * is asked until one has us; else the first to have refused says why. The others are asked too: one
- * that lags, or was removed and has not heard of it, may know who had our URLs before us. Nothing
- * tells which of two ids is the newer one, and nobody may come back under the older. Where it alone
- * knows our URLs, one that has applied more, and does not, tells that it lags: we are to come. And
- * where so few answer that with us they could not lead, all of them may lag, and we are of no use
- * yet; of as many as can lead with us, one at least was there when we were added. */
+/* Asks every member, because a lagging member may not know us yet. If no answer includes us, the
+ * first refusal is reported.
+ *
+ * A lagging or removed member may also give us the id of an earlier member with our URLs, and that
+ * id must never be used again. So the start is refused in three cases:
+ * 1. Two answers give different ids. Nothing tells which id is newer.
+ * 2. A member that has applied more entries does not know our URLs.
+ * 3. Too few members answer to form a quorum with us. They might all lag, whereas a quorum includes
+ *    a member that saw us being added. */
 err join_existing(const struct join *self, struct membership **ret_members, uint64_t *ret_member_id,
                   uint64_t *ret_cluster_id, const char **ret_reason)
 {

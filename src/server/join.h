@@ -1,12 +1,12 @@
-/* What a member asks of a cluster before it has a log: who belongs to it, whether it fits in.
- * Each question runs a loop until it is answered: not the member's, whose listeners are open
- * already though nobody is there yet to take what they accept.
+/* Before a member has a log, it asks the cluster who the members are and whether it may join. Each
+ * question runs a separate loop until it is answered. The member's own loop must not run yet,
+ * because its listeners exist before anything can serve their connections.
  *
  *     existing   /members of those that --initial-cluster names ─> the same members? ─> ids
  *                /version, /downgrade/enabled of each ──────────> does our version fit?
  *     new        /members of the others ─────────────────────────> have we been there before?
  *
- * Thread: the starting one.  Source: etcd's interface, "Version negotiation", start-up refusals. */
+ * Thread: the starting one. */
 #pragma once
 
 #include "io/loop.h"
@@ -16,8 +16,8 @@
 #include "server/config.h"
 #include "state/members.h"
 
-/* Who answers where there is no network (a simulator). What is asked for: as peer/fetch.h has it;
- * *ret_members: of PEER_FETCH_MEMBERS, the caller's. Fails: ERR_UNREACHABLE. */
+/* Replaces the network in the simulator. The questions are those of peer/fetch.h. For
+ * PEER_FETCH_MEMBERS the caller owns *ret_members. Fails: ERR_UNREACHABLE. */
 struct join_wire {
     err (*ask)(void *ctx, enum peer_fetch_what what, struct text_list urls,
                struct peer_fetch_result *ret_result, struct membership **ret_members);
@@ -25,7 +25,7 @@ struct join_wire {
 };
 
 struct join {
-    const struct join_wire *wire; /* NULL: the next two, */
+    const struct join_wire *wire; /* NULL: ask over the network, with loop and workers */
     struct io_loop *loop;
     struct io_workers *workers;
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
@@ -34,12 +34,12 @@ struct join {
     const struct cluster_list *list; /* --initial-cluster */
 };
 
-/* Our id and the cluster's, and its members (the caller's).
- * Fails: ERR_UNREACHABLE nobody answers; ERR_MISMATCH they are others, or run what does not fit;
- * ERR_EXISTS we were started before, and what we promised then is lost; *ret_reason in the
- * arena. */
+/* Finds this member's id, the cluster's id and its members, which the caller owns.
+ * Fails, with *ret_reason in the arena: ERR_UNREACHABLE if no member answers; ERR_MISMATCH if the
+ * members or their versions do not fit; ERR_EXISTS if this member was started before, so that its
+ * votes and acknowledgements are lost. */
 MUST err join_existing(const struct join *self, struct membership **ret_members,
                        uint64_t *ret_member_id, uint64_t *ret_cluster_id, const char **ret_reason);
-/* A new cluster's members: not of a member that has been started before and lost its disk.
+/* For a new cluster: checks that this member has not been started before and lost its disk.
  * Fails: ERR_EXISTS. */
 MUST err join_check_new(const struct join *self, uint64_t member_id, const char **ret_reason);

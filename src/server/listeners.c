@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* For everything but clients' connections, as etcd has it; half where there are few. */
+/* Descriptors that clients may not use, as in etcd. Under a low limit, half are kept instead. */
 #define FDS_KEPT 150
 /* Connections whose TLS handshake is not finished. */
 #define CLIENT_ARRIVALS_MAX   16384
@@ -19,8 +19,7 @@ void listeners_raise_limit(void)
     if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur == limit.rlim_max)
         return;
     limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE,
-                    &limit); /* refused: the bound for clients goes by what there is */
+    (void)setrlimit(RLIMIT_NOFILE, &limit); /* on failure, clients share the lower limit */
 }
 
 int listeners_client_fds(void)

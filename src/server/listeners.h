@@ -1,6 +1,6 @@
-/* What the member listens on: the addresses of URLs, each once. Addresses are taken first, before
- * anything is made on the disk: with the settings of another host no member is born here. Who
- * connects is refused until listeners_start.
+/* The member's listening sockets, one for each distinct address. Addresses are bound before
+ * anything is written to the disk, so that another host's settings leave no data directory behind.
+ * Connections are refused until listeners_start.
  * Thread: the loop's. */
 #pragma once
 
@@ -52,8 +52,8 @@ MUST err listeners_start(struct listeners *self, struct tls_monitor *const monit
 /* Lets the process have as many descriptors as it may: the soft limit of 1,024 that shells and
  * services begin with is there for programs that use select(2). */
 void listeners_raise_limit(void);
-/* The bound for clients' connections: what lies above stays for the log, the store and the members,
- * which would otherwise fail as if the disk were broken. */
+/* Clients get only descriptors below this number. The rest is kept for log, store and peers, which
+ * would otherwise fail as if the disk were broken. */
 int listeners_client_fds(void);
 /* Closes all, and the connections whose handshake is not finished. */
 void listeners_close(struct listeners *self);

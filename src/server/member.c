@@ -34,14 +34,15 @@
 #define STOP_TIMEOUT_MS 500
 #define NS_PER_MS       1000000
 #define READY_POLL_MS   100
-/* A removed member stays until another tells it so: who has not heard that the removal is committed
- * counts on it, and may be too few without it. It tells them by how it answers their elections.
- * Where nobody is left to tell it, it goes after a while. Once it is told, what was asked of it may
- * still be answered: the entry is perhaps on its way to its disk. */
+/* A member that has applied its own removal keeps running until a peer tells it that it is removed.
+ * Peers that do not know yet that the removal is committed still count it as a voter, and may lack
+ * a quorum without it; its answers to their vote requests tell them the commit index. If no peer
+ * ever tells it, it stops after LEAVE_MS. Once told, it stays for LEAVE_TOLD_MS, to answer a
+ * request whose entry may still be on its way to the disk. */
 #define LEAVE_MS      300000
 #define LEAVE_TOLD_MS 200
 #define LEAVE_LATE_MS 200
-/* Older members of etcd hash tombstones at the compacted revision otherwise. */
+/* Before 3.6, etcd hashes tombstones at the compacted revision differently. */
 #define CORRUPT_CHECK_VERSION ((struct cluster_version){3, 6})
 
 struct member_run {
@@ -63,7 +64,7 @@ struct member_run {
     struct fronts fronts;
     bool started; /* the core runs passes */
     struct listeners listeners;
-    struct member_tls *tls; /* over all lives */
+    struct member_tls *tls; /* shared by all restarts within the process */
     struct peer_dialer dialer;
     struct io_timer stop_timer, ready_timer, removed_timer;
     int signal_number;
@@ -73,7 +74,7 @@ struct member_run {
     struct member_watch watch;
     struct member_changes changes;
     struct supervisor *supervisor; /* over all lives */
-    bool reborn;                   /* another life follows, on what was received */
+    bool reborn;                   /* restart within the process, from a received snapshot */
 };
 
 /* ── Failure ────────────────────────────────────────────────────────────────────────────────── */
@@ -98,7 +99,7 @@ static void core_fatal(void *ctx, const char *what, err e)
     die(what, NULL, e);
 }
 
-/* What changes the cluster is for everyone, the rest for who looks closely. */
+/* Changes of role and elections are logged as info, everything else as debug. */
 static void raft_trace(void *ctx, const char *line)
 {
     (void)ctx;
@@ -110,7 +111,7 @@ static void raft_trace(void *ctx, const char *line)
 
 /* ── Members ────────────────────────────────────────────────────────────────────────────────── */
 
-/* The cluster has no place for us any more: as etcd, the member stops by itself. */
+/* This member has been removed. Like etcd, it stops by itself. */
 static void leave(struct member_run *self, uint64_t after_ms)
 {
     uint64_t at_ms = io_loop_now_ms(self->loop) + after_ms;
@@ -163,7 +164,7 @@ static void wake_core(void *ctx)
     core_wake(self->core);
 }
 
-/* A member that has been here before may be compared with the others before it serves anyone. */
+/* A restarted member may compare its hash with the other members' before it serves clients. */
 static err check_corruption(struct member_run *self, const char **ret_reason)
 {
     const struct config *config = self->config;
@@ -252,14 +253,14 @@ static void core_view_changed(void *ctx)
         leave_soon(self);
 }
 
-/* Time alone may make a member ready. */
+/* Readiness can change with time alone, so it is polled. */
 static void ready_timer_fired(void *ctx)
 {
     struct member_run *self = ctx;
     core_view_changed(self);
     if (!self->watch.ready)
         io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
-    metrics_order(); /* what a start has registered, before it is asked for */
+    metrics_order(); /* now, so that the first scrape need not do it */
 }
 
 static void core_notice(void *ctx, enum core_notice kind, const struct revlog_fault *fault)
@@ -276,8 +277,8 @@ static void core_send_snapshot(void *ctx, const struct raft_message *message)
 
 static void begin_stop(struct member_run *self);
 
-/* What was received is opened by a life of its own, on the way that each start goes: nothing that
- * serves, reads or waits has to be told of another store. */
+/* A received snapshot is opened by restarting the member within its process. So it takes the path
+ * of every start, and no reader or watcher has to switch to another store. */
 static void core_installed(void *ctx)
 {
     struct member_run *self = ctx;
@@ -393,14 +394,14 @@ static void begin_stop(struct member_run *self)
 static void signal_arrived(void *ctx, int number)
 {
     struct member_run *self = ctx;
-    if (self->stopping && self->reborn) { /* then this life is the last */
+    if (self->stopping && self->reborn) { /* a signal cancels the restart */
         self->reborn = false;
         self->signal_number = number;
         supervisor_stopping(self->supervisor);
         return;
     }
     if (self->stopping) {
-        (void)signal(number, SIG_DFL); /* asked twice: at once */
+        (void)signal(number, SIG_DFL); /* a second signal ends the process at once */
         (void)raise(number);
         return;
     }
@@ -416,7 +417,7 @@ static void removed_timer_fired(void *ctx)
     if (self->stopping)
         return;
     if (io_loop_now_ms(self->loop) > self->leave_at_ms + LEAVE_LATE_MS) {
-        self->leave_at_ms = 0; /* it stood still meanwhile, and nobody has heard of anything */
+        self->leave_at_ms = 0; /* the process was paused and could not answer: wait again */
         leave_soon(self);
         return;
     }
@@ -426,9 +427,9 @@ static void removed_timer_fired(void *ctx)
     begin_stop(self);
 }
 
-/* What is left waits for the disk, and some disks never answer: then the process ends as it would
- * have ended, and the log brings back what was acknowledged. A signal that comes now ends it, too.
- */
+/* The rest of the shutdown waits for the disk, which may never answer. A timer or a further signal
+ * then ends the process with the status that it would have had. The log holds everything that was
+ * acknowledged. */
 static volatile sig_atomic_t end_result;
 
 static void end_now(int number)
@@ -680,7 +681,7 @@ static void start(struct member_run *self)
     core_start(self->core, &core);
     corruption_start(self->corruption);
     self->started = true;
-    if (self->leave_at_ms) /* it was told so before it began */
+    if (self->leave_at_ms) /* the removal became known during the start */
         io_loop_timer_at(self->loop, &self->removed_timer, self->leave_at_ms);
 }
 
@@ -695,7 +696,8 @@ static void register_metrics(void)
     runtime_metrics_register();
 }
 
-/* Ends with a signal's number, 0 or -1, or says that another life is to follow. */
+/* Runs the member once. Returns a signal's number, 0 or -1. *ret_again asks for a restart within
+ * the process. */
 static int live(const struct config *config, struct supervisor *supervisor, struct member_tls *tls,
                 bool *ret_again)
 {

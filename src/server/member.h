@@ -1,11 +1,11 @@
-/* One member: makes the loops, threads, stages, core, fronts, peers and listeners, runs them until
+/* One member: makes its loops, threads, storage, core, fronts, peers and listeners, runs them until
  * a signal, and takes them down in order.
  *
  *     ≤ 2 cores   loop 0: core + front 0       │ log │ store │ 2 workers
  *     ≥ 3 cores   loop 0: core   loops 1…N: fronts, N = min(cores − 2, 8) │ log │ store │ 2 workers
  *
- * Stop: no more accepts, GOAWAY, leadership handed over, calls in flight for at most half a second,
- * then streams end Unavailable and the stages finish what they have.
+ * To stop, it accepts no more, sends GOAWAY and hands leadership over. Calls in flight get half a
+ * second. Then streams end with Unavailable, and log and store finish their writes.
  * Thread: main. */
 #pragma once
 

@@ -136,7 +136,8 @@ static void take(struct member_changes *self, const struct membership *now)
     self->seen = copy;
 }
 
-/* Until a member is one itself it goes through the history of those who are. */
+/* A new member first replays the cluster's history. Changes from before it joined are not
+ * logged. */
 void member_changes_view(struct member_changes *self, const struct replica_view *view)
 {
     static const struct line removed = {"removed member", "removed-remote-peer-id",

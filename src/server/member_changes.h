@@ -1,6 +1,7 @@
 /* The membership as people see it: each change is a line of the log, and metrics show who is known
  * and which version the cluster has.
- * Thread: the core's loop.  Source: etcd's interface, "Log lines" and metrics. */
+ * Thread: the core's loop.
+ * Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #pragma once
 
 #include "replica/view.h"
@@ -16,5 +17,5 @@ void member_changes_init(struct member_changes *self, uint64_t member_id, uint64
 void member_changes_done(struct member_changes *self);
 /* What has changed since the last call. */
 void member_changes_view(struct member_changes *self, const struct replica_view *view);
-/* A promotion that this member judged as the leader has come to this end. */
+/* Counts the outcome of a promotion that this leader decided. */
 void member_changes_promoted(err outcome);

@@ -79,7 +79,7 @@ VIEW_GAUGES(X)
 VIEW_COUNTERS(X)
 #undef X
 
-/* 0 stays 0: it has not been. */
+/* Converts monotonic time to Unix seconds. 0 means "never" in both. */
 static int64_t wall_s_of(uint64_t mono_ms)
 {
     if (mono_ms == 0)
@@ -94,7 +94,7 @@ static struct metric version = {.name = "etcd_server_version",
                                 .help = "Version of the server.",
                                 .kind = METRIC_GAUGE,
                                 .labels = "server_version=\"" ETCD_VERSION "\""};
-/* etcd's names the Go that it was built with. There is none here; tables that ask get this. */
+/* etcd reports its Go version here. The metric exists for dashboards that expect it. */
 static struct metric runtime = {.name = "etcd_server_go_version",
                                 .help = "No Go is in this server: the language it is written in.",
                                 .kind = METRIC_GAUGE,
@@ -196,12 +196,11 @@ static void collect_process(void)
         count++;
     if (dir)
         (void)closedir(dir);
-    metric_set(&fds, count - 3); /* ., .. and the one that lists */
+    metric_set(&fds, count - 3); /* without ".", ".." and the listing's own descriptor */
     metric_set(&os_fds, count - 3);
 }
 
-/* The core's counters are read as it left them: each is one word, and a metric may be a pass old.
- */
+/* Reads the core's counters without a lock. Each is one word and may be one pass old. */
 static void collect(void *ctx)
 {
     const struct replica *replica = ctx;
@@ -226,7 +225,7 @@ static void init_features(const struct config *config)
 {
     static struct metric features[GATE_COUNT];
     if (features[0].name)
-        return; /* another life with the same settings */
+        return; /* already registered before a restart */
     for (unsigned g = 0; g < GATE_COUNT; g++) {
         char *label;
         int n =

@@ -1,6 +1,6 @@
 /* What the member says of itself on /metrics: leadership, proposals, revisions, sizes.
  * Thread: updated where metrics are collected, by a view under that thread's guard.
- * Source: etcd's interface, metrics. */
+ * Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #pragma once
 
 #include "mvcc/view_pin.h"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* What was healed, or passed over, is a reason to look at the disk. */
+/* Warns of damage that was repaired or skipped, because the disk may be failing. */
 static void damage_log(const struct storage_store_config *config,
                        const struct storage_store_recovery *recovery)
 {
@@ -55,12 +55,12 @@ static err mvcc_load(struct opened_store *self, struct epoch *epoch,
     return mvcc_store_open(self->mvcc, frame->seq, frame->revision);
 }
 
-static err state_load(struct opened_store *self, const struct storage_store_config *stage_config,
+static err state_load(struct opened_store *self, const struct storage_store_config *storage_config,
                       const struct config *config)
 {
     struct state_config state = {.store = self->mvcc,
-                                 .epoch = stage_config->epoch,
-                                 .member_id = stage_config->owner.member_id,
+                                 .epoch = storage_config->epoch,
+                                 .member_id = storage_config->owner.member_id,
                                  .learners_max = (unsigned)config->max_learners,
                                  .quota_bytes = config_quota_bytes(config),
                                  .auth = auth_settings_of_state(config),
@@ -70,29 +70,29 @@ static err state_load(struct opened_store *self, const struct storage_store_conf
     return state_new(&state, &self->state);
 }
 
-err opened_store_open(struct opened_store *self, const struct storage_store_config *stage_config,
+err opened_store_open(struct opened_store *self, const struct storage_store_config *storage_config,
                       const struct tail_limits *limits, const struct config *config,
                       struct arena *arena, const char **ret_reason)
 {
     memset(self, 0, sizeof(*self));
-    TRY(stage_open(self, stage_config, arena, ret_reason));
+    TRY(stage_open(self, storage_config, arena, ret_reason));
     struct revlog_fault fault = {0};
-    err e = mvcc_load(self, stage_config->epoch, limits, &fault);
+    err e = mvcc_load(self, storage_config->epoch, limits, &fault);
     if (e.code) {
         *ret_reason =
             fault.file[0]
                 ? arena_printf(arena, "the store is corrupt: %s/%s at offset %llu, change %llu",
-                               stage_config->dir, fault.file, (unsigned long long)fault.offset,
+                               storage_config->dir, fault.file, (unsigned long long)fault.offset,
                                (unsigned long long)fault.seq)
-                : arena_printf(arena, "the store in %s cannot be loaded: %s", stage_config->dir,
+                : arena_printf(arena, "the store in %s cannot be loaded: %s", storage_config->dir,
                                err_text(e));
         return e;
     }
     storage_store_loaded(self->storage, self->tail);
-    mvcc_checkpoint_source_init(&self->source, self->mvcc, stage_config->epoch);
+    mvcc_checkpoint_source_init(&self->source, self->mvcc, storage_config->epoch);
     self->has_source = true;
     storage_store_set_source(self->storage, &self->source.source);
-    e = state_load(self, stage_config, config);
+    e = state_load(self, storage_config, config);
     if (e.code)
         *ret_reason = arena_printf(arena, "the store's members or alarms: %s", err_text(e));
     return e;

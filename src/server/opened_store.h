@@ -24,15 +24,15 @@ struct opened_store {
     struct state *state; /* owns mvcc once it is there */
 };
 
-/* stage_config->dir is the directory; limits may be NULL. *ret_reason, in the arena, is for people.
- * Fails: as storage_store_open; ERR_CORRUPT; what state_new fails with. To be closed whatever the
- * outcome. */
+/* storage_config->dir is the directory; limits may be NULL. *ret_reason, in the arena, is for
+ * people. Fails: as storage_store_open; ERR_CORRUPT; what state_new fails with. To be closed
+ * whatever the outcome. */
 MUST err opened_store_open(struct opened_store *self,
-                           const struct storage_store_config *stage_config,
+                           const struct storage_store_config *storage_config,
                            const struct tail_limits *limits, const struct config *config,
                            struct arena *arena, const char **ret_reason);
 /* The replica has taken the state (and with it mvcc). */
 void opened_store_state_taken(struct opened_store *self);
-/* Frees what is left but for the storage, which is the caller's to free behind a last
- * epoch_reclaim. The storage's thread has stopped. Idempotent. */
+/* Frees everything except self->storage, which the caller frees after a last epoch_reclaim. The
+ * store's thread must have stopped. Idempotent. */
 void opened_store_close(struct opened_store *self);

@@ -1,4 +1,4 @@
-/* The other members: what stands between their protocol (peer/) and the replica.
+/* Connects the peer protocol (peer/) to the replica.
  * Thread: the core's loop.  Owns: the peers. */
 #pragma once
 
@@ -20,7 +20,7 @@ struct peer_bridge {
     struct state_out state_out;
     struct state_in *state_in;
     uint64_t member_id;
-    unsigned front; /* what they ask is answered as if a front of this number had asked */
+    unsigned front; /* peers' questions use this front number in their tokens */
     const char **urls;
     void (*removed)(void *ctx);
     void *ctx;
@@ -40,18 +40,18 @@ struct peer_bridge_config {
     struct replica *replica;
     uint64_t member_id, cluster_id;
     unsigned front;
-    /* They say that this member is removed from the cluster. */
+    /* A peer reports that this member has been removed from the cluster. */
     void (*removed)(void *ctx);
     void *ctx;
 };
 
 /* Fails: as peers_new. peer_bridge_close is to be called whatever the outcome. */
 MUST err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *config);
-/* States that are on their way end early: the bulk workers are about to be joined. */
+/* Aborts snapshots in transit, so that the bulk workers can be joined. */
 void peer_bridge_give_up_states(struct peer_bridge *self);
 /* After the bulk workers have ended and their jobs have come back. */
 void peer_bridge_close(struct peer_bridge *self);
 /* A MsgSnap with the state that the newest view shows. */
 void peer_bridge_send_snapshot(struct peer_bridge *self, const struct raft_message *message);
-/* What the replica answered to what they asked; borrowed for the call. */
+/* Passes the replica's answers on to the peers that asked. Borrowed for the call. */
 void peer_bridge_reply(struct peer_bridge *self, const struct replica_replies *replies);

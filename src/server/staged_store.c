@@ -132,7 +132,7 @@ static err build(struct staging *self, struct storage_build *build)
     return storage_build_end(build, what->term, buf_bytes(&conf));
 }
 
-/* Whether a start would take it: the way of one, but for the rest of the member. */
+/* Opens the staged store as a start would, to prove that it is usable. */
 static err open_once(struct staging *self)
 {
     const struct storage_build_config *build = &self->what->build;

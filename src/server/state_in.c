@@ -36,7 +36,7 @@ void state_in_register_metrics(void)
     metric_register(&in_progress);
 }
 
-/* One state on its way. Lives until no worker is busy with it. */
+/* A state that is being received. It is freed only when no worker uses it. */
 struct incoming {
     struct state_in *home;
     struct peer_snapshot_in *from; /* NULL: answered or gone */
@@ -63,7 +63,7 @@ struct state_in {
     struct state_in_wire wire;
     char *parent;
     struct incoming *current;
-    bool taken; /* one is being noted in the log, and this life ends with that */
+    bool taken; /* a state is being recorded in the log; a restart follows */
 };
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */
@@ -90,8 +90,8 @@ static void incoming_free(struct incoming *self)
     free(self);
 }
 
-/* Nobody waits for it any more. While a worker is busy with its file the place stays taken: the
- * next one goes to a file of the same name. */
+/* Abandons the state. While a worker still uses its file, no other state is accepted, because the
+ * next state would be written under the same name. */
 static void leave(struct incoming *self)
 {
     self->from = NULL;
@@ -155,7 +155,7 @@ static void stage_work(struct io_job *job)
     self->error = staged_store_make(&staged, bytes, &self->arena, &self->reason);
     io_unmap(self->build.fs, (void *)(uintptr_t)bytes.data, bytes.len);
     self->staged = err_ok(self->error);
-    file_drop(self); /* here, where it may take its time */
+    file_drop(self); /* on the worker, because this can be slow */
 }
 
 static void drop_work(struct io_job *job)
@@ -192,7 +192,7 @@ static void stage_done(struct io_job *job)
     bool taken = self->staged && (BUG(snapshot_recorded_early) ||
                                   replica_step_snapshot(replica, self->message, now_ms(home)));
     if (!taken)
-        metric_set(&in_progress, 0); /* else until the life that begins with it */
+        metric_set(&in_progress, 0); /* otherwise reset after the restart */
     core_wake(home->config.core);
     home->taken = taken;
     if (self->staged && !taken)
@@ -234,7 +234,7 @@ static void sync_done(struct io_job *job)
     }
     metric_observe_ns(&save_seconds, clock_mono_ns() - self->begin_ns);
     metric_set(&in_progress, 1);
-    /* First: the leader may go on at once. */
+    /* Before answering, because the leader may resume sending at once. */
     replica_set_staging(self->home->config.replica, true);
     answer(self, OK);
     if (BUG(snapshot_recorded_early))
@@ -279,12 +279,12 @@ void *state_in_begin(struct state_in *self, const struct raft_message *message,
                      struct peer_snapshot_in *from)
 {
     const struct replica_view *view = replica_view_get(self->config.replica);
-    /* Another copy of the one that is taken would be staged in its place, and be dropped as of no
-     * use: the log would name a store that is not there. */
+    /* Refuse a second copy. It would replace the accepted store and then be dropped as redundant,
+     * leaving the log to name a store that does not exist. */
     if (self->current || self->taken)
         return NULL;
-    /* The answer to the one that was installed may have been lost. Raft says what is here, or the
-     * leader would send it for ever. */
+    /* Our answer to an installed snapshot may have been lost. Let raft answer again, or the leader
+     * would resend the snapshot for ever. */
     if (message->snapshot->index <= view->applied_index) {
         (void)replica_step_snapshot(self->config.replica, message, now_ms(self));
         core_wake(self->config.core);
@@ -320,7 +320,7 @@ void *state_in_begin(struct state_in *self, const struct raft_message *message,
 bool state_in_piece(void *snapshot, struct bytes piece)
 {
     struct incoming *self = snapshot;
-    CHECK(err_ok(buf_append(&self->filling, piece))); /* without a bound: the pauses are it */
+    CHECK(err_ok(buf_append(&self->filling, piece))); /* pausing the sender bounds this buffer */
     write_next(self);
     return self->filling.len < FULL_BYTES;
 }
@@ -351,7 +351,7 @@ struct state_in *state_in_new(const struct state_in_config *config)
     self->parent = strdup(config->build.parent);
     CHECK(self->parent);
     self->config.build.parent = self->parent;
-    metric_set(&in_progress, 0); /* a life begins with what the last one has received */
+    metric_set(&in_progress, 0); /* any received state is installed by now */
     return self;
 }
 

@@ -1,11 +1,12 @@
-/* A state that a member sends here, until it lies staged and raft has been told.
+/* Receives a snapshot from another member, stages it as a store, and tells raft.
  *
  *     pieces ─> two buffers ─> a worker writes them ─> synced: answered (204)
  *            ─> a worker stages a store out of the file ─> replica_step_snapshot
  *
- * One at a time. The sender is answered as soon as the file is durable, since it waits a few
- * seconds only; until the store is staged the replica keeps still about what would follow on it.
- * What is cut or refused leaves nothing behind; what a crash leaves is removed by the next start.
+ * Only one is received at a time. The sender is answered as soon as the file is durable, because it
+ * waits only a few seconds. Until the store is staged, the replica ignores the appends that follow
+ * the snapshot. An aborted or refused transfer leaves no files, and the next start removes those
+ * that a crash leaves.
  *
  * Thread: the core's loop.  Owns: the file and the staged store, until raft has taken it. */
 #pragma once
@@ -15,7 +16,7 @@
 #include "server/core.h"
 #include "server/staged_store.h"
 
-/* What is around it where there are no loop, workers and sockets (a simulator). */
+/* Replaces loop, workers and sockets in the simulator. */
 struct state_in_wire {
     /* Runs job->work, and later job->done where everything else here is called. */
     void (*post)(void *ctx, struct io_job *job);

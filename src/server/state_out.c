@@ -9,10 +9,10 @@
 
 #include <stdlib.h>
 
-/* Under one guard: below a millisecond. */
+/* The work done under one guard, which takes less than a millisecond. */
 #define MEASURE_CHANGES 4000u
 #define READ_CHANGES    1000u
-/* In one call, so that the worker is soon free for other states and for a stop. */
+/* Limits one call, so that the worker is soon free for other states or for a shutdown. */
 #define SLICES_MAX 100u
 
 struct reading {

@@ -1,5 +1,5 @@
-/* The state as it goes to another member: one moment, read slice by slice on a worker.
- * Thread: the core's, but for the reading. */
+/* Reads a snapshot for another member: one moment of the state, in slices on a worker.
+ * Thread: the core's, except for the reading. */
 #pragma once
 
 #include "base/epoch.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define RETRY_MS     1000
-#define WORK_USEC    UINT64_C(10000) /* what waiting alone costs stays below */
+#define WORK_USEC    UINT64_C(10000) /* a process that only waits uses less */
 #define WORK_A_BLOCK WORK_USEC
 
 static bool address_of(const char *path, struct sockaddr_un *ret_address, socklen_t *ret_len)
@@ -28,14 +28,14 @@ static bool address_of(const char *path, struct sockaddr_un *ret_address, sockle
     return true;
 }
 
-/* False: the manager takes nothing now. */
+/* Returns false if the service manager cannot take the message now. */
 static bool tell(struct supervisor *self, const char *text)
 {
     return self->fd < 0 || sendto(self->fd, text, strlen(text), MSG_NOSIGNAL,
                                   (const struct sockaddr *)&self->address, self->address_len) >= 0;
 }
 
-/* Time on processors and blocks moved, as one number that grows with each. */
+/* Combines CPU time and disk blocks into one measure of progress. */
 static uint64_t work_done(void)
 {
     struct rusage usage;

@@ -27,7 +27,7 @@ static int alarm_order(const struct alarm *a, const struct alarm *b)
     return (a->type > b->type) - (a->type < b->type);
 }
 
-/* A copy with one more, or with one less; order kept. */
+/* Returns a sorted copy that includes `extra`. */
 static struct alarms *alarms_with(const struct alarms *from, const struct alarm *extra)
 {
     struct alarms *self = alarms_new(from->count + 1);
@@ -119,8 +119,8 @@ static void answer_of_type(struct state *self, enum alarm_type type)
     self->result.alarm_count = n;
 }
 
-/* Raising what is raised, lowering what is not, and the type NONE change nothing and are no
- * error; raising again answers with the alarm all the same. */
+/* Raising an active alarm, clearing an inactive one and the type NONE succeed without a change.
+ * Raising an active alarm still returns that alarm. */
 void state_apply_alarm(struct state *self, const Etcdserverpb__AlarmRequest *request)
 {
     const struct alarm alarm = {request->memberid, (enum alarm_type)request->alarm};

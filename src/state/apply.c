@@ -26,7 +26,7 @@ uint64_t state_begin(struct state *self, struct bytes data)
     self->entry_index++;
     if (data.len == 0)
         return 0;
-    /* What members of etcd have agreed on is never too deep or too odd for us. */
+    /* Decode leniently: an entry that etcd members have committed must be applied here too. */
     const struct wire_decode_opts opts = {
         .depth_max = WIRE_DEPTH_MAX_LIMIT, .arena_factor = 128, .from_log = true};
     Etcdserverpb__InternalRaftRequest *request = NULL;
@@ -77,7 +77,7 @@ static void apply_v2_attributes(struct state *self, struct bytes path, const cha
     state_set_attributes(self, id, m.name, m.client_urls);
 }
 
-/* True: done. */
+/* Returns true when the entry is done. */
 static bool apply_v2(struct state *self, unsigned *budget)
 {
     const Etcdserverpb__Request *r = self->v2;
@@ -293,7 +293,7 @@ static void apply_attributes(struct state *self,
 
 /* --- the table --------------------------------------------------------------------------- */
 
-/* What touches the membership; these pass whatever alarms are raised. */
+/* Applies requests that concern the membership. Alarms do not block these. */
 static bool run_members(struct state *self, const Etcdserverpb__InternalRaftRequest *r)
 {
     if (r->cluster_version_set)

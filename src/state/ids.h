@@ -7,7 +7,7 @@
  *   request id   bits 48-63 the low 16 bits of the member id; bits 8-47 the low 40 bits of the unix
  *                milliseconds at start; bits 0-7 a counter from 0; the low 48 bits count up by one
  *
- * Thread: any.  Owns: nothing.  Source: etcd's interface, on-disk formats, "IDs". */
+ * Thread: any.  Owns: nothing. */
 #pragma once
 
 #include "base/bytes.h"

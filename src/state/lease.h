@@ -10,8 +10,7 @@
  * 3. When a lease ends is no part of this: deadlines are the leader's alone (replica/leases.c).
  *
  * Memory: about 100 bytes a lease, and of each attachment the key and some 30 bytes.
- * Thread: the core's; the published keys, any thread under a guard.
- * Source: etcd's interface, limits "Leases", semantics "Store", on-disk "Backend buckets". */
+ * Thread: the core's; the published keys, any thread under a guard. */
 #pragma once
 
 #include "base/bytes.h"
@@ -40,7 +39,7 @@ struct lease_table;
  * *ret_ids gets at most max of them; returns how many. */
 size_t lease_table_list(const struct lease_table *self, uint64_t from, size_t max,
                         int64_t *ret_ids);
-/* NULL where there is none. */
+/* NULL if there is none. */
 struct lease *lease_table_find(const struct lease_table *self, int64_t id);
 size_t lease_table_count(const struct lease_table *self);
 

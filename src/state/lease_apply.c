@@ -8,7 +8,7 @@
 
 enum {
     GRANT_COST_BYTES = 64,
-    /* A lease with no more keys goes in one piece, whatever is left of the budget. */
+    /* A lease with at most this many keys is revoked in one step, regardless of the budget. */
     REVOKE_KEYS_AT_ONCE = 64,
 };
 
@@ -78,7 +78,7 @@ bool state_lease_revoke_is_long(const struct state *self,
     return lease_keys_count(keys, request->id) > REVOKE_KEYS_AT_ONCE;
 }
 
-/* The first key that the lease still holds, in the buffer; false: none. */
+/* Copies the lease's first remaining key into revoke_key. Returns false if there is none. */
 static bool next_key(struct state *self, int64_t id, struct bytes *ret_key)
 {
     struct lease_keys at;
@@ -92,7 +92,7 @@ static bool next_key(struct state *self, int64_t id, struct bytes *ret_key)
     return true;
 }
 
-/* Deleting a key takes it from its lease, so the first one is always the next one. */
+/* Deleting a key also detaches it from its lease, so next_key then finds the following key. */
 static void delete_key(struct state *self, struct bytes key)
 {
     struct mvcc_span span = mvcc_span_of(key, BYTES_NONE);
@@ -147,8 +147,8 @@ bool state_apply_lease_revoke(struct state *self, const Etcdserverpb__LeaseRevok
 
 /* --- checkpoint -------------------------------------------------------------------------- */
 
-/* Up to the first lease that is not there, as etcd does. What remains is stored from cluster
- * version 3.6 on, or where the member was told so; else it is known until the next start. */
+/* Stops at the first unknown lease, as etcd does. The remaining time is stored from cluster version
+ * 3.6 on, or if store_checkpoints is set. Otherwise a restart forgets it. */
 void state_apply_lease_checkpoint(struct state *self,
                                   const Etcdserverpb__LeaseCheckpointRequest *request)
 {

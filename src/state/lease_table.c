@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* The word of an attachment: all that counts is that it is there and not dead. */
+/* The tree's value for an attached key. Any value that does not mark a dead key would do. */
 #define ATTACHED UINT64_C(2)
 
 struct lease_table {
@@ -29,7 +29,7 @@ static void keys_drop_node(void *ctx, struct tree_node *node)
     retire_add(&self->retired, (uint64_t)(uintptr_t)node);
 }
 
-/* Nodes of the tree that is never sealed are private until they are freed. */
+/* No reader sees by_id, so its nodes can be freed at once. */
 static void by_id_drop_node(void *ctx, struct tree_node *node)
 {
     struct lease_table *self = ctx;
@@ -177,7 +177,7 @@ void lease_keys_seek(struct lease_keys *self, const struct tree_node *root, int6
     mvcc_cursor_seek(&self->at, root, buf_bytes(&key));
 }
 
-/* The first bytes after the lease's keys; false where none can follow. */
+/* Computes the first prefix after the lease's keys. Returns false if there is none. */
 static bool prefix_end(const uint8_t prefix[LEASE_KEY_BYTES], uint8_t out[LEASE_KEY_BYTES])
 {
     uint64_t id = bytes_get_be64(prefix);

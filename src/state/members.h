@@ -10,7 +10,6 @@
  * id in decimal; isLearner, name and clientURLs left out where false or empty; an absent list of
  * peer URLs is null; texts escaped as Go's encoding/json does (<, >, & too).
  *
- * Source: etcd's interface, on-disk formats, "Backend buckets", "IDs and raft entries".
  * Thread: a membership any, once made. */
 #pragma once
 
@@ -57,8 +56,8 @@ struct member_change {
     struct bytes auth_token; /* promote: the caller's, which the leader checks again */
 };
 
-/* Limits of what is read from entries: beyond them an entry's change is refused, equally on all.
- * So many members are what raft can name. */
+/* An entry whose change exceeds these limits is refused, on all members alike. MEMBERS_MAX is as
+ * many as raft can hold. */
 #define MEMBERS_MAX     64
 #define MEMBER_URLS_MAX 128
 
@@ -69,7 +68,7 @@ void membership_free(struct membership *self);
 /* membership_free in the form that epoch_retire takes. */
 void membership_retire(struct epoch_item *item);
 
-/* NULL where there is none. */
+/* NULL if there is none. */
 const struct member *membership_find(const struct membership *self, uint64_t id);
 bool membership_was_removed(const struct membership *self, uint64_t id);
 size_t membership_voter_count(const struct membership *self);
@@ -85,14 +84,14 @@ MUST err membership_check(const struct membership *self, const struct member_cha
 /* A new membership with the change done; it must have passed membership_check. */
 struct membership *membership_changed(const struct membership *self,
                                       const struct member_change *change);
-/* A new membership in which the member carries these attributes; NULL where nothing changes (an
+/* A new membership in which the member carries these attributes; NULL if nothing changes (an
  * unknown or removed id, or equal attributes). */
 struct membership *membership_attributed(const struct membership *self, uint64_t id,
                                          const char *name, struct text_list client_urls);
 /* A new membership with that cluster version. */
 struct membership *membership_versioned(const struct membership *self,
                                         struct cluster_version version);
-/* A new membership on its way down to that version; major 0: on no way any more. */
+/* A new membership with this downgrade target; major 0 ends the downgrade. */
 struct membership *membership_downgrading(const struct membership *self,
                                           struct cluster_version target);
 /* For restoring: adds what a bucket held, without any check. */

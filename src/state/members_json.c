@@ -12,9 +12,8 @@ static err put_text(struct buf *out, const char *text)
     return buf_append(out, bytes_str(text));
 }
 
-/* Go's encoding/json: short forms for \n \r \t (and \b \f since Go 1.22), \u00xx for other
- * controls and for < > &, \u2028 and \u2029, replacement of what is not UTF-8 is not needed here
- * since texts were checked on their way in. */
+/* Escapes like Go's encoding/json: short forms for \n \r \t (and \b \f since Go 1.22), and \uXXXX
+ * for other controls, for < > & and for U+2028 and U+2029. The text is known to be valid UTF-8. */
 err member_put_json_text(struct buf *out, const char *text)
 {
     TRY(put_text(out, "\""));
@@ -186,7 +185,7 @@ static err read_member(struct json_object *root, struct arena *arena, struct mem
     return OK;
 }
 
-/* NULL: it is not one whole value. */
+/* Returns NULL unless the text is exactly one JSON value. */
 static struct json_object *parse_whole(struct bytes json)
 {
     struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);

@@ -15,7 +15,7 @@
 #define NEVER           "0001-01-01T00:00:00Z"
 #define VALUE_BYTES_MAX ((size_t)1 << 20)
 #define REMOVED_MAX     4096
-/* etcd writes into the ring that it finds here, so it has to be as long as it says. */
+/* etcd writes into the event ring that it loads, so the ring must have its declared length. */
 #define EVENTS_KEPT 1000
 
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
@@ -25,7 +25,7 @@ static err put_text(struct buf *out, const char *text)
     return buf_append(out, bytes_str(text));
 }
 
-/* Up to its children, or the end of a key. value NULL: a directory. */
+/* Writes a whole key or, if `value` is NULL, a directory up to its children. */
 static err put_node(struct buf *out, const char *name, const char *path, const char *value)
 {
     TRY(buf_printf(out, "\"%s\":", name));
@@ -197,7 +197,7 @@ static struct bytes value_of(struct json_object *node)
     return text_of(node, "Value");
 }
 
-/* Each step makes a new value; the one before goes. */
+/* Memberships are immutable, so each step replaces the previous one. */
 static void replace(struct membership **self, struct membership *next)
 {
     membership_free(*self);

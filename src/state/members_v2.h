@@ -11,7 +11,6 @@
  * A node is a directory with Children or a key with a Value; leaves hold texts that are JSON
  * themselves: {"peerURLs":["u"],"isLearner":true} and {"name":"n","clientURLs":["u"]}.
  *
- * Source: etcd's interface, on-disk formats, "v2 store JSON".
  * etcd 3.6 stops if Root holds nodes of clients. So from that cluster version on, the tree lies
  * under "KeptRoot", which only we read.
  *

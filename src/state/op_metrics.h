@@ -1,6 +1,7 @@
 /* How many operations ran: on the core's thread those that were applied, on fronts those that only
  * read.
- * Thread: any.  Source: etcd's interface, metrics. */
+ * Thread: any.
+ * Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #pragma once
 
 #include "base/metrics.h"

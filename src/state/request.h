@@ -1,17 +1,18 @@
-/* Entries as they are put into the log: which form members bear, and canonical bytes.
+/* Encodes entries for the log, in canonical bytes and in a form that all members can apply.
  *
- * An entry that a member cannot apply kills it at every start, since it stays in its log. One
- * table says which forms members of which version bear; the lowest of the cluster version and of
- * all versions heard decides. While no cluster version is set and a member is unheard, neither
- * form is proposed. 3.0 counts as none: a leader of etcd's writes it until it has heard all, and
- * those that it has not heard may be 3.7, which dies of the v2 form.
+ * An entry that etcd cannot apply crashes it at every start, because the entry stays in its log.
+ * The table shows which form each version accepts. The lowest of the cluster version and all
+ * members' known versions decides. While no cluster version is set and some member's version is
+ * unknown, neither form is proposed. Cluster version 3.0 counts as not set: an etcd leader writes
+ * it until it has heard from all members, and an unheard one may be 3.7, which crashes on the v2
+ * form.
  *
  *   lowest version   attributes, cluster version     passwords
  *   >= 3.6           fields 1301, 1300               hashed
  *   3.5              v2 Request PUT                  hashed
  *   <= 3.4           v2 Request PUT                  plain
  *
- * Thread: any.  Source: etcd's interface, on-disk formats, "IDs and raft entries". */
+ * Thread: any. */
 #pragma once
 
 #include "base/arena.h"

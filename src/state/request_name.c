@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* X(field of InternalRaftRequest, what etcd calls it), those first that are applied first. Asking
- * for the status of auth is unknown to etcd's table too. */
+/* X(field of InternalRaftRequest, etcd's name for it), in order of precedence. AuthStatus has no
+ * name in etcd either. */
 #define NAMES(X)                                               \
     X(cluster_version_set, "ClusterVersionSet")                \
     X(cluster_member_attr_set, "ClusterMemberAttrSet")         \
@@ -81,7 +81,7 @@ void state_metrics_applied(const struct state *state, uint64_t took_ns)
 {
     static struct metric took[NAME_COUNT][2];
     if (!state->request || state->v2)
-        return; /* an empty entry, or one of another time */
+        return; /* an empty entry or a v2 entry */
     enum name name = name_of(state->request);
     err e = state->result.error;
     bool succeeded = err_ok(e) || err_is(e, ERR_COMPACTED);

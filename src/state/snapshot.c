@@ -13,7 +13,7 @@
 #define VERSION_TEXT_MAX   32
 #define FACT_BYTES_MAX     4096
 
-/* By name, as they lie in the file. */
+/* Sorted by name, which is their order in the file. */
 static const enum mvcc_bucket buckets[] = {
     MVCC_BUCKET_ALARM,           MVCC_BUCKET_AUTH, MVCC_BUCKET_AUTH_ROLES, MVCC_BUCKET_AUTH_USERS,
     MVCC_BUCKET_CLUSTER,         MVCC_BUCKET_KEY,  MVCC_BUCKET_LEASE,      MVCC_BUCKET_MEMBERS,
@@ -52,7 +52,7 @@ struct snapshot_source {
 
 /* ── The moment ─────────────────────────────────────────────────────────────────────────────── */
 
-/* Room for the key, which the caller writes at once. */
+/* Appends an entry. Returns the room for its key, which the caller must fill at once. */
 static uint8_t *small_begin(struct buf *small, enum mvcc_bucket bucket, size_t key_bytes,
                             struct bytes value)
 {
@@ -84,7 +84,7 @@ static void copy_bucket(struct snapshot_source *self, const struct mvcc_view *vi
                                            mvcc_bucket_cursor_value(&at)));
 }
 
-/* ConfState in JSON: the members say it all, as nobody here works with joint configurations. */
+/* Writes ids for the JSON of ConfState. The membership suffices, since it is never joint. */
 static size_t put_ids(char *text, size_t at, const struct membership *members, bool learners)
 {
     bool any = false;
@@ -128,7 +128,7 @@ static struct revision_text revision_text(int64_t main, uint64_t sub)
     return text;
 }
 
-/* What the bucket meta says of this moment, in order of the names. */
+/* Writes the entries of the bucket "meta", sorted by name. */
 static void put_meta(struct snapshot_source *self, const struct snapshot_moment *moment)
 {
     char conf[FACT_BYTES_MAX];
@@ -207,7 +207,7 @@ static void pass_begin(struct snapshot_source *self, enum snapshot_pass pass)
     mvcc_dump_rewind(&self->dump);
 }
 
-/* True: the bucket has another entry, which was put. */
+/* Writes the bucket's next entry. Sets *ret_more if there was one. */
 static err put_small(struct snapshot_source *self, bool *ret_more)
 {
     struct small_entry entry;
@@ -225,8 +225,8 @@ static err put_small(struct snapshot_source *self, bool *ret_more)
     return bolt_writer_put(&self->writer, key, value);
 }
 
-/* While measuring only lengths count, and the row does not say the sub-revision: the change's
- * number within its revision stands for it. */
+/* The measuring pass needs only lengths. A row has no sub-revision, so that pass uses the change's
+ * position within its revision instead. */
 static err put_change(struct snapshot_source *self, const struct mvcc_view *view,
                       const struct revlog_row *row)
 {
@@ -245,7 +245,7 @@ static err put_change(struct snapshot_source *self, const struct mvcc_view *view
     return bolt_writer_put(&self->writer, bytes_of(key.bytes, key_bytes), record.blob);
 }
 
-/* One entry or one bucket's end; *ret_end: the file's. */
+/* Writes one entry or ends one bucket. Sets *ret_end at the end of the file. */
 static err pass_step(struct snapshot_source *self, const struct mvcc_view *view, unsigned *budget,
                      bool *ret_end)
 {

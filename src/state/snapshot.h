@@ -11,7 +11,7 @@
  *
  * Thread: any, one at a time; new, measure and read under a guard of the view that they are given.
  * Owns: its pin and copies. It may be freed on any thread.
- * Source: etcd's interface, on-disk formats, sections 4, 5, 8. */
+ * The file format is described in bolt/format.h. */
 #pragma once
 
 #include "base/buf.h"
@@ -31,7 +31,7 @@ struct snapshot_moment {
     uint64_t term;  /* of the entry with that index */
 };
 
-/* Fails: ERR_LIMIT where there is no free pin. */
+/* Fails: ERR_LIMIT if there is no free pin. */
 MUST err snapshot_source_new(const struct snapshot_moment *moment, struct mvcc_pins *pins,
                              uint64_t now_ms, struct snapshot_source **ret_source);
 /* NULL is legal. */

@@ -72,8 +72,8 @@ err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret
 
 /* ── Entries ────────────────────────────────────────────────────────────────────────────────── */
 
-/* The keys last: a compaction's tombstones are then never the first change of all, below which no
- * pin can be. */
+/* Keys are loaded last. Otherwise a compaction's tombstone could be the store's very first change,
+ * and no pin can be placed below that. */
 static const enum mvcc_bucket buckets[] = {
     MVCC_BUCKET_META,  MVCC_BUCKET_CLUSTER,         MVCC_BUCKET_MEMBERS,
     MVCC_BUCKET_ALARM, MVCC_BUCKET_MEMBERS_REMOVED, MVCC_BUCKET_AUTH,

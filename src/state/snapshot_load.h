@@ -25,7 +25,7 @@ struct snapshot_facts {
     int64_t finished;
 };
 
-/* What lends bytes lends them out of the file. */
+/* The bytes in *ret_facts point into the file. */
 MUST err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret_facts,
                              struct bolt_fault *fault);
 

@@ -229,7 +229,7 @@ void state_set_version(struct state *self, struct bytes text)
     mvcc_store_bucket_put(self->store, MVCC_BUCKET_CLUSTER, BYTES_LIT("clusterVersion"), value);
     if (cluster_version_compare(version, storage_from) >= 0)
         mvcc_store_bucket_put(self->store, MVCC_BUCKET_META, BYTES_LIT("storageVersion"), value);
-    else /* on the way down: who reads the store next knows no such key */
+    else /* a downgrade: the older version does not know this key */
         (void)mvcc_store_bucket_delete(self->store, MVCC_BUCKET_META, BYTES_LIT("storageVersion"));
 }
 

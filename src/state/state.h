@@ -23,8 +23,7 @@
  * that was asked reads there afterwards (under the result's pin).
  *
  * Thread: one, the core's; what state_members and the views return is immutable and may be read
- * by any thread under the epoch's guard.
- * Source: etcd's interface (messages, limits "Check order per request", semantics "Store"). */
+ * by any thread under the epoch's guard. */
 #pragma once
 
 #include "base/bytes.h"
@@ -57,12 +56,12 @@ enum state_kind {
 /* What one operation did, in the order of the request's (of a txn: the taken branch's) ops. */
 struct state_op {
     enum state_kind kind;
-    bool succeeded;       /* txn: the success branch was taken */
-    int64_t revision;     /* for the header of this op's response */
-    int64_t deleted;      /* delete range: keys deleted */
-    uint64_t seq;         /* what the op saw: a range reads at it (a requested revision is
-                           * already turned into it), a previous value (of a put, of deleted
-                           * keys) is what it shows */
+    bool succeeded;   /* txn: the success branch was taken */
+    int64_t revision; /* for the header of this op's response */
+    int64_t deleted;  /* delete range: keys deleted */
+    /* The state that the op saw. A range reads at this seq (a requested revision is already turned
+     * into it), and so do the previous values of a put or a deletion. */
+    uint64_t seq;
     uint32_t child_count; /* txn: ops of the taken branch */
     const struct state_op *children;
 };
@@ -79,7 +78,7 @@ struct state_result {
     struct state_op op;
     int64_t lease_id;           /* STATE_LEASE_GRANT, _REVOKE: which */
     int64_t lease_ttl_s;        /* STATE_LEASE_GRANT: what it was given */
-    uint64_t seq_min;           /* the oldest seq that an op reads at; 0: nothing is promised */
+    uint64_t seq_min;           /* the oldest seq that an op reads at; 0: none reads */
     const struct alarm *alarms; /* STATE_ALARM: for the response */
     size_t alarm_count;
     uint64_t login_index; /* STATE_AUTH: the index of a login's entry, for its token */
@@ -115,9 +114,9 @@ struct state_config {
     struct state_auth_config auth;
 };
 
-/* Takes the small buckets (members, removed, cluster version, alarms, leases) from the store, and
- * from its keys which lease each one names.
- * Fails: ERR_CORRUPT where one does not parse; the store then stays the caller's. */
+/* Loads the small buckets (members, removed members, cluster version, alarms, leases) from the
+ * store, and finds each key's lease.
+ * Fails: ERR_CORRUPT if a bucket does not parse; the caller then keeps the store. */
 MUST err state_new(const struct state_config *config, struct state **ret_state);
 void state_free(struct state *self);
 /* As state_free, but the store is the caller's again. */
@@ -129,13 +128,15 @@ uint64_t state_begin(struct state *self, struct bytes data);
 /* After state_begin: the entry's index in the log (otherwise one more than the last entry's), and
  * the time from which the lifetime of a token that it creates is counted. */
 void state_place_entry(struct state *self, uint64_t index, uint64_t now_ms);
-/* Between state_begin and the first state_run: may this entry take more than one slice? The caller
- * then publishes what came before it first. */
+/* Between state_begin and the first state_run: true if the entry may take more than one slice. The
+ * caller should then publish earlier entries first, because it cannot publish until this one is
+ * done. */
 bool state_is_long(const struct state *self);
 /* Has the entry in progress begun to change something, so that publishing must wait? */
 bool state_is_busy(const struct state *self);
-/* Goes on for about *budget (> 0) operations, takes what it used off it. *ret_done: the entry is
- * done. Fails: ERR_CORRUPT (of the store's bytes): this member must stop. */
+/* Applies about *budget (> 0) operations of the entry and subtracts them from it. Sets *ret_done
+ * when the entry is done. Fails: ERR_CORRUPT if stored bytes are damaged; this member must then
+ * stop. */
 MUST err state_run(struct state *self, unsigned *budget, bool *ret_done);
 /* Instead of state_run: applies the entry only if it changes what etcd up to 3.5 does not keep
  * reliably in its backend file, which are the members, the cluster version and the v2 tree. */
@@ -155,13 +156,14 @@ enum state_conf_type {
 MUST err state_apply_conf_change(struct state *self, enum state_conf_type type, uint64_t node_id,
                                  struct bytes context);
 
-/* Makes everything applied so far visible; not while state_is_busy; the view is the store's.
- * Whatever carries the pointer is to be swapped before state_retire gives back what the last
- * publish replaced. */
+/* Makes everything applied so far visible, and returns the store's new view. Not legal while
+ * state_is_busy. Swap every pointer to the old view before calling state_retire, which frees what
+ * this publish replaced. */
 const struct mvcc_view *state_publish(struct state *self);
 void state_retire(struct state *self);
 struct mvcc_store *state_store(struct state *self);
-/* Both live until replaced, and then as long as the guards of then. */
+/* Each stays valid until it has been replaced and all guards that were entered before that have
+ * been left. */
 const struct membership *state_members(const struct state *self);
 const struct alarms *state_alarms(const struct state *self);
 /* Users, roles and tokens as of the last publish. What it points to lives like the view. */
@@ -179,5 +181,6 @@ void state_watch_leases(struct state *self, void (*on_removed)(void *ctx, struct
                         void *ctx);
 /* Which keys each lease holds, as of the last publish: a root for lease.h. Lives like the view. */
 const struct tree_node *state_lease_keys(const struct state *self);
-/* Bytes in use, for the quota; from the store's storage. Local to this member. */
+/* Tells the state how many bytes the store uses, for the quota. The number differs between
+ * members. */
 void state_set_size(struct state *self, int64_t in_use_bytes);

@@ -64,7 +64,7 @@ static inline struct bytes bytes_pb(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
-/* --- members.c's counterpart in the store: membership.c ---------------------------------- */
+/* --- state.c: the membership in the store's buckets --- ---------------------------------- */
 
 void state_set_members(struct state *self, struct membership *next);
 void state_set_attributes(struct state *self, uint64_t id, const char *name,
@@ -75,7 +75,7 @@ MUST err state_load_members(struct state *self);
 
 /* --- what every operation asks and says (apply.c) ----------------------------------------- */
 
-/* What stands before any write: the alarms, CORRUPT first. */
+/* The check before any write: fails if an alarm forbids it, CORRUPT first. */
 MUST err state_check_alarms(const struct state *self, int64_t cost);
 /* Judges the author of the entry in progress. Fails: as auth_decide. */
 MUST err state_check_caller(struct state *self, enum auth_rule rule,
@@ -86,7 +86,8 @@ MUST err state_check_write(struct state *self, int64_t cost, enum auth_rule rule
 bool state_is_over_quota(const struct state *self, int64_t cost);
 /* The entry in progress has done what it was to do. */
 void state_finish(struct state *self, int64_t revision);
-/* A put or a deletion changed the key: its leases let go and take hold. */
+/* A put or a deletion changed the key: detaches it from its old lease and attaches it to
+ * `lease`. */
 void state_lease_moved(struct lease_table *leases, struct bytes key,
                        const struct mvcc_change *change, int64_t lease);
 /* on_deleted of a deletion; ctx is the lease table. */

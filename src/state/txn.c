@@ -6,7 +6,7 @@
 #include "state/op_metrics.h"
 #include "state/state_internal.h"
 
-#define RANGE_SLICE_OPS 1u /* what judging one compare or op takes off the budget at least */
+#define RANGE_SLICE_OPS 1u /* the least budget that one compare or op costs */
 
 enum { PUT_COST_BYTES = 256 };
 
@@ -155,7 +155,7 @@ static bool compare_wants_value(const Etcdserverpb__Compare *c)
     return c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
 }
 
-/* Where no key is: numbers compare as 0, a value never matches. */
+/* For a missing key, numbers compare as 0 and a value never matches. */
 static bool compare_holds_without_key(const Etcdserverpb__Compare *c)
 {
     const struct compared none = {0};
@@ -205,7 +205,7 @@ static err compare_key(struct txn_run *self, const Etcdserverpb__Compare *c, boo
     return OK;
 }
 
-/* So many bytes of a value that are compared count as one key. */
+/* Comparing this many bytes of a value costs as much budget as one key. */
 #define COMPARED_COST_BYTES 4096
 
 static err compare_item(const Etcdserverpb__Compare *c, struct mvcc_range *range,
@@ -384,7 +384,8 @@ static err effect_put(struct txn_run *self, const Etcdserverpb__PutRequest *requ
     if (err_ok(e))
         state_lease_moved(self->leases, put.key, &change,
                           put.ignore_lease ? change.before.lease : put.lease);
-    /* A key that this txn itself deleted before: no front lets that pass, so it does nothing. */
+    /* A put that needs a key which this transaction has deleted does nothing. Fronts refuse such a
+     * transaction. */
     op->revision = mvcc_txn_revision(self->store);
     return OK;
 }
@@ -536,7 +537,7 @@ static int64_t branch_cost(Etcdserverpb__RequestOp **ops, size_t count)
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
             sum += put_cost(ops[i]->request_put);
         else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
-            sum += txn_cost(ops[i]->request_txn); /* as deep as the decoder lets through */
+            sum += txn_cost(ops[i]->request_txn); /* the decoder bounds the depth */
     }
     return sum;
 }

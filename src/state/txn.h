@@ -4,13 +4,14 @@
  *        │          │
  *        └──────────┴──> DONE with an error, nothing changed
  *
- * COMPARE judges every transaction on the path taken, nested ones too, on the state before: the
- * outermost first, each picks a branch, its nested ones join the list. Then all ops of the path
- * are checked in the order of the request (also on the state before; etcd up to 3.5 checks all puts
- * and then all ranges, which shows in which of two errors is answered), and only then is anything
- * changed. No recursion, as entries of others may nest deeper than ours.
+ * COMPARE evaluates the compares of every transaction on the taken path against the state before
+ * the entry. The outermost comes first; each picks a branch, whose nested transactions join the
+ * list. CHECK then checks all ops of the path in request order, against the same state. (etcd up to
+ * 3.5 checks all puts and then all ranges, which only affects which of two errors is returned.)
+ * Nothing changes before EFFECTS. There is no recursion, because other members' entries may nest
+ * deeper than ours.
  *
- * Thread: the core's.  Source: etcd's interface, "Keys and ranges", "Check order per request". */
+ * Thread: the core's. */
 #pragma once
 
 #include "base/arena.h"
@@ -36,7 +37,7 @@ struct txn_run {
     enum txn_phase phase;
     err error;
     struct mvcc_store *store;     /* NULL: only read, from the view */
-    struct lease_table *leases;   /* set after txn_init; NULL where there is no store */
+    struct lease_table *leases;   /* set after txn_init; NULL if there is no store */
     const struct mvcc_view *view; /* where there is no store */
     struct arena *arena;
     struct txn_node *root;
@@ -56,9 +57,9 @@ struct txn_run {
 /* op: the root's result. The request and the arena outlive the run. */
 void txn_init(struct txn_run *self, struct mvcc_store *store, struct arena *arena,
               const Etcdserverpb__TxnRequest *request, struct state_op *op);
-/* One that only reads: it runs on a view, on any thread. Each txn_step is given the newest one in
- * self->view, under its guard; all of it is read at seq, which the caller has pinned where it takes
- * more than one guard. Between two guards txn_pause. */
+/* Begins a read-only txn, which runs on a view on any thread. Before each txn_step, set self->view
+ * to the newest view under a guard; call txn_pause before leaving the guard. Everything is read at
+ * self->seq, which the caller must pin if it needs more than one guard. */
 void txn_init_read(struct txn_run *self, struct arena *arena,
                    const Etcdserverpb__TxnRequest *request, struct state_op *op,
                    const struct mvcc_view *view);

@@ -1,4 +1,4 @@
-/* What the log storage's files share. Three owners of fields, never two at once:
+/* What the log's files share. Three owners of fields, never two at once:
  *     core     the core's thread
  *     log      the log's thread; before storage_log_start whoever opens
  *     worker   one job at a time, handed over by `spare_state`

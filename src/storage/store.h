@@ -132,10 +132,10 @@ struct storage_store_status {
 void storage_store_settle(struct storage_store *self, struct storage_store_reply *reply,
                           struct storage_store_status *ret_status);
 
-/* The storage's steps, on the store's thread or the simulator's.
- * begin takes all that waits and writes it; false where nothing was to do. finish syncs where that
- * is asked and posts the reply. work does one slice of what is done in idle time; false where
- * there is none. */
+/* The store's steps, on its thread or the simulator's.
+ * begin writes everything that waits, and returns false if there was nothing. finish syncs if asked
+ * to and posts the reply. work does one slice of background work, and returns false if there is
+ * none. */
 bool storage_store_begin(struct storage_store *self);
 void storage_store_finish(struct storage_store *self);
 bool storage_store_work(struct storage_store *self);
@@ -167,15 +167,16 @@ MUST err storage_store_find(const struct io_fs *fs, const char *parent, uint64_t
 /* Whether there is a directory of this index and suffix. Fails: ERR_IO, ERR_ACCESS. */
 MUST err storage_store_there(const struct io_fs *fs, const char *parent, uint64_t index,
                              const char *suffix, bool *ret_there);
-/* Gives a directory another suffix, durably; what had that name goes first.
+/* Durably gives a directory another suffix. An existing directory of that name is removed first.
  * Fails: ERR_NOT_FOUND; ERR_IO. */
 MUST err storage_store_rename(const struct io_fs *fs, const char *parent, uint64_t index,
                               const char *from, const char *to);
-/* Fails: ERR_IO. Nothing where there is none. */
+/* Fails: ERR_IO. Nothing if there is none. */
 MUST err storage_store_remove(const struct io_fs *fs, const char *parent, uint64_t index,
                               const char *suffix);
-/* Removes all stores in parent but the one with this index and those aside, what was staged and
- * what was being built or received (*.tmp): none may be in progress. Fails: ERR_IO. */
+/* Removes everything in parent except the store with this index and stores set aside: other stores,
+ * staged and unfinished ones, and partly received files (*.tmp). None of them may be in progress.
+ * Fails: ERR_IO. */
 MUST err storage_store_remove_others(const struct io_fs *fs, const char *parent, uint64_t index);
 
 /* What the store is doing, for a caller that runs its steps. Thread: the store's. */

@@ -150,7 +150,7 @@ static void settle(struct storage_build *self, struct storage_store_status *stat
         ;
 }
 
-/* The storage's steps, until it has done what was asked. */
+/* Runs the store's steps until it has written everything. */
 static err write_out(struct storage_build *self)
 {
     struct storage_store_status status = {0};

@@ -9,8 +9,8 @@
 #define DEAD_PERCENT_DEFRAGMENT 5
 #define CARRY_BYTES_A_ROW       4 /* 65,536 rows a slice */
 
-/* Our own list as cleaning_pick sees it: what may be cleaned is closed by a frame and durable, and
- * never the segment that a start would go on in. */
+/* The segments that may be cleaned: closed by a frame, durable, and never the one that a start
+ * would append to. */
 static struct segment_table *table_of(const struct storage_store *self)
 {
     struct segment_table *table = segment_table_new(self->segment_count);
@@ -103,7 +103,8 @@ static bool start(struct storage_store *self)
     return true;
 }
 
-/* Older segments say on the disk what is dead in them before anything behind them goes. */
+/* Saves the dead bits of older segments, before the records that superseded theirs are dropped
+ * (cleaning.h). */
 static void save_dead(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -161,7 +162,8 @@ static err output_write(struct storage_store *self)
     return OK;
 }
 
-/* Rows and dead bits first, the segment's name last: that is what makes it count. */
+/* Rows and dead bits are made durable first, because a start trusts a segment as soon as it has its
+ * name. */
 static err output_publish(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -257,7 +259,7 @@ static err read_ahead(struct storage_store *self)
     return OK;
 }
 
-/* Bad bytes: told, and left as they are. */
+/* Reports damaged bytes and stops cleaning. */
 static void blocked(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;

@@ -159,7 +159,7 @@ struct storage_store {
 };
 
 /* store_dirs.c */
-/* Of a store, with its files. Nothing where there is none. */
+/* Of a store, with its files. Nothing if there is none. */
 MUST err store_dir_remove(const struct io_fs *fs, int parent, const char *name);
 
 /* store.c */

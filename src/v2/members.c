@@ -5,8 +5,7 @@
  *     PUT     /v2/members/ID     {"peerURLs":[…]} ─> 204
  *     DELETE  /v2/members/ID                      ─> 204
  *
- * What is refused is told as {"message":…}. Served whether the keys of the v2 API are or not.
- * Source: etcd's interface, v2 table. */
+ * What is refused is told as {"message":…}. Served whether the keys of the v2 API are or not. */
 #include "api/cluster.h"
 #include "base/url.h"
 #include "front/pages.h"

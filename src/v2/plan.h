@@ -1,8 +1,8 @@
-/* From a request and a view to the transaction that does it, or the error that it earns.
+/* Plans a v2 write: from a request and a view to a transaction, or to the request's error.
  *
- * The transaction holds where every part of the path is as it was seen (its mod revision; 0 for
- * none) and, for what must be an empty directory, where nothing below has changed; so the event
- * that was worked out beside it is what happened.
+ * The transaction succeeds only if every part of the path still has the mod revision that was seen
+ * (0 for none), and nothing has changed below a directory that must be empty. So the event that was
+ * planned with it describes what really happened.
  *
  * Thread: the front's, under a guard.  Owns: nothing; all lies in the arena. */
 #pragma once

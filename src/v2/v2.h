@@ -14,7 +14,8 @@
  * A directory whose time is up goes by its lease; what lies below and has no lease of its own is
  * not seen any more, and removed by v2_upkeep, or when the directory is made again.
  *
- * Thread: the front's.  Source: etcd's interface, v2 table. */
+ * Thread: the front's.
+ * See docs/v2.md. */
 #pragma once
 
 #include "front/service.h"

@@ -67,8 +67,8 @@ err wal_record_parse(struct bytes input, struct wal_record *ret_record)
     struct wal_record record = {.frame_bytes = WAL_FRAME_HEAD_BYTES + size + pad};
     if (!fields_parse(from, from + size, &record))
         return ERR_CORRUPT;
-    /* A mark has no data and nothing else goes without: one changed bit in the type, which no
-     * checksum covers, cannot turn one into the other. */
+    /* Only marks have no data. The checksum does not cover the type, so this keeps a flipped bit
+     * from turning a mark into a record or the reverse. */
     if ((record.type == WAL_CRC) == record.has_data)
         return ERR_CORRUPT;
     *ret_record = record;

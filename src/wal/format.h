@@ -77,5 +77,5 @@ struct wal_name {
 };
 
 void wal_name_format(struct wal_name name, char ret_text[WAL_NAME_BYTES]);
-/* False where the text is not exactly a segment's name. */
+/* False if the text is not exactly a segment's name. */
 bool wal_name_parse(const char *text, struct wal_name *ret_name);

@@ -72,8 +72,8 @@ static struct iovec *piece_add(struct wal_plan *self)
     return &self->pieces[self->piece_count++];
 }
 
-/* Until the write a piece of `heads` is known by its offset, since the buffer may move: its base
- * holds that offset, and a bit that no real length has marks it. */
+/* `heads` may move while it grows. So until the write, a piece of it stores its offset as its base,
+ * and is marked by this bit in its length. */
 #define OWN_PIECE ((size_t)1 << 63)
 
 static void put_own(struct wal_plan *self, const void *what, size_t len)
@@ -169,7 +169,7 @@ void wal_plan_state(struct wal_plan *self, const struct raft_hard_state *state)
 {
     if (state_is_empty(state))
         return;
-    /* A reader takes one that goes backwards for damage. */
+    /* Replay takes a state that goes backwards for damage. */
     CHECK(state->term >= self->state.term && state->commit >= self->state.commit);
     uint8_t bytes[RAFT_CODEC_STATE_BYTES_MAX];
     size_t len = raft_codec_state_encode(state, bytes);

@@ -83,8 +83,8 @@ static err number_of(const struct field *field, uint64_t *ret_number)
 
 /* ---- entry: Type 1, Term 2, Index 3, Data 4 ---------------------------------------------- */
 
-/* A membership change has its data field even where that is empty: so no changed bit in a log can
- * make a hard state, whose fields look like an entry's first three, pass for one. */
+/* A membership change always has its data field, even if empty. A hard state looks like an entry's
+ * first three fields, so otherwise a flipped bit in a record's type could make it pass for one. */
 static bool has_data_field(const struct raft_entry *entry)
 {
     return entry->data.len || entry->type != RAFT_ENTRY_NORMAL;

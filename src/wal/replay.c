@@ -83,7 +83,7 @@ static const char *apply_entry(struct wal_replay *self, struct bytes data, struc
         return "the entry has no index or no term";
     if (entry.type != RAFT_ENTRY_NORMAL && !entry.data.data)
         return "a membership change without data";
-    /* Nothing may have changed where the record is refused: it may be cut. */
+    /* Change nothing before the record is accepted, because it may be part of a torn tail. */
     if (self->install_pending && entry.index == self->install_index + 1) {
         if (entry.term < self->install_term)
             return "the entry's term is lower than that of the snapshot before";

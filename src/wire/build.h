@@ -22,12 +22,12 @@ MUST err builder_new_message(struct builder *self, const ProtobufCMessageDescrip
 /* NUL-terminated; a NUL inside becomes C0 80. */
 MUST err builder_copy_string(struct builder *self, struct bytes text, char **ret_copy);
 
-/* Room for `more` elements, all zero, behind those that a repeated field has; raises its count.
- * The capacity is always the power of two that the count needs, so it is noted nowhere, and a
- * field whose elements lie scattered costs no more than twice its array. */
+/* Appends `more` zeroed elements to a repeated field and raises its count. The capacity is always
+ * the count rounded up to a power of two, so it need not be stored. A field whose elements are
+ * scattered over the input costs at most twice its array. */
 MUST err builder_array_grow(struct builder *self, ProtobufCMessage *msg,
                             const ProtobufCFieldDescriptor *field, size_t more, void **ret_first);
 
-/* Where the value of a singular field goes, now marked as set. Of a oneof whose other member is
- * set, the memory is cleared where a pointer would be read from it. */
+/* Marks a singular field as set and returns where its value goes. If another member of its oneof
+ * was set, clears the memory that would otherwise be read as a pointer. */
 void *builder_singular(ProtobufCMessage *msg, const ProtobufCFieldDescriptor *field);

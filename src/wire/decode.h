@@ -55,9 +55,9 @@ struct wire_decode_opts {
     unsigned depth_max; /* at most WIRE_DEPTH_MAX_LIMIT */
     unsigned arena_factor;
     size_t arena_slack_bytes;
-    /* Reads what the library of etcd up to 3.6 lets into the log, where an unknown field stays as
-     * its client wrote it: numbers up to 2^31-1, varints whose tenth byte says too much, groups
-     * ended under another's number; and strings that are not UTF-8. */
+    /* Accept everything that etcd up to 3.6 lets into the log, where an unknown field stays as its
+     * client wrote it: field numbers up to 2^31-1, varints that overflow in their tenth byte,
+     * groups that end with another group's number, and strings that are not UTF-8. */
     bool from_log;
 };
 
@@ -66,7 +66,7 @@ struct wire_decode_opts {
 #define WIRE_OUT(pp) ((ProtobufCMessage **)(pp) + 0 * sizeof((*(pp))->base))
 
 /* Decodes one whole message. opts may be NULL, ret_canonical too.
- * Fails: ERR_SYNTAX where it is no such message, ERR_NOT_UTF8 where a string is no text, ERR_LIMIT
+ * Fails: ERR_SYNTAX if it is no such message, ERR_NOT_UTF8 where a string is no text, ERR_LIMIT
  * past a bound; what the arena gave until then stays in it.
  *
  *     Etcdserverpb__PutRequest *put;

@@ -47,7 +47,7 @@ MUST err wire_json_write_base64(struct bytes what, struct buf *out);
 /* Reads one object; the bounds of opts (or NULL) hold as in wire_decode, from_log does
  * not. With ret_consumed NULL nothing but white space may follow; else it is told how far the
  * object reaches, and more objects may follow.
- * Fails: ERR_SYNTAX; with ret_consumed ERR_TORN where the text ends before the object does
+ * Fails: ERR_SYNTAX; with ret_consumed ERR_TORN if the text ends before the object does
  * (more may come; an empty text too); ERR_LIMIT. */
 MUST err wire_json_parse(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
                          struct arena *arena, const struct wire_decode_opts *opts,

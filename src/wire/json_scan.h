@@ -1,6 +1,6 @@
 /* JSON's tokens (RFC 8259), one call a token, out of a text that may end too early.
- * All skip the white space before; all fail with ERR_TORN where the text ends before the token
- * does, with ERR_SYNTAX where it is another, and with ERR_LIMIT past the builder's bounds.
+ * All skip the white space before; all fail with ERR_TORN if the text ends before the token
+ * does, with ERR_SYNTAX if it is another, and with ERR_LIMIT past the builder's bounds.
  * Thread: one at a time.  Owns: nothing. */
 #pragma once
 
@@ -56,5 +56,5 @@ typedef err json_member_fn(struct json_scan *scan, struct bytes name, void *ctx)
 MUST err json_members(struct json_scan *self, json_member_fn *read_value, void *ctx);
 
 /* A number that json_number would give, as an integer: sign and magnitude. 1e3 and 2.0 are
- * whole. Fails: ERR_SYNTAX where it is no such text, not whole, or above 64 bits. */
+ * whole. Fails: ERR_SYNTAX if it is no such text, not whole, or above 64 bits. */
 MUST err json_integer(struct bytes text, bool *ret_negative, uint64_t *ret_magnitude);

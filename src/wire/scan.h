@@ -1,5 +1,5 @@
 /* The inner steps of everything here that reads protobuf: one varint, one length, one skip.
- * Each moves *at on, only on success. *minimal is set to false where the encoder would have
+ * Each moves *at on, only on success. *minimal is set to false if the encoder would have
  * written fewer bytes, and left alone otherwise.
  * Thread: any.  Owns: nothing.  Internal to src/wire. */
 #pragma once
@@ -9,7 +9,7 @@
 MUST err scan_varint_long(const uint8_t **at, const uint8_t *end, uint64_t *ret_value,
                           bool *minimal);
 
-/* Fails: ERR_SYNTAX where it is cut or longer than 64 bits. */
+/* Fails: ERR_SYNTAX if it is cut or longer than 64 bits. */
 MUST static inline err scan_varint(const uint8_t **at, const uint8_t *end, uint64_t *ret_value,
                                    bool *minimal)
 {
@@ -46,11 +46,11 @@ MUST static inline err scan_tag(const uint8_t **at, const uint8_t *end, uint32_t
  * dropped. Fails: ERR_SYNTAX. */
 MUST err scan_tag_loose(const uint8_t **at, const uint8_t *end, uint32_t *ret_number,
                         enum wire_type *ret_type);
-/* As it skips a field whose tag was read; in groups the ends are counted and their numbers not
- * looked at. Fails: ERR_SYNTAX. */
+/* Skips a field as that library does: it counts the ends of groups without checking their numbers.
+ * Fails: ERR_SYNTAX. */
 MUST err scan_skip_loose(const uint8_t **at, const uint8_t *end, enum wire_type type);
 
-/* A length and the bytes that it announces. Fails: ERR_SYNTAX where they pass the end. */
+/* A length and the bytes that it announces. Fails: ERR_SYNTAX if they pass the end. */
 MUST static inline err scan_bytes(const uint8_t **at, const uint8_t *end, struct bytes *ret_bytes,
                                   bool *minimal)
 {

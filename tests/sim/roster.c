@@ -1,6 +1,6 @@
 /* A change is refused where it names nobody, an id that was removed, an address or an id in use,
  * more learners than may be, or the only voter for removal; otherwise it counts from its entry on.
- * Source: etcd's interface, limits "Check order per request". */
+ */
 #include "roster.h"
 
 #include "base/check.h"

@@ -14,5 +14,5 @@ struct procs_usage {
     uint64_t file_kib; /* mapped from files */
 };
 
-/* The sum over the processes. Fails: ERR_NOT_FOUND where one is not there. */
+/* The sum over the processes. Fails: ERR_NOT_FOUND if one is not there. */
 MUST err procs_read(const pid_t *pids, unsigned count, struct procs_usage *ret_usage);

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* Numbers of fields: etcd's interface, rpc.proto and kv.proto. */
+/* Numbers of fields: proto/etcdserverpb.proto and mvccpb.proto. */
 enum { REQUEST_CREATE = 1, CREATE_KEY = 1 };
 enum { RESPONSE_CREATED = 3, RESPONSE_EVENTS = 11 };
 enum { EVENT_KV = 2, KV_VALUE = 5 };

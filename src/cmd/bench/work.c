@@ -8,7 +8,7 @@
 
 #define VALUES_SPARE_BYTES 65536
 
-/* Numbers of fields and enums: etcd's interface, rpc.proto. */
+/* Numbers of fields and enums: proto/etcdserverpb.proto. */
 enum { PUT_KEY = 1, PUT_VALUE = 2 };
 enum { RANGE_KEY = 1, RANGE_END = 2, RANGE_LIMIT = 3, RANGE_SERIALIZABLE = 7 };
 enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, TXN_FAILURE = 3 };

@@ -1,6 +1,6 @@
 /* Answers of the server on stdout, in the form that -w names. What returns int returns the exit
  * code: a form that the command has not is an error.
- * Source: etcd's interface, standard output of etcdctl 3.7. */
+ * The formats are those of etcdctl 3.7. */
 #pragma once
 
 #include "etcdctl/ctl.h"

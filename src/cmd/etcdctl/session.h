@@ -6,7 +6,7 @@
  * canceled"), and so does the loss of the lease where it matters.
  * What returns int returns an exit code; it has said its error.
  * Thread: one at a time.  Owns: lease, keepalive, watches.
- * Source: etcd's interface, how its clients lock and elect. */
+ * etcd's own clients lock and elect in the same way. */
 #pragma once
 
 #include "client/keepalive.h"

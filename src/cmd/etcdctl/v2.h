@@ -1,6 +1,6 @@
 /* etcdctl of the v2 API (ETCDCTL_API=2): keys, members and health over HTTP.
  * What returns int returns an exit code; it has said its error.
- * Source: etcd's interface, etcdctl 3.3 to 3.5 with ETCDCTL_API=2. */
+ * It behaves like etcdctl 3.3 to 3.5 with ETCDCTL_API=2. */
 #pragma once
 
 #include "base/arena.h"

@@ -55,7 +55,7 @@ struct v2_node {
 
 struct v2_event {
     const char *action;
-    const struct v2_node *node, *before; /* before: NULL where there was none */
+    const struct v2_node *node, *before; /* before: NULL if there was none */
     const char *index;
 };
 
