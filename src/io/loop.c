@@ -267,11 +267,6 @@ uint64_t io_loop_now_ms(const struct io_loop *self)
     return self->now_ns / 1000000;
 }
 
-uint64_t io_loop_now_ns(const struct io_loop *self)
-{
-    return self->now_ns;
-}
-
 void io_loop_refresh(struct io_loop *self)
 {
     self->now_ns = clock_mono_ns();

@@ -43,7 +43,6 @@ void io_loop_wake_fn(void *loop);
 
 /* Monotonic, read once a pass. */
 uint64_t io_loop_now_ms(const struct io_loop *self);
-uint64_t io_loop_now_ns(const struct io_loop *self);
 /* Reads the clock anew, after something long. */
 void io_loop_refresh(struct io_loop *self);
 

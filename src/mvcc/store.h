@@ -97,8 +97,6 @@ int64_t mvcc_txn_end(struct mvcc_store *self);
 /* The revision that answers within the open txn carry: the new one, once the txn has changed a
  * key. */
 int64_t mvcc_txn_revision(const struct mvcc_store *self);
-/* Changes of keys that the open txn made. */
-uint32_t mvcc_txn_changes(const struct mvcc_store *self);
 
 /* An entry of a small bucket, in a txn or outside; takes a seq, no revision. */
 void mvcc_store_bucket_put(struct mvcc_store *self, enum mvcc_bucket bucket, struct bytes key,

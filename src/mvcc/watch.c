@@ -544,11 +544,6 @@ err watch_hub_fault(const struct watch_hub *self)
     return self->fault;
 }
 
-int64_t watch_hub_delivered(const struct watch_hub *self)
-{
-    return self->delivered;
-}
-
 void watch_hub_counts(const struct watch_hub *self, struct watch_counts *ret_counts)
 {
     *ret_counts = (struct watch_counts){

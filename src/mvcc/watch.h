@@ -111,8 +111,6 @@ bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *vi
  * another store, as after a snapshot. ERR_NOT_FOUND: a compaction dropped changes that were being
  * read. The caller then ends all streams and makes a new hub. */
 err watch_hub_fault(const struct watch_hub *self);
-/* All live watchers have been told everything up to this revision. */
-int64_t watch_hub_delivered(const struct watch_hub *self);
 
 /* Whether the hub holds a pin. If a compaction waits for that pin, the hub needs another run. */
 bool watch_hub_holds(const struct watch_hub *self);

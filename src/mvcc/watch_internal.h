@@ -46,7 +46,6 @@ struct watch_numbers {
     uint32_t count, cap;
 };
 void watch_numbers_push(struct watch_numbers *self, uint32_t number);
-void watch_numbers_take(struct watch_numbers *self, struct watch_numbers *from);
 void watch_numbers_done(struct watch_numbers *self);
 
 struct watch_stream {

@@ -222,9 +222,3 @@ err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch *
     *ret_fetch = self;
     return OK;
 }
-
-void peer_fetch_cancel(struct peer_fetch *self)
-{
-    if (self)
-        peer_fetch_free(self);
-}

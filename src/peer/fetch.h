@@ -49,8 +49,6 @@ struct peer_fetch;
 
 /* Fails: ERR_LIMIT too many URLs; ERR_USAGE none. */
 MUST err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch **ret_fetch);
-/* Gives it up: no `done`. Not from within done. NULL is legal. */
-void peer_fetch_cancel(struct peer_fetch *self);
 
 /* The answer to GET /members: an array of members, whatever their order.
  * Fails: ERR_SYNTAX; ERR_LIMIT more than MEMBERS_MAX. */

@@ -636,19 +636,6 @@ void peers_free(struct peers *self)
     free(self);
 }
 
-void peers_shutdown(struct peers *self)
-{
-    self->shut_down = true;
-    LIST_FOREACH (node, &self->peers) {
-        struct peer *peer = LIST_ENTRY(node, struct peer, node);
-        for (unsigned i = 0; i < PEER_WAYS; i++) {
-            stream_in_stop(&peer->in[i]);
-            stream_out_end(&peer->out[i]);
-        }
-    }
-    (void)peer_conn_net_output(&self->net);
-}
-
 /* ---- Looking in ------------------------------------------------------------------------- */
 
 bool peers_status(const struct peers *self, uint64_t id, struct peer_status *ret_status)

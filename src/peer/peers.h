@@ -228,9 +228,6 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
 /* Answers hash_asked. The peer that asked may be gone. */
 void peers_hash_reply(struct peers *self, uint64_t number, err error, const struct peer_hash *hash);
 
-/* No redials from now on, streams end cleanly after what is queued. */
-void peers_shutdown(struct peers *self);
-
 struct peer_status {
     bool receiving[2]; /* msgapp, message */
     bool sending[2];

@@ -251,7 +251,6 @@ bool stream_out_put(struct stream_out *self, const struct raft_message *message)
 /* What was gathered goes to the connection. */
 void stream_out_flush(struct stream_out *self);
 void stream_out_heartbeat(struct stream_out *self);
-void stream_out_end(struct stream_out *self);
 
 /* ── pipeline.c ── */
 void pipeline_init(struct peer *peer);

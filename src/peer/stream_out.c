@@ -191,11 +191,3 @@ void stream_out_heartbeat(struct stream_out *self)
     self->queued_bytes += self->gathered.len - before;
     stream_out_flush(self);
 }
-
-void stream_out_end(struct stream_out *self)
-{
-    if (!self->exchange)
-        return;
-    stream_out_flush(self);
-    http_response_end(self->exchange);
-}

@@ -207,11 +207,9 @@ uint64_t raft_id(const struct raft *self);
 enum raft_role raft_role(const struct raft *self);
 uint64_t raft_leader(const struct raft *self);
 uint64_t raft_term(const struct raft *self);
-uint64_t raft_vote(const struct raft *self);
 uint64_t raft_commit(const struct raft *self);
 uint64_t raft_applied_index(const struct raft *self);
 uint64_t raft_last_index(const struct raft *self);
-uint64_t raft_first_index(const struct raft *self);
 /* The index of a received snapshot that is not installed yet; 0: none. */
 uint64_t raft_pending_snapshot(const struct raft *self);
 /* RAFT_NONE while no transfer is under way. */

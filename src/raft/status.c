@@ -36,11 +36,6 @@ uint64_t raft_term(const struct raft *self)
     return self->term;
 }
 
-uint64_t raft_vote(const struct raft *self)
-{
-    return self->vote;
-}
-
 uint64_t raft_commit(const struct raft *self)
 {
     return self->log.committed;
@@ -54,11 +49,6 @@ uint64_t raft_applied_index(const struct raft *self)
 uint64_t raft_last_index(const struct raft *self)
 {
     return raft_log_last_index(&self->log);
-}
-
-uint64_t raft_first_index(const struct raft *self)
-{
-    return raft_log_first_index(&self->log);
 }
 
 uint64_t raft_transferee(const struct raft *self)

@@ -121,11 +121,6 @@ bool cluster_quorum_connected_since(const struct replica *self, uint64_t since_m
     return connected >= members->count / 2 + 1;
 }
 
-bool replica_quorum_connected(const struct replica *self, uint64_t window_ms, uint64_t now_ms)
-{
-    return cluster_quorum_connected_since(self, now_ms > window_ms ? now_ms - window_ms : 0);
-}
-
 /* --- own proposals ----------------------------------------------------------------------- */
 
 /* Fills in each member's version (0 if unknown) and returns the number of members. */

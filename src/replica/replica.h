@@ -291,8 +291,6 @@ void replica_status_get(const struct replica *self, struct replica_status *ret_s
 /* Followers' progress as the leader sees it; false where this member does not lead or does not
  * know the id. */
 bool replica_progress_get(const struct replica *self, uint64_t id, uint64_t *ret_match);
-/* Whether a quorum of voters has been connected since now − window_ms (itself included). */
-bool replica_quorum_connected(const struct replica *self, uint64_t window_ms, uint64_t now_ms);
 
 /* Changes how many operations a pass applies, and how many rows a slice of a sweep takes. The
  * simulator uses it to interrupt both at every possible point. */

@@ -58,11 +58,6 @@ void *rpc_call_data(const struct rpc_call *self)
     return self->data;
 }
 
-bool rpc_call_half_closed(const struct rpc_call *self)
-{
-    return self->stream.remote_closed;
-}
-
 bool rpc_call_over(const struct rpc_call *self)
 {
     return self->over;

@@ -41,7 +41,6 @@ struct rpc_conn *rpc_call_conn(const struct rpc_call *self);
 /* The handler's own pointer; NULL at first. */
 void rpc_call_set_data(struct rpc_call *self, void *data);
 void *rpc_call_data(const struct rpc_call *self);
-bool rpc_call_half_closed(const struct rpc_call *self);
 /* True once it was cancelled, reset or finished: answering is pointless. */
 bool rpc_call_over(const struct rpc_call *self);
 

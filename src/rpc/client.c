@@ -58,11 +58,6 @@ void rpc_client_free(struct rpc_client *self)
     pool_release(pool, self);
 }
 
-void *rpc_client_ctx(const struct rpc_client *self)
-{
-    return self->ctx;
-}
-
 void client_touch(struct rpc_client *self)
 {
     if (self->active)

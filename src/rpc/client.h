@@ -42,7 +42,6 @@ struct rpc_client *rpc_client_new(struct rpc_pool *pool, const struct rpc_client
                                   const struct rpc_client_handler *handler, void *ctx);
 /* Open calls end Unavailable, fetches with ERR_CLOSED. NULL is legal. */
 void rpc_client_free(struct rpc_client *self);
-void *rpc_client_ctx(const struct rpc_client *self);
 
 /* As rpc_conn_read, _read_end, _output, _wrote, _wants_write, _finished. */
 void rpc_client_read(struct rpc_client *self, struct bytes in, uint64_t now_ms);

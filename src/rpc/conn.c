@@ -303,8 +303,3 @@ size_t rpc_conn_unsent_bytes(const struct rpc_conn *self)
 {
     return self->out.bytes + (self->h2 ? self->h2->link.unsent_bytes : 0);
 }
-
-bool rpc_conn_is_http2(const struct rpc_conn *self)
-{
-    return self->protocol == CONN_HTTP2;
-}

@@ -107,5 +107,3 @@ void rpc_conn_shutdown(struct rpc_conn *self);
 unsigned rpc_conn_open_count(const struct rpc_conn *self);
 /* Everything that waits for socket or windows. */
 size_t rpc_conn_unsent_bytes(const struct rpc_conn *self);
-/* True: HTTP/2, false: HTTP/1.1 or not known yet. */
-bool rpc_conn_is_http2(const struct rpc_conn *self);

@@ -145,11 +145,6 @@ unsigned http_exchange_version(const struct http_exchange *self)
     return self->version;
 }
 
-struct rpc_conn *http_exchange_conn(const struct http_exchange *self)
-{
-    return self->conn;
-}
-
 void http_exchange_set_data(struct http_exchange *self, void *data)
 {
     self->data = data;

@@ -37,7 +37,6 @@ const struct http_header *http_exchange_headers(const struct http_exchange *self
                                                 size_t *ret_count);
 /* Which version: 1 or 2. */
 unsigned http_exchange_version(const struct http_exchange *self);
-struct rpc_conn *http_exchange_conn(const struct http_exchange *self);
 void http_exchange_set_data(struct http_exchange *self, void *data);
 void *http_exchange_data(const struct http_exchange *self);
 /* Answered in full, or its client is gone. */

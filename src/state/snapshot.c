@@ -342,22 +342,7 @@ void snapshot_source_digest(const struct snapshot_source *self,
     memcpy(ret_digest, self->sum, sizeof(self->sum));
 }
 
-uint64_t snapshot_source_index(const struct snapshot_source *self)
-{
-    return self->index;
-}
-
-uint64_t snapshot_source_term(const struct snapshot_source *self)
-{
-    return self->term;
-}
-
 const char *snapshot_source_version(const struct snapshot_source *self)
 {
     return self->version;
-}
-
-const struct revlog_fault *snapshot_source_fault(const struct snapshot_source *self)
-{
-    return &self->dump.fault;
 }

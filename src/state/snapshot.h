@@ -52,9 +52,5 @@ MUST err snapshot_source_read(struct snapshot_source *self, const struct mvcc_vi
 /* Of all bytes, once they were read. */
 void snapshot_source_digest(const struct snapshot_source *self,
                             uint8_t ret_digest[SNAPSHOT_DIGEST_BYTES]);
-uint64_t snapshot_source_index(const struct snapshot_source *self);
-uint64_t snapshot_source_term(const struct snapshot_source *self);
 /* Of the storage, "3.7.0"; "" where none is stored. Lives as long as the source. */
 const char *snapshot_source_version(const struct snapshot_source *self);
-/* Where bad bytes were met (seq 0: nowhere). */
-const struct revlog_fault *snapshot_source_fault(const struct snapshot_source *self);
