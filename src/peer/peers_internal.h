@@ -1,12 +1,17 @@
-/* What the files of the members' protocol share.
+/* What the files of the member protocol share.
  *
- *     peers.c     life, who is a peer, stages, reports          ident.c   headers, who may talk
- *     serve.c     what others ask                               pages.c   answers that are texts
- *     stream_in.c our GETs: what we hear                        stream_out.c  what we say
- *     snapshot_out.c, snapshot_in.c   states, either way
- *     pipeline.c  posts                                         probe.c   clocks, versions
- *     leases.c    questions about leases, either way
- *     questions.c promotions, downgrades */
+ *     peers.c         start, stop, the loop's stages
+ *     peer_set.c      which peers exist
+ *     peer.c          one peer: dialling, notices, reports
+ *     send.c          outgoing messages, through stream_out.c or pipeline.c (POSTs)
+ *     stream_in.c     incoming messages
+ *     serve.c         routes other members' requests; ident.c checks them, response.c answers
+ *     probe.c         peers' clocks and versions
+ *     snapshot_in.c   receives a state; snapshot_out.c sends one
+ *     leases.c        lease requests forwarded to the leader
+ *     questions.c     promotions and downgrades
+ *     hashes.c        hashes for the corruption check
+ *     pages.c         /members and /version */
 #pragma once
 
 #include "peer/auth_report.h"
@@ -165,34 +170,44 @@ struct peers {
     bool shut_down;
 };
 
-/* ── peers.c ── */
+/* ── peer.c ── */
+/* Find a member, a remote, or either. Return NULL if there is none. */
 struct peer *peers_find(const struct peers *self, uint64_t id);
-/* A peer or a remote; NULL: neither. */
+struct peer *peers_find_remote(const struct peers *self, uint64_t id);
 struct peer *peers_find_any(const struct peers *self, uint64_t id);
-/* Adds or refreshes a remote out of X-PeerURLs. */
-void peers_learn_remote(struct peers *self, uint64_t id, struct bytes urls);
-void peers_notice(struct peers *self, const struct peer_notice *notice);
-/* Delivers the flags of a peer in the next input stage. */
-void peers_reports_later(struct peers *self);
-/* Steps a message from the network, if its sender and recipient are right. */
-void peers_step(struct peers *self, struct peer *from, const struct raft_message *message);
-/* A peer is active while both of its message streams are open. Call after one has changed. */
-void peer_update_active(struct peer *self, enum peer_direction changed, err why);
-void peer_report_unreachable(struct peer *self);
-/* That URL did not work: the next one's turn. */
-void peer_url_failed(struct peer *self, size_t url_at);
-/* It answered with that status and text instead of what was asked for. theirs: the cluster id that
- * it named, 0: none. */
-void peer_refused(struct peer *self, const char *way, unsigned status, struct bytes text,
-                  uint64_t theirs);
-/* Something has worked, so the next failure is logged again. */
-void peer_works(struct peer *self);
-void peer_failed(struct peer *self, const char *way, err why);
 struct peer_conn *peer_dial(struct peer *self, size_t *ret_url_at,
                             const struct peer_conn_owner *owner, void *ctx);
-/* Like peer_dial without a read timeout, for a request whose body takes long to send. */
+/* Dials without a read timeout, for a request whose body takes long to send. */
 struct peer_conn *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
                                      const struct peer_conn_owner *owner, void *ctx);
+/* Makes the next dial try the peer's next URL. */
+void peer_url_failed(struct peer *self, size_t url_at);
+
+void peers_notice(struct peers *self, const struct peer_notice *notice);
+/* Each kind of failure is logged once, until peer_works is called. */
+void peer_failed(struct peer *self, const char *way, err why);
+void peer_works(struct peer *self);
+/* Logs that the peer refused our request. `theirs` is the cluster id in its answer, or 0. */
+void peer_refused(struct peer *self, const char *way, unsigned status, struct bytes text,
+                  uint64_t theirs);
+/* Logs that we refused a request. */
+void peer_say_refused(struct peers *self, uint64_t from, const char *detail);
+
+/* Checks a message's sender and recipient, and passes the message to the replica. */
+void peers_step(struct peers *self, struct peer *from, const struct raft_message *message);
+/* Call when a stream opens or closes. A peer is active while both message streams are open. */
+void peer_update_active(struct peer *self, enum peer_direction changed, err why);
+void peer_report_unreachable(struct peer *self);
+/* Call after setting a peer's report_* flag. The next input stage delivers the reports. */
+void peers_reports_later(struct peers *self);
+void peers_deliver_reports(struct peers *self);
+
+/* ── peer_set.c ── */
+/* Adds or refreshes a remote from the header X-PeerURLs. */
+void peers_learn_remote(struct peers *self, uint64_t id, struct bytes urls);
+void peers_remove_all(struct peers *self);
+/* Joins URLs with commas. The caller frees the result. */
+char *peer_urls_join(const char *const *urls, size_t count);
 
 /* ── ident.c ── */
 /* Major and minor of a version with whatever follows. Fails: ERR_SYNTAX. */
@@ -209,14 +224,14 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
 extern const struct rpc_handler peer_serve_handler;
 /* Posts that stopped arriving. */
 void peer_serve_sweep(struct peers *self);
+
+/* ── response.c ── */
 #define TEXT_PLAIN "text/plain; charset=utf-8"
 /* Status, text and a newline, as Go's http.Error; headers of ours besides. */
 void peer_serve_text(struct peers *self, struct http_exchange *exchange, unsigned status,
                      const char *text);
 /* That the sender is removed. */
 void peer_serve_removed(struct peers *self, struct http_exchange *exchange);
-/* For the log: somebody was refused; once until it is over. */
-void peer_say_refused(struct peers *self, uint64_t from, const char *detail);
 void peer_serve_method_not_allowed(struct http_exchange *exchange, const char *allow);
 void peer_serve_body(struct peers *self, struct http_exchange *exchange, unsigned status,
                      const char *content_type, struct bytes body);

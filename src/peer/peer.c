@@ -1,0 +1,287 @@
+/* One other member: finding it, dialling it, and reporting how the connection to it fares. */
+#include "peer/peers_internal.h"
+
+static struct peer *find_in(const struct list *list, uint64_t id)
+{
+    LIST_FOREACH (node, list) {
+        struct peer *peer = LIST_ENTRY(node, struct peer, node);
+        if (peer->id == id)
+            return peer;
+    }
+    return NULL;
+}
+
+struct peer *peers_find(const struct peers *self, uint64_t id)
+{
+    return find_in(&self->peers, id);
+}
+
+struct peer *peers_find_remote(const struct peers *self, uint64_t id)
+{
+    return find_in(&self->remotes, id);
+}
+
+struct peer *peers_find_any(const struct peers *self, uint64_t id)
+{
+    struct peer *peer = find_in(&self->peers, id);
+    return peer ? peer : find_in(&self->remotes, id);
+}
+
+static struct peer_conn *dial(struct peer *self, uint64_t read_timeout_ms, size_t *ret_url_at,
+                              const struct peer_conn_owner *owner, void *ctx)
+{
+    struct peers *peers = self->peers;
+    if (self->url_count == 0)
+        return NULL;
+    *ret_url_at = self->url_at;
+    return peer_conn_dial(&peers->net,
+                          &(struct peer_conn_dial){.url = &self->urls[self->url_at],
+                                                   .dial_timeout_ms = peers->dial_timeout_ms,
+                                                   .read_timeout_ms = read_timeout_ms,
+                                                   .owner = owner,
+                                                   .ctx = ctx});
+}
+
+struct peer_conn *peer_dial(struct peer *self, size_t *ret_url_at,
+                            const struct peer_conn_owner *owner, void *ctx)
+{
+    return dial(self, self->peers->read_timeout_ms, ret_url_at, owner, ctx);
+}
+
+struct peer_conn *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
+                                     const struct peer_conn_owner *owner, void *ctx)
+{
+    return dial(self, 0, ret_url_at, owner, ctx);
+}
+
+void peer_url_failed(struct peer *self, size_t url_at)
+{
+    if (url_at == self->url_at && self->url_count)
+        self->url_at = (self->url_at + 1) % self->url_count;
+}
+
+/* ---- Notices for the log ---------------------------------------------------------------- */
+
+const char *peer_notice_text(enum peer_notice_kind kind)
+{
+    switch (kind) {
+    case PEER_NOTICE_STREAM_UP:
+        return "established TCP streaming connection with remote peer";
+    case PEER_NOTICE_STREAM_DOWN:
+        return "lost TCP streaming connection with remote peer";
+    case PEER_NOTICE_ACTIVE:
+        return "peer became active";
+    case PEER_NOTICE_INACTIVE:
+        return "peer became inactive (message send to peer failed)";
+    case PEER_NOTICE_UNREACHABLE:
+        return "failed to reach the peer URL";
+    case PEER_NOTICE_BUFFER_FULL:
+        return "dropped internal Raft message since sending buffer is full";
+    case PEER_NOTICE_CLOCK:
+        return "prober found high clock drift";
+    case PEER_NOTICE_CLUSTER_MISMATCH:
+        return "request cluster ID mismatch";
+    case PEER_NOTICE_VERSION_MISMATCH:
+        return "request version incompatibility";
+    case PEER_NOTICE_REFUSED:
+        return "rejected request of remote peer";
+    case PEER_NOTICE_MALFORMED:
+        return "failed to read Raft message";
+    case PEER_NOTICE_SNAPSHOT_SENDING:
+        return "sending database snapshot";
+    case PEER_NOTICE_SNAPSHOT_SENT:
+        return "sent database snapshot";
+    case PEER_NOTICE_SNAPSHOT_NOT_SENT:
+        return "failed to send database snapshot";
+    case PEER_NOTICE_SNAPSHOT_RECEIVING:
+        return "receiving database snapshot";
+    case PEER_NOTICE_SNAPSHOT_RECEIVED:
+        return "received and saved database snapshot";
+    case PEER_NOTICE_SNAPSHOT_NOT_RECEIVED:
+        return "failed to receive database snapshot";
+    case PEER_NOTICE_URL_UNSUPPORTED:
+        return "cannot dial the peer URL";
+    case PEER_NOTICE_REMOVED:
+        return "the member has been permanently removed from the cluster";
+    }
+    return "peer";
+}
+
+void peers_notice(struct peers *self, const struct peer_notice *notice)
+{
+    /* A cluster mismatch shows in both directions, under two different member ids. */
+    bool is_refusal =
+        notice->kind == PEER_NOTICE_REFUSED || notice->kind == PEER_NOTICE_VERSION_MISMATCH;
+    bool may_repeat = notice->kind == PEER_NOTICE_CLUSTER_MISMATCH ||
+                      (is_refusal && !peers_find(self, notice->peer));
+    if (may_repeat && !refusals_should_log(&self->refusals, notice, io_loop_now_ms(self->loop)))
+        return;
+    if (self->handler.notice)
+        self->handler.notice(self->ctx, notice);
+}
+
+void peer_works(struct peer *self)
+{
+    self->unreachable_said = self->cluster_said = self->version_said = false;
+    self->refused_said = self->removed_said = false;
+}
+
+void peer_failed(struct peer *self, const char *way, err why)
+{
+    if (self->unreachable_said)
+        return;
+    self->unreachable_said = true;
+    peers_notice(self->peers, &(struct peer_notice){.kind = PEER_NOTICE_UNREACHABLE,
+                                                    .peer = self->id,
+                                                    .direction = PEER_RECEIVING,
+                                                    .way = way,
+                                                    .error = why});
+}
+
+static bool text_holds(struct bytes text, const char *part)
+{
+    return text.data && memmem(text.data, text.len, part, strlen(part)) != NULL;
+}
+
+void peer_refused(struct peer *self, const char *way, unsigned status, struct bytes text,
+                  uint64_t theirs)
+{
+    struct peers *peers = self->peers;
+    struct peer_notice notice = {.peer = self->id,
+                                 .direction = PEER_RECEIVING,
+                                 .way = way,
+                                 .theirs = theirs,
+                                 .urls = bytes_str(self->urls_text)};
+    bool *said = &self->refused_said;
+    char detail[128];
+    size_t len = text.len < sizeof(detail) - 1 ? text.len : sizeof(detail) - 1;
+    if (len)
+        memcpy(detail, text.data, len);
+    while (len && detail[len - 1] == '\n')
+        len--;
+    detail[len] = 0;
+    notice.detail = detail;
+    notice.kind = PEER_NOTICE_REFUSED;
+    /* Only our own cluster can remove us. etcd also answers 403 to a misaddressed message. */
+    bool removed = status == 410 || (status == 403 && text_holds(text, "removed member"));
+    if (removed && theirs == peers->cluster_id && !self->is_remote) {
+        notice.kind = PEER_NOTICE_REMOVED;
+        said = &self->removed_said;
+    } else if (status == 412 && text_holds(text, "cluster ID mismatch")) {
+        notice.kind = PEER_NOTICE_CLUSTER_MISMATCH;
+        said = &self->cluster_said;
+    } else if (status == 412 && text_holds(text, "incompatible version")) {
+        notice.kind = PEER_NOTICE_VERSION_MISMATCH;
+        said = &self->version_said;
+    }
+    if (*said)
+        return;
+    *said = true;
+    peers_notice(peers, &notice);
+}
+
+void peer_say_refused(struct peers *self, uint64_t from, const char *detail)
+{
+    struct peer *peer = peers_find(self, from);
+    if (peer && peer->refused_said)
+        return;
+    if (peer)
+        peer->refused_said = true;
+    peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_REFUSED,
+                                             .peer = from,
+                                             .direction = PEER_SENDING,
+                                             .detail = detail});
+}
+
+/* ---- Messages and reports for the replica ----------------------------------------------- */
+
+/* A follower passes three kinds of message on to its leader without putting its own id in them. A
+ * transfer of leadership names the member that is to lead. A proposal or a read names the member
+ * that sent it first, which is the one that waits for the answer. */
+static bool sender_is_fine(const struct peers *self, const struct peer *from,
+                           const struct raft_message *message)
+{
+    if (message->from == from->id)
+        return true;
+    bool is_passed_on = message->type == RAFT_MSG_TRANSFER_LEADER ||
+                        message->type == RAFT_MSG_READ_INDEX || message->type == RAFT_MSG_PROP;
+    return is_passed_on && peers_find(self, message->from);
+}
+
+void peers_step(struct peers *self, struct peer *from, const struct raft_message *message)
+{
+    if (message->to == self->member_id && sender_is_fine(self, from, message)) {
+        self->handler.step(self->ctx, message);
+        return;
+    }
+    if (from->metrics)
+        metric_add(&from->metrics->received_failures, 1);
+    if (from->refused_said)
+        return;
+    from->refused_said = true;
+    peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_REFUSED,
+                                             .peer = from->id,
+                                             .direction = PEER_RECEIVING,
+                                             .detail = "a message of another, or for another"});
+}
+
+void peers_reports_later(struct peers *self)
+{
+    if (self->reports_due)
+        return;
+    self->reports_due = true;
+    io_loop_wake(self->loop);
+}
+
+void peer_report_unreachable(struct peer *self)
+{
+    self->report_unreachable = true;
+    peers_reports_later(self->peers);
+}
+
+void peer_update_active(struct peer *self, enum peer_direction changed, err why)
+{
+    struct peers *peers = self->peers;
+    bool active =
+        self->in[PEER_WAY_MESSAGE].open && stream_out_is_open(&self->out[PEER_WAY_MESSAGE]);
+    if (active == self->active)
+        return;
+    struct peer_notice notice = {.kind = active ? PEER_NOTICE_ACTIVE : PEER_NOTICE_INACTIVE,
+                                 .peer = self->id,
+                                 .direction = changed,
+                                 .since_ms = self->active_since_ms,
+                                 .error = why};
+    self->active = active;
+    self->active_since_ms = io_loop_now_ms(peers->loop);
+    metric_set(&self->metrics->active, active);
+    if (!active)
+        metric_add(&self->metrics->disconnected, 1);
+    self->report_active = true;
+    peers_reports_later(peers);
+    peers_notice(peers, &notice);
+}
+
+static void report(struct peer *self, bool *flag, enum replica_peer_event event)
+{
+    struct peers *peers = self->peers;
+    if (!*flag)
+        return;
+    *flag = false;
+    peers->handler.report(peers->ctx, self->id, event, self->version);
+}
+
+void peers_deliver_reports(struct peers *self)
+{
+    if (!self->reports_due)
+        return;
+    self->reports_due = false;
+    LIST_FOREACH (node, &self->peers) {
+        struct peer *peer = LIST_ENTRY(node, struct peer, node);
+        report(peer, &peer->report_version, PEER_VERSION);
+        report(peer, &peer->report_active, peer->active ? PEER_ACTIVE : PEER_INACTIVE);
+        report(peer, &peer->report_unreachable, PEER_UNREACHABLE);
+        report(peer, &peer->report_snapshot_failed, PEER_SNAPSHOT_FAILED);
+        report(peer, &peer->report_unreadable, PEER_STATE_UNREADABLE);
+        report(peer, &peer->report_snapshot_sent, PEER_SNAPSHOT_SENT);
+    }
+}

@@ -1,0 +1,79 @@
+/* Writes responses to other members' requests, with the headers that etcd expects. */
+#include "peer/peers_internal.h"
+
+#include "base/check.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define HEADERS_OWN_MAX 6
+
+static void respond(struct peers *self, struct http_exchange *exchange, unsigned status,
+                    const char *content_type, struct bytes body, bool is_error, uint64_t index)
+{
+    struct http_header headers[HEADERS_OWN_MAX];
+    char index_text[24];
+    size_t n = 0;
+    if (index) {
+        int len = snprintf(index_text, sizeof(index_text), "%" PRIu64, index);
+        headers[n++] =
+            (struct http_header){BYTES_LIT("X-Raft-Index"), bytes_of(index_text, (size_t)len)};
+    }
+    headers[n++] =
+        (struct http_header){BYTES_LIT("X-Etcd-Cluster-ID"), bytes_str(self->cluster_text)};
+    headers[n++] =
+        (struct http_header){BYTES_LIT("X-Server-Version"), bytes_str(self->server_version_text)};
+    char report[AUTH_REPORT_TEXT_BYTES];
+    if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/version")))
+        headers[n++] =
+            (struct http_header){BYTES_LIT(AUTH_REPORT_HEADER),
+                                 auth_report_write(self->handler.view(self->ctx), report)};
+    if (content_type)
+        headers[n++] = (struct http_header){BYTES_LIT("Content-Type"), bytes_str(content_type)};
+    if (is_error)
+        headers[n++] =
+            (struct http_header){BYTES_LIT("X-Content-Type-Options"), BYTES_LIT("nosniff")};
+    http_response_begin(exchange, status, headers, n, body.len);
+    if (body.len)
+        http_response_body(exchange, body);
+    http_response_end(exchange);
+}
+
+void peer_serve_body(struct peers *self, struct http_exchange *exchange, unsigned status,
+                     const char *content_type, struct bytes body)
+{
+    respond(self, exchange, status, content_type, body, false, 0);
+}
+
+void peer_serve_body_at(struct peers *self, struct http_exchange *exchange, uint64_t index,
+                        const char *content_type, struct bytes body)
+{
+    respond(self, exchange, 200, content_type, body, false, index);
+}
+
+void peer_serve_text(struct peers *self, struct http_exchange *exchange, unsigned status,
+                     const char *text)
+{
+    char line[256];
+    int n = snprintf(line, sizeof(line), "%s\n", text);
+    CHECK(n > 0 && (size_t)n < sizeof(line));
+    respond(self, exchange, status, TEXT_PLAIN, bytes_of(line, (size_t)n), true, 0);
+}
+
+void peer_serve_method_not_allowed(struct http_exchange *exchange, const char *allow)
+{
+    const struct http_header headers[] = {
+        {BYTES_LIT("Allow"), bytes_str(allow)},
+        {BYTES_LIT("Content-Type"), BYTES_LIT(TEXT_PLAIN)},
+        {BYTES_LIT("X-Content-Type-Options"), BYTES_LIT("nosniff")}};
+    static const char text[] = "Method Not Allowed\n";
+    http_response_begin(exchange, 405, headers, 3, sizeof(text) - 1);
+    http_response_body(exchange, bytes_of(text, sizeof(text) - 1));
+    http_response_end(exchange);
+}
+
+void peer_serve_removed(struct peers *self, struct http_exchange *exchange)
+{
+    respond(self, exchange, 403, "application/json",
+            BYTES_LIT("{\"message\":\"cannot process message from removed member\"}"), true, 0);
+}

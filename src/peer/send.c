@@ -1,0 +1,55 @@
+/* Chooses the way for each outgoing raft message: an open stream, or else a POST. */
+#include "peer/peers_internal.h"
+
+#include "base/check.h"
+
+static void drop(struct peer *self, bool *full_said, const char *way)
+{
+    if (self->metrics)
+        metric_add(&self->metrics->sent_failures, 1);
+    peer_report_unreachable(self);
+    if (*full_said)
+        return;
+    *full_said = true;
+    peers_notice(self->peers, &(struct peer_notice){.kind = PEER_NOTICE_BUFFER_FULL,
+                                                    .peer = self->id,
+                                                    .direction = PEER_SENDING,
+                                                    .way = way});
+}
+
+static void send_one(struct peer *self, const struct raft_message *message)
+{
+    CHECK(message->type != RAFT_MSG_SNAP); /* peers_send_snapshot */
+    struct stream_out *out = NULL;
+    if (!self->is_remote) {
+        struct stream_out *append = &self->out[PEER_WAY_APPEND];
+        struct stream_out *other = &self->out[PEER_WAY_MESSAGE];
+        if (message->type == RAFT_MSG_APP && stream_out_is_open(append))
+            out = append;
+        else if (stream_out_is_open(other))
+            out = other;
+    }
+    if (out) {
+        if (!stream_out_put(out, message))
+            drop(self, &out->full_said, peer_way_text(out->way));
+    } else if (!pipeline_put(self, message)) {
+        drop(self, &self->pipeline_full_said, "pipeline");
+    }
+}
+
+void peers_send(struct peers *self, const struct raft_message *messages, size_t count)
+{
+    struct peer *peer = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (!peer || peer->id != messages[i].to)
+            peer = peers_find_any(self, messages[i].to);
+        if (peer)
+            send_one(peer, &messages[i]);
+    }
+    LIST_FOREACH (node, &self->peers) {
+        peer = LIST_ENTRY(node, struct peer, node);
+        for (unsigned i = 0; i < PEER_WAYS; i++)
+            stream_out_flush(&peer->out[i]);
+    }
+    (void)peer_conn_net_output(&self->net); /* what is left goes in the output stage */
+}
