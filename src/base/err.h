@@ -62,5 +62,6 @@ const char *err_name(err e);
 /* The gRPC status code that the wire carries for this error (0..16). */
 int err_grpc_code(err e);
 /* The errno that a failed system call stands for: ENOSPC and EDQUOT -> ERR_DISK_FULL,
- * EACCES and EPERM -> ERR_ACCESS, ENOENT -> ERR_NOT_FOUND, others ERR_IO. */
+ * EACCES and EPERM -> ERR_ACCESS, EROFS -> ERR_READ_ONLY, ENOENT -> ERR_NOT_FOUND, others ERR_IO.
+ */
 err err_from_errno(int number);
