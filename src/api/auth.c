@@ -100,7 +100,7 @@ static const struct method methods[] = {
     {.name = "RoleGrantPermission",
      METHOD_TYPES(etcdserverpb__auth_role_grant_permission_request,
                   etcdserverpb__auth_role_grant_permission_response, AUTH_RULE_ROOT),
-     .run = auth_change,
+     .run = auth_role_grant,
      .gateway = "/v3/auth/role/grant",
      .duration_label = "AuthRoleGrantPermission"},
     {.name = "RoleRevokePermission",

@@ -12,6 +12,7 @@ void auth_propose(struct request *request, const ProtobufCMessage *message,
 void auth_change(struct request *request, const ProtobufCMessage *message);
 /* Refused while some member would not check permissions: see replica/auth_peers.h. */
 void auth_enable(struct request *request, const ProtobufCMessage *message);
+void auth_role_grant(struct request *request, const ProtobufCMessage *message);
 void auth_role_add(struct request *request, const ProtobufCMessage *message);
 /* False if the name is too long to be stored. The request has then failed. */
 bool auth_name_fits(struct request *request, const char *name);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "bolt/format.h"
 #include "etcdserverpb_internal.pb-c.h"
+#include "state/auth_role.h"
 #include "wire/encode.h"
 
 /* AuthEnable waits this long for the report of a member that has just started. */
@@ -62,6 +63,18 @@ bool auth_name_fits(struct request *request, const char *name)
 void auth_role_add(struct request *request, const ProtobufCMessage *message)
 {
     if (auth_name_fits(request, ((const Etcdserverpb__AuthRoleAddRequest *)message)->name))
+        auth_change(request, message);
+}
+
+/* A bad range stays out of the log, because etcd before 3.4.25 and 3.5.8 would store it. */
+void auth_role_grant(struct request *request, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__AuthRoleGrantPermissionRequest *grant = (const void *)message;
+    if (!grant->perm)
+        request_fail(request, ERR_PERMISSION_NOT_GIVEN);
+    else if (!auth_permission_is_valid(grant->perm))
+        request_fail(request, ERR_INVALID_AUTH_MGMT);
+    else
         auth_change(request, message);
 }
 

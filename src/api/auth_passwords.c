@@ -224,7 +224,7 @@ static void issue_jwt(struct request *request, uint64_t revision)
 {
     const struct front_config *config = &request->front->config;
     struct bytes name = request->access.caller.name;
-    struct signing *self = malloc(sizeof(*self) + name.len);
+    struct signing *self = calloc(1, sizeof(*self) + name.len);
     CHECK(self);
     *self = (struct signing){.job = {.work = sign, .done = signing_done, .loop = config->loop},
                              .request = request,

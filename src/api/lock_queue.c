@@ -102,6 +102,8 @@ static void take_key_away(struct request *request)
     struct bytes body =
         wire_encode_arena(self->only_own_create ? &what.txn.base : &what.del.base, &arena);
     uint64_t id = front_next_id(front);
+    /* The caller was permitted to write this key, or it would not be queued. The key must go even
+     * if that permission has been revoked since, because it would block other contenders. */
     const struct auth_caller author = AUTH_CALLER_SERVER;
     size_t size = state_request_size(field, body.len, id, author.name, author.revision);
     state_request_write(front_propose_unasked(front, id, size), field, body, id, author.name,

@@ -51,8 +51,9 @@ static bool certificate_counts(const struct request *request)
 
 /* A certificate is noted while authentication is disabled too, so that a write does not fail if it
  * is enabled before the write is applied. A bad token never falls back to the certificate. */
-static err identify(struct request *request, const struct auth_view *auth)
+static err identify(struct request *request, const struct replica_view *view)
 {
+    const struct auth_view *auth = &view->auth;
     struct front *front = request->front;
     struct bytes token = auth->enabled ? access_token(request) : BYTES_NONE;
     struct auth_caller caller = {.revision = auth->revision};
@@ -63,6 +64,8 @@ static err identify(struct request *request, const struct auth_view *auth)
         return OK;
     access_set_caller(request, caller);
     request->access.by_certificate = !token.data;
+    if (!request->access.first_index)
+        request->access.first_index = view->applied_index;
     return OK;
 }
 
@@ -74,7 +77,7 @@ err access_check(struct request *request, const struct replica_view *view, enum 
         return OK;
     if (view->auth_standing.serves_nobody)
         return ERR_AUTH_STATE_INCOMPLETE;
-    TRY(identify(request, &view->auth));
+    TRY(identify(request, view));
     TRY(auth_decide(&view->auth, caller, rule, message));
     /* The caller's JWT knows of a change that this view lacks, which may have been a revocation. */
     if (view->auth.enabled && caller->revision > view->auth.revision &&
@@ -88,8 +91,13 @@ struct auth_caller access_waiting_caller(struct request *request, const struct r
 {
     const struct auth_caller *caller = &request->access.caller;
     if (caller->revision == 0) /* it began before authentication was enabled; a failure leaves 0 */
-        (void)identify(request, &view->auth).code;
-    return (struct auth_caller){caller->name, caller->revision ? AUTH_REVISION_ANY : 0};
+        (void)identify(request, view).code;
+    /* A user who has been added since is somebody else with the same name. */
+    const struct auth_user *user = auth_user_find(&view->auth, caller->name);
+    bool replaced =
+        user && user->added_index > request->access.first_index && !request->access.by_certificate;
+    return (struct auth_caller){replaced ? BYTES_NONE : caller->name,
+                                caller->revision ? AUTH_REVISION_ANY : 0};
 }
 
 err access_recheck(struct request *request, const struct replica_view *view)

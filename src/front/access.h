@@ -19,6 +19,7 @@ struct request;
 struct request_access {
     struct auth_caller caller; /* valid until the request is freed; empty if nobody is identified */
     uint64_t stamp;            /* auth_view_stamp of the view that last permitted the request */
+    uint64_t first_index;      /* applied when the caller was first identified */
     bool by_certificate;
     uint8_t short_name[24]; /* the name lies here if it fits, */
     uint8_t *long_name;     /* or else here */

@@ -91,9 +91,11 @@ void auth_index_set_user(struct auth_index *self, struct bytes name, const Authp
     struct auth_user *user =
         malloc(sizeof(*user) + stored->n_roles * sizeof(uint32_t) + stored->password.len);
     CHECK(user);
+    const struct auth_user *old = shared_table_find(shared_table_root(self->users), name);
     void *hash = user->role_slots + stored->n_roles;
     *user = (struct auth_user){.password_hash = bytes_of(hash, stored->password.len),
                                .password_index = password_index,
+                               .added_index = old ? old->added_index : password_index,
                                .no_password = stored->options && stored->options->no_password,
                                .role_count = (uint32_t)stored->n_roles};
     if (stored->password.len)

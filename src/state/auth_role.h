@@ -1,5 +1,5 @@
 /* A role's permissions in the form that is searched: for reading and for writing, a sorted list of
- * ranges that neither overlap nor touch. Internal to src/state.
+ * ranges that neither overlap nor touch.
  * Thread: any; a role never changes. */
 #pragma once
 

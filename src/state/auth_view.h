@@ -35,8 +35,9 @@ struct auth_user {
     struct bytes password_hash;
     /* The entry that set the password; older tokens are void. 0 if that was before this start. */
     uint64_t password_index;
-    bool no_password; /* the user can only come with a certificate */
-    bool is_root;     /* holds the role root */
+    uint64_t added_index; /* likewise, the entry that added the user */
+    bool no_password;     /* the user can only come with a certificate */
+    bool is_root;         /* holds the role root */
     uint32_t role_count;
     uint32_t role_slots[];
 };

@@ -55,6 +55,23 @@ def waiters_end(root, follower):
     wait_for(lambda: not root.names("KV/Range", "lock/", "lock0"), "their keys block nobody")
 
 
+def readers_of_a_lock(root, follower):
+    """A reader cannot remove the holder's key, and its stream does not pass to a new user of its name."""
+    root.add_user("reader", (READ, "held/", "held0"))
+    reader, lease = root.log_in("reader").at(follower), root.lease()
+    held = number_of(root.must("v3lockpb.Lock/Lock", "held", lease), 2)
+    for method in ("v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"):
+        expect(reader.error(method, "held", lease), DENIED)
+    observing = reader.start("v3electionpb.Election/Observe", "held")
+    next(observing)
+    root.must("Auth/UserDelete", "reader")
+    root.must("Auth/UserAdd", "reader", "another person")
+    root.must("Auth/UserGrantRole", "reader", "reader")
+    assert root.names("KV/Range", held)
+    root.must("KV/Put", held, "hidden")
+    expect(error_at_end(observing), DENIED)
+
+
 def tokens_end(root, follower):
     root.add_user("brief", (READ, "k"))
     for change in [("Auth/UserChangePassword", "brief", password_of("brief")), ("Auth/UserDelete", "brief")]:
@@ -112,7 +129,8 @@ def main(etcd):
         anonymous.create(b"k")
         root = lock_up(cluster.members[0])
         assert NOBODY in wait_for(lambda: cancelled(anonymous), "a watch from before ends")[0]
-        for test in (watches_end, waiters_end, tokens_end, member_that_is_behind, leases_expire, promotion):
+        for test in (watches_end, waiters_end, readers_of_a_lock, tokens_end, member_that_is_behind, leases_expire,
+                     promotion):
             follower, _, leader = sorted(cluster.members, key=lambda member: root.at(member).leads())
             test(root.at(leader), follower)
         expect(root.error("Auth/RoleAdd", "r" * 40000), "etcdserver: request is too large")

@@ -6,7 +6,8 @@ import os
 import shutil
 import sys
 
-from callers import (DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, move_leader, number_of, run)
+from callers import (DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, message, move_leader, number_of,
+                     run)
 from cluster import Cluster, http_get, leave, wait_for
 from mixed import binary_of
 
@@ -33,6 +34,7 @@ def one_cluster(ours, theirs, version):
             move_leader(roots, root)
             root.add_user("team", (READWRITE, "team/", "team0"))
             root.must("Auth/UserAdd", "zero\0byte of " + root.member.name, "x")
+            assert first.error("Auth/RoleGrantPermission", "team", message(READWRITE, "z", "a"))
             foreign = root.lease("secret")
             for team in [check_team(member) for member in cluster.members]:
                 for member in cluster.members:
