@@ -38,11 +38,6 @@ static void call_begin(void *ctx, struct rpc_call *call)
     rpc_call_set_data(call, request);
     call_metrics_started(method);
     call_metrics_client(method, rpc_call_metadata(call, RPC_METADATA_CLIENT_API_VERSION));
-    if (!method->run) {
-        request_fail_text(request, GRPC_UNIMPLEMENTED,
-                          BYTES_LIT("not supported by this server yet"));
-        return;
-    }
     if (conn->front->config.tracer)
         call_trace_begin(request);
     if (!method->client_streams)

@@ -159,11 +159,6 @@ void gateway_serve(struct request *request, struct bytes body)
         request_fail_text(request, GRPC_UNIMPLEMENTED, BYTES_LIT("Method Not Allowed"));
         return;
     }
-    if (!method->run) {
-        request_fail_text(request, GRPC_UNIMPLEMENTED,
-                          BYTES_LIT("not supported by this server yet"));
-        return;
-    }
     request->method = method;
     call_metrics_started(method);
     call_metrics_client(method, BYTES_NONE);

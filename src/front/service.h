@@ -12,7 +12,7 @@ struct method {
     const char *name;
     const ProtobufCMessageDescriptor *input, *output;
     enum auth_rule rule; /* who may call it while authentication is enabled; see access.h */
-    /* Called for each message, which lies in the request's arena. NULL: answers Unimplemented. */
+    /* Called for each message, which lies in the request's arena. */
     void (*run)(struct request *request, const ProtobufCMessage *message);
     /* Called instead of `run` if the rule refuses the caller. NULL: the request fails with `why`.
      */

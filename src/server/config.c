@@ -450,9 +450,8 @@ void config_usage(struct buf *out)
                       "environment:\n\n")
         .code;
     for (int i = 0; i < CONFIG_COUNT; i++) {
-        const char *note = settings[i].standing == STANDING_LATER   ? " (not built yet: refused)"
-                           : settings[i].standing == STANDING_INERT ? " (accepted; no effect here)"
-                                                                    : "";
+        const char *note =
+            settings[i].standing == STANDING_INERT ? " (accepted; no effect here)" : "";
         (void)!buf_printf(out, "  --%s '%s'\n        %s%s\n", settings[i].flag,
                           settings[i].default_text, settings[i].help, note)
             .code;

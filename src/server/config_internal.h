@@ -13,7 +13,7 @@ enum setting_kind {
     KIND_STRS,
     KIND_GATES
 };
-enum setting_standing { STANDING_LIVE, STANDING_INERT, STANDING_LATER };
+enum setting_standing { STANDING_LIVE, STANDING_INERT };
 
 struct setting {
     enum setting_kind kind;

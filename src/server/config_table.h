@@ -4,8 +4,7 @@
  * Facts (names, types, defaults, keys) are those of etcd 3.7.
  *
  * Standing: LIVE has its effect. INERT is accepted and needs nothing here: it tunes a part that
- * this server does not have (a B+tree file, Go's runtime). LATER is refused by name as soon as it
- * is set to anything but its default, because its feature does not exist yet. */
+ * this server does not have (a B+tree file, Go's runtime). */
 
 /* member */
 X(STR, name, "name", "default", NULL, LIVE, "member name")

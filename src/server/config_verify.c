@@ -14,79 +14,13 @@ static err refuse(const char **ret_reason, const char *text)
     return ERR_USAGE;
 }
 
-static bool differs_from_default(struct config *self, int which)
+static err verify_gates(struct config *self, const char **ret_reason)
 {
-    struct config plain;
-    const char *unused;
-    memset(&plain, 0, sizeof(plain));
-    arena_init(&plain.arena, 512);
-    const struct setting *setting = &settings[which];
-    bool differs = false;
-    if (config_set(&plain, (enum config_setting)which, bytes_str(setting->default_text), &unused)
-            .code == 0) {
-        const char *a = (const char *)self + setting->offset;
-        const char *b = (const char *)&plain + setting->offset;
-        switch (setting->kind) {
-        case KIND_STR:
-            differs = strcmp(*(const char *const *)a, *(const char *const *)b) != 0;
-            break;
-        case KIND_URLS:
-            differs = !url_list_equal((const struct url_list *)a, (const struct url_list *)b);
-            break;
-        case KIND_STRS:
-            differs = ((const struct str_list *)a)->count != ((const struct str_list *)b)->count;
-            break;
-        case KIND_BOOL:
-            differs = *(const bool *)a != *(const bool *)b;
-            break;
-        case KIND_UINT:
-        case KIND_INT:
-        case KIND_DURATION:
-            differs = *(const int64_t *)a != *(const int64_t *)b;
-            break;
-        case KIND_GATES:
-            break;
-        }
-    }
-    arena_done(&plain.arena);
-    return differs;
-}
-
-/* What is not built yet is refused by name: a setting that silently does nothing would be worse. */
-static err verify_built(struct config *self, const char **ret_reason)
-{
-    for (int i = 0; i < CONFIG_COUNT; i++)
-        if (settings[i].standing == STANDING_LATER && self->is_set[i] &&
-            differs_from_default(self, i))
-            return refuse(ret_reason, arena_printf(&self->arena,
-                                                   "--%s is not supported by this server yet (%s); "
-                                                   "leave it at its default",
-                                                   settings[i].flag, settings[i].help));
-    static const struct {
-        const char *name;
-        bool later;
-    } gates[] = {
-#define LIVE                             false
-#define INERT                            false
-#define LATER                            true
-#define G(name_, stage_, on_, standing_) {#name_, standing_},
-#include "server/gates_table.h"
-#undef G
-#undef LIVE
-#undef INERT
-#undef LATER
-    };
     if (self->feature_gates.on[GATE_LeaseCheckpointPersist] &&
         !self->feature_gates.on[GATE_LeaseCheckpoint])
         return refuse(ret_reason,
                       "enabling feature gate LeaseCheckpointPersist requires enabling "
                       "feature gate LeaseCheckpoint");
-    for (int g = 0; g < GATE_COUNT; g++)
-        if (gates[g].later && self->feature_gates.on[g])
-            return refuse(ret_reason,
-                          arena_printf(&self->arena,
-                                       "feature gate %s is not supported by this server yet",
-                                       gates[g].name));
     return OK;
 }
 
@@ -309,7 +243,7 @@ err config_verify(struct config *self, const char **ret_reason)
                       "--advertise-client-urls is required when --listen-client-urls "
                       "is set explicitly");
     TRY(verify_timing(self, ret_reason));
-    TRY(verify_built(self, ret_reason));
+    TRY(verify_gates(self, ret_reason));
     struct cluster_version max;
     if (self->cluster_version_max[0] && !err_ok(config_version_max(self, &max)))
         return refuse(ret_reason, "--cluster-version-max must be 3.0 to 3.7");

@@ -222,7 +222,9 @@ class Round:
             self.compare(name, request)
 
     def downgrade(self, name, request):
-        if request.action != 1:  # a downgrade takes effect some time later
+        """Never ENABLE, which takes effect some time later. Ours refuses while a member is not started."""
+        listed = self.ask("MemberList")
+        if request.action != 1 and listed and len(listed[0]["members"]) == 1:
             self.compare(name, request)
 
     def log_in(self, name, request):

@@ -10,7 +10,7 @@ LEASES = [0, 0, 1, 1, 2, 3, -5, 99]
 NAMES = ["", "root", "root", "ann", "ann", "bob", "\u00e4 b"]
 WEIGHTS = {"Put": 20, "Range": 14, "Txn": 14, "DeleteRange": 3, "RangeStream": 4, "LeaseGrant": 4, "Watch": 2,
            "UserAdd": 2, "RoleAdd": 2, "UserGrantRole": 3, "RoleGrantPermission": 3, "Alarm": 0.3, "Defragment": 0.1,
-           "Snapshot": 0.1}
+           "Snapshot": 0.1, "AuthDisable": 0.4, "Authenticate": 3}
 # Fields that are mostly set, and fields that are seldom set because they make most requests fail or empty.
 USUAL = {"key", "name", "user", "role", "ID", "TTL", "perm", "leader", "password", "value", "peerURLs", "version"}
 SELDOM = {"ignore_value", "ignore_lease", "count_only", "min_mod_revision", "max_mod_revision", "min_create_revision",
