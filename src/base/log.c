@@ -340,11 +340,23 @@ void log_line(enum log_level level, const char *logger, const char *file, int li
     pthread_mutex_unlock(&self.mutex);
 }
 
+/* With the mutex held. The time counts from when the writer learns of the stop: on a busy host it
+ * may not run for a while, and a program's last lines are the ones that say why it ended. */
+static bool stop_is_overdue(void)
+{
+    if (!self.stopping)
+        return false;
+    uint64_t now_ms = clock_mono_ms();
+    if (!self.stop_at_ms)
+        self.stop_at_ms = now_ms + DONE_WAIT_MS;
+    return now_ms >= self.stop_at_ms;
+}
+
 /* False once the log is stopping and its time is over. */
 static bool may_wait(void)
 {
     pthread_mutex_lock(&self.mutex);
-    bool may = !self.stopping || clock_mono_ms() < self.stop_at_ms;
+    bool may = !stop_is_overdue();
     pthread_mutex_unlock(&self.mutex);
     return may;
 }
@@ -391,7 +403,7 @@ static size_t ring_take(uint8_t *out, size_t room)
     pthread_mutex_lock(&self.mutex);
     while (self.head == self.tail && !self.stopping)
         pthread_cond_wait(&self.filled, &self.mutex);
-    if (self.stopping && clock_mono_ms() >= self.stop_at_ms)
+    if (stop_is_overdue())
         self.tail = self.head;
     size_t len = self.head - self.tail < room ? self.head - self.tail : room;
     size_t at = self.tail % RING_BYTES;
@@ -457,7 +469,7 @@ void log_done(void)
     bool was_running = self.running;
     self.running = false;
     self.stopping = true;
-    self.stop_at_ms = clock_mono_ms() + DONE_WAIT_MS;
+    self.stop_at_ms = 0;
     pthread_cond_signal(&self.filled);
     pthread_mutex_unlock(&self.mutex);
     if (was_running)
