@@ -50,6 +50,8 @@ def group_users(binary: str, bench: Bench, quick: bool) -> Figures:
         for kind in "put", "range":
             turns = [(bench.run(guarded.members, kind=kind, users=users, **shape)["cpu_us"],
                       bench.run(plain.members, kind=kind, **shape)["cpu_us"]) for _ in range(TURNS)]
+            if not all(on and off for on, off in turns):  # too few requests for the CPU clock
+                continue
             figures["users_%s_cpu" % kind] = statistics.median(on for on, _ in turns)
             figures["users_%s_extra" % kind] = statistics.median(100 * (on / off - 1) for on, off in turns)
     return figures

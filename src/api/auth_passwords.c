@@ -8,8 +8,8 @@
  * the old password could buy a token that is newer than the change. */
 #include "api/auth.h"
 
+#include "api/password_wait.h"
 #include "base/check.h"
-#include "credentials/password_pool.h"
 #include "etcdserverpb_internal.pb-c.h"
 #include "state/auth_tokens.h"
 
@@ -31,8 +31,7 @@ struct signing {
 };
 
 struct password_call {
-    struct password_job *job;
-    void (*then)(struct request *request, err result, const struct password_hash *hash);
+    struct password_wait wait;
     /* Setting a password: the request's message, and two of its fields. */
     const ProtobufCMessage *change;
     char **plain, **hashed;
@@ -45,7 +44,6 @@ struct password_call {
 static void call_release(struct request *request)
 {
     struct password_call *self = request->data;
-    password_job_cancel(self->job);
     if (self->signing)
         self->signing->request = NULL;
 }
@@ -57,36 +55,12 @@ static struct password_call *call_new(struct request *request)
     return request->data;
 }
 
-static void job_done(void *ctx, err result, const struct password_hash *hash)
-{
-    struct request *request = ctx;
-    struct front *front = request->front;
-    struct password_call *self = request->data;
-    self->job = NULL;
-    front_guard_enter(front);
-    self->then(request, result, hash);
-    front_guard_leave(front);
-}
-
-static struct password_request job_of(struct request *request, const char *password)
-{
-    struct io_address remote;
-    char address[IO_ADDRESS_TEXT_BYTES_MAX] = "";
-    if (request->conn && err_ok(io_socket_peer(&request->conn->base.socket, &remote)))
-        io_address_text(&remote, address);
-    return (struct password_request){.password = wire_string_bytes(&request->arena, password),
-                                     .cost = request->front->config.identity.bcrypt_cost,
-                                     .caller =
-                                         password_pool_caller(address, request->access.caller.name),
-                                     .loop = request->front->config.loop,
-                                     .done = job_done,
-                                     .ctx = request};
-}
-
 /* ── Setting a password ─────────────────────────────────────────────────────────────────────── */
 
-static void password_hashed(struct request *request, err result, const struct password_hash *hash)
+static void password_hashed(struct password_wait *wait, err result,
+                            const struct password_hash *hash)
 {
+    struct request *request = wait->request;
     struct password_call *self = request->data;
     if (result.code) {
         request_fail(request, err_is(result, ERR_SYNTAX) ? ERR_PASSWORD_ZERO_BYTE : result);
@@ -104,15 +78,14 @@ static void password_hashed(struct request *request, err result, const struct pa
 static void set_password(struct request *request, const ProtobufCMessage *change, char **plain,
                          char **hashed)
 {
-    const struct password_request job = job_of(request, *plain);
-    if (job.password.len > PASSWORD_BYTES_MAX) {
+    struct bytes password = wire_string_bytes(&request->arena, *plain);
+    if (password.len > PASSWORD_BYTES_MAX) {
         request_fail(request, ERR_PASSWORD_TOO_LONG);
         return;
     }
     struct password_call *self = call_new(request);
-    *self = (struct password_call){
-        .then = password_hashed, .change = change, .plain = plain, .hashed = hashed};
-    self->job = password_pool_hash(request->front->config.identity.passwords, &job);
+    *self = (struct password_call){.change = change, .plain = plain, .hashed = hashed};
+    password_wait_hash(&self->wait, request, password, password_hashed);
 }
 
 void auth_user_add(struct request *request, const ProtobufCMessage *message)
@@ -237,8 +210,10 @@ static void issue_jwt(struct request *request, uint64_t revision)
 
 /* ── Logging in ─────────────────────────────────────────────────────────────────────────────── */
 
-static void password_checked(struct request *request, err result, const struct password_hash *hash)
+static void password_checked(struct password_wait *wait, err result,
+                             const struct password_hash *hash)
 {
+    struct request *request = wait->request;
     const struct identity_config *config = &request->front->config.identity;
     const struct auth_view *auth = &front_view(request->front)->auth;
     if (result.code)
@@ -281,10 +256,9 @@ static void check_password(struct request *request)
         request_fail(request, e);
         return;
     }
-    struct password_request job = job_of(request, login->password);
-    job.hash = user->password_hash;
     self->password_index = user->password_index;
-    self->job = password_pool_check(request->front->config.identity.passwords, &job);
+    password_wait_check(&self->wait, request, wire_string_bytes(&request->arena, login->password),
+                        user->password_hash, password_checked);
 }
 
 static void login_after_barrier(struct request *request, const struct replica_reply *reply)
@@ -301,6 +275,6 @@ void auth_authenticate(struct request *request, const ProtobufCMessage *message)
     /* Without a revision this is only the name that is tried, and identifies nobody. */
     access_set_caller(
         request, (struct auth_caller){.name = wire_string_bytes(&request->arena, login->name)});
-    call_new(request)->then = password_checked;
+    (void)call_new(request);
     front_read_barrier(request->front, request, login_after_barrier);
 }

@@ -24,6 +24,7 @@ api_src = files(
   'maintenance_hash.c',
   'maintenance_snapshot.c',
   'page_counts.c',
+  'password_wait.c',
   'propose.c',
   'quota.c',
   'tracing.c',

@@ -198,6 +198,9 @@ static void put_value(struct line *line, const struct log_field *field)
     case LOG_FIELD_DURATION_NS:
         put_string(line, bytes_of(text, duration_text(field->i, text)));
         break;
+    case LOG_FIELD_JSON:
+        put(line, (const char *)field->bytes.data, field->bytes.len);
+        break;
     case LOG_FIELD_STRS:
         put_strings(line, field->strs);
         break;
@@ -319,25 +322,35 @@ static bool ring_put(const char *text, size_t len)
     return true;
 }
 
-void log_line(enum log_level level, const char *logger, const char *file, int line_number,
-              const char *msg, const struct log_field *fields, unsigned field_count)
+static void submit(const struct heading *heading, bool sampled, const struct log_field *fields,
+                   unsigned field_count)
 {
-    if (!log_enabled(level))
-        return;
     struct line line;
-    struct heading heading = {level, logger, file, line_number, msg};
     pthread_mutex_lock(&self.mutex);
-    bool admitted = self.running && rate_admits(level, msg);
+    bool admitted = self.running && (!sampled || rate_admits(heading->level, heading->msg));
     enum log_format format = self.format;
     pthread_mutex_unlock(&self.mutex);
     if (!admitted)
         return;
-    line_make(&line, format, &heading, fields, field_count);
+    line_make(&line, format, heading, fields, field_count);
     pthread_mutex_lock(&self.mutex);
     if (!ring_put(line.text, line.len))
         self.dropped++;
     pthread_cond_signal(&self.filled);
     pthread_mutex_unlock(&self.mutex);
+}
+
+void log_line(enum log_level level, const char *logger, const char *file, int line_number,
+              const char *msg, const struct log_field *fields, unsigned field_count)
+{
+    if (log_enabled(level))
+        submit(&(struct heading){level, logger, file, line_number, msg}, true, fields, field_count);
+}
+
+void log_record(const char *logger, const char *file, int line, const char *msg, struct bytes json)
+{
+    const struct log_field field = {.key = "record", .kind = LOG_FIELD_JSON, .bytes = json};
+    submit(&(struct heading){LOG_INFO, logger, file, line, msg}, false, &field, 1);
 }
 
 /* With the mutex held. The time counts from when the writer learns of the stop: on a busy host it

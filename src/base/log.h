@@ -19,6 +19,7 @@ enum log_field_kind {
     LOG_FIELD_BOOL,
     LOG_FIELD_HEX,
     LOG_FIELD_DURATION_NS,
+    LOG_FIELD_JSON, /* `bytes` is JSON already */
     LOG_FIELD_STRS
 };
 struct log_field {
@@ -63,6 +64,8 @@ bool log_enabled(enum log_level level);
 /* Writes one line; at most 100 of one message a second, then each 100th. */
 void log_line(enum log_level level, const char *logger, const char *file, int line, const char *msg,
               const struct log_field *fields, unsigned field_count);
+/* Writes a line whose field "record" is this JSON, whatever the level and however often. */
+void log_record(const char *logger, const char *file, int line, const char *msg, struct bytes json);
 /* False if the text is none of the level's names (any case). */
 bool log_level_parse(const char *text, enum log_level *ret_level);
 

@@ -91,6 +91,11 @@ struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,
     return login_take_result(&self->login, &result) ? success : result;
 }
 
+const char *client_token(const struct client *self)
+{
+    return self->login.token;
+}
+
 /* ---- which endpoint --------------------------------------------------------------------- */
 
 struct endpoint_conn *client_pick(struct client *self, int endpoint)

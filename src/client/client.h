@@ -137,5 +137,8 @@ struct client_result client_call_wait(struct client *self, const struct client_r
 struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,
                                        struct arena *arena);
 
+/* The token that calls carry now, or NULL. Valid until the loop runs again. */
+const char *client_token(const struct client *self);
+
 /* Whether etcd's clients know the text as a named error: such are shown without their code. */
 bool client_error_known(struct bytes text);

@@ -57,9 +57,10 @@ static err identify(struct request *request, const struct replica_view *view)
     struct front *front = request->front;
     struct bytes token = auth->enabled ? access_token(request) : BYTES_NONE;
     struct auth_caller caller = {.revision = auth->revision};
+    struct jwt_sender *sender = request->conn ? &request->conn->token_sender : NULL;
     if (token.data)
-        TRY(identity_of_token(&front->identity, auth, token, io_loop_now_ms(front->config.loop),
-                              &caller));
+        TRY(identity_of_token(&front->identity, sender, auth, token,
+                              io_loop_now_ms(front->config.loop), &caller));
     else if (!access_certificate_name(request, &caller.name) || !certificate_counts(request))
         return OK;
     access_set_caller(request, caller);
@@ -113,6 +114,7 @@ err access_recheck(struct request *request, const struct replica_view *view)
 
 void access_refuse(struct request *request, const ProtobufCMessage *message, err why)
 {
+    audit_refusal(request, message, why);
     if (request->method->refuse)
         request->method->refuse(request, message, why);
     else

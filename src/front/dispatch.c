@@ -53,6 +53,12 @@ static void hold(struct request *request, struct bytes input, request_input_fn *
     front_read_barrier(request->front, request, caught_up);
 }
 
+static void run(struct request *request, const ProtobufCMessage *message)
+{
+    audit_call(request, message);
+    request->method->run(request, message);
+}
+
 void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
                       request_input_fn *again)
 {
@@ -65,15 +71,21 @@ void dispatch_message(struct request *request, const ProtobufCMessage *message, 
     else if (e.code)
         access_refuse(request, message, e);
     else
-        request->method->run(request, message);
+        run(request, message);
     front_release_view(front, outer);
 }
 
 void dispatch_wipe_input(const struct request *request, struct bytes input)
 {
-    if (!request->method->has_password || input.len == 0)
+    if (request->method->has_password)
+        request_wipe_input(request, input);
+}
+
+void request_wipe_input(const struct request *self, struct bytes input)
+{
+    if (input.len == 0)
         return;
-    request->front->conns.read_secret = true;
+    self->front->conns.read_secret = true;
     /* The bytes lie in a buffer of this thread, and nothing reads them again. */
     explicit_bzero((void *)(uintptr_t)input.data, input.len);
 }

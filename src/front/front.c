@@ -63,6 +63,7 @@ static void conn_closed(struct client_conn *base)
     struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
     while (!list_empty(&conn->requests))
         LIST_ENTRY(list_pop(&conn->requests), struct request, conn_node)->conn = NULL;
+    free(conn->audit_address);
     free(conn);
 }
 
@@ -75,6 +76,8 @@ void front_accept(struct front *self, int fd, struct tls_session *session, enum 
     list_init(&conn->requests);
     if (client_conns_adopt(&self->conns, &conn->base, fd, session).code)
         free(conn);
+    else
+        audit_connection(conn);
 }
 
 static struct rpc_limits front_limits(const struct front_config *config)

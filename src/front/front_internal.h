@@ -1,6 +1,7 @@
 /* What the front's files offer each other. Each file calls only those listed before it. */
 #pragma once
 
+#include "front/audit.h"
 #include "front/call_metrics.h"
 #include "front/service.h"
 

@@ -21,8 +21,9 @@ struct bytes identity_token(struct bytes value)
     return bytes_has_prefix(value, bearer) ? bytes_skip(value, bearer.len) : value;
 }
 
-err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
-                      uint64_t now_ms, struct auth_caller *ret_caller)
+err identity_of_token(struct identity *self, struct jwt_sender *sender,
+                      const struct auth_view *view, struct bytes token, uint64_t now_ms,
+                      struct auth_caller *ret_caller)
 {
     struct jwt_claims claims;
     switch (self->token_kind) {
@@ -31,7 +32,7 @@ err identity_of_token(struct identity *self, const struct auth_view *view, struc
         ret_caller->revision = view->revision;
         return OK;
     case TOKEN_KIND_JWT:
-        TRY(jwt_verify(self->verifier, token, time(NULL), &claims));
+        TRY(jwt_verify(self->verifier, sender, token, time(NULL), &claims));
         *ret_caller = (struct auth_caller){claims.username, claims.revision};
         return OK;
     case TOKEN_KIND_NONE:

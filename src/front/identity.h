@@ -27,7 +27,8 @@ void identity_done(struct identity *self);
 
 /* The token in a header's value, which may begin with "Bearer ". */
 struct bytes identity_token(struct bytes value);
-/* The caller's name is valid until the next call, or until the guard is left.
+/* `sender` may be NULL. The caller's name is valid until the next call, or until the guard is left.
  * Fails: ERR_INVALID_AUTH_TOKEN. */
-MUST err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
-                           uint64_t now_ms, struct auth_caller *ret_caller);
+MUST err identity_of_token(struct identity *self, struct jwt_sender *sender,
+                           const struct auth_view *view, struct bytes token, uint64_t now_ms,
+                           struct auth_caller *ret_caller);

@@ -6,6 +6,7 @@ front_src = files(
   'answer.c',
   'answer_json.c',
   'answer_walk.c',
+  'audit.c',
   'call_metrics.c',
   'call_trace.c',
   'calls.c',

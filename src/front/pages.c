@@ -137,6 +137,8 @@ void pages_serve(struct request *request, struct bytes body)
         return;
     if (page && metrics_only && !page->on_metrics)
         page = NULL;
+    if (page)
+        audit_page(request);
     err refused =
         page ? access_check(request, front_view(request->front), rule_of(request, page), NULL) : OK;
     if (refused.code)

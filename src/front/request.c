@@ -85,6 +85,7 @@ void request_free(struct request *self)
 {
     struct front *front = self->front;
     CHECK(self->state != REQUEST_FREE);
+    audit_close(self);
     if (self->wait)
         self->wait->cancel(self->wait);
     front->leader_wishes -= self->wants_leader;
@@ -137,6 +138,7 @@ void request_lost(struct request *self)
 {
     if (self->method && self->state != REQUEST_ANSWERED && (self->call || self->exchange))
         count_unanswered(self);
+    audit_close(self);
     large_messages_release(&self->large);
     self->call = NULL;
     self->exchange = NULL;

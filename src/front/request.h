@@ -62,6 +62,8 @@ struct request {
     bool asked;          /* it has been at the core at least once */
     bool only_reads;     /* a transaction that writes nothing */
     bool canonical;      /* raw is exactly as our encoder would write it */
+    bool audited;        /* the audit log has a record of it */
+    struct buf *audit;   /* a record that waits for the outcome, or NULL */
     uint64_t begin_ns;
     uint64_t range_ns; /* when a range began to read; 0: not yet, or not a range */
     size_t bytes;      /* counted against the limits: the arena and `kept` */
@@ -127,5 +129,7 @@ MUST err request_admissible(struct request *self, const struct replica_view *vie
 /* Moves a request that may stay for ever to CREDIT_RESTS, so that it holds up no others.
  * Idempotent. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above FRONT_RESTING_BYTES_MAX. */
 MUST err request_rest(struct request *self);
+/* Overwrites received bytes that hold a password, once nothing reads them any more. */
+void request_wipe_input(const struct request *self, struct bytes input);
 /* A stream has handled its message: frees the message and resets the arena. */
 void request_forget_message(struct request *self);

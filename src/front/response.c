@@ -38,6 +38,7 @@ static void count_end(struct request *self, unsigned code)
         if (self->trace.call)
             call_trace_end(self, code);
     }
+    audit_end(self, code == GRPC_OK ? BYTES_LIT("ok") : BYTES_LIT("unknown"));
     self->state = REQUEST_ANSWERED;
     request_set_credit(self, CREDIT_UNREAD);
     self->job = NULL;
@@ -87,6 +88,7 @@ void request_time_out(struct request *self)
 
 void request_fail_text(struct request *self, enum grpc_status status, struct bytes text)
 {
+    audit_end(self, text);
     count_end(self, status);
     if (self->call)
         rpc_call_finish(self->call, status, text);
@@ -96,6 +98,7 @@ void request_fail_text(struct request *self, enum grpc_status status, struct byt
 
 void request_fail(struct request *self, err e)
 {
+    audit_failure(self, e);
     if (self->fail) {
         if (self->exchange)
             self->fail(self, e);

@@ -132,7 +132,8 @@ struct http_exchange {
     bool responding;   /* the response's head is out */
     bool over;         /* whole answer put, aborted, or the client is gone */
     bool complete;
-    bool no_body; /* HEAD, 204, 304: no byte of body goes out */
+    unsigned status; /* of the response; 0: it has not begun */
+    bool no_body;    /* HEAD, 204, 304: no byte of body goes out */
     bool chunked;
     bool close_after; /* HTTP/1.1: the connection ends with this answer */
     bool http10;

@@ -140,6 +140,11 @@ const struct http_header *http_exchange_headers(const struct http_exchange *self
     return self->headers;
 }
 
+unsigned http_exchange_status(const struct http_exchange *self)
+{
+    return self->status;
+}
+
 unsigned http_exchange_version(const struct http_exchange *self)
 {
     return self->version;
@@ -381,6 +386,7 @@ void http_response_begin(struct http_exchange *self, unsigned status,
     CHECK(!self->responding);
     self->responding = true;
     self->length = length;
+    self->status = status;
     self->no_body |= status_without_body(status);
     struct http_header *copy = NULL;
     if (self->allowed_origin.data)

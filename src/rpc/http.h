@@ -69,6 +69,8 @@ void http_response_end(struct http_exchange *self);
 /* Gives the exchange up: the client sees the connection or stream cut. */
 void http_exchange_abort(struct http_exchange *self);
 
+/* The status of the response; 0 if it has not begun. */
+unsigned http_exchange_status(const struct http_exchange *self);
 /* Everything at once: status, Content-Type (NULL: none), body. */
 void http_response(struct http_exchange *self, unsigned status, const char *content_type,
                    struct bytes body);

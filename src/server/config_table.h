@@ -161,6 +161,8 @@ X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, LIVE, "TLS1.2 or TLS1
 X(STR, tls_max_version, "tls-max-version", "", NULL, LIVE, "TLS1.2, TLS1.3 or empty")
 X(STR, auth_token, "auth-token", "simple", NULL, LIVE, "kind of authentication token")
 X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes")
+X(STR, audit_log, "audit-log", "", NULL, LIVE,
+  "file that records refused and changing calls; `log`: the process's log")
 X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE, "life of simple tokens in s")
 
 /* watching over itself */

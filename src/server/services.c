@@ -31,6 +31,7 @@ void member_services_register(const struct config *config)
     }
     if (config->enable_v2) {
         services_register(&v2_keys_service);
+        services_register(&v2_auth_service);
         services_register(&v2_upkeep_service);
     }
 }

@@ -240,6 +240,9 @@ void v2_refuse(struct request *request, struct v2_refusal refusal, int64_t index
 
 void v2_fail(struct request *request, err e)
 {
-    v2_refuse(request, (struct v2_refusal){V2_INTERNAL, err_text(e)},
-              front_view(request->front)->mvcc->revision);
+    if (err_is(e, ERR_PERMISSION_DENIED))
+        v2_refuse(request, (struct v2_refusal){V2_UNAUTHORIZED, "Insufficient credentials"}, 0);
+    else
+        v2_refuse(request, (struct v2_refusal){V2_INTERNAL, err_text(e)},
+                  front_view(request->front)->mvcc->revision);
 }

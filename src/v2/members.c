@@ -10,10 +10,13 @@
 #include "base/url.h"
 #include "front/pages.h"
 #include "state/ids.h"
+#include "v2/guard.h"
+#include "v2/reply.h"
 #include "v2/v2.h"
 #include "wire/json.h"
 
-#define PREFIX BYTES_LIT("/v2/members")
+#define BODY_BYTES_MAX (64U << 10)
+#define PREFIX         BYTES_LIT("/v2/members")
 
 /* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
 
@@ -47,39 +50,6 @@ static err put_members(struct buf *out, const struct membership *members)
     return buf_append(out, BYTES_LIT("]}\n"));
 }
 
-static void answer(struct request *request, unsigned status, const char *type, struct bytes body)
-{
-    char id[ID_TEXT_MAX];
-    struct http_header headers[] = {
-        {BYTES_LIT("X-Etcd-Cluster-ID"), bytes_str(id_text(request->front->config.cluster_id, id))},
-        {BYTES_LIT("Content-Type"), bytes_str(type)}};
-    http_response_begin(request->exchange, status, headers, body.len ? 2 : 1, body.len);
-    http_response_body(request->exchange, body);
-    http_response_end(request->exchange);
-    request->state = REQUEST_ANSWERED;
-}
-
-static void answer_buf(struct request *request, unsigned status, struct buf *body, err e)
-{
-    answer(request, e.code ? 500 : status, "application/json", buf_bytes(body));
-    buf_done(body);
-}
-
-static err put_message(struct buf *out, const char *text)
-{
-    TRY(buf_append(out, BYTES_LIT("{\"message\":")));
-    TRY(wire_json_write_string(bytes_str(text), WIRE_JSON_GO, out));
-    return buf_append(out, BYTES_LIT("}"));
-}
-
-static void refuse(struct request *request, unsigned status, const char *text)
-{
-    struct buf body;
-    buf_init(&body, (size_t)1 << 20);
-    err e = put_message(&body, text);
-    answer_buf(request, status, &body, e);
-}
-
 static void answer_member(struct request *request, unsigned status, const struct member *member)
 {
     struct buf body;
@@ -87,18 +57,7 @@ static void answer_member(struct request *request, unsigned status, const struct
     err e = put_member(&body, member);
     if (err_ok(e))
         e = buf_append(&body, BYTES_LIT("\n"));
-    answer_buf(request, status, &body, e);
-}
-
-/* Of what has no words of its own here: no leader, not enough members, no time left. */
-static void fail(struct request *request, err e)
-{
-    refuse(request, 500, "Internal Server Error");
-}
-
-static bool is_method(const struct request *request, const char *name)
-{
-    return bytes_equal(http_exchange_method(request->exchange), bytes_str(name));
+    v2_reply_json(request, status, &body, e);
 }
 
 /* ── Reading ────────────────────────────────────────────────────────────────────────────────── */
@@ -108,7 +67,7 @@ static void serve_list(struct request *request)
     struct buf body;
     buf_init(&body, (size_t)1 << 20);
     err e = put_members(&body, front_view(request->front)->members);
-    answer_buf(request, 200, &body, e);
+    v2_reply_json(request, 200, &body, e);
 }
 
 static void serve_leader(struct request *request)
@@ -119,7 +78,7 @@ static void serve_leader(struct request *request)
     if (leader)
         answer_member(request, 200, leader);
     else
-        refuse(request, 503, "During election");
+        v2_reply_error(request, 503, "During election");
 }
 
 static void serve_get(struct request *request, struct bytes name)
@@ -129,23 +88,23 @@ static void serve_get(struct request *request, struct bytes name)
     else if (bytes_equal(name, BYTES_LIT("leader")))
         serve_leader(request);
     else
-        refuse(request, 404, "Not found");
+        v2_reply_error(request, 404, "Not found");
 }
 
 /* ── Changing ───────────────────────────────────────────────────────────────────────────────── */
 
 static void no_such_member(struct request *request, struct bytes name)
 {
-    refuse(request, 404,
-           arena_printf(&request->arena, "No such member: %.*s", (int)name.len,
-                        (const char *)name.data));
+    v2_reply_error(request, 404,
+                   arena_printf(&request->arena, "No such member: %.*s", (int)name.len,
+                                (const char *)name.data));
 }
 
 /* The member's id as the path has it. False: it is answered. */
 static bool id_take(struct request *request, struct bytes name, uint64_t *ret_id)
 {
     if (name.len == 0) {
-        answer(request, 405, "text/plain; charset=utf-8", BYTES_LIT("Method Not Allowed\n"));
+        v2_reply(request, 405, "text/plain; charset=utf-8", BYTES_LIT("Method Not Allowed\n"));
         return false;
     }
     if (err_ok(id_parse(name, ret_id)))
@@ -161,19 +120,19 @@ static const Etcdserverpb__MemberAddRequest *body_take(struct request *request, 
     struct bytes type = http_exchange_header(request->exchange, "content-type");
     ProtobufCMessage *message = NULL;
     if (!bytes_equal(type, BYTES_LIT("application/json"))) {
-        refuse(request, 415,
-               arena_printf(arena, "Bad Content-Type %.*s, accept application/json", (int)type.len,
-                            (const char *)type.data));
+        v2_reply_error(request, 415,
+                       arena_printf(arena, "Bad Content-Type %.*s, accept application/json",
+                                    (int)type.len, (const char *)type.data));
         return NULL;
     }
     if (!err_ok(wire_json_parse(&etcdserverpb__member_add_request__descriptor, body, arena, NULL,
                                 &message, NULL))) {
-        refuse(request, 400, "the body is no JSON object with peerURLs");
+        v2_reply_error(request, 400, "the body is no JSON object with peerURLs");
         return NULL;
     }
     const Etcdserverpb__MemberAddRequest *add = (const void *)message;
     if (add->n_peerurls == 0) {
-        refuse(request, 400, "no valid URLs given");
+        v2_reply_error(request, 400, "no valid URLs given");
         return NULL;
     }
     for (size_t i = 0; i < add->n_peerurls; i++) {
@@ -181,7 +140,7 @@ static const Etcdserverpb__MemberAddRequest *body_take(struct request *request, 
         const char *why;
         if (err_ok(url_parse(arena, bytes_str(add->peerurls[i]), &url, &why)))
             continue;
-        refuse(request, 400, why);
+        v2_reply_error(request, 400, why);
         return NULL;
     }
     return add;
@@ -197,19 +156,19 @@ static bool settled(struct request *request, const struct replica_reply *reply)
     if (err_ok(e))
         return true;
     if (err_is(e, ERR_MEMBER_EXIST))
-        refuse(request, 409, "membership: ID exists");
+        v2_reply_error(request, 409, "membership: ID exists");
     else if (err_is(e, ERR_PEER_URL_EXIST))
-        refuse(request, 409, "membership: peerURL exists");
+        v2_reply_error(request, 409, "membership: peerURL exists");
     else if (!err_is(e, ERR_MEMBER_NOT_FOUND))
-        fail(request, e);
+        v2_reply_failure(request, e);
     else if (!membership_was_removed(members, member->id))
         no_such_member(request, bytes_str(id_text(member->id, id)));
-    else if (is_method(request, "DELETE"))
-        refuse(request, 410,
-               arena_printf(&request->arena, "Member permanently removed: %s",
-                            id_text(member->id, id)));
+    else if (v2_method_is(request, "DELETE"))
+        v2_reply_error(request, 410,
+                       arena_printf(&request->arena, "Member permanently removed: %s",
+                                    id_text(member->id, id)));
     else
-        fail(request, e);
+        v2_reply_failure(request, e);
     return false;
 }
 
@@ -222,7 +181,7 @@ static void added(struct request *request, const struct replica_reply *reply)
 static void changed(struct request *request, const struct replica_reply *reply)
 {
     if (settled(request, reply))
-        answer(request, 204, "", BYTES_NONE);
+        v2_reply(request, 204, "", BYTES_NONE);
 }
 
 static void serve_post(struct request *request, struct bytes body)
@@ -233,7 +192,7 @@ static void serve_post(struct request *request, struct bytes body)
         return;
     err e = cluster_new_member(&request->arena, add->peerurls, add->n_peerurls, false, &member);
     if (e.code) {
-        refuse(request, 400, err_text(e));
+        v2_reply_error(request, 400, err_text(e));
         return;
     }
     request->data = member;
@@ -252,7 +211,7 @@ static void serve_put(struct request *request, struct bytes name, struct bytes b
     err e =
         cluster_new_member(&request->arena, update->peerurls, update->n_peerurls, false, &member);
     if (e.code) {
-        refuse(request, 400, err_text(e));
+        v2_reply_error(request, 400, err_text(e));
         return;
     }
     member->id = id;
@@ -272,31 +231,51 @@ static void serve_delete(struct request *request, struct bytes name)
 
 /* ── Which of them ──────────────────────────────────────────────────────────────────────────── */
 
+struct change {
+    struct bytes name, body;
+};
+
+static void serve_change(struct request *request, const struct v2_pass *pass, void *ctx)
+{
+    const struct change *change = ctx;
+    if (v2_method_is(request, "POST"))
+        serve_post(request, change->body);
+    else if (v2_method_is(request, "PUT"))
+        serve_put(request, change->name, change->body);
+    else
+        serve_delete(request, change->name);
+}
+
 static void serve_members(struct request *request, struct bytes body)
 {
     const struct bytes prefix = PREFIX;
     struct bytes name = bytes_skip(request->path, prefix.len);
     if (name.len > 0)
         name = bytes_skip(name, 1);
-    if (is_method(request, "GET")) {
+    if (v2_method_is(request, "GET")) {
         serve_get(request, name);
         return;
     }
-    if (!is_method(request, "POST") && !is_method(request, "PUT") &&
-        !is_method(request, "DELETE")) {
+    if (!v2_method_is(request, "POST") && !v2_method_is(request, "PUT") &&
+        !v2_method_is(request, "DELETE")) {
         pages_refuse_method(request, "GET,POST,DELETE,PUT");
         return;
     }
-    request->fail = fail;
+    request->fail = v2_reply_failure;
+    if (body.len > BODY_BYTES_MAX) {
+        v2_reply_error(request, 413, "Request Entity Too Large");
+        return;
+    }
+    struct change *change = ARENA_NEW(&request->arena, struct change);
+    *change = (struct change){name, arena_copy(&request->arena, body)};
     err e = request_admissible(request, front_view(request->front));
     if (e.code)
-        fail(request, e);
-    else if (is_method(request, "POST"))
-        serve_post(request, body);
-    else if (is_method(request, "PUT"))
-        serve_put(request, name, body);
+        v2_reply_failure(request, e);
+    else if (front_view(request->front)
+                 ->auth.enabled) /* the front has asked for the v3 API's root */
+        serve_change(request, NULL, change);
     else
-        serve_delete(request, name);
+        v2_guard(request, (struct v2_need){V2_MAY_ADMINISTER}, serve_change, change);
 }
 
 /* The client URLs of all members, as the old tool syncs by. */

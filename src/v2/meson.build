@@ -1,6 +1,10 @@
 v2_inc = declare_dependency(compile_args: '-I' + inc_root / 'v2')
 v2_deps = [api_dep]
 v2_src = files(
+  'account.c',
+  'account_plan.c',
+  'auth.c',
+  'guard.c',
   'json.c',
   'keys.c',
   'members.c',
@@ -9,6 +13,7 @@ v2_src = files(
   'params.c',
   'plan.c',
   'read.c',
+  'reply.c',
   'stats.c',
   'txn.c',
   'upkeep.c',

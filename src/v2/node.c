@@ -40,7 +40,7 @@ struct bytes v2_key_end(struct arena *arena, struct bytes key)
 bool v2_path_of(struct arena *arena, struct bytes key, struct bytes *ret_path)
 {
     struct bytes prefix = PREFIX;
-    if (!bytes_has_prefix(key, prefix) || key.len == prefix.len)
+    if (!bytes_has_prefix(key, prefix) || key.len == prefix.len || key.data[prefix.len] == 0)
         return false;
     struct bytes below = bytes_skip(key, prefix.len);
     uint8_t *path = arena_alloc_bytes(arena, below.len + 1);

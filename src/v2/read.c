@@ -276,10 +276,13 @@ static void get(struct request *request, const struct v2_params *params)
 
 static void get_after_barrier(struct request *request, const struct replica_reply *reply)
 {
+    const struct v2_params *params = request->data;
     if (reply->result.error.code)
         v2_fail(request, reply->result.error);
+    else if (!v2_pass_holds(params->pass))
+        request_fail(request, ERR_PERMISSION_DENIED);
     else
-        get(request, request->data);
+        get(request, params);
 }
 
 void v2_read(struct request *request, const struct v2_params *params)

@@ -6,6 +6,7 @@
  *     \0v2/                  the last change, as its watchers are told of it: its history is the
  *                            history of the API
  *     \0v2/a\0b\0c           the node /a/b/c: NUL for /, so that a directory's nodes follow it
+ *     \0v2/\0...             users and roles (account.h)
  *
  *     pages ─> v2_params ─┬─ GET ──────────> v2_read     node or listing, slice by slice
  *                         ├─ GET wait ─────> v2_watch    the history of `\0v2/` and deletions
@@ -20,8 +21,9 @@
 
 #include "front/service.h"
 
-/* /v2/keys and the work in its background: registered with --enable-v2. */
+/* /v2/keys, /v2/auth and the work in their background: registered with --enable-v2. */
 extern const struct service v2_keys_service;
+extern const struct service v2_auth_service;
 extern const struct service v2_upkeep_service;
 /* /v2/members, /v2/machines and /v2/stats: always registered. */
 extern const struct service v2_members_service;

@@ -2,26 +2,28 @@
 #pragma once
 
 #include "base/buf.h"
+#include "v2/guard.h"
 #include "v2/v2.h"
 
 /* ── Errors: code, HTTP status, message ─────────────────────────────────────────────────────── */
 
-#define V2_ERRORS(X)                                                      \
-    X(V2_KEY_NOT_FOUND, 100, 404, "Key not found")                        \
-    X(V2_COMPARE_FAILED, 101, 412, "Compare failed")                      \
-    X(V2_NOT_FILE, 102, 403, "Not a file")                                \
-    X(V2_NOT_DIR, 104, 400, "Not a directory")                            \
-    X(V2_EXISTS, 105, 412, "Key already exists")                          \
-    X(V2_ROOT, 107, 400, "Root is read only")                             \
-    X(V2_NOT_EMPTY, 108, 403, "Directory not empty")                      \
-    X(V2_PREV_VALUE, 201, 400, "PrevValue is Required in POST form")      \
-    X(V2_TTL, 202, 400, "The given TTL in POST form is not a number")     \
-    X(V2_INDEX, 203, 400, "The given index in POST form is not a number") \
-    X(V2_FIELD, 209, 400, "Invalid field")                                \
-    X(V2_FORM, 210, 400, "Invalid POST form")                             \
-    X(V2_REFRESH_VALUE, 211, 400, "Value provided on refresh")            \
-    X(V2_REFRESH_TTL, 212, 400, "A TTL must be provided on refresh")      \
-    X(V2_INTERNAL, 300, 500, "Raft Internal Error")                       \
+#define V2_ERRORS(X)                                                         \
+    X(V2_KEY_NOT_FOUND, 100, 404, "Key not found")                           \
+    X(V2_COMPARE_FAILED, 101, 412, "Compare failed")                         \
+    X(V2_NOT_FILE, 102, 403, "Not a file")                                   \
+    X(V2_NOT_DIR, 104, 400, "Not a directory")                               \
+    X(V2_EXISTS, 105, 412, "Key already exists")                             \
+    X(V2_ROOT, 107, 400, "Root is read only")                                \
+    X(V2_NOT_EMPTY, 108, 403, "Directory not empty")                         \
+    X(V2_UNAUTHORIZED, 110, 401, "The request requires user authentication") \
+    X(V2_PREV_VALUE, 201, 400, "PrevValue is Required in POST form")         \
+    X(V2_TTL, 202, 400, "The given TTL in POST form is not a number")        \
+    X(V2_INDEX, 203, 400, "The given index in POST form is not a number")    \
+    X(V2_FIELD, 209, 400, "Invalid field")                                   \
+    X(V2_FORM, 210, 400, "Invalid POST form")                                \
+    X(V2_REFRESH_VALUE, 211, 400, "Value provided on refresh")               \
+    X(V2_REFRESH_TTL, 212, 400, "A TTL must be provided on refresh")         \
+    X(V2_INTERNAL, 300, 500, "Raft Internal Error")                          \
     X(V2_CLEARED, 401, 400, "The event in requested index is outdated and cleared")
 
 enum v2_error {
@@ -38,7 +40,7 @@ struct v2_refusal {
 };
 /* index: the store's, 0 where the request could not even be read. */
 void v2_refuse(struct request *request, struct v2_refusal refusal, int64_t index);
-/* 300 with the server's own error. */
+/* 110 for ERR_PERMISSION_DENIED; otherwise 300 with the server's own error. */
 void v2_fail(struct request *request, err e);
 
 /* ── What was asked (v2_params.c) ───────────────────────────────────────────────────────────── */
@@ -53,6 +55,7 @@ struct v2_params {
     uint64_t prev_index, wait_index, ttl_s;
     bool has_ttl, has_prev_exist, prev_exist;
     bool recursive, sorted, wait, stream, quorum, dir, refresh, no_value;
+    const struct v2_pass *pass; /* once the guard has let the request in */
 };
 struct v2_asked {
     struct bytes path;  /* behind /v2/keys, as sent */
@@ -157,6 +160,8 @@ void v2_answer(struct request *request, unsigned status, int64_t index, const st
 
 void v2_read(struct request *request, const struct v2_params *params);
 void v2_watch(struct request *request, const struct v2_params *params);
+/* Proposes an etcdserverpb.TxnRequest in the server's own name. */
+void v2_propose_txn(struct request *request, struct bytes txn, request_reply_fn *on_reply);
 void v2_write(struct request *request, const struct v2_params *params);
 
 /* For /v2/stats/store and the metrics, since start, of this process. */

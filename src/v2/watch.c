@@ -6,6 +6,7 @@
 #include "api/watch_local.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "v2/account.h"
 
 #include <stdlib.h>
 
@@ -65,7 +66,8 @@ static bool event_of(struct v2_wait *self, const struct watch_event *change,
 {
     struct mvcc_kv kv;
     struct bytes path;
-    if (mvcc_kv_decode(change->kv, &kv).code)
+    if (mvcc_kv_decode(change->kv, &kv).code ||
+        bytes_has_prefix(kv.key, BYTES_LIT(V2_ACCOUNT_PREFIX)))
         return false;
     if (!v2_path_of(&self->scratch, kv.key, &path)) {
         if (change->is_delete)
@@ -96,6 +98,10 @@ static bool told(struct request *request, const struct watch_event *change, err 
     arena_reset(&self->scratch);
     if (!event_of(self, change, &event) || !is_told(self, &event))
         return true;
+    if (!v2_pass_holds(self->params.pass)) {
+        http_exchange_abort(request->exchange);
+        return false;
+    }
     struct buf out;
     buf_init(&out, 0);
     err e = v2_put_event(&out, &event, (int64_t)clock_wall_ns());

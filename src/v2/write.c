@@ -53,15 +53,19 @@ static void write_release(struct request *request)
     free(self);
 }
 
-static void propose(struct v2_write *self, unsigned field, struct bytes body,
+static void propose(struct request *request, unsigned field, struct bytes body,
                     request_reply_fn *on_reply)
 {
-    struct request *request = self->request;
     uint64_t id = front_next_id(request->front);
     const struct auth_caller author = AUTH_CALLER_SERVER;
     size_t size = state_request_size(field, body.len, id, author.name, author.revision);
     uint8_t *at = front_propose(request->front, request, id, size, on_reply);
     state_request_write(at, field, body, id, author.name, author.revision);
+}
+
+void v2_propose_txn(struct request *request, struct bytes txn, request_reply_fn *on_reply)
+{
+    propose(request, FIELD_TXN, txn, on_reply);
 }
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */
@@ -93,7 +97,7 @@ static void end(struct v2_write *self)
     revoke.id = self->input.lease;
     struct arena arena;
     arena_init(&arena, 64);
-    propose(self, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &arena), revoked);
+    propose(self->request, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &arena), revoked);
     arena_done(&arena);
 }
 
@@ -182,7 +186,8 @@ static void grant(struct v2_write *self)
     do
         grant.id = (int64_t)(front_next_id(self->request->front) & INT64_MAX);
     while (grant.id == 0);
-    propose(self, FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena), granted);
+    propose(self->request, FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena),
+            granted);
 }
 
 static void attempt(struct v2_write *self)
@@ -193,6 +198,8 @@ static void attempt(struct v2_write *self)
     err e = self->tries++ < TRIES_MAX
                 ? v2_plan(front_view(front)->mvcc, &self->arena, &self->input, &self->plan)
                 : ERR_TIMEOUT;
+    if (self->tries > 1 && !v2_pass_holds(self->input.params->pass))
+        e = ERR_PERMISSION_DENIED;
     if (e.code) {
         fail(self, e);
         return;
@@ -209,7 +216,7 @@ static void attempt(struct v2_write *self)
         return;
     case V2_STEP_WRITE:
     case V2_STEP_CLEAN:
-        propose(self, FIELD_TXN, self->plan.txn, written);
+        v2_propose_txn(request, self->plan.txn, written);
         return;
     }
 }

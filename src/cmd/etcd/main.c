@@ -3,6 +3,7 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "etcd/proxy_command.h"
+#include "observe/audit_log.h"
 #include "server/config.h"
 #include "server/member.h"
 #include "server/service_checks.h"
@@ -99,6 +100,19 @@ static int refuse(const struct config *config, enum config_outcome outcome, cons
     return 1;
 }
 
+/* Returns as member_run. */
+static int run_member(struct config *config)
+{
+    err e = audit_log_start(config->audit_log);
+    if (e.code) {
+        LOGF("cannot open the audit log", LOG_STR("path", config->audit_log), LOG_ERR(e));
+        return -1;
+    }
+    int result = member_run(config);
+    audit_log_stop();
+    return result;
+}
+
 int main(int argc, char **argv)
 {
     const struct proxy_command *proxy = argc > 1 ? proxy_command_find(argv[1]) : NULL;
@@ -123,7 +137,7 @@ int main(int argc, char **argv)
         code = refuse(&config, CONFIG_REFUSED, reason);
     } else {
         log_first_lines(&config, argc, argv);
-        int result = member_run(&config);
+        int result = run_member(&config);
         log_outputs_stop();
         code = result < 0 ? 1 : 0;
         if (result > 0) {

@@ -19,5 +19,11 @@ int command_run_cluster_health(struct ctl *ctl, const void *opaque, struct strin
         .total_timeout_ms = UINT32_MAX,
         .arena = &ctl->arena,
     };
+    if (ctl->options.user[0] || ctl->options.auth_jwt_token[0]) {
+        int failed = ctl_client(ctl);
+        if (failed)
+            return failed;
+        v2.authorization = client_token(ctl->client);
+    }
     return v2_cluster_health(&v2, options->forever);
 }

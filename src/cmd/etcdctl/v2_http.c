@@ -207,6 +207,11 @@ int v2_members_get(struct v2 *self, int code, struct v2_members *ret_members)
         return failed;
     if (page.status == 200 && members_read(page.body, self->arena, ret_members))
         return V2_OK;
+    struct json_object *refusal = v2_json_read(page.body);
+    const char *message = v2_json_string(refusal, "message", self->arena);
+    json_object_put(refusal);
+    if (message[0])
+        return v2_error(code, "%s", message);
     return v2_error(code,
                     "client: response is invalid json. The endpoint is probably not valid "
                     "etcd cluster endpoint.");

@@ -129,6 +129,8 @@ def main():
         ways_to_log_in(ctl, cluster.members[0])
         the_terminal_hides_the_password(ctl)
         auth_check_agrees_with_the_server(ctl)
+        if len(sys.argv) > 2:  # etcd serves /v2/members only with --enable-v2
+            assert "cluster is healthy" in ctl(ANN, "cluster-health")
 
 
 if __name__ == "__main__":

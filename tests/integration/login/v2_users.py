@@ -117,11 +117,9 @@ def no_way_around_v3(member, ctl):
     stream = begin(member, "GET", "keys/t/a?wait=true")
     for line in "user add root:three", "user add eve:e", "auth enable":
         ctl(*line.split())
-    for request, status in [("GET keys/t/a", 200), ("PUT keys/t/a?value=5&ttl=600", 200), ("DELETE members/1", 404),
-                            ("GET members", 200), ("GET machines", 200),
+    for request, status in [("GET keys/t/a", 200), ("PUT keys/t/a?value=5&ttl=600", 200),
                             ("GET auth/users", 200), ("PUT auth/enable", 200)]:
-        equal(ask(member, *request.split(), user="eve:e")[0], 200 if request.startswith("GET m") else 401, request)
-        for user in None, ROOT:
+        for user in None, "eve:e", ROOT:
             equal(ask(member, *request.split(), user=user)[0], 401, (request, user))
         equal(ask(member, *request.split(), user="root:three")[0], status, request)
         if request.startswith("PUT keys"):
@@ -130,7 +128,6 @@ def no_way_around_v3(member, ctl):
     equal(ask(member, "PUT", "keys/t/a?value=6")[0], 200)
     equal(ask(member, "GET", "members")[0], 200)
     equal(ask(member, "DELETE", "members/1", user=ROOT)[0], 401)
-    equal(ask(member, "DELETE", "members/1", user="root:three")[0], 404)
 
 
 def main():
