@@ -154,8 +154,9 @@ class Round:
         return int(found[0].get("count", 0)) if found else None
 
     def range_stream(self, name, request):
-        if request.sort_order == 0 and (self.count_keys(b"\0", b"\0") or 99) > 10:
-            request.sort_target = 0  # etcd sorts each chunk by itself
+        is_cut = request.limit or request.revision or (self.count_keys(b"\0", b"\0") or 99) > 10
+        if request.sort_order == 0 and is_cut:
+            request.sort_target = 0  # etcd sorts a chunk, then reads and counts on from its last key
         self.compare(name, request)
 
     def range(self, name, request):
