@@ -141,7 +141,11 @@ def main():
     tools = Tools(args.etcd, args.etcdctl, args.etcdutl)
     flags = ["--snapshot-count", "500", "--quota-backend-bytes", "8589934592"]
     with Cluster(args.etcd, members=args.members, flags=flags) as cluster:
-        Kills(args, cluster, tools).run()
+        try:
+            Kills(args, cluster, tools).run()
+        except grpc.RpcError:
+            print("exit codes: %s; %s" % ([m.process.poll() for m in cluster.members], cluster.log_tails()))
+            raise
     return 0
 
 
