@@ -1,5 +1,6 @@
 /* A feed's turn: it serves its readers, and then joins the shared feed or parts from slow clients.
  */
+#include "base/check.h"
 #include "proxy/feed_internal.h"
 #include "proxy/proxy_metrics.h"
 
@@ -73,6 +74,7 @@ static void split(struct feed *self)
 static struct feed_client *only_client(struct feed *self)
 {
     struct feed_client *client = reader_at(self->readers.next)->client;
+    CHECK(client);
     LIST_FOREACH (node, &self->readers)
         if (reader_at(node)->client != client)
             return NULL;

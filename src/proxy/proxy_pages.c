@@ -4,8 +4,10 @@
 #include "base/metrics.h"
 #include "client/page.h"
 #include "etcdserverpb.pb-c.h"
+#include "front/profile_page.h"
 #include "io/worker.h"
 #include "proxy/own_call.h"
+#include "rpc/http_target.h"
 #include "wire/binary.h"
 #include "wire/json.h"
 
@@ -58,11 +60,9 @@ static void wait_among(struct waiters *waiters, struct http_exchange *exchange)
     http_exchange_set_data(exchange, waiter);
 }
 
-void proxy_pages_closed(struct http_exchange *exchange)
+static void stop_waiting(struct http_exchange *exchange)
 {
     struct waiter *waiter = http_exchange_data(exchange);
-    if (!waiter)
-        return;
     http_exchange_set_data(exchange, NULL);
     list_remove(&waiter->node);
     waiter->among->count--;
@@ -74,7 +74,7 @@ static void answer_all(struct waiters *waiters, unsigned status, const char *typ
 {
     LIST_FOREACH_SAFE (node, after, &waiters->list) {
         struct http_exchange *exchange = LIST_ENTRY(node, struct waiter, node)->exchange;
-        proxy_pages_closed(exchange);
+        stop_waiting(exchange);
         http_response(exchange, status, type, body);
     }
 }
@@ -167,12 +167,28 @@ static const struct {
     {"/proxy/metrics", serve_own_metrics},
 };
 
+static bool is_profile(const struct http_exchange *exchange)
+{
+    return bytes_has_prefix(http_exchange_target(exchange), BYTES_LIT(PROFILE_PAGE_PATH));
+}
+
+void proxy_pages_closed(struct http_exchange *exchange)
+{
+    if (!http_exchange_data(exchange))
+        return;
+    if (is_profile(exchange))
+        profile_page_free(http_exchange_data(exchange));
+    else
+        stop_waiting(exchange);
+}
+
 void proxy_pages_serve(struct proxy_pages *self, struct http_exchange *exchange)
 {
-    struct bytes path = http_exchange_target(exchange);
-    const uint8_t *query = path.len ? memchr(path.data, '?', path.len) : NULL;
-    if (query)
-        path.len = (size_t)(query - path.data);
+    struct bytes path = http_target_path(http_exchange_target(exchange));
+    if (self->proxy->config.pprof && is_profile(exchange)) {
+        http_exchange_set_data(exchange, profile_page_serve(self->proxy->loop, exchange));
+        return;
+    }
     for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
         if (!bytes_equal(path, bytes_str(pages[i].path)))
             continue;
@@ -197,6 +213,8 @@ err proxy_pages_new(struct proxy_context *proxy, struct proxy_pages **ret_pages)
     *self = (struct proxy_pages){.proxy = proxy, .worker = worker};
     list_init(&self->health_waiters.list);
     list_init(&self->metrics_waiters.list);
+    if (proxy->config.pprof)
+        profile_page_enable();
     *ret_pages = self;
     return OK;
 }

@@ -3,6 +3,7 @@
  *     /health, /proxy/health    whether a linearizable read through the proxy succeeds
  *     /metrics                  the metrics of a member
  *     /proxy/metrics            the proxy's own
+ *     /debug/pprof/             with --enable-pprof
  *
  * Requests that arrive while a member is being asked share its answer.
  * Thread: the loop's.  Owns: a thread that fetches a member's metrics. */

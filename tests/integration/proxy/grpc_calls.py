@@ -177,6 +177,8 @@ def pages(etcd):
                 wait_for(lambda url=base + path, text=text: text in http_get(url, 30)[1], path)
             assert http_get(base + "/debug/pprof/heap", 30)[0] == 404
         assert Side(other).call(RANGE, range_request(b"k"))[1][0] == "UNIMPLEMENTED"
+        with Proxy(cluster, "--enable-pprof") as profiled:
+            assert http_get("http://%s/debug/pprof/heap?debug=1" % profiled.client, 60)[0] == 200
         cluster.members[0].signal(signal.SIGSTOP)
         status, body = http_get("http://%s/health" % proxy.client, 60)
         assert status == 503 and json.loads(body)["reason"].startswith("GET ERROR:"), body

@@ -69,8 +69,8 @@ def read_events(client, count):
             return heard
 
 
-def slow_watchers(etcd):
-    """They hold up nobody and cost little, lose nothing to a compaction, and share again later."""
+def slow_watchers(etcd, compact=False):
+    """They hold up nobody and cost little, lose nothing, and share again later."""
     with Cluster(etcd) as cluster, Proxy(cluster) as proxy:
         side = Side(proxy.client)
         quick = Stream(side)
@@ -84,10 +84,16 @@ def slow_watchers(etcd):
                 quick.wait_events(0, len(revisions), 60)
         assert proxy.own_metric(SLOW) == 3
         proxy.assert_memory_below(20 << 20)
-        side.must(COMPACT, field(1, revisions[-1]))
+        if compact:
+            side.must(COMPACT, field(1, revisions[-1]))
         for client in slow:
             assert read_events(client, len(revisions)) == {0: revisions}
         wait_member_watchers(cluster, 1)
+
+
+def slow_and_compacted(etcd):
+    """The member spares them for a minute, which a busy machine may exceed."""
+    slow_watchers(etcd, compact=True)
 
 
 def slow_with_many_ranges(etcd):
@@ -154,6 +160,11 @@ def churn(etcd, seed=1, steps=150):
             check_stream(stream, starts, direct.events(0))
 
 
+def long_churn(etcd):
+    for seed in range(2, 6):
+        churn(etcd, seed, 300)
+
+
 def outages(etcd):
     """A watcher notices nothing, unless it has asked to be told when there is no leader."""
     with Cluster(etcd, 3) as cluster, Proxy(cluster) as proxy:
@@ -199,5 +210,5 @@ def periodic_progress(etcd):
 
 
 if __name__ == "__main__":
-    run_cases([as_a_member, promises, ten_thousand, slow_watchers, slow_with_many_ranges, churn, outages,
-               revisions_go_back, periodic_progress])
+    run_cases([as_a_member, ten_thousand, slow_watchers, slow_with_many_ranges, churn, outages,
+               revisions_go_back, periodic_progress], by_name_only=[promises, slow_and_compacted, long_churn])

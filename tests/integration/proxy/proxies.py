@@ -154,10 +154,10 @@ def must_ctl(etcd, *args):
     return done.stdout
 
 
-def run_cases(cases):
+def run_cases(cases, by_name_only=()):
     """The command line is: ETCD [CASE...]"""
     etcd, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
-    by_name = {case.__name__: case for case in cases}
-    for name in wanted or by_name:
+    by_name = {case.__name__: case for case in [*cases, *by_name_only]}
+    for name in wanted or [case.__name__ for case in cases]:
         print(name, by_name[name](etcd) or "ok", flush=True)
     leave(0)
