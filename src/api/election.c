@@ -338,6 +338,27 @@ static void election_observe(struct request *request, const ProtobufCMessage *me
         observe_look(request);
 }
 
+/* As in etcd, a malformed request is told so whoever sends it. */
+static void refuse_as_leader(struct request *request, const ProtobufCMessage *message,
+                             const V3electionpb__LeaderKey *leader, err why)
+{
+    if (!leader)
+        fail_text(request, MISSING_LEADER);
+    else
+        lock_queue_refuse(request, message, leader->key.len ? why : ERR_EMPTY_KEY);
+}
+
+static void proclaim_refuse(struct request *request, const ProtobufCMessage *message, err why)
+{
+    refuse_as_leader(request, message, ((const V3electionpb__ProclaimRequest *)message)->leader,
+                     why);
+}
+
+static void resign_refuse(struct request *request, const ProtobufCMessage *message, err why)
+{
+    refuse_as_leader(request, message, ((const V3electionpb__ResignRequest *)message)->leader, why);
+}
+
 static const struct method methods[] = {
     {.name = "Campaign",
      METHOD_TYPES(v3electionpb__campaign_request, v3electionpb__campaign_response,
@@ -351,7 +372,7 @@ static const struct method methods[] = {
      METHOD_TYPES(v3electionpb__proclaim_request, v3electionpb__proclaim_response,
                   AUTH_RULE_PROCLAIM),
      .run = election_proclaim,
-     .refuse = lock_queue_refuse,
+     .refuse = proclaim_refuse,
      .gateway = "/v3/election/proclaim",
      .keeps = true},
     {.name = "Leader",
@@ -370,7 +391,7 @@ static const struct method methods[] = {
     {.name = "Resign",
      METHOD_TYPES(v3electionpb__resign_request, v3electionpb__resign_response, AUTH_RULE_RESIGN),
      .run = election_resign,
-     .refuse = lock_queue_refuse,
+     .refuse = resign_refuse,
      .gateway = "/v3/election/resign",
      .keeps = true},
     {0},

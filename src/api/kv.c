@@ -269,6 +269,11 @@ static void refuse_range(struct request *request, const ProtobufCMessage *messag
     refuse(request, kv_check_range((const void *)message), why);
 }
 
+static void refuse_stream(struct request *request, const ProtobufCMessage *message, err why)
+{
+    refuse(request, kv_check_stream((const void *)message), why);
+}
+
 static void refuse_put(struct request *request, const ProtobufCMessage *message, err why)
 {
     refuse(request, kv_check_put((const void *)message), why);
@@ -298,7 +303,7 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__range_request, etcdserverpb__range_stream_response,
                   AUTH_RULE_RANGE),
      .run = kv_range_stream,
-     .refuse = refuse_range,
+     .refuse = refuse_stream,
      .server_streams = true,
      .keeps = true},
     {.name = "Put",

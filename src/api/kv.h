@@ -14,6 +14,7 @@ static inline struct bytes bytes_pb(ProtobufCBinaryData data)
 /* The checks that need no look at the store, in etcd's order.
  * Fail: with the error for the client. */
 MUST err kv_check_range(const Etcdserverpb__RangeRequest *range);
+MUST err kv_check_stream(const Etcdserverpb__RangeRequest *range);
 MUST err kv_check_put(const Etcdserverpb__PutRequest *put);
 MUST err kv_check_delete(const Etcdserverpb__DeleteRangeRequest *del);
 /* Checks the number of operations, their keys, and that no key is changed twice. */

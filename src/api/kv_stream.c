@@ -177,15 +177,21 @@ static bool has_custom_order(const Etcdserverpb__RangeRequest *range)
     return range->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
 }
 
+err kv_check_stream(const Etcdserverpb__RangeRequest *range)
+{
+    TRY(kv_check_range(range));
+    if (has_custom_order(range))
+        return ERR_STREAM_SORT;
+    if (range->min_mod_revision || range->max_mod_revision || range->min_create_revision ||
+        range->max_create_revision)
+        return ERR_STREAM_REVISION_FILTER;
+    return OK;
+}
+
 void kv_range_stream(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *range = (const void *)message;
-    err e = kv_check_range(range);
-    if (err_ok(e) && has_custom_order(range))
-        e = ERR_STREAM_SORT;
-    if (err_ok(e) && (range->min_mod_revision || range->max_mod_revision ||
-                      range->min_create_revision || range->max_create_revision))
-        e = ERR_STREAM_REVISION_FILTER;
+    err e = kv_check_stream(range);
     if (e.code)
         request_fail(request, e);
     else if (range->serializable)

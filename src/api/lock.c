@@ -87,6 +87,12 @@ static void lock_unlock(struct request *request, const ProtobufCMessage *message
     propose_request(request, FIELD_DELETE_RANGE, unlocked);
 }
 
+static void unlock_refuse(struct request *request, const ProtobufCMessage *message, err why)
+{
+    const V3lockpb__UnlockRequest *unlock = (const void *)message;
+    lock_queue_refuse(request, message, unlock->key.len ? why : ERR_EMPTY_KEY);
+}
+
 static const struct method methods[] = {
     {.name = "Lock",
      METHOD_TYPES(v3lockpb__lock_request, v3lockpb__lock_response, AUTH_RULE_LOCK),
@@ -98,7 +104,7 @@ static const struct method methods[] = {
     {.name = "Unlock",
      METHOD_TYPES(v3lockpb__unlock_request, v3lockpb__unlock_response, AUTH_RULE_UNLOCK),
      .run = lock_unlock,
-     .refuse = lock_queue_refuse,
+     .refuse = unlock_refuse,
      .gateway = "/v3/lock/unlock",
      .keeps = true},
     {0},

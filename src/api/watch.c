@@ -373,7 +373,7 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
                               .id = create->watch_id,
                               .flags = flags_of(create)};
     struct watch_head head = {.revision = current_revision(self), .created = true};
-    err e = refused;
+    err e = create->start_revision < 0 ? ERR_COMPACTED : refused; /* in the order of etcd */
     if (err_ok(e))
         e = watch_create(watch_front_of(front)->hub, self->owner.stream, &spec,
                          front_view(front)->mvcc, &head.watch_id);

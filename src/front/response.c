@@ -57,13 +57,13 @@ static void exchange_fail(struct request *self, unsigned code, struct bytes text
 {
     struct buf body;
     buf_init(&body, 0);
+    bool in_stream = self->streaming || (self->method && self->method->server_streams);
     struct bytes quoted = arena_copy(&self->arena, text);
-    err e = buf_printf(&body, "%s{\"code\":%u,\"message\":", self->streaming ? "{\"error\":" : "",
-                       code);
+    err e = buf_printf(&body, "%s{\"code\":%u,\"message\":", in_stream ? "{\"error\":" : "", code);
     if (err_ok(e))
         e = wire_json_write_string(quoted, WIRE_JSON_GATEWAY, &body);
     if (err_ok(e))
-        e = buf_append(&body, self->streaming ? BYTES_LIT("}}\n") : BYTES_LIT("}"));
+        e = buf_append(&body, in_stream ? BYTES_LIT("}}\n") : BYTES_LIT("}"));
     CHECK(err_ok(e));
     if (self->streaming) {
         http_response_body(self->exchange, buf_bytes(&body));

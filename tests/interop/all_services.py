@@ -135,6 +135,11 @@ class Round:
     def ask(self, name, /, **fields):
         return self.compare(name, self.methods[name].request(**fields))
 
+    def enable_authentication(self):
+        self.ask("UserAdd", name="root", password="pw")
+        self.ask("UserGrantRole", user="root", role="root")
+        self.change_access("AuthEnable", self.methods["AuthEnable"].request())
+
     def step(self):
         method = self.requests.method()
         request = self.requests.fill(method.request())
@@ -259,7 +264,9 @@ def run_round(args, seed, methods, clusters, peer_url, counts):
         wait_for(lambda m=member: '"storage":"3.7' in http_get("http://%s/version" % m.client)[1], "a storage version")
     game = Round(seed, methods, members, peer_url, counts)
     try:
-        for _ in range(args.calls):
+        for n in range(args.calls):
+            if n == args.calls // 2:
+                game.enable_authentication()
             game.step()
             time.sleep(1 / args.rate)
     except (Unequal, OSError) as e:
