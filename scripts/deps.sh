@@ -66,7 +66,7 @@ if [ -n "$missing" ]; then
 fi
 
 tools=$(dirname "$0")/../.deps/python
-if [ "${1:-}" = --test ] && [ ! -x "$tools/bin/ruff" ]; then
+if { [ "${1:-}" = --test ] || [ "${1:-}" = --long ]; } && [ ! -x "$tools/bin/ruff" ]; then
     /usr/bin/python3 -m pip install --quiet --root-user-action=ignore --target "$tools" ruff==0.17.8 ||
         echo "deps.sh: pip cannot get ruff; its gate will be skipped" >&2
 fi

@@ -120,7 +120,7 @@ export TSAN_OPTIONS="halt_on_error=1:second_deadlock_stack=1"
 
 if [ -n "$install" ]; then
     stage "what is needed"
-    scripts/deps.sh --test || {
+    scripts/deps.sh "$([ -n "$long" ] && echo --long || echo --test)" || {
         fail "dependencies"
         finish
     }

@@ -202,7 +202,7 @@ static void issue_jwt(struct request *request, uint64_t revision)
     *self = (struct signing){.job = {.work = sign, .done = signing_done, .loop = config->loop},
                              .request = request,
                              .jwt = config->identity.jwt,
-                             .claims = {bytes_of(self->name, name.len), revision}};
+                             .claims = {{self->name, name.len}, revision}};
     memcpy(self->name, name.data, name.len);
     ((struct password_call *)request->data)->signing = self;
     io_workers_post(config->workers, &self->job);

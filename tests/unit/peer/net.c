@@ -379,7 +379,7 @@ static bool relay_run(void *ctx)
     return false;
 }
 
-struct relay *relay_new(struct net *net, const struct node *to)
+struct relay *net_relay_new(struct net *net, const struct node *to)
 {
     struct relay *self = calloc(1, sizeof(*self));
     self->net = net;
@@ -393,7 +393,7 @@ struct relay *relay_new(struct net *net, const struct node *to)
     return self;
 }
 
-void relay_free(struct relay *self)
+void net_relay_free(struct relay *self)
 {
     LIST_FOREACH_SAFE (node, after, &self->conns)
         relay_conn_free(LIST_ENTRY(node, struct relay_conn, node));

@@ -83,8 +83,8 @@ void node_forget(struct node *self);
 bool node_streams_up(const struct node *self, uint64_t peer);
 
 struct relay;
-struct relay *relay_new(struct net *net, const struct node *to);
-void relay_free(struct relay *self);
+struct relay *net_relay_new(struct net *net, const struct node *to);
+void net_relay_free(struct relay *self);
 const char *relay_url(const struct relay *self);
 /* Ends its connections and accepts no others, or does again. */
 void relay_cut(struct relay *self, bool cut);

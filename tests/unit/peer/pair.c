@@ -29,8 +29,8 @@ struct pair *pair_new(const struct node_config *a, const struct node_config *b)
     struct pair *self = calloc(1, sizeof(*self));
     node_init(&self->a, &net, a);
     node_init(&self->b, &net, b);
-    self->to_a = relay_new(&net, &self->a);
-    self->to_b = relay_new(&net, &self->b);
+    self->to_a = net_relay_new(&net, &self->a);
+    self->to_b = net_relay_new(&net, &self->b);
     return self;
 }
 
@@ -49,7 +49,7 @@ void pair_free(struct pair *self)
 {
     node_done(&self->a);
     node_done(&self->b);
-    relay_free(self->to_a);
-    relay_free(self->to_b);
+    net_relay_free(self->to_a);
+    net_relay_free(self->to_b);
     free(self);
 }

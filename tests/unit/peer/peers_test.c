@@ -485,7 +485,7 @@ static void test_urls_in_turn(void **state)
 {
     struct pair *pair = pair_new(&(struct node_config){.id = A, .cluster_id = CLUSTER},
                                  &(struct node_config){.id = B, .cluster_id = CLUSTER});
-    struct relay *dead = relay_new(&net, &pair->b);
+    struct relay *dead = net_relay_new(&net, &pair->b);
     relay_cut(dead, true);
     struct membership *empty = membership_new();
     const char *urls[] = {"ftp://127.0.0.1:1", relay_url(dead), relay_url(pair->to_b)};
@@ -498,7 +498,7 @@ static void test_urls_in_turn(void **state)
     assert_true(node_noticed(&pair->a, PEER_NOTICE_URL_UNSUPPORTED));
     membership_free(members);
     membership_free(empty);
-    relay_free(dead);
+    net_relay_free(dead);
     pair_free(pair);
 }
 
