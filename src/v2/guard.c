@@ -2,6 +2,8 @@
 
 #include "api/password_wait.h"
 #include "v2/account.h"
+#include "v2/move.h"
+#include "v2/v2_internal.h"
 #include "wire/base64.h"
 
 #include <strings.h>
@@ -154,6 +156,12 @@ static bool check_basic(struct v2_pass *self, struct bytes header)
 
 void v2_guard(struct request *request, struct v2_need need, v2_permitted_fn *permitted, void *ctx)
 {
+    /* Users and roles may be among what has not been moved yet. */
+    const char *obstacle = v2_move_obstacle(front_view(request->front));
+    if (obstacle) {
+        v2_refuse(request, (struct v2_refusal){V2_INTERNAL, obstacle}, 0);
+        return;
+    }
     struct v2_pass *self = ARENA_NEW(&request->arena, struct v2_pass);
     *self = (struct v2_pass){.request = request, .need = need, .permitted = permitted, .ctx = ctx};
     struct bytes header = http_exchange_header(request->exchange, "authorization");

@@ -1,7 +1,6 @@
 #include "v2/v2_internal.h"
 
 #include "front/pages.h"
-#include "v2/move.h"
 #include "v2/reply.h"
 
 #include <strings.h>
@@ -64,9 +63,6 @@ static void serve_keys(struct request *request, struct bytes body)
                                    .is_get = v2_method_is(request, "GET")};
     struct v2_params *params = ARENA_NEW(&request->arena, struct v2_params);
     struct v2_refusal refusal = v2_params_parse(&request->arena, &asked, params);
-    const char *obstacle = v2_move_obstacle(front_view(request->front));
-    if (obstacle)
-        refusal = (struct v2_refusal){V2_INTERNAL, obstacle};
     if (refusal.error != V2_OK)
         v2_refuse(request, refusal, 0);
     else

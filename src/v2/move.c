@@ -3,6 +3,7 @@
 #include "base/crc.h"
 #include "mvcc/range.h"
 #include "state/v2_tree.h"
+#include "v2/account.h"
 #include "v2/txn.h"
 #include "wire/encode.h"
 
@@ -13,7 +14,7 @@
 #define CLIENTS    BYTES_LIT(V2_TREE_CLIENTS)
 #define AUTH       BYTES_LIT(V2_TREE_AUTH)
 /* The file /2/X is the key AUTH_PREFIX X, and its value is the same text. */
-#define AUTH_PREFIX BYTES_LIT("\0v2/\0")
+#define AUTH_PREFIX BYTES_LIT(V2_ACCOUNT_PREFIX)
 #define EXPORTED    BYTES_LIT(V2_TREE_EXPORTED)
 #define EQUAL       ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL
 #define GREATER     ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER
@@ -35,18 +36,8 @@ static bool is_pending(const struct mvcc_view *view)
            store_is_stale(view);
 }
 
-static bool is_locked(const struct mvcc_view *view)
-{
-    struct v2_tree_node node;
-    return v2_tree_find(view, BYTES_LIT("/2/enabled"), &node) &&
-           bytes_equal(node.value, BYTES_LIT("true"));
-}
-
 const char *v2_move_obstacle(const struct replica_view *view)
 {
-    if (is_locked(view->mvcc))
-        return "etcd's v2 store has authentication enabled, and this member cannot check its "
-               "users; disable it on a member of etcd";
     if (!is_pending(view->mvcc))
         return NULL;
     return v2_tree_is_served(view->version)
@@ -66,7 +57,7 @@ static struct mvcc_state state_of(const struct mvcc_view *view, struct bytes key
 
 bool v2_move_is_due(const struct replica_view *view, int64_t *ret_progress)
 {
-    if (v2_tree_is_served(view->version) || !is_pending(view->mvcc) || is_locked(view->mvcc))
+    if (v2_tree_is_served(view->version) || !is_pending(view->mvcc))
         return false;
     *ret_progress = state_of(view->mvcc, V2_TREE_MOVE_KEY).main;
     return true;

@@ -114,9 +114,8 @@ def obstacles(host):
     host.sh("mv /root/etcd /usr/bin")
     data.served_by("3.4")
     host.sh("etcdctl user add root:pw && etcdctl auth enable", ETCDCTL_API="2")
-    refused("authentication of the v2 API")
-    host.sh("etcdctl -u root:pw auth disable", ETCDCTL_API="2")
     host.sh(INSTALL)
+    data.ask("ETCDCTL_API=2 etcdctl -u root:pw auth disable")
     data.served_by("3.7")
 
 

@@ -4,7 +4,7 @@ is gone, our v2 API has them."""
 import json
 import random
 
-from moving import MovingCluster, Refused, eventually, parser, wait_for
+from moving import MovingCluster, Refused, b64, eventually, parser, wait_for
 
 INDICES = ("createdIndex", "modifiedIndex")
 
@@ -68,12 +68,17 @@ def locked_keys_stay_locked(args):
         eventually(lambda: member.v2("PUT", "/secret", value="x"))
         eventually(lambda: member.http("PUT", "/v2/auth/users/root", json.dumps({"user": "root", "password": "pw"})))
         eventually(lambda: member.http("PUT", "/v2/auth/enable"))
-        cluster.swap(member, cluster.ours)
-        cluster.await_version("3.7")
-        status, answer = member.http("GET", "/v2/keys/secret")
-        assert status == 500 and "authentication" in answer["cause"], answer
-        cluster.swap(member, cluster.theirs)
-        assert member.http("GET", "/v2/auth/enable")[1] == {"enabled": True}
+        root = {"Authorization": "Basic " + b64("root:pw")}
+        eventually(lambda: member.http("DELETE", "/v2/auth/roles/guest", headers=root))
+
+        def only_root_reads():
+            if member.http("GET", "/v2/keys/secret")[0] == 200:
+                raise RuntimeError("the key is open to everybody")
+            assert member.http("GET", "/v2/keys/secret", headers=root)[0] == 200
+            assert member.http("GET", "/v2/keys/secret")[0] == 401
+        for program in (cluster.ours, cluster.theirs, cluster.ours):
+            cluster.swap(member, program)
+            eventually(only_root_reads)
 
 
 def main():
