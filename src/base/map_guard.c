@@ -18,6 +18,7 @@
 struct slots {
     _Atomic uintptr_t begin[SLOTS]; /* 0: free */
     _Atomic uintptr_t end[SLOTS];
+    _Atomic uintptr_t lost[SLOTS]; /* the page that was replaced last; 0: none */
     _Atomic(struct slots *) next;
 };
 
@@ -26,15 +27,16 @@ static pthread_mutex_t table_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic uintptr_t page_bytes;
 static _Atomic uint64_t faults;
 
-static bool is_guarded(uintptr_t at)
+/* Where the mapping around `at` records a lost page. NULL if it is not guarded. */
+static _Atomic uintptr_t *lost_of(uintptr_t at)
 {
     for (struct slots *slots = &table; slots; slots = atomic_load(&slots->next))
         for (unsigned i = 0; i < SLOTS; i++) {
             uintptr_t begin = atomic_load(&slots->begin[i]);
             if (begin && at >= begin && at < atomic_load(&slots->end[i]))
-                return true;
+                return &slots->lost[i];
         }
-    return false;
+    return NULL;
 }
 
 static void on_bus_error(int number, siginfo_t *info, void *context)
@@ -42,9 +44,10 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
     int saved = errno;
     uintptr_t bytes = atomic_load(&page_bytes), page = (uintptr_t)info->si_addr / bytes * bytes;
     /* A code above zero: the kernel speaks, and the address is that of the read. */
-    if (info->si_code > 0 && is_guarded(page) &&
-        mmap((void *)page, bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) !=
-            MAP_FAILED) {
+    _Atomic uintptr_t *lost = info->si_code > 0 ? lost_of(page) : NULL;
+    if (lost && mmap((void *)page, bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1,
+                     0) != MAP_FAILED) {
+        atomic_store(lost, page);
         atomic_fetch_add(&faults, 1);
         errno = saved;
         return;
@@ -82,6 +85,7 @@ void map_guard_add(const void *address, size_t len)
         slots = next;
         i = 0;
     }
+    atomic_store(&slots->lost[i], 0);
     atomic_store(&slots->end[i], begin + len);
     atomic_store(&slots->begin[i], begin);
     pthread_mutex_unlock(&table_lock);
@@ -99,6 +103,12 @@ void map_guard_remove(const void *address)
                 return;
             }
     pthread_mutex_unlock(&table_lock);
+}
+
+const void *map_guard_lost_page(const void *address)
+{
+    _Atomic uintptr_t *lost = map_guard_faults() ? lost_of((uintptr_t)address) : NULL;
+    return lost ? (const void *)atomic_load(lost) : NULL;
 }
 
 uint64_t map_guard_faults(void)

@@ -5,9 +5,9 @@
  * fails, and the loss is reported like any other damage, with file and offset. The same happens if
  * the file was truncated.
  *
- * Only mappings whose bytes are verified whenever they are read may be guarded, and none that is
- * written to. A reader that verifies bytes only once asks map_guard_faults whether it must do so
- * again: a page that was good may have left memory and not come back.
+ * A mapping that is written to must not be guarded. A reader that verifies bytes only once asks
+ * map_guard_faults whether it must do so again: a page that was good may have left memory and not
+ * come back. A reader without checksums asks map_guard_lost_page after it has read.
  *
  * Thread: any. Each call of map_guard_add installs the process's handler of SIGBUS. A SIGBUS of any
  * other address ends the process as before. */
@@ -19,5 +19,7 @@
 void map_guard_add(const void *address, size_t len);
 /* Before the mapping goes; nothing if it was not added. */
 void map_guard_remove(const void *address);
+/* A page that was replaced in the mapping around `address`; NULL if there is none. */
+const void *map_guard_lost_page(const void *address);
 /* How many pages have been replaced since the process began. */
 uint64_t map_guard_faults(void);

@@ -1,6 +1,7 @@
 #include "bolt/reader_internal.h"
 
 #include "base/check.h"
+#include "base/map_guard.h"
 
 err bolt_refuse(struct bolt_fault *fault, uint64_t page, const char *what)
 {
@@ -203,6 +204,17 @@ err bolt_cursor_open(struct bolt_cursor *self, const struct bolt_file *file, str
     }
 }
 
+/* Values have no checksum. Without this check at the end of each walk, an unreadable block in a
+ * large value would be copied as zeros. */
+static err check_readable(const struct bolt_file *file, struct bolt_fault *fault)
+{
+    const uint8_t *lost = map_guard_lost_page(file->bytes.data);
+    if (!lost)
+        return OK;
+    return bolt_refuse(fault, (uint64_t)(lost - file->bytes.data) / file->page_bytes,
+                       "the disk cannot read it");
+}
+
 err bolt_cursor_next(struct bolt_cursor *self, struct bytes *ret_key, struct bytes *ret_value,
                      bool *ret_found, struct bolt_fault *fault)
 {
@@ -231,6 +243,7 @@ err bolt_cursor_next(struct bolt_cursor *self, struct bytes *ret_key, struct byt
         *ret_found = true;
         return OK;
     }
+    TRY(check_readable(self->file, fault));
     *ret_found = false;
     return OK;
 }
