@@ -70,9 +70,8 @@ void watch_front_wake(struct watch_front *self)
 }
 
 /* The hub cannot read changes any more. Ends all streams, so that their clients start again. */
-static void lose_hub(struct watch_front *self)
+static void lose_hub(struct watch_front *self, err why)
 {
-    err why = watch_hub_fault(self->hub);
     LIST_FOREACH_SAFE (node, after, &self->owners) {
         struct watch_owner *owner = LIST_ENTRY(node, struct watch_owner, node);
         list_remove(node);
@@ -136,6 +135,39 @@ static uint64_t watch_leader(struct watch_front *self, const struct replica_view
     return now_ms + limit_ms;
 }
 
+/* The leader sends no entries to a follower with a full disk, unless an alarm names that follower.
+ */
+static bool gets_no_entries(const struct replica_view *view)
+{
+    if (!view->disk_full || !view->leader_id || view->leader_id == view->member_id)
+        return false;
+    for (size_t i = 0; i < view->alarms->count; i++) {
+        const struct alarm *alarm = &view->alarms->items[i];
+        if (alarm->member_id == view->member_id && alarm->type == ALARM_NOSPACE)
+            return false;
+    }
+    return true;
+}
+
+/* Watches on such a member would stay open and silent while the cluster changes. Ends them, so that
+ * their clients resume on another member. Returns when to look again. */
+static uint64_t end_stale(struct watch_front *self, const struct replica_view *view)
+{
+    uint64_t limit_ms = LEADERLESS_TIMEOUTS * self->front->config.election_timeout_ms;
+    uint64_t now_ms = io_loop_now_ms(self->front->config.loop);
+    if (!gets_no_entries(view)) {
+        self->stale_since_ms = 0;
+        return WHEEL_NEVER;
+    }
+    if (!self->stale_since_ms)
+        self->stale_since_ms = now_ms;
+    if (now_ms < self->stale_since_ms + limit_ms)
+        return self->stale_since_ms + limit_ms;
+    self->stale_since_ms = 0;
+    lose_hub(self, ERR_DISK_FULL);
+    return WHEEL_NEVER;
+}
+
 static void arm(struct watch_front *self, uint64_t leader_ms)
 {
     uint64_t due_ms = self->ran_ms + WATCH_HUB_IDLE_MS;
@@ -174,11 +206,12 @@ static bool run(void *ctx)
     if (watch_hub_has_work(self->hub, view->mvcc) || idle_ms >= WATCH_HUB_IDLE_MS) {
         more = run_hub(self, view->mvcc, begin_ns);
         if (watch_hub_fault(self->hub).code)
-            lose_hub(self);
+            lose_hub(self, watch_hub_fault(self->hub));
     }
+    uint64_t stale_ms = end_stale(self, view);
     more = run_busy(self, begin_ns) || more;
     watch_metrics_count(self);
-    arm(self, watch_leader(self, view));
+    arm(self, view->leader_id ? stale_ms : watch_leader(self, view));
     front_guard_leave(front);
     return more;
 }
@@ -199,7 +232,7 @@ static void view_changed(void *state, const struct replica_view *view)
     /* A compaction has no events, but must wake the hub because it waits for the hub's pin. */
     if (self->told_revision == view->mvcc->revision && self->told_leader == view->leader_id &&
         self->told_compact == view->mvcc->compact_revision &&
-        self->told_auth == auth_view_stamp(&view->auth))
+        self->told_auth == auth_view_stamp(&view->auth) && !view->disk_full)
         return;
     self->told_revision = view->mvcc->revision;
     self->told_compact = view->mvcc->compact_revision;

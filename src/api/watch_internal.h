@@ -38,6 +38,7 @@ struct watch_front {
     struct prng prng;
     struct watch_counts counted; /* as the metrics have them */
     uint64_t ran_ms;
+    uint64_t stale_since_ms; /* this member has got no entries since then; 0: it gets them */
     uint64_t told_responses, told_events; /* in the run of the hub that goes on */
     _Atomic bool wanted;                  /* has streams: new views matter */
     int64_t told_revision, told_compact;  /* the core's: the last view that it woke the front for */

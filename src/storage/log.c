@@ -459,7 +459,9 @@ static void *thread_main(void *ctx)
         uint64_t wait_ms = wants_room          ? RETRY_MS
                            : self->plan.marked ? FOR_EVER_MS
                                                : self->config.idle_mark_ms;
-        if (!thread_wait(self, wait_ms) && !wants_room)
+        /* A full member gets no entries, so only a new try of a failed mark can find room. */
+        bool mark_failed = self->write_full && !self->waiting;
+        if (!thread_wait(self, wait_ms) && (!wants_room || mark_failed))
             storage_log_mark(self);
     }
     late_write(self);

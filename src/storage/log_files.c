@@ -111,7 +111,9 @@ static void spare_work(struct io_job *job)
 void log_files_spare_want(struct storage_log *self)
 {
     int none = LOG_SPARE_NONE;
-    if (self->plan.offset < self->config.segment_bytes / 4 ||
+    /* A full member gets no entries. It learns from a new spare that the disk has room again. */
+    bool seeks_room = self->full_said && !self->write_full;
+    if ((self->plan.offset < self->config.segment_bytes / 4 && !seeks_room) ||
         !atomic_compare_exchange_strong(&self->spare_state, &none, LOG_SPARE_MAKING))
         return;
     job_begin(self);

@@ -327,8 +327,13 @@ bool store_write(struct storage_store *self)
     if (store_now_ns(self) < self->retry_ns && self->disk_full && !self->spare_count &&
         !self->is_open)
         return false;
-    if (err_ok(write_some(self)))
+    if (err_ok(write_some(self))) {
+        /* On a copy-on-write filesystem a write can fail while all spares exist. No new spare
+         * would then report that the disk has room again. */
+        if (self->spare_count == STORE_SPARES)
+            self->disk_full = false;
         return true;
+    }
     self->retry_ns = store_now_ns(self) + RETRY_NS;
     self->disk_full = true;
     return false;

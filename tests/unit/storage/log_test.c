@@ -293,6 +293,26 @@ static void a_write_in_place_waits_for_room_too(void **state)
         assert_entry_reads(f, index, 1, 5000);
 }
 
+/* A full member gets no entries, so no later batch would find the room. */
+static void an_idle_log_finds_room_after_its_mark_failed(void **state)
+{
+    struct fixture *f = *state;
+    log_open(f);
+    submit_entry(f, 1, 1, 100);
+    steps_run(f);
+    faults_set(&faults.copies, true);
+    storage_log_mark(f->log);
+    completions_take(f);
+    assert_true(storage_log_is_full(f->log));
+    faults_set(&faults.copies, false);
+    assert_true(err_ok(storage_log_start(f->log)));
+    for (unsigned i = 0; storage_log_is_full(f->log) && i < 20000; i++) {
+        (void)usleep(1000);
+        completions_take(f);
+    }
+    assert_false(storage_log_is_full(f->log));
+}
+
 static void an_installed_snapshot_replaces_the_log(void **state)
 {
     struct fixture *f = *state;
@@ -421,6 +441,7 @@ int main(void)
         T(a_failed_sync_ends_the_process),
         T(a_full_disk_is_said_and_batches_wait_for_room),
         T(a_write_in_place_waits_for_room_too),
+        T(an_idle_log_finds_room_after_its_mark_failed),
         T(an_installed_snapshot_replaces_the_log),
         T(a_commit_alone_waits_for_the_next_batch),
         T(a_late_commit_is_lost_by_a_crash_alone),
