@@ -46,7 +46,7 @@ static err ask(const struct join *self, enum peer_fetch_what what, struct text_l
     struct peer_fetch *unused;
     if (self->wire) {
         *ret_answer = (struct answer){.what = what};
-        return self->wire->ask(self->wire->ctx, what, urls, &ret_answer->result,
+        return self->wire->ask(self->wire->ctx, what, urls, timeout_ms, &ret_answer->result,
                                &ret_answer->members);
     }
     *ret_answer = (struct answer){.loop = self->loop, .what = what};
@@ -292,12 +292,12 @@ struct joined {
 };
 
 /* Asks one member. Once an answer includes us, later answers can only contradict it. */
-static void join_by(const struct join *self, struct text_list url, struct joined *joined)
+static void join_by(const struct join *self, struct text_list url, uint64_t timeout_ms,
+                    struct joined *joined)
 {
     struct answer answer = {0};
     const char *reason = joined->reason;
-    err e = ask(self, PEER_FETCH_MEMBERS, url,
-                joined->members ? patient_ms(self, NEW_TIMEOUT_MS) : MEMBERS_TIMEOUT_MS, &answer);
+    err e = ask(self, PEER_FETCH_MEMBERS, url, timeout_ms, &answer);
     if (err_ok(e) && (!answer.members || answer.members->count == 0))
         e = ERR_UNREACHABLE;
     if (e.code) {
@@ -379,8 +379,12 @@ err join_existing(const struct join *self, struct membership **ret_members, uint
                                 "cannot fetch cluster info from peer urls: could not "
                                 "retrieve cluster information from the given URLs"};
     joined.heard = ARENA_ARRAY(self->arena, const char *, urls.count);
-    for (size_t i = 0; i < urls.count; i++)
-        join_by(self, (struct text_list){urls.items + i, 1}, &joined);
+    for (size_t i = 0; i < urls.count; i++) {
+        /* Hurry only if the start no longer depends on the answer: a busy member may be slow. */
+        bool is_needed = !joined.members || !are_enough(self, &joined);
+        join_by(self, (struct text_list){urls.items + i, 1},
+                is_needed ? MEMBERS_TIMEOUT_MS : patient_ms(self, NEW_TIMEOUT_MS), &joined);
+    }
     bool lags =
         joined.index && joined.newest > joined.index && joined.newest_as != joined.member_id;
     if (joined.members && joined.contradicted)

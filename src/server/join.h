@@ -19,7 +19,7 @@
 /* Replaces the network in the simulator. The questions are those of peer/fetch.h. For
  * PEER_FETCH_MEMBERS the caller owns *ret_members. Fails: ERR_UNREACHABLE. */
 struct join_wire {
-    err (*ask)(void *ctx, enum peer_fetch_what what, struct text_list urls,
+    err (*ask)(void *ctx, enum peer_fetch_what what, struct text_list urls, uint64_t timeout_ms,
                struct peer_fetch_result *ret_result, struct membership **ret_members);
     void *ctx;
 };

@@ -49,7 +49,8 @@ void member_stop(struct node *self);
 #define JOIN_TEXT_MAX 1024
 void member_initial_cluster(struct node *self, char text[JOIN_TEXT_MAX]);
 err member_join_ask(void *ctx, enum peer_fetch_what what, struct text_list urls,
-                    struct peer_fetch_result *ret_result, struct membership **ret_members);
+                    uint64_t timeout_ms, struct peer_fetch_result *ret_result,
+                    struct membership **ret_members);
 /* After a pass: it may have learned that it was removed. */
 void member_look_removed(struct node *self);
 /* It has stopped for good. */

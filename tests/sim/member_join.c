@@ -104,7 +104,8 @@ static struct node *at_url(const struct node *asker, const char *url)
 }
 
 err member_join_ask(void *ctx, enum peer_fetch_what what, struct text_list urls,
-                    struct peer_fetch_result *ret_result, struct membership **ret_members)
+                    uint64_t timeout_ms, struct peer_fetch_result *ret_result,
+                    struct membership **ret_members)
 {
     struct node *self = ctx, *whom = NULL;
     for (size_t i = 0; i < urls.count && !whom; i++)

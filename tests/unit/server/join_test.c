@@ -21,6 +21,7 @@ struct fellow {
     bool answers;
     uint64_t applied_index; /* 0: not said */
     uint64_t us;            /* whom it knows by our URLs; 0: nobody */
+    uint64_t takes_ms;
 };
 
 struct world {
@@ -39,7 +40,7 @@ static struct membership *with(struct membership *members, uint64_t id, const ch
     return more;
 }
 
-static err ask(void *ctx, enum peer_fetch_what what, struct text_list asked,
+static err ask(void *ctx, enum peer_fetch_what what, struct text_list asked, uint64_t timeout_ms,
                struct peer_fetch_result *ret_result, struct membership **ret_members)
 {
     const struct world *world = ctx;
@@ -48,7 +49,7 @@ static err ask(void *ctx, enum peer_fetch_what what, struct text_list asked,
         if (strcmp(urls[i], asked.items[0]) == 0)
             fellow = &world->fellows[i];
     CHECK(fellow); /* nobody else is named */
-    if (!fellow->answers)
+    if (!fellow->answers || fellow->takes_ms > timeout_ms)
         return ERR_UNREACHABLE;
     ret_result->cluster_id = 7;
     ret_result->applied_index = fellow->applied_index;
@@ -121,6 +122,11 @@ static void few_are_not_believed(void **state)
     joins_as((const struct fellow[]){{true, 0, NEW}, {true, 0, NEW}, {false}}, NEW);
 }
 
+static void a_slow_majority_is_waited_for(void **state)
+{
+    joins_as((const struct fellow[]){{true, 58, NEW}, {true, 58, NEW, 3000}, {false}}, NEW);
+}
+
 static void nobody_comes_back_as_who_was_removed(void **state)
 {
     is_refused((const struct fellow[]){{true, 50, OLD}, {true, 58, NEW}, {true, 58, NEW}},
@@ -145,6 +151,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_lags_need_not_know_us),
         cmocka_unit_test(few_are_not_believed),
+        cmocka_unit_test(a_slow_majority_is_waited_for),
         cmocka_unit_test(nobody_comes_back_as_who_was_removed),
         cmocka_unit_test(who_does_not_say_how_far_it_is_is_believed),
     };
