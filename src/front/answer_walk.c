@@ -9,6 +9,8 @@
 #define KEPT_MAX 64
 /* Keys without an item that sending does not look at again. */
 #define GAP_KEYS 500
+/* Records that measuring reads between two looks at the clock. */
+#define CLOCK_ITEMS 16
 
 /* Fields 1 to 4, the lease too where the answer was sorted by value (as etcd 3.7 does). */
 struct wire_kv answer_strip(const struct answer_walk *walk, const struct mvcc_kv *kv)
@@ -190,6 +192,14 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
     walk->kept[count] = *item;
 }
 
+/* Measuring a list of keys reads each record. If the records are not in memory, a whole budget of
+ * them would stop the loop for seconds. */
+static bool reads_too_long(const struct answer *self, const struct answer_walk *walk)
+{
+    return walk->options.keys_only && walk->items % CLOCK_ITEMS == 0 &&
+           front_is_late(self->request->front);
+}
+
 err answer_walk_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
                         unsigned *budget, bool *ret_done)
 {
@@ -213,7 +223,7 @@ err answer_walk_measure(struct answer *self, struct answer_walk *walk, const str
         walk->items++;
         walk->bytes += item.len;
         walk->last_seq = item.seq;
-        if (*budget == 0)
+        if (*budget == 0 || reads_too_long(self, walk))
             return OK;
     }
     walk->count = self->range.count;

@@ -1,4 +1,5 @@
-/* The file calls of a member, as --unsafe-no-fsync and --memory-mlock change them. */
+/* The file calls of a member: they preload its store, and obey --unsafe-no-fsync and
+ * --memory-mlock. */
 #pragma once
 
 #include "io/file.h"

@@ -4,6 +4,7 @@ A Cluster starts its members as processes of its own, each with its directory an
 for conditions with deadlines, and ends every process that it started. Nothing is slept for.
 """
 import atexit
+import contextlib
 import fcntl
 import json
 import os
@@ -242,6 +243,14 @@ class Cluster:
     def log_tails(self):
         return "the logs end\n" + "\n".join(
             "== %s\n%s" % (m.name, m.log_tail()) for m in self.members)
+
+    @contextlib.contextmanager
+    def logs_on_failure(self):
+        try:
+            yield
+        except Exception:
+            print(self.log_tails(), file=sys.stderr)
+            raise
 
     def endpoints(self):
         return ",".join(m.client for m in self.members)

@@ -77,7 +77,7 @@ const char fault_calls[] =
 #undef X
     ;
 
-enum how { FAILS = 1, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN };
+enum how { FAILS = 1, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE };
 
 struct forgotten {
     _Atomic uint32_t on, told;
@@ -95,7 +95,7 @@ struct orders {
     char part[64];
     _Atomic uint32_t blow;      /* at which call: its place in fault_calls, from 1; 0: none */
     _Atomic uint32_t blow_how;  /* enum how */
-    _Atomic uint32_t blow_with; /* errno, or milliseconds */
+    _Atomic uint32_t blow_with; /* errno, milliseconds, or the offset of a mapped page */
     _Atomic int32_t blow_spare; /* so many calls go well before */
     _Atomic int32_t blow_count; /* so many are struck then */
     _Atomic uint32_t blow_struck;
@@ -351,7 +351,14 @@ void *mmap64(void *at, size_t len, int protection, int flags, int fd, off64_t of
     void *(*call)(void *, size_t, int, int, int, off64_t) = next("mmap64");
     if (fd < 0)
         return call(at, len, protection, flags, fd, offset);
-    return STRIKE(mmap64, fd, MAP_FAILED, call(at, len, protection, flags, fd, offset));
+    enum how how = struck(AT_mmap64, fd, NULL);
+    char *map = how == FAILS ? MAP_FAILED : call(at, len, protection, flags, fd, offset);
+    if (how == KILLS_BEHIND)
+        die();
+    /* A page far behind the file's end raises SIGBUS, as an unreadable block does. */
+    if (how == IS_UNREADABLE && map != MAP_FAILED && orders->blow_with < len)
+        (void)call(map + orders->blow_with, 1, protection, flags | MAP_FIXED, fd, (off64_t)1 << 40);
+    return map;
 }
 
 int fstat64(int fd, struct stat64 *to)

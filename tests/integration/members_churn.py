@@ -87,7 +87,7 @@ class Bulk:
     def __init__(self, cluster):
         self.cluster = cluster
         self.stopping = threading.Event()
-        self.threads = [threading.Thread(target=self.run, args=(i,)) for i in range(BULK_THREADS)]
+        self.threads = [threading.Thread(target=self.run, args=(i,), daemon=True) for i in range(BULK_THREADS)]
         for thread in self.threads:
             thread.start()
 
@@ -152,6 +152,10 @@ class Churn:
         except AssertionError:
             return None
 
+    def has_started(self, member):
+        assert member.alive(), "%s ended with %s" % (member.name, member.process.poll())
+        return (self.ids(member) or {}).get(member.peer_url, ("", ""))[1]
+
     def grow(self):
         member = Joiner(self.cluster, "c%d" % self.made, self.etcd, *free_ports(2))
         self.links.put_before(member)
@@ -163,8 +167,7 @@ class Churn:
         self.cluster.members.append(member)
         member.start()
         if learner:
-            wait_for(lambda: (self.ids(member) or {}).get(member.peer_url, ("", ""))[1],
-                     "%s has started" % member.name, 60)
+            wait_for(lambda: self.has_started(member), "%s has started" % member.name, 60)
             self.change("%s is promoted" % member.name,
                         lambda: not (self.ids(member) or {member.peer_url: (0, 0, True)})[
                             member.peer_url][2],
@@ -184,7 +187,7 @@ class Churn:
             assert wait_exit(gone, 60) == 0, gone.log_tail()
 
     def run(self, changes):
-        with self.cluster as cluster:
+        with self.cluster as cluster, cluster.logs_on_failure():
             load, bulk = Load(cluster), Bulk(cluster)
             load.timeout_s = self.request_s
             load.writes_min = 2 * changes

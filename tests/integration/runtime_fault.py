@@ -6,7 +6,7 @@ import os
 import struct
 
 WRITE, SYNC, ALLOCATE = 1, 2, 4
-FAILS, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN = range(1, 6)
+FAILS, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE = range(1, 7)
 LAYOUT = struct.Struct("=IIIiIIq64s" + "IIIiiI" + "IIQQQQ")
 OFFSETS = {"stall": 0, "fail": 4, "fail_with": 8, "spare": 12, "met": 16, "stalled": 20,
            "clock_ns": 24, "blow": 96, "blow_how": 100, "blow_with": 104, "blow_spare": 108,

@@ -1,0 +1,101 @@
+#!/usr/bin/python3
+"""What follows a fault of the disk: room comes back, watchers move on, lost blocks are not copied,
+and a start with an empty page cache works.
+
+    fault_recovery.py ETCD FAULT_LIBRARY ETCDCTL ETCDUTL [CHECK...]
+"""
+import errno
+import glob
+import mmap
+import os
+import queue
+import subprocess
+import sys
+
+from cluster import Cluster, leave, wait_for
+from runtime_fault import IS_UNREADABLE, WRITE, Fault, Orders
+from runtime_load import Stubs, code_of, grpc, leader_of, rpc
+from snapshot_tools import Tools
+
+
+def put(member, key=b"k", value=b"v"):
+    wait_for(lambda: not code_of(lambda: Stubs(member).put(key, value, timeout=10)), "a put", 30)
+
+
+def full_store(tools, library):
+    """A follower's write fails for lack of room although its file is allocated, as on btrfs."""
+    cluster = Cluster(tools.etcd, members=3)
+    faults = {m: Fault(m, library, "/store/") for m in cluster.members}
+    with cluster:
+        leader = wait_for(lambda: leader_of(cluster.members), "a leader")
+        full = next(m for m in cluster.members if m is not leader)
+        stubs, requests = Stubs(full), queue.Queue()
+        requests.put(rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"k")))
+        watch = rpc.WatchStub(stubs.channel).Watch(iter(requests.get, None), timeout=30)
+        assert next(watch).created
+        faults[full].set(fail_with=errno.ENOSPC, fail=WRITE)
+        put(leader)
+        end = code_of(lambda: list(watch))
+        faults[full].clear()
+        put(full)
+        assert end and end[0] == grpc.StatusCode.UNAVAILABLE, end
+
+
+def unreadable_value(tools, library):
+    """A block in the middle of a value in etcd's file cannot be read."""
+    with Cluster(tools.etcd) as cluster:
+        member = cluster.members[0]
+        value = b"v" * (4 * mmap.PAGESIZE)
+        put(member, value=value)
+        member.stop()
+        tools(tools.utl, "export", "--data-dir", member.dir)
+        os.rename(member.dir + "/member/store", cluster.dir + "/store")
+        db = member.dir + "/member/snap/db"
+        with open(db, "rb") as f:
+            page = f.read().index(value) // mmap.PAGESIZE + 2
+        orders = Orders(cluster.dir + "/orders", library, "/snap/db")
+        orders.strike("mmap64", IS_UNREADABLE, page * mmap.PAGESIZE, count=100)
+        for command in (
+                [tools.utl, "snapshot", "restore", db, "--skip-hash-check", "--data-dir", cluster.dir + "/new"],
+                [tools.utl, "snapshot", "status", db],
+                [tools.utl, "defrag", "--data-dir", member.dir],
+                member.args()):
+            done = subprocess.run(command, env=dict(os.environ, **orders.environment), timeout=60,
+                                  capture_output=True, text=True)
+            assert done.returncode == 1, done
+        assert "the disk cannot read it" in done.stderr, done
+        member.start().wait_healthy()
+        assert Stubs(member).get(b"k", timeout=30).kvs[0].value == value
+
+
+def major_faults(member):
+    with open("/proc/%d/stat" % member.process.pid) as f:
+        return int(f.read().rsplit(")", 1)[1].split()[9])
+
+
+def cold_start(tools, library):
+    """After a reboot the first list does not make the loop wait for the disk at each page."""
+    with Cluster(tools.etcd) as cluster:
+        member = cluster.members[0]
+        for i in range(20):
+            put(member, b"k%d" % i, bytes(1 << 20))
+        member.stop()
+        for path in glob.glob(member.dir + "/member/store/*/*"):
+            with open(path) as f:
+                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        member.start().wait_healthy()
+        before = major_faults(member)
+        assert len(Stubs(member).get(b"k", end=b"l", timeout=60).kvs) == 20
+        assert major_faults(member) - before < 2000, major_faults(member)  # of 5,120 pages
+
+
+def main():
+    etcd, library, etcdctl, etcdutl, *wanted = sys.argv[1:]
+    for check in (full_store, unreadable_value, cold_start):
+        if not wanted or check.__name__ in wanted:
+            check(Tools(etcd, etcdctl, etcdutl), os.path.abspath(library))
+            print("ok", check.__name__, flush=True)
+
+
+if __name__ == "__main__":
+    leave(main())
