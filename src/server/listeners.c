@@ -22,13 +22,23 @@ void listeners_raise_limit(void)
     (void)setrlimit(RLIMIT_NOFILE, &limit); /* on failure, clients share the lower limit */
 }
 
-int listeners_client_fds(void)
+static int fds_below(int kept_divisor)
 {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur > INT_MAX)
         return 0;
     int fds = (int)limit.rlim_cur;
-    return fds - (fds / 2 < FDS_KEPT ? fds / 2 : FDS_KEPT);
+    return fds - (fds / 2 < FDS_KEPT ? fds / 2 : FDS_KEPT) / kept_divisor;
+}
+
+int listeners_client_fds(void)
+{
+    return fds_below(1);
+}
+
+int listeners_peer_fds(void)
+{
+    return fds_below(2);
 }
 
 static err address_of(const struct url *url, struct io_address *ret_address)

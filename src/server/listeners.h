@@ -55,6 +55,8 @@ void listeners_raise_limit(void);
 /* Clients get only descriptors below this number. The rest is kept for log, store and peers, which
  * would otherwise fail as if the disk were broken. */
 int listeners_client_fds(void);
+/* The same for connections to the peer port, which may use half of the rest too. */
+int listeners_peer_fds(void);
 /* Closes all, and the connections whose handshake is not finished. */
 void listeners_close(struct listeners *self);
 /* Closes all and joins the threads of the handshakes; io_loop_run_tasks must follow. */

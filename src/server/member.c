@@ -331,6 +331,7 @@ static err open_listeners(struct member_run *self, const char **ret_reason)
                              .stage_order = PEERS_STAGE_INPUT - 1,
                              .side = TLS_SIDE_PEER,
                              .check_address = !config->peer_skip_san,
+                             .fds_below = listeners_peer_fds(),
                              .accepted = accepted_peer,
                              .ctx = self,
                              .arena = &self->reasons};

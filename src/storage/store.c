@@ -245,9 +245,9 @@ bool storage_store_begin(struct storage_store *self)
 /* Seals what is written, so that cleaning may take all of it. */
 static void defragment(struct storage_store *self)
 {
-    if (self->is_open && self->writer.rows > 0 && !err_ok(store_roll(self, 0, &self->frame)) &&
-        self->is_open)
-        return; /* no room: asked again with the next begin */
+    /* If there is no room to seal the open segment, the others are cleaned all the same. */
+    if (self->is_open && self->writer.rows > 0)
+        (void)store_roll(self, 0, &self->frame).code;
     self->want_defragment = false;
     self->clean.defragment = true;
     self->clean.due = true;

@@ -8,6 +8,8 @@
 #define DEAD_PERCENT            50
 #define DEAD_PERCENT_DEFRAGMENT 5
 #define CARRY_BYTES_A_ROW       4 /* 65,536 rows a slice */
+/* A full disk has no room for a whole segment, so segments are merged up to a part of one. */
+#define FULL_DISK_PARTS 16
 
 /* The segments that may be cleaned: closed by a frame, durable, and never the one that a start
  * would append to. */
@@ -83,7 +85,7 @@ static bool start(struct storage_store *self)
         return asked;
     }
     struct cleaning_limits limits = {
-        .segment_bytes = store_segment_bytes(self),
+        .segment_bytes = store_segment_bytes(self) / (self->disk_full ? FULL_DISK_PARTS : 1),
         .floor = self->floor,
         .tombstone_limit = tombstone_limit(self),
         .dead_percent = clean->defragment ? DEAD_PERCENT_DEFRAGMENT : DEAD_PERCENT,
@@ -133,6 +135,16 @@ static void save_dead(struct storage_store *self)
     clean->step = CLEAN_COPY;
 }
 
+static uint64_t dead_bytes(const struct cleaning_run *run)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < run->count; i++)
+        bytes += atomic_load_explicit(&run->inputs[i]->dead->bytes, memory_order_relaxed);
+    return bytes;
+}
+
+/* Allocates room for the live records only. If it asked for the size of the inputs, a nearly full
+ * disk could never be cleaned. Dead records that must stay take their room as they are written. */
 static err output_begin(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -143,9 +155,9 @@ static err output_begin(struct storage_store *self)
     int n = snprintf(clean->tmp, sizeof(clean->tmp), "%s.tmp", seg);
     CHECK(n > 0 && n < (int)sizeof(clean->tmp));
     clean->file = (struct io_bulk){0};
-    TRY(store_file_create(self, clean->tmp, bytes, &clean->file.file));
+    TRY(store_file_create(self, clean->tmp, bytes - dead_bytes(&clean->run), &clean->file.file));
     void *address;
-    err e = io_map(self->fs, clean->file.file, IO_MAP_READ | IO_MAP_RANDOM, 0, bytes, &address);
+    err e = io_map(self->fs, clean->file.file, IO_MAP_READ, 0, bytes, &address);
     if (!err_ok(e))
         store_fatal(self, "map", clean->tmp, e);
     segment_writer_begin(&clean->writer, name, self->config.owner, self->synced_seq,
@@ -281,12 +293,15 @@ static void copy(struct storage_store *self)
             stop(self);
         return;
     }
-    if (!err_ok(read_ahead(self)) ||
-        !err_ok(cleaning_run_copy(&clean->run, &clean->writer, store_slice_bytes(self)))) {
+    err e = read_ahead(self);
+    if (err_ok(e))
+        e = cleaning_run_copy(&clean->run, &clean->writer, store_slice_bytes(self));
+    if (!err_ok(e) && !err_is(e, ERR_LIMIT)) { /* a lack of descriptors is no damage */
         blocked(self);
         return;
     }
-    err e = output_write(self);
+    if (err_ok(e))
+        e = output_write(self);
     if (err_ok(e) && clean->run.done)
         e = output_publish(self);
     if (!err_ok(e)) {

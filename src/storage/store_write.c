@@ -46,8 +46,8 @@ static err room_take(struct storage_store *self, uint64_t bytes, char name[STORE
             continue;
         spare_name(spare.number, name);
         err e = io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, ret_file);
-        if (!err_ok(e))
-            store_fatal(self, "open", name, e);
+        if (store_check(self, e, "open", name))
+            return ERR_DISK_FULL;
         self->spares[i] = self->spares[--self->spare_count];
         *ret_bytes = spare.bytes;
         return OK;

@@ -249,7 +249,8 @@ class Cluster:
         try:
             yield
         except Exception:
-            print(self.log_tails(), file=sys.stderr)
+            print("exit codes:", [m.process and m.process.poll() for m in self.members], self.log_tails(),
+                  file=sys.stderr)
             raise
 
     def endpoints(self):

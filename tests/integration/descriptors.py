@@ -39,7 +39,8 @@ def main():
         busy.connect()
         clients = [connect(member) for _ in range(CLIENTS)]
         wait_for(lambda: len(served(clients)) > SOFT, "more are served than the soft limit lets in")
-        for i in range(12):  # a segment of the store is full after four
+        peers = [socket.create_connection(member.peer_url.split("//")[1].split(":")) for _ in range(HARD)]
+        for i in range(24):  # a segment of the store is full after four
             value = base64.b64encode(b"%d" % (i % 10) * 1000000).decode()
             busy.request("POST", "/v3/kv/put", json.dumps({"key": "YQ==", "value": value}))
             answer = busy.getresponse()
@@ -47,7 +48,7 @@ def main():
             answer.read()
         there = served(clients)
         assert len(there) < HARD - 100, "%d connections leave nothing for files" % len(there)
-        for s in there:
+        for s in there + peers:
             s.close()
         waiting = [s for s in clients if s not in there]
         wait_for(lambda: len(served(waiting)) > 50, "those that have waited are served")

@@ -140,12 +140,8 @@ def main():
     args = parser.parse_args()
     tools = Tools(args.etcd, args.etcdctl, args.etcdutl)
     flags = ["--snapshot-count", "500", "--quota-backend-bytes", "8589934592"]
-    with Cluster(args.etcd, members=args.members, flags=flags) as cluster:
-        try:
-            Kills(args, cluster, tools).run()
-        except grpc.RpcError:
-            print("exit codes: %s; %s" % ([m.process.poll() for m in cluster.members], cluster.log_tails()))
-            raise
+    with Cluster(args.etcd, members=args.members, flags=flags) as cluster, cluster.logs_on_failure():
+        Kills(args, cluster, tools).run()
     return 0
 
 

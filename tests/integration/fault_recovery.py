@@ -9,6 +9,7 @@ import glob
 import mmap
 import os
 import queue
+import shutil
 import subprocess
 import sys
 
@@ -39,6 +40,30 @@ def full_store(tools, library):
         faults[full].clear()
         put(full)
         assert end and end[0] == grpc.StatusCode.UNAVAILABLE, end
+
+
+def nearly_full_disk(tools, library):
+    """Deleting and compacting makes room, although the disk has none for a copy of the store."""
+    cluster = Cluster(tools.etcd)
+    member = cluster.members[0]
+    os.mkdir(member.dir)
+    small_disk = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=120m none "$0" && exec "$@"', member.dir]
+    if subprocess.run(small_disk + ["true"]).returncode:
+        print("no small disk can be mounted here")
+        return
+    args = small_disk + member.args()
+    member.args = lambda: args
+    with cluster, cluster.logs_on_failure():
+        stubs = Stubs(member)
+        disk = "/proc/%d/root%s" % (member.process.pid, member.dir)
+        for _ in range(14):
+            put(member, value=bytes(1000000))
+        wait_for(lambda: len(glob.glob(disk + "/member/store/*/*.seg")) >= 4, "the store is written")
+        with open(disk + "/filler", "wb") as f:
+            os.posix_fallocate(f.fileno(), 0, shutil.disk_usage(disk).free - (9 << 20))
+        deleted = stubs.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"k"), timeout=30)
+        stubs.kv.Compact(rpc.CompactionRequest(revision=deleted.header.revision), timeout=30)
+        wait_for(lambda: shutil.disk_usage(disk).free > 10 << 20, "room is given back", 60)
 
 
 def unreadable_value(tools, library):
@@ -91,7 +116,7 @@ def cold_start(tools, library):
 
 def main():
     etcd, library, etcdctl, etcdutl, *wanted = sys.argv[1:]
-    for check in (full_store, unreadable_value, cold_start):
+    for check in (full_store, nearly_full_disk, unreadable_value, cold_start):
         if not wanted or check.__name__ in wanted:
             check(Tools(etcd, etcdctl, etcdutl), os.path.abspath(library))
             print("ok", check.__name__, flush=True)
