@@ -262,7 +262,7 @@ static void levels_have_names(void **state)
     assert_true(log_level_parse("warning", &level));
     assert_int_equal(level, LOG_WARN);
     assert_false(log_level_parse("", &level));
-    assert_int_equal(level, LOG_FATAL);
+    assert_int_equal(level, LOG_WARN);
 }
 
 static void level_can_change_while_running(void **state)
