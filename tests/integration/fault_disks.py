@@ -9,6 +9,7 @@ Needs root, loop devices and mounts. What has no mkfs program, or is not permitt
 """
 import argparse
 import atexit
+import errno
 import os
 import shutil
 import subprocess
@@ -57,7 +58,11 @@ class Disk:
 
     def fill(self, leave_mib):
         with open(os.path.join(self.at, "filler"), "wb") as filler:
-            os.posix_fallocate(filler.fileno(), 0, max(1, self.room_mib() - leave_mib) * MIB)
+            try:
+                for at in range(0, self.room_mib() - leave_mib):
+                    os.posix_fallocate(filler.fileno(), at * MIB, MIB)
+            except OSError as e:  # the member has taken room meanwhile, or btrfs had promised too much
+                assert e.errno == errno.ENOSPC, e
 
     def empty(self):
         os.unlink(os.path.join(self.at, "filler"))
