@@ -24,6 +24,7 @@
 struct reader {
     struct config *config;
     const char *file;
+    struct bytes text;
     yaml_document_t document;
     const char *path[DEPTH_MAX]; /* keys from the top */
     unsigned depth, merges;
@@ -201,10 +202,12 @@ static err take_node(struct reader *self, const yaml_node_t *node)
     const char *path = join_path(self), *text = NULL;
     enum config_setting which;
     size_t line = node->start_mark.line;
-    if (node->type == YAML_MAPPING_NODE)
-        return take_mapping(self, node);
+    bool is_mapping = node->type == YAML_MAPPING_NODE;
     if (!find_key(path, &which))
-        return notice_unknown(self, path, line);
+        return is_mapping ? take_mapping(self, node) : notice_unknown(self, path, line);
+    if (is_mapping)
+        return refuse(self, line, "error unmarshaling JSON: ", path,
+                      "a value is expected, not a mapping");
     if (is_null(node)) {
         TRY(set(self, which, settings[which].default_text, line));
         self->config->is_set[which] = false;
@@ -279,11 +282,24 @@ static err take_mapping(struct reader *self, const yaml_node_t *mapping)
     return OK;
 }
 
+/* Returns the number of the line, from 0, on which the parser gave up. */
+static size_t problem_line(const struct reader *self, const yaml_parser_t *parser)
+{
+    if (parser->context && strstr(parser->context, "simple key"))
+        return parser->context_mark.line; /* a missing colon is noticed on a later line */
+    if (parser->error != YAML_READER_ERROR)
+        return parser->problem_mark.line;
+    size_t line = 0;
+    for (size_t i = 0; i < parser->problem_offset && i < self->text.len; i++)
+        line += self->text.data[i] == '\n';
+    return line;
+}
+
 /* The first document; others are not looked at. */
 static err read_document(struct reader *self, yaml_parser_t *parser)
 {
     if (!yaml_parser_load(parser, &self->document))
-        return refuse(self, parser->problem_mark.line, "error converting YAML to JSON: ", "yaml",
+        return refuse(self, problem_line(self, parser), "error converting YAML to JSON: ", "yaml",
                       parser->problem ? parser->problem : "cannot be read");
     const yaml_node_t *root = yaml_document_get_root_node(&self->document);
     err e = OK; /* an empty file has no root */
@@ -323,8 +339,11 @@ err config_read_file(struct config *self, const char *path, enum config_outcome 
 {
     struct bytes text;
     TRY(read_all(self, path, &text, ret_reason));
-    struct reader reader = {
-        .config = self, .file = path, .ret_reason = ret_reason, .outcome = CONFIG_REFUSED};
+    struct reader reader = {.config = self,
+                            .file = path,
+                            .text = text,
+                            .ret_reason = ret_reason,
+                            .outcome = CONFIG_REFUSED};
     yaml_parser_t parser;
     if (!yaml_parser_initialize(&parser))
         abort();

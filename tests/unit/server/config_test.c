@@ -346,14 +346,24 @@ static void test_file_words(void **state)
 /* The line names the file, the place and the setting. */
 static void test_file_names_the_place(void **state)
 {
-    char path[] = "/tmp/coracle-config-XXXXXX";
-    struct attempt at;
-    load_file(&at, "name: m1\n\nheartbeat-interval: fast\n", path);
-    assert_int_equal(at.outcome, CONFIG_REFUSED);
-    assert_non_null(strstr(at.reason, "heartbeat-interval: parse error"));
-    assert_non_null(strstr(at.reason, path));
-    assert_non_null(strstr(at.reason, "line 3"));
-    config_done(&at.config);
+    static const struct {
+        const char *text, *why;
+    } rows[] = {
+        {"name: m1\n\nheartbeat-interval: fast\n", "heartbeat-interval: parse error"},
+        {"name: m1\n\ndata-dir: {DIR}\n", "data-dir: a value is expected"},
+        {"name: m1\n\ndata-dir:\xc2\xa0/x\n\nwal-dir: w\n", "could not find expected ':'"},
+        {"name: m1\n\ndata-dir: \x93/x\x94\n", "UTF-8"}, /* quotes of Windows-1252 */
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        char path[] = "/tmp/coracle-config-XXXXXX";
+        struct attempt at;
+        load_file(&at, rows[i].text, path);
+        assert_int_equal(at.outcome, CONFIG_REFUSED);
+        assert_non_null(strstr(at.reason, rows[i].why));
+        assert_non_null(strstr(at.reason, path));
+        assert_non_null(strstr(at.reason, "line 3"));
+        config_done(&at.config);
+    }
 }
 
 /* Files for the environment, as other systems, editors and web pages leave them. Each of these made
