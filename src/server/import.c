@@ -102,12 +102,9 @@ static err conf_read(const struct bolt_file *file, struct arena *arena,
     return ERR_CORRUPT;
 }
 
-static uint64_t term_of(const struct import *self, const struct snapshot_facts *facts,
-                        uint64_t index)
+static uint64_t term_in_log(const struct import *self, uint64_t index)
 {
-    uint64_t term = facts->term;
-    if (term && facts->version.len) /* etcd 3.4 leaves a term that it finds as it is */
-        return term;
+    uint64_t term;
     if (err_ok(storage_log_term(self->log, index, &term)))
         return term;
     return self->recovery->last_term;
@@ -183,8 +180,10 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
 {
     struct bolt_fault fault = {0};
     AUTO(snap_done) struct snap snap = {.fs = self->build->fs};
-    bool replays = facts->version.len == 0;
     err e = snap_find_newest(self, index, &snap);
+    /* `snapshot restore` of etcd 3.4 leaves the old cluster's term and members in the file. */
+    bool is_just_restored = snap.snapshot.index == index && snap.snapshot.term == 1;
+    bool replays = facts->is_before_3_6 || (is_just_restored && facts->term != 1);
     struct raft_conf_state conf = snap.snapshot.conf_state;
     if (err_ok(e))
         e = replays ? check_log_leads_to(self, &snap, index, &fault)
@@ -193,7 +192,8 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
         return refuse(self, e, path, &fault, ret_reason);
     struct staged_store staged = {.build = *self->build,
                                   .config = self->config,
-                                  .term = term_of(self, facts, index),
+                                  .term = facts->term && !replays ? facts->term
+                                                                  : term_in_log(self, index),
                                   .conf = &conf,
                                   .log = replays ? self->log : NULL,
                                   .v2_store_index = snap.snapshot.index};

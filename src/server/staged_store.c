@@ -42,10 +42,13 @@ static err file_check(struct staging *self, struct bytes file)
         e = snapshot_facts_read(&self->file, &facts, &self->fault);
     if (e.code)
         return refuse(self, e, "the file is no store of etcd");
-    if (facts.version.len == 0 && self->what->v2_store.len) {
+    if ((facts.is_before_3_6 || self->what->log) && self->what->v2_store.len) {
         e = membership_parse_v2_store(self->what->v2_store, &self->members);
         if (e.code)
-            return refuse(self, e, "the members in the v2 store");
+            return refuse(self, e,
+                          err_is(e, ERR_LIMIT)
+                              ? "the v2 store is too large, or has a key more than 255 levels deep"
+                              : "the members in the v2 store");
     } else if (self->what->log) {
         self->members = membership_new();
     }

@@ -22,8 +22,8 @@ struct staged_store {
     const struct config *config;
     uint64_t term; /* of the entry with that index */
     const struct raft_conf_state *conf;
-    /* The data of a raft snapshot; may be empty. It holds the v2 tree. If the file names no storage
-     * version, it comes from etcd up to 3.5, and the members are taken from here too. */
+    /* The data of a raft snapshot; may be empty. It holds the v2 tree. If the file comes from
+     * etcd up to 3.5, or if `log` is set, the members are taken from here too. */
     struct bytes v2_store;
     /* If not NULL, conf and v2_store are those of the older index v2_store_index (0: both are
      * empty), and this log has the entries from there to the file's index. */

@@ -4,6 +4,7 @@
 #include "base/time_text.h"
 #include "state/ids.h"
 #include "state/v2_tree.h"
+#include "wire/decode.h"
 #include "wire/json.h"
 
 #include <inttypes.h>
@@ -273,21 +274,43 @@ static err read_root(struct json_object *root, struct membership **members)
     return OK;
 }
 
+/* json-c cuts a name off at a NUL, so that one node would replace another. Each NUL becomes the two
+ * bytes that stand for it in decoded strings (wire/decode.h). */
+static err hide_nuls(struct bytes json, struct buf *out)
+{
+    const struct bytes nul = BYTES_LIT("\\u0000");
+    size_t copied = 0;
+    for (size_t i = 0; i < json.len; i++) {
+        if (json.data[i] != '\\')
+            continue;
+        if (bytes_has_prefix(bytes_skip(json, i), nul)) {
+            TRY(buf_append(out, bytes_of(json.data + copied, i - copied)));
+            TRY(put_text(out, "\xc0\x80"));
+            copied = i + nul.len;
+        }
+        i++; /* the escaped character may be a backslash */
+    }
+    return buf_append(out, bytes_skip(json, copied));
+}
+
 static err parse(struct bytes json, struct json_object **ret_root)
 {
     if (json.len == 0 || json.len > INT_MAX)
         return json.len ? ERR_LIMIT : ERR_SYNTAX;
+    AUTO(buf_done) struct buf text = {0};
+    TRY(hide_nuls(json, &text));
+    json = buf_bytes(&text);
     struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
     CHECK(tokener);
     json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
     struct json_object *root =
         json_tokener_parse_ex(tokener, (const char *)json.data, (int)json.len);
-    bool whole = json_tokener_get_error(tokener) == json_tokener_success &&
-                 json_tokener_get_parse_end(tokener) == json.len;
+    enum json_tokener_error error = json_tokener_get_error(tokener);
+    bool whole = error == json_tokener_success && json_tokener_get_parse_end(tokener) == json.len;
     json_tokener_free(tokener);
     if (!whole) {
         json_object_put(root);
-        return ERR_SYNTAX;
+        return error == json_tokener_error_depth ? ERR_LIMIT : ERR_SYNTAX;
     }
     *ret_root = root;
     return OK;
@@ -321,9 +344,12 @@ static err load_children(struct json_object *dir, struct buf *path, struct mvcc_
 static err load_node(const char *name, struct json_object *json, struct buf *path,
                      struct mvcc_store *store)
 {
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 256);
     TRY(buf_printf(path, "/%s", name));
     struct v2_tree_node node = {.path = buf_bytes(path),
-                                .value = value_of(json),
+                                .value =
+                                    wire_string_bytes(&arena, (const char *)value_of(json).data),
                                 .created = number_of(json, "CreatedIndex"),
                                 .modified = number_of(json, "ModifiedIndex"),
                                 .dir = children_of(json) != NULL};

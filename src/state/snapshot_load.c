@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/meta_keys.h"
+#include "state/v2_tree.h"
 
 #define REVISION_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
 
@@ -49,6 +50,24 @@ static err fact_read(struct snapshot_facts *facts, struct bytes key, struct byte
     return OK;
 }
 
+static err fact_cluster_version(const struct bolt_file *file, struct snapshot_facts *facts,
+                                struct bolt_fault *fault)
+{
+    struct bolt_cursor at;
+    err e = bolt_cursor_open(&at, file, BYTES_LIT("cluster"), fault);
+    if (e.code)
+        return err_is(e, ERR_NOT_FOUND) ? OK : e;
+    for (bool found = true; found;) {
+        struct bytes key, value;
+        struct cluster_version version;
+        TRY(bolt_cursor_next(&at, &key, &value, &found, fault));
+        if (found && bytes_equal(key, BYTES_LIT("clusterVersion")) &&
+            err_ok(cluster_version_parse(value, &version)))
+            facts->is_before_3_6 |= v2_tree_is_served(version);
+    }
+    return OK;
+}
+
 err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret_facts,
                         struct bolt_fault *fault)
 {
@@ -66,6 +85,8 @@ err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret
             break;
         TRY(fact_read(&facts, key, value, fault));
     }
+    facts.is_before_3_6 = facts.version.len == 0;
+    TRY(fact_cluster_version(file, &facts, fault));
     *ret_facts = facts;
     return OK;
 }

@@ -23,6 +23,9 @@ struct snapshot_facts {
     struct bytes version;    /* storageVersion; empty: none (3.5 and older) */
     int64_t scheduled;       /* compact revision; -1: none */
     int64_t finished;
+    /* etcd 3.5 or older may have run on the file, so its term and members may be stale. Those
+     * versions leave the storage version of a newer etcd's snapshot in place. */
+    bool is_before_3_6;
 };
 
 /* The bytes in *ret_facts point into the file. */

@@ -2,6 +2,7 @@
  * the effect matters here: a request that etcd refuses changes nothing, not even the index. */
 #include "state/v2_tree.h"
 
+#include "base/log.h"
 #include "wire/decode.h"
 
 #include <inttypes.h>
@@ -39,6 +40,9 @@ static bool path_read(const char *text, struct bytes *ret_path)
     size_t depth = 0;
     for (size_t i = 0; i < path.len; i++)
         depth += path.data[i] == '/';
+    if (depth > V2_TREE_DEPTH_MAX)
+        LOGW("a key of etcd's v2 store is more than 255 levels deep, and is not kept",
+             LOG_BYTES("path-prefix", bytes_of(path.data, V2_TREE_DEPTH_MAX)));
     if (depth > V2_TREE_DEPTH_MAX || strstr(text, "//"))
         return false;
     *ret_path = path;

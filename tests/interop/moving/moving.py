@@ -11,7 +11,7 @@ import urllib.parse
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import golang  # noqa: E402
-from cluster import Cluster, Member, debian_etcd, free_ports, wait_for  # noqa: E402
+from cluster import Cluster, Member, debian_etcd, debian_etcdctl, free_ports, wait_for  # noqa: E402, F401
 
 MODULES = {"3.5.1": "etcd35_1", "3.5.19": "etcd35_19", "3.5": "etcd35", "3.6": "etcd36", "3.7": "etcd37"}
 VERSIONS = ["3.4", *MODULES]
@@ -110,7 +110,8 @@ class MovingMember(Member):
         return int(self.call("kv/range", key=b64("k"))["header"]["revision"])
 
     def v2(self, method, path, **form):
-        status, answer = self.http(method, "/v2/keys%s?%s" % (path, urllib.parse.urlencode(form)))
+        login = self.cluster.password and {"Authorization": "Basic " + b64("root:" + self.cluster.password)}
+        status, answer = self.http(method, "/v2/keys%s?%s" % (path, urllib.parse.urlencode(form)), headers=login)
         if status >= 500:
             raise Refused(self.name, path, answer)
         return answer

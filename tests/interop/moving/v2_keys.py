@@ -32,6 +32,8 @@ def keys_come_along(args):
         cluster.await_version(cluster.minor)
         for n in range(120):  # more than one step of the move
             eventually(lambda n=n: theirs.v2("PUT", "/many/%d" % n, value=n))
+        for path in ("/odd/a", "/odd/a%00b", "/odd/%00", "/odd/%5Cu0000"):
+            eventually(lambda path=path: theirs.v2("PUT", path, value=path))
         random_requests(theirs, rng, 200)
         theirs.put("key")
         cluster.swap(ours, cluster.ours)
@@ -51,6 +53,7 @@ def keys_come_along(args):
         assert theirs.v2_nodes(*INDICES) == expected
         cluster.facts(cluster.settle())
 
+        eventually(lambda: theirs.v2("DELETE", "/odd", recursive="true"))  # our API has no NUL in paths
         expected = theirs.v2_nodes()
         cluster.our_flags.pop()
         cluster.swap(ours, cluster.ours)
