@@ -26,6 +26,7 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__authenticate_request, etcdserverpb__authenticate_response,
                   AUTH_RULE_OPEN),
      .run = auth_authenticate,
+     .logs_in = true,
      .has_password = true,
      .gateway = "/v3/auth/authenticate",
      .duration_label = "Authenticate"},

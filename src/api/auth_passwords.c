@@ -19,6 +19,10 @@
 #include <stdlib.h>
 #include <time.h>
 
+/* What a login may carry beside the name. Anybody can send logins, and they wait long for bcrypt,
+ * so large ones would use up the memory that all requests share. */
+#define LOGIN_EXTRA_BYTES_MAX 4096
+
 /* A JWT on its way through a worker. It may outlive its request. */
 struct signing {
     struct io_job job;
@@ -275,6 +279,10 @@ void auth_authenticate(struct request *request, const ProtobufCMessage *message)
     /* Without a revision this is only the name that is tried, and identifies nobody. */
     access_set_caller(
         request, (struct auth_caller){.name = wire_string_bytes(&request->arena, login->name)});
+    if (request->raw.len > request->access.caller.name.len + LOGIN_EXTRA_BYTES_MAX) {
+        request_fail(request, ERR_REQUEST_TOO_LARGE);
+        return;
+    }
     (void)call_new(request);
     front_read_barrier(request->front, request, login_after_barrier);
 }

@@ -79,7 +79,11 @@ static void revoke_done(struct request *request, const struct replica_reply *rep
 
 static void lease_revoke(struct request *request, const ProtobufCMessage *message)
 {
-    (void)message;
+    /* A root may revoke with an old revision. Older members of etcd would refuse such an entry,
+     * and keep the keys that all others delete. */
+    const struct auth_view *auth = &front_view(request->front)->auth;
+    if (auth->enabled && err_ok(auth_decide(auth, &request->access.caller, AUTH_RULE_ROOT, NULL)))
+        request->access.caller.revision = AUTH_REVISION_ANY;
     propose_request(request, FIELD_LEASE_REVOKE, revoke_done);
 }
 

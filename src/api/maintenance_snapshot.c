@@ -272,6 +272,9 @@ static void snapshot_came_back(struct snapshot_call *self)
     }
     if (self->request->state == REQUEST_ANSWERED)
         return; /* failed meanwhile: the server stops */
+    /* The worker has fixed a later moment than the one at which the caller was judged. */
+    if (err_ok(self->error) && !self->told)
+        self->error = access_recheck(self->request, front_view(front));
     if (self->error.code) {
         request_fail(self->request, self->error);
         return;

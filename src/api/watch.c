@@ -145,6 +145,14 @@ static void review_run(struct watch_client *self, unsigned *budget)
             return;
         }
         err e = span.key.len ? judge_again(self, &span) : OK;
+        if (err_is(e, ERR_USER_EMPTY)) {
+            /* The stream began while no token could be had. A client with a password logs in and
+             * resumes after a broken stream, but gives up a watcher that is cancelled. */
+            self->reviews = false;
+            request_fail_text(self->request, GRPC_UNAVAILABLE,
+                              BYTES_LIT("etcdserver: authentication has been enabled"));
+            return;
+        }
         if (e.code && watch_cancel(hub, self->owner.stream, head.watch_id)) {
             head.reason = refusal_text(e);
             send_control(self, &head); /* another watcher may have moved to this place */

@@ -124,8 +124,10 @@ void access_refuse(struct request *request, const ProtobufCMessage *message, err
 void access_deliver_reply(struct request *request, const struct replica_reply *reply)
 {
     struct front *front = request->front;
-    if (reply->kind != REPLY_READ || reply->result.error.code || !request->method ||
-        request->serve_held) {
+    bool passed_barrier = reply->kind == REPLY_READ && err_ok(reply->result.error);
+    if (passed_barrier && !front->config.core->caught_up_index)
+        front->config.core->caught_up_index = front_view(front)->applied_index;
+    if (!passed_barrier || !request->method || request->serve_held) {
         request->on_reply(request, reply);
         return;
     }

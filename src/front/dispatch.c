@@ -17,6 +17,23 @@ static bool needs_quorum(enum auth_rule rule, const ProtobufCMessage *message)
     return rule == AUTH_RULE_PUT || rule == AUTH_RULE_DELETE || rule == AUTH_RULE_TXN;
 }
 
+/* A member that has just started replays the cluster's past, in which authentication was disabled.
+ * Until it has caught up once, that is no reason to let a stranger change the cluster. Other calls
+ * are served, also without a quorum, unless the member is new or has seen a user root. */
+bool dispatch_doubts(const struct request *request, const struct replica_view *view,
+                     bool judged_fresh)
+{
+    const struct front *front = request->front;
+    if (view->auth.enabled)
+        return judged_fresh;
+    uint64_t caught_up_index = front->config.core->caught_up_index;
+    if (caught_up_index && view->applied_index >= caught_up_index)
+        return false;
+    return judged_fresh || auth_user_find(&view->auth, BYTES_LIT(AUTH_ROOT)) ||
+           !(front->admission.ready ||
+             replica_view_is_ready(view, io_loop_now_ms(front->config.loop)));
+}
+
 static bool should_catch_up(const struct request *request, const struct replica_view *view,
                             const ProtobufCMessage *message, err verdict)
 {
@@ -24,10 +41,12 @@ static bool should_catch_up(const struct request *request, const struct replica_
         return false;
     if (verdict.code)
         return view->leader_id || needs_quorum(request->method->rule, message);
-    if (view->auth.enabled)
-        return request->method->judged_fresh;
+    if (request->method->rule != AUTH_RULE_OPEN &&
+        dispatch_doubts(request, view, request->method->judged_fresh))
+        return true;
     /* A token from an entry yet to come: this member may not know that authentication is on. */
-    return view->leader_id && auth_token_is_ahead(access_token(request), view->applied_index);
+    return !view->auth.enabled && view->leader_id &&
+           auth_token_is_ahead(access_token(request), view->applied_index);
 }
 
 static void caught_up(struct request *request, const struct replica_reply *reply)
@@ -42,7 +61,7 @@ static void caught_up(struct request *request, const struct replica_reply *reply
     serve(request, buf_bytes(&request->held));
 }
 
-static void hold(struct request *request, struct bytes input, request_input_fn *again)
+void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again)
 {
     CHECK(err_ok(buf_append(&request->held, input)));
     request->serve_held = again;
@@ -67,7 +86,7 @@ void dispatch_message(struct request *request, const ProtobufCMessage *message, 
     const struct replica_view *view = front_view(front);
     err e = access_check(request, view, request->method->rule, message);
     if (should_catch_up(request, view, message, e))
-        hold(request, input, again);
+        dispatch_hold(request, input, again);
     else if (e.code)
         access_refuse(request, message, e);
     else

@@ -114,6 +114,19 @@ static bool redirect_to_clean_path(struct request *request)
     return true;
 }
 
+static void serve_page(struct request *request, struct bytes body)
+{
+    const struct page *page = page_find(request->path);
+    audit_page(request);
+    err refused = access_check(request, front_view(request->front), rule_of(request, page), NULL);
+    if (refused.code)
+        request_fail(request, refused);
+    else if (!method_allowed(http_exchange_method(request->exchange), page->allow))
+        pages_refuse_method(request, page->allow);
+    else
+        page->serve(request, body);
+}
+
 void pages_serve(struct request *request, struct bytes body)
 {
     request->path = http_target_path(http_exchange_target(request->exchange));
@@ -137,16 +150,11 @@ void pages_serve(struct request *request, struct bytes body)
         return;
     if (page && metrics_only && !page->on_metrics)
         page = NULL;
-    if (page)
-        audit_page(request);
-    err refused =
-        page ? access_check(request, front_view(request->front), rule_of(request, page), NULL) : OK;
-    if (refused.code)
-        request_fail(request, refused);
-    else if (page && !method_allowed(method, page->allow))
-        pages_refuse_method(request, page->allow);
+    if (page && page->judged_fresh &&
+        dispatch_doubts(request, front_view(request->front), !method_allowed(method, "GET")))
+        dispatch_hold(request, body, serve_page);
     else if (page)
-        page->serve(request, body);
+        serve_page(request, body);
     else if (!metrics_only && request->front->config.gateway &&
              bytes_has_prefix(request->path, BYTES_LIT("/v3")))
         gateway_serve(request, body);

@@ -107,7 +107,12 @@ void request_fail(struct request *self, err e)
     enum grpc_status status = (enum grpc_status)err_grpc_code(e);
     if (self->hides_codes && status != GRPC_DEADLINE_EXCEEDED)
         status = GRPC_UNKNOWN;
-    request_fail_text(self, status, bytes_str(err_text(e)));
+    const char *text = err_text(e);
+    /* A client that requires a leader has asked to be stopped by ERR_NO_LEADER. */
+    if (self->method && self->method->logs_in && status == GRPC_UNAVAILABLE &&
+        !err_is(e, ERR_NO_LEADER))
+        text = arena_printf(&self->arena, "%s; log in again", text);
+    request_fail_text(self, status, bytes_str(text));
 }
 
 err request_write_json(struct request *self, const struct bytes *parts, unsigned part_count,

@@ -24,6 +24,9 @@ struct method {
     /* It changes the cluster but is not judged at apply, so it is judged after a read barrier.
      * Otherwise a member that is behind would obey a root whose role has been revoked. */
     bool judged_fresh;
+    /* etcd's Go client logs in before it resumes its watches. It gives them up for good if the
+     * login fails with a text that it knows, so passing failures get another text. */
+    bool logs_in;
     bool has_password;  /* the front wipes the request's memory after use */
     bool on_learner;    /* a learner serves it too (the handler may still refuse) */
     bool blocks;        /* unary, but may wait for ever: aborted if an HTTP client half-closes */
@@ -49,9 +52,10 @@ struct page {
     /* While authentication is enabled: AUTH_RULE_OPEN lets anybody send any request, and
      * AUTH_RULE_IDENTIFIED lets any user GET the page. Everything else is for root alone. */
     enum auth_rule rule;
-    bool for_v2;     /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
-    bool subtree;    /* also serves every path below path + "/" */
-    bool on_metrics; /* also served on --listen-metrics-urls */
+    bool for_v2;       /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
+    bool judged_fresh; /* as for a method; GET and HEAD count as reading calls */
+    bool subtree;      /* also serves every path below path + "/" */
+    bool on_metrics;   /* also served on --listen-metrics-urls */
 };
 
 /* Every field may be NULL. */

@@ -78,6 +78,12 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
             "send it a new one. If the cluster has no such member, or only two voters, remove this "
             "member and add it again",
             LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody));
+    if (view->auth.disputed_index && !self->said_disputed)
+        LOGW(
+            "refused an entry that older releases of etcd apply; if this cluster has or had such a "
+            "member, their data differ: see docs/mixed-authentication.md",
+            LOG_UINT("entry-index", view->auth.disputed_index));
+    self->said_disputed = view->auth.disputed_index != 0;
     self->said_enabled = view->auth.enabled;
     self->said_incomplete = view->auth_standing.incomplete;
 }

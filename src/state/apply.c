@@ -239,6 +239,7 @@ static err apply_txn(struct state *self, const Etcdserverpb__TxnRequest *request
         result->op.kind = STATE_TXN;
         result->error = state_check_write(self, cost, AUTH_RULE_TXN, &request->base);
         if (!err_ok(result->error)) {
+            state_note_refused_txn(self, request);
             *ret_done = true;
             return OK;
         }

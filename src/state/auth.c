@@ -432,8 +432,10 @@ static err role_grant(struct state *self,
     Authpb__Role *role;
     if (!request->perm)
         return ERR_PERMISSION_NOT_GIVEN;
-    if (!auth_permission_is_valid(request->perm))
+    if (!auth_permission_is_valid(request->perm)) {
+        state_note_refused_grant(self);
         return ERR_INVALID_AUTH_MGMT;
+    }
     TRY(role_find(self, request->name, &role));
     role_set_permission(self, role, request->perm);
     role_put(self, role);

@@ -29,6 +29,7 @@ struct auth_view {
     uint64_t
         disabled_index; /* the entry that last disabled authentication; older tokens are void */
     uint64_t token_ttl_ms;
+    uint64_t disputed_index; /* the last refused entry that an older etcd applies; 0: none */
 };
 
 struct auth_user {

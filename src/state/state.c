@@ -25,6 +25,7 @@ struct auth_view state_auth_now(const struct state *self)
                               .slots = auth->index.slots,
                               .lease_keys = lease_table_root(self->leases),
                               .tokens = shared_table_root(auth->tokens.table),
+                              .disputed_index = self->auth.disputed_index,
                               .disabled_index = auth->disabled_index,
                               .token_ttl_ms = auth->tokens.ttl_ms};
 }

@@ -18,6 +18,7 @@ struct state_auth {
     bool missed_users; /* see state_has_missed_users */
     uint64_t revision;
     uint64_t disabled_index;
+    uint64_t disputed_index;
     struct auth_index index;
     struct auth_tokens tokens;
     struct bytes visited_user; /* how far the deletion of a role has come */
@@ -120,3 +121,8 @@ MUST err state_load_alarms(struct state *self);
 void state_apply_alarm(struct state *self, const Etcdserverpb__AlarmRequest *request);
 /* Is one of this type raised by anyone? */
 bool state_alarm_is_raised(const struct state *self, enum alarm_type type);
+
+/* auth_disputes.c. For a transaction that state_check_write has refused, and for a permission with
+ * an invalid range. */
+void state_note_refused_txn(struct state *self, const Etcdserverpb__TxnRequest *txn);
+void state_note_refused_grant(struct state *self);

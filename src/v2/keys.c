@@ -70,7 +70,11 @@ static void serve_keys(struct request *request, struct bytes body)
 }
 
 static const struct page pages[] = {
-    {.path = "/v2/keys", .serve = serve_keys, .rule = AUTH_RULE_OPEN, .subtree = true},
+    {.path = "/v2/keys",
+     .serve = serve_keys,
+     .rule = AUTH_RULE_OPEN,
+     .judged_fresh = true,
+     .subtree = true},
     {0},
 };
 

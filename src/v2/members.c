@@ -301,6 +301,7 @@ static const struct page pages[] = {
      .serve = serve_members,
      .rule = AUTH_RULE_IDENTIFIED,
      .for_v2 = true,
+     .judged_fresh = true,
      .subtree = true},
     {.path = "/v2/machines",
      .serve = serve_v2_machines,

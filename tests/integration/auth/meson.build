@@ -3,6 +3,7 @@ foreach name, args : {
   'auth-advisories': [files('advisories.py'), etcd_exe],
   'auth-certificates': [files('certificates.py'), etcd_exe],
   'auth-revocation': [files('revocation.py'), etcd_exe],
+  'auth-starting': [files('starting.py'), etcd_exe],
   'auth-repair': [files('upgrade.py'), 'restored', etcd_exe, etcdutl_exe],
 }
   test(name, debian_python, args: args, suite: 'integration', timeout: 300)

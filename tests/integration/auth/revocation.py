@@ -128,12 +128,15 @@ def main(etcd):
         anonymous = Caller(cluster.members[1]).watch()
         anonymous.create(b"k")
         root = lock_up(cluster.members[0])
-        assert NOBODY in wait_for(lambda: cancelled(anonymous), "a watch from before ends")[0]
+        # Only this code makes a client log in and resume.
+        expect(wait_for(lambda: anonymous.error, "a watch from before ends")[0], "UNAVAILABLE")
+        assert NOBODY in Caller(cluster.members[1]).watch().create(b"k").reason
         for test in (watches_end, waiters_end, readers_of_a_lock, tokens_end, member_that_is_behind, leases_expire,
                      promotion):
             follower, _, leader = sorted(cluster.members, key=lambda member: root.at(member).leads())
             test(root.at(leader), follower)
         expect(root.error("Auth/RoleAdd", "r" * 40000), "etcdserver: request is too large")
+        expect(root.error("Auth/Authenticate", "root", "p" * 5000), "etcdserver: request is too large")
         root.must("Auth/AuthDisable")
         Caller(root.member).enable()
         expect(root.error("KV/Range", "k"), BAD_TOKEN)

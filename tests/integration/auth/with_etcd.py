@@ -49,6 +49,30 @@ def one_cluster(ours, theirs, version):
             root.must("Auth/UserDelete", "team")
 
 
+def checks_that_etcd_has_changed(ours, theirs, version):
+    """What goes through our member has one outcome. What goes through etcd and may have two is logged."""
+    # For HS256 any file will do as the key.
+    with Cluster([ours, theirs], flags=FLAGS + ["--auth-token=jwt,sign-method=HS256,priv-key=" + __file__]) as cluster:
+        own, other = cluster.members
+        wait_version(own, version)
+        outdated = lock_up(own)
+        lease = outdated.lease("leased")
+        outdated.add_user("team", (READWRITE, "team/", "team0"))
+        outdated.must("Lease/LeaseRevoke", lease)
+        root, team = outdated.log_in("root"), outdated.log_in("team").at(other)
+        expect([root.at(member).get("leased") for member in cluster.members], [None, None])
+
+        def warned():
+            return "older releases of etcd apply" in own.log_tail(1 << 20)
+
+        put = message(None, message("secret", "v"))
+        expect(team.error("KV/Txn", None, put), DENIED)
+        assert root.get("secret") is None and not warned()
+        team.error("KV/Txn", None, message(None, None, None, message(None, put)))
+        expect(root.get("secret"), None)
+        wait_for(warned, "the warning")
+
+
 def restart(member, binary):
     member.binary = binary
     member.start().wait_healthy(60)
@@ -84,6 +108,8 @@ def there_and_back(ours, etcdutl, theirs, version):
 def main(ours, etcdutl, build_dir, version):
     theirs = binary_of(version, ours, build_dir)
     one_cluster(ours, theirs, version)
+    if version != "3.7":
+        checks_that_etcd_has_changed(ours, theirs, version)
     there_and_back(ours, etcdutl, theirs, version)
 
 
