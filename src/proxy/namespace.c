@@ -82,9 +82,17 @@ static void enter(const struct walk *self, ProtobufCMessage *message)
         add_prefix(self, end);
 }
 
+/* Such a request is passed on as it is, so that the member refuses it. */
+static bool lacks_key(ProtobufCMessage *request)
+{
+    const ProtobufCBinaryData *key = field_named(request, "key");
+    return key && key->len == 0 &&
+           request->descriptor != &etcdserverpb__watch_create_request__descriptor;
+}
+
 void namespace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena)
 {
-    if (prefix.len)
+    if (prefix.len && !lacks_key(request))
         walk_message(&(struct walk){prefix, arena, enter}, request);
 }
 

@@ -68,7 +68,8 @@ def namespace(etcd):
         value_is_v = field(2, 3) + field(3, b"k") + field(7, b"v")
         txn = side.must(TXN, field(1, value_is_v) + field(2, field(1, range_request(*ALL))))
         assert values_of(number_of(number_of(txn, 3), 1)) == {b"k": b"v"}
-        for path, request in [(PUT, b""), (RANGE, b""), (TXN, field(1, b"")), (PUT, b"\xff")]:
+        for path, request in [(PUT, b""), (RANGE, b""), (TXN, field(1, b"")), (PUT, b"\xff"),
+                              *((path, field(2, b"z")) for path in (RANGE, RANGE_STREAM, DELETE_RANGE))]:
             assert side.call(path, request)[1] == direct.call(path, request)[1] is not None
         side.must(DELETE_RANGE, field(1, b"\0") + field(2, b"\0"))
         assert get(direct, *ALL) == outside
