@@ -3,6 +3,7 @@
 #include "base/map_guard.h"
 
 #include "base/check.h"
+#include "base/fault_trap.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -41,6 +42,7 @@ static _Atomic uintptr_t *lost_of(uintptr_t at)
 
 static void on_bus_error(int number, siginfo_t *info, void *context)
 {
+    fault_trap_escape();
     int saved = errno;
     uintptr_t bytes = atomic_load(&page_bytes), page = (uintptr_t)info->si_addr / bytes * bytes;
     /* A code above zero: the kernel speaks, and the address is that of the read. */

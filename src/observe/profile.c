@@ -9,7 +9,7 @@
 #include <execinfo.h>
 #include <inttypes.h>
 
-#define OWN_FRAMES_MAX    8 /* of the profiler, inside the frame that was asked for */
+#define OWN_FRAMES_MAX    12 /* of the profiler, inside the frame that was asked for */
 #define ARENA_BLOCK_BYTES 65536
 
 void profile_stack_capture(struct profile_stack *self, const void *innermost)

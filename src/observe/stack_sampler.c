@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/fault_trap.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -48,6 +49,12 @@ static const void *interrupted_at(const ucontext_t *context)
 #endif
 }
 
+static void add_callers(void *ctx)
+{
+    struct profile_stack *stack = ctx;
+    profile_stack_capture(stack, (const void *)stack->frames[0]);
+}
+
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     struct sampler *self = info->si_code == SI_TKILL ? &threads : &cpu;
@@ -55,7 +62,11 @@ static void on_signal(int number, siginfo_t *info, void *context)
     int expected = SLOT_FREE, saved_errno = errno;
     if (!atomic_compare_exchange_strong(&slot->state, &expected, SLOT_WRITING))
         return;
-    profile_stack_capture(&slot->stack, interrupted_at(context));
+    /* The unwind tables of assembly code, such as OpenSSL's RSA, are wrong at some instructions.
+     * The unwinder then faults, and the sample keeps only its innermost frame. */
+    slot->stack =
+        (struct profile_stack){.depth = 1, .frames = {(uintptr_t)interrupted_at(context)}};
+    fault_trap_run(add_callers, &slot->stack);
     (void)prctl(PR_GET_NAME, slot->stack.thread);
     atomic_store(&slot->state, SLOT_FULL);
     errno = saved_errno;
@@ -67,6 +78,7 @@ static err begin(struct sampler *self)
         return ERR_LOCKED;
     struct profile_stack first;
     profile_stack_capture(&first, NULL);
+    fault_trap_install();
     for (unsigned i = 0; i < SLOTS; i++) /* late samples of the previous profile */
         (void)atomic_compare_exchange_strong(&self->slots[i].state, &(int){SLOT_FULL}, SLOT_FREE);
     struct sigaction action = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
