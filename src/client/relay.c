@@ -16,7 +16,7 @@
 struct route {
     struct endpoint_conn conn;
     struct list node; /* in relay.routes or relay.retired */
-    unsigned paused_calls;
+    unsigned paused_calls, lasting_calls;
     err reported; /* OK: reachable; ERR_USAGE: nothing is known yet */
 };
 
@@ -110,6 +110,7 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
     struct relay_call *self = ctx;
     bool repeat = may_repeat(self, status);
     self->route->paused_calls -= self->paused;
+    self->route->lasting_calls -= self->request.lasting;
     self->route = NULL;
     self->rpc = NULL;
     if (repeat)
@@ -135,6 +136,7 @@ static err send_on(struct relay_call *self, struct route *route, uint64_t now_ms
     if (self->paused)
         rpc_client_call_pause(self->rpc);
     route->paused_calls += self->paused;
+    route->lasting_calls += request->lasting;
     self->route = route;
     self->attempts++;
     list_remove(&self->node);
@@ -234,7 +236,8 @@ static void route_move(struct route *route, struct list *to)
 
 static bool takes_calls(const struct route *route)
 {
-    return endpoint_conn_usable(&route->conn) && route->paused_calls < PAUSED_CALLS_MAX;
+    return endpoint_conn_usable(&route->conn) && route->paused_calls < PAUSED_CALLS_MAX &&
+           route->lasting_calls <= rpc_client_open_max(route->conn.rpc) / 2;
 }
 
 static void report_change(struct relay *self, struct route *route)

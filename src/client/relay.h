@@ -4,7 +4,8 @@
  * It keeps a connection to each endpoint, and calls take the connections in turn. A call waits
  * while there is none. A connection is replaced, and closed after its last call, if it takes no new
  * calls (GOAWAY, no stream ids left) or if many of its calls are paused: a server stops serving new
- * calls on a connection whose answers are not read.
+ * calls on a connection whose answers are not read. It is also replaced if lasting calls take more
+ * than half of the server's streams, because the other calls would end up waiting for ever.
  *
  * Thread: that of its loop.  Owns: its connections and calls. */
 #pragma once
@@ -50,6 +51,7 @@ struct relay_request {
     uint64_t deadline_ms; /* on the loop's clock; UINT64_MAX: none */
     uint64_t delay_ms;    /* before it is sent */
     bool keep_open;       /* more messages may follow, by relay_call_send */
+    bool lasting;         /* it may stay open for any time, as a watch does */
     /* It changes nothing, so other endpoints are tried if it ends Unavailable before any message.
      * Other calls are sent again only if the server has surely not looked at them. */
     bool repeatable;

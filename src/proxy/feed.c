@@ -213,7 +213,7 @@ void feed_open(struct feed *self, uint64_t delay_ms)
     struct relay_request request = caller_request(watch->caller, bytes_str(client_watch_watch.path),
                                                   bytes_of(self->request.data, bytes));
     request.delay_ms = delay_ms;
-    request.keep_open = request.repeatable = true;
+    request.keep_open = request.lasting = request.repeatable = true;
     request.handler = &handler;
     request.ctx = self;
     self->start_revision = self->backlog.next;

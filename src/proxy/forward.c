@@ -252,6 +252,7 @@ static void pass_on(struct forward *self)
     request.deadline_ms = rpc_call_deadline_ms(self->call.rpc);
     request.delay_ms = self->stale_answers > 1 ? STALE_RETRY_MS : 0;
     request.repeatable = self->flags & PROXY_READS;
+    request.lasting = self->flags & (PROXY_WAITS | PROXY_STREAMS);
     request.handler = &handler;
     request.ctx = self;
     self->relayed = relay_call_start(self->call.proxy->relay, &request);

@@ -225,6 +225,12 @@ bool rpc_client_usable(const struct rpc_client *self)
     return nghttp2_session_check_request_allowed(self->link.session);
 }
 
+unsigned rpc_client_open_max(const struct rpc_client *self)
+{
+    return nghttp2_session_get_remote_settings(self->link.session,
+                                               NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+}
+
 unsigned rpc_client_open_count(const struct rpc_client *self)
 {
     return self->open_count;

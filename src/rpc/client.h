@@ -55,6 +55,8 @@ bool rpc_client_finished(const struct rpc_client *self);
 bool rpc_client_usable(const struct rpc_client *self);
 /* Open calls or fetches. */
 unsigned rpc_client_open_count(const struct rpc_client *self);
+/* How many calls the HTTP/2 server takes at once. Further calls wait until one ends. */
+unsigned rpc_client_open_max(const struct rpc_client *self);
 
 /* ---- gRPC ------------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 import random
 import shutil
 
-from proxies import Proxy, Writers, put, run_cases, write_through_outages
+from proxies import Proxy, Writers, get, put, run_cases, write_through_outages
 from stalled import Stalled
 
 import watch_history
@@ -104,6 +104,19 @@ def slow_with_many_ranges(etcd):
         revisions = [put(Side(proxy.client), b"k", b"v" * 70000) for _ in range(3)]
         wait_for(lambda: cluster.members[0].metric(WATCHERS) < 300, "some watches are closed")
         assert read_events(slow, 900) == dict.fromkeys(range(300), revisions)
+
+
+def few_streams(etcd):
+    """More watches and lock waiters than one connection to the member carries hold up nobody."""
+    with Cluster(etcd, flags=["--max-concurrent-streams=8"]) as cluster, Proxy(cluster) as proxy:
+        side, waiters = Side(proxy.client), Stalled(proxy.client)
+        watchers = Stalled(proxy.client).call(WATCH, *(create(b"k", b"l%d" % i) for i in range(20)))
+        wait_member_watchers(cluster, 20)
+        for _ in range(20):
+            waiters.call("/v3lockpb.Lock/Lock", field(1, b"a"))
+        wait_for(lambda: len(get(side, b"a/", b"a0")) == 20, "all contenders", 60)
+        revision = put(side, b"k")
+        assert read_events(watchers, 20) == {i: [revision] for i in range(20)}
 
 
 def check_stream(stream, starts, log):
@@ -210,5 +223,5 @@ def periodic_progress(etcd):
 
 
 if __name__ == "__main__":
-    run_cases([as_a_member, ten_thousand, slow_watchers, slow_with_many_ranges, churn, outages,
+    run_cases([as_a_member, ten_thousand, slow_watchers, slow_with_many_ranges, few_streams, churn, outages,
                revisions_go_back, periodic_progress], by_name_only=[promises, slow_and_compacted, long_churn])
