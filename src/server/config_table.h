@@ -1,6 +1,7 @@
 /* Every setting of the server, one row each: kind, field of struct config, flag name,
  * default, key of the configuration file (NULL: same as the flag, "-": none), standing, meaning.
  * Included several times by config.h and config.c; so no include guard.
+ * After a change, run scripts/settings_page.py to update the manual.
  * Facts (names, types, defaults, keys) are those of etcd 3.7.
  *
  * Standing: LIVE has its effect. INERT is accepted and needs nothing here: it tunes a part that
@@ -12,34 +13,37 @@ X(STR, data_dir, "data-dir", "", NULL, LIVE, "data directory; empty means NAME.e
 X(STR, wal_dir, "wal-dir", "", NULL, LIVE, "directory of the write-ahead log, if apart")
 X(UINT, snapshot_count, "snapshot-count", "10000", NULL, LIVE, "applied entries between snapshots")
 X(UINT, heartbeat_interval_ms, "heartbeat-interval", "100", NULL, LIVE, "heartbeat in ms")
-X(UINT, election_timeout_ms, "election-timeout", "1000", NULL, LIVE, "election timeout in ms")
+X(UINT, election_timeout_ms, "election-timeout", "1000", NULL, LIVE,
+  "election timeout in ms; from 5 heartbeats to 50000")
 X(BOOL, initial_election_tick_advance, "initial-election-tick-advance", "true", NULL, LIVE,
   "first election comes sooner after a start")
 X(URLS, listen_peer_urls, "listen-peer-urls", "http://localhost:2380", NULL, LIVE,
-  "where to listen for members")
+  "URLs to listen on for members; each host is an IP address or localhost")
 X(URLS, listen_client_urls, "listen-client-urls", "http://localhost:2379", NULL, LIVE,
-  "where to listen for clients")
+  "URLs to listen on for clients; needs advertise-client-urls")
 X(URLS, listen_client_http_urls, "listen-client-http-urls", "", NULL, LIVE,
   "where to listen for clients, HTTP only")
 X(URLS, listen_metrics_urls, "listen-metrics-urls", "", NULL, LIVE,
   "where else to serve metrics and health")
 X(UINT, max_snapshots, "max-snapshots", "5", NULL, INERT, "snapshot files kept")
 X(UINT, max_wals, "max-wals", "5", NULL, INERT, "log files kept")
-X(INT, quota_backend_bytes, "quota-backend-bytes", "0", NULL, LIVE, "store quota; 0 is 2 GiB")
+X(INT, quota_backend_bytes, "quota-backend-bytes", "0", NULL, LIVE,
+  "most bytes in use in the store; 0 is 2 GiB, negative is no limit")
 X(STR, freelist_type, "backend-bbolt-freelist-type", "", NULL, INERT,
   "freelist of etcd's store file")
 X(DURATION, backend_batch_interval_ns, "backend-batch-interval", "0s", NULL, INERT,
   "longest time before the store commits")
 X(INT, backend_batch_limit, "backend-batch-limit", "0", NULL, INERT,
   "operations before the store commits")
-X(UINT, max_txn_ops, "max-txn-ops", "128", NULL, LIVE, "operations in a transaction")
-X(UINT, max_request_bytes, "max-request-bytes", "1572864", NULL, LIVE, "largest client request")
+X(UINT, max_txn_ops, "max-txn-ops", "128", NULL, LIVE, "most operations in a transaction")
+X(UINT, max_request_bytes, "max-request-bytes", "1572864", NULL, LIVE,
+  "largest client request in bytes; at most 64 MiB")
 X(UINT, max_concurrent_streams, "max-concurrent-streams", "4294967295", NULL, LIVE,
-  "streams of one client connection")
+  "most open calls on one client connection")
 X(DURATION, keepalive_min_ns, "grpc-keepalive-min-time", "5s", NULL, LIVE,
-  "least gap of client pings")
+  "shortest time allowed between a client's pings")
 X(DURATION, keepalive_interval_ns, "grpc-keepalive-interval", "2h0m0s", NULL, LIVE,
-  "gap of the server's pings; 0 is off")
+  "time between the server's pings; 0 is off")
 X(DURATION, keepalive_timeout_ns, "grpc-keepalive-timeout", "20s", NULL, LIVE,
   "wait for the answer to a ping")
 X(BOOL, socket_reuse_port, "socket-reuse-port", "false", "socket-options.reuse-port", LIVE,
@@ -47,9 +51,9 @@ X(BOOL, socket_reuse_port, "socket-reuse-port", "false", "socket-options.reuse-p
 X(BOOL, socket_reuse_address, "socket-reuse-address", "false", "socket-options.reuse-address", LIVE,
   "SO_REUSEADDR on listeners")
 X(DURATION, raft_read_timeout_ns, "raft-read-timeout", "5s", "-", LIVE,
-  "read timeout of member connections")
+  "read timeout of member connections; at least 5s")
 X(DURATION, raft_write_timeout_ns, "raft-write-timeout", "5s", "-", LIVE,
-  "write timeout of member connections")
+  "write timeout of member connections; at least 5s")
 X(UINT, max_learners, "max-learners", "1", NULL, LIVE, "learners allowed")
 X(UINT, snapshot_catchup_entries, "snapshot-catchup-entries", "5000", NULL, LIVE,
   "log entries kept for slow members")
@@ -57,13 +61,14 @@ X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in me
 
 /* cluster */
 X(URLS, advertise_peer_urls, "initial-advertise-peer-urls", "http://localhost:2380", NULL, LIVE,
-  "member URLs told to the cluster")
+  "URLs at which other members reach this one")
 X(STR, initial_cluster, "initial-cluster", "", NULL, LIVE, "NAME=URL list of the first members")
-X(STR, initial_cluster_state, "initial-cluster-state", "new", NULL, LIVE, "new or existing")
+X(STR, initial_cluster_state, "initial-cluster-state", "new", NULL, LIVE,
+  "new to found a cluster, existing to join one")
 X(STR, initial_cluster_token, "initial-cluster-token", "etcd-cluster", NULL, LIVE,
-  "mixed into the ids")
+  "keeps clusters with the same URLs apart; equal on all members")
 X(URLS, advertise_client_urls, "advertise-client-urls", "http://localhost:2379", NULL, LIVE,
-  "client URLs told to the cluster")
+  "URLs at which clients reach this member")
 X(STR, discovery_srv, "discovery-srv", "", NULL, LIVE,
   "DNS domain whose SRV records name the members")
 X(STR, discovery_srv_name, "discovery-srv-name", "", NULL, LIVE, "suffix of the SRV service names")
@@ -72,14 +77,17 @@ X(STRS, discovery_endpoints, "discovery-endpoints", "", "discovery-config.client
 X(STR, discovery_token, "discovery-token", "", "discovery-config.token", LIVE,
   "name of the new cluster at the discovery service")
 X(DURATION, discovery_dial_timeout_ns, "discovery-dial-timeout", "2s",
-  "discovery-config.client.dial-timeout", LIVE, "for connecting to the discovery service")
+  "discovery-config.client.dial-timeout", LIVE,
+  "time limit for connecting to the discovery service")
 X(DURATION, discovery_request_timeout_ns, "discovery-request-timeout", "5s",
-  "discovery-config.client.request-timeout", LIVE, "for each request to the discovery service")
+  "discovery-config.client.request-timeout", LIVE,
+  "time limit for each request to the discovery service")
 X(DURATION, discovery_keepalive_time_ns, "discovery-keepalive-time", "2s",
   "discovery-config.client.keepalive-time", LIVE,
   "silence after which the discovery service is pinged")
 X(DURATION, discovery_keepalive_timeout_ns, "discovery-keepalive-timeout", "6s",
-  "discovery-config.client.keepalive-timeout", LIVE, "for the answer to that ping")
+  "discovery-config.client.keepalive-timeout", LIVE,
+  "time limit for the discovery service to answer a ping")
 X(BOOL, discovery_insecure_transport, "discovery-insecure-transport", "true",
   "discovery-config.client.secure.insecure-transport", LIVE,
   "false: discovery endpoints without a scheme use TLS")
@@ -89,20 +97,20 @@ X(BOOL, discovery_skip_verify, "discovery-insecure-skip-tls-verify", "false",
 X(STR, discovery_cert, "discovery-cert", "", "discovery-config.client.secure.cert", LIVE,
   "certificate shown to the discovery service")
 X(STR, discovery_key, "discovery-key", "", "discovery-config.client.secure.key", LIVE,
-  "key of that certificate")
+  "private key of discovery-cert")
 X(STR, discovery_cacert, "discovery-cacert", "", "discovery-config.client.secure.cacert", LIVE,
   "authorities that vouch for the discovery service")
 X(STR, discovery_user, "discovery-user", "", "discovery-config.client.auth.username", LIVE,
   "user at the discovery service")
 X(STR, discovery_password, "discovery-password", "", "discovery-config.client.auth.password", LIVE,
-  "password of that user")
+  "password of discovery-user")
 X(STR, discovery_fallback, "discovery-fallback", "exit", "-", INERT,
   "what follows a failed discovery: exit")
 X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,
   "refuse changes of members that cost the quorum")
-X(BOOL, pre_vote, "pre-vote", "true", NULL, LIVE, "ask before an election")
+X(BOOL, pre_vote, "pre-vote", "true", NULL, LIVE, "start an election only if a majority would vote")
 X(STR, auto_compaction_retention, "auto-compaction-retention", "0", NULL, LIVE,
-  "history kept by automatic compaction")
+  "history to keep, as hours, a duration or revisions; 0 turns automatic compaction off")
 X(STR, auto_compaction_mode, "auto-compaction-mode", "periodic", NULL, LIVE, "periodic or revision")
 X(STR, v2_deprecation, "v2-deprecation", "write-only", NULL, INERT,
   "stage of the old API; has no effect")
@@ -112,12 +120,13 @@ X(BOOL, enable_v2, "enable-v2", "false", NULL, LIVE, "serve the keys API of etcd
 
 /* security */
 X(STR, cert_file, "cert-file", "", "client-transport-security.cert-file", LIVE,
-  "certificate for clients")
-X(STR, key_file, "key-file", "", "client-transport-security.key-file", LIVE, "its key")
+  "certificate of the client port")
+X(STR, key_file, "key-file", "", "client-transport-security.key-file", LIVE,
+  "private key of cert-file")
 X(STR, client_cert_file, "client-cert-file", "", "client-transport-security.client-cert-file", LIVE,
-  "certificate in the client's role")
+  "checked but not used, because the JSON gateway needs no certificate")
 X(STR, client_key_file, "client-key-file", "", "client-transport-security.client-key-file", LIVE,
-  "its key")
+  "private key of client-cert-file")
 X(BOOL, client_cert_auth, "client-cert-auth", "false", "client-transport-security.client-cert-auth",
   LIVE, "clients must show a certificate")
 X(STR, client_crl_file, "client-crl-file", "", "-", LIVE, "revoked client certificates")
@@ -131,14 +140,16 @@ X(BOOL, metrics_skip_san, "metrics-skip-client-san-verification", "false",
 X(STR, trusted_ca_file, "trusted-ca-file", "", "client-transport-security.trusted-ca-file", LIVE,
   "CA of the clients")
 X(BOOL, auto_tls, "auto-tls", "false", "client-transport-security.auto-tls", LIVE,
-  "certificate of our own making for clients")
+  "use a self-signed certificate on the client port")
 X(STR, peer_cert_file, "peer-cert-file", "", "peer-transport-security.cert-file", LIVE,
-  "certificate for members")
-X(STR, peer_key_file, "peer-key-file", "", "peer-transport-security.key-file", LIVE, "its key")
+  "certificate of the peer port")
+X(STR, peer_key_file, "peer-key-file", "", "peer-transport-security.key-file", LIVE,
+  "private key of peer-cert-file")
 X(STR, peer_client_cert_file, "peer-client-cert-file", "",
-  "peer-transport-security.client-cert-file", LIVE, "certificate in the client's role")
+  "peer-transport-security.client-cert-file", LIVE,
+  "certificate for dialling members, if not peer-cert-file")
 X(STR, peer_client_key_file, "peer-client-key-file", "", "peer-transport-security.client-key-file",
-  LIVE, "its key")
+  LIVE, "private key of peer-client-cert-file")
 X(BOOL, peer_client_cert_auth, "peer-client-cert-auth", "false",
   "peer-transport-security.client-cert-auth", LIVE, "members must show a certificate")
 X(STR, peer_trusted_ca_file, "peer-trusted-ca-file", "", "peer-transport-security.trusted-ca-file",
@@ -148,24 +159,26 @@ X(STRS, peer_allowed_cn, "peer-cert-allowed-cn", "", "peer-transport-security.al
 X(STRS, peer_allowed_hostname, "peer-cert-allowed-hostname", "",
   "peer-transport-security.allowed-hostname", LIVE, "host names allowed in members' certificates")
 X(BOOL, peer_skip_san, "peer-skip-client-san-verification", "false",
-  "peer-transport-security.skip-client-san-verification", LIVE, "do not check members' host names")
+  "peer-transport-security.skip-client-san-verification", LIVE,
+  "do not compare a connecting member's certificate with its address")
 X(BOOL, peer_auto_tls, "peer-auto-tls", "false", "peer-transport-security.auto-tls", LIVE,
-  "certificate of our own making for members")
+  "use a self-signed certificate on the peer port")
 X(UINT, self_signed_validity_years, "self-signed-cert-validity", "1", NULL, LIVE,
-  "years that our own certificates last")
+  "years that self-signed certificates last")
 X(STR, peer_crl_file, "peer-crl-file", "", "-", LIVE, "revoked members' certificates")
 X(STRS, cipher_suites, "cipher-suites", "", NULL, LIVE, "TLS cipher suites")
 X(STRS, cors, "cors", "*", NULL, LIVE, "origins allowed to use the JSON gateway")
 X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted on plain HTTP")
 X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, LIVE, "TLS1.2 or TLS1.3")
 X(STR, tls_max_version, "tls-max-version", "", NULL, LIVE, "TLS1.2, TLS1.3 or empty")
-X(STR, auth_token, "auth-token", "simple", NULL, LIVE, "kind of authentication token")
-X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes")
+X(STR, auth_token, "auth-token", "simple", NULL, LIVE,
+  "kind of login token: simple, jwt with options, or empty")
+X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes, from 4 to 31")
 X(STR, audit_log, "audit-log", "", NULL, LIVE,
   "file that records refused and changing calls; `log`: the process's log")
 X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE, "life of simple tokens in s")
 
-/* watching over itself */
+/* logs, metrics and traces */
 X(BOOL, enable_pprof, "enable-pprof", "false", NULL, LIVE, "runtime profiles over HTTP")
 X(STR, metrics, "metrics", "basic", NULL, LIVE, "basic or extensive")
 X(BOOL, distributed_tracing, "enable-distributed-tracing", "false", NULL, LIVE,
@@ -191,7 +204,7 @@ X(DURATION, warning_apply_ns, "warning-apply-duration", "100ms", NULL, LIVE,
 X(DURATION, warning_unary_ns, "warning-unary-request-duration", "300ms", NULL, LIVE,
   "a call that takes longer is logged")
 
-/* the rest */
+/* other settings */
 X(STR, config_file, "config-file", "", "-", LIVE,
   "YAML or JSON file; other flags and the environment are then ignored")
 X(BOOL, version, "version", "false", "-", LIVE, "print the version and exit")
@@ -211,7 +224,7 @@ X(INT, compaction_batch_limit, "compaction-batch-limit", "0", NULL, INERT,
 X(DURATION, compaction_sleep_ns, "compaction-sleep-interval", "0s", NULL, INERT,
   "pause between steps of compaction")
 X(DURATION, watch_progress_ns, "watch-progress-notify-interval", "0s", NULL, LIVE,
-  "how often watches report progress")
+  "how often watches report progress; 0 is 10m, and the minimum is 100ms")
 X(DURATION, downgrade_check_ns, "downgrade-check-time", "5s", NULL, INERT,
   "how often the leader looks whether all members are of the version that a downgrade leads to")
 X(UINT, bootstrap_defrag_mb, "bootstrap-defrag-threshold-megabytes", "0", NULL, INERT,

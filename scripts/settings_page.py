@@ -1,0 +1,73 @@
+#!/usr/bin/python3
+"""Writes the tables of docs/configuration.md from the server's tables of settings and feature gates."""
+import argparse
+import json
+import pathlib
+import re
+import sys
+from collections.abc import Iterator
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+PAGE = ROOT / "docs/configuration.md"
+TEXT = r'"(?:[^"\\]|\\.)*"'
+GATES = {
+    "AllAlpha": "sets all alpha gates that are not named",
+    "AllBeta": "sets all beta gates that are not named",
+    "InitialCorruptCheck": "[compares the data](upkeep.md#corruption-checks) with the other members' before serving",
+    "LeaseCheckpoint": "keeps the remaining time of [leases](leases.md) over a change of leader",
+    "LeaseCheckpointPersist": "also stores that time below cluster version 3.6; needs `LeaseCheckpoint`",
+    "SetMemberLocalAddr": "dials other members from the advertised peer address",
+    "PriorityRequest": "gives revocations of leases priority under overload",
+}
+
+
+def rows(source: str) -> Iterator[list[str]]:
+    """The arguments of each macro call, with adjacent strings joined."""
+    for call in re.findall(rf'^[XG]\(((?:{TEXT}|[^")])*)\)', source, re.M):
+        yield ["".join(json.loads(part) for part in re.findall(TEXT, argument)) if argument[0] == '"' else argument
+               for argument in re.findall(rf"(?:{TEXT}\s*)+|\w+", call)]
+
+
+def line(*cells: str) -> str:
+    return "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |\n"
+
+
+def table(title: str, *columns: str) -> str:
+    return f"\n## {title}\n\n" + line(*columns) + line(*["---"] * len(columns))
+
+
+def tables() -> str:
+    text, inert = "", []
+    groups = re.split(r"\n\n/\* (.*) \*/\n", (ROOT / "src/server/config_table.h").read_text())
+    for title, source in zip(groups[1::2], groups[2::2], strict=True):
+        text += table(title.capitalize(), "flag", "default", "meaning", "YAML key, if different")
+        for _, _, flag, default, key, standing, meaning in rows(source):
+            if standing == "INERT":
+                inert.append(f"`--{flag}`")
+            else:
+                text += line(f"`--{flag}`", default and f"`{default}`", meaning,
+                             {"NULL": "", "-": "none"}.get(key, f"`{key}`"))
+    text += table("Feature gates", "gate", "stage", "default", "meaning")
+    for name, stage, default, standing in rows((ROOT / "src/server/gates_table.h").read_text()):
+        if standing == "INERT":
+            inert.append(f"the gate `{name}`")
+        else:
+            text += line(f"`{name}`", stage.lower(), f"`{default}`", GATES[name])
+    text += "\n## Accepted without effect\n\nThese tune parts of etcd that Coracle lacks or handles by itself.\n\n"
+    return text + "".join(f"- {name}\n" for name in inert)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--check", action="store_true", help="write nothing, and fail if the page is out of date")
+    old = PAGE.read_text()
+    head, mark, _ = old.partition("-->\n")
+    new = head + mark + tables()
+    if not parser.parse_args().check:
+        PAGE.write_text(new)
+    elif new != old:
+        sys.exit("docs/configuration.md is out of date: run scripts/settings_page.py")
+
+
+if __name__ == "__main__":
+    main()
