@@ -20,3 +20,12 @@ int clock_gettime(clockid_t clock, struct timespec *ret_time)
         ret_time->tv_sec += shift_s();
     return r;
 }
+
+time_t time(time_t *ret_time)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (ret_time)
+        *ret_time = now.tv_sec;
+    return now.tv_sec;
+}

@@ -154,6 +154,7 @@ clock_shift = shared_module('clock_shift', 'clock_shift.c', name_prefix: '',
 test('release-snapshot-kills', debian_python, suite: 'long', is_parallel: false, timeout: 600,
   args: [files('release_snapshot.py'), etcd_exe, bench_exe], depends: [etcd_exe, bench_exe])
 subdir('ops')
+subdir('manual')
 # Hosts of their own, in network namespaces: as root, where the kernel lets them.
 article_tests = [
   ['article', 'article/article.py', [meson.project_build_root(),

@@ -5,7 +5,7 @@ writers hardly notice.
     snapshot_large.py ETCD ETCDCTL BENCH [--keys N] [--seconds N] [--rounds N] [--other ETCD]
 
 Rounds without and with snapshots take turns, since what else the machine does moves the figures too;
-medians are compared. With --other the same is measured beside, for the figures in docs/backup.md.
+medians are compared. With --other the same is measured beside.
 """
 import json
 import os

@@ -1,0 +1,99 @@
+"""Follows the manual on hosts of their own (article/hosts.py), and types its `sh` blocks as they stand.
+
+A block's first line may say where it runs: `# on NAME` or `# on each member`. Without one it runs on etcd1.
+If that line goes on with `; repeat until`, the block is tried until it passes. Every command must succeed.
+A `text` block right after it is its whole standard output, in which `…` stands for any text within a line.
+"""
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT / "tests/integration/article"))
+import hosts as namespaces  # noqa: E402
+from hosts import Network, need, skip  # noqa: E402
+
+MEMBERS = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
+DEADLINE_S = 90
+namespaces.COMMAND_TIMEOUT_S = 300  # apt on four hosts of a busy machine
+# Variables last from one block to the next, as in an operator's shell.
+SHELL = 'cd; set -ae; . ./.variables; eval "$1"; export -p >.variables'
+
+
+def blocks(page, heading=None):
+    """(commands, output) of a page, or of the text from a heading to the next one."""
+    text = (ROOT / "docs" / page).read_text()
+    if heading:
+        text = text.split("## %s\n" % heading)[1].split("\n##")[0]
+    found = re.findall(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", text, re.S | re.M)
+    assert found, "no commands in %s, %s" % (page, heading)
+    return found
+
+
+def enter(host, commands, output="", repeat=False):
+    host.write("/root/.block", commands)
+    pattern = ".*".join(map(re.escape, output.split("…")))
+    deadline = time.monotonic() + DEADLINE_S
+    while True:
+        code, out, error = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\"" % SHELL)
+        if code == 0 and (not output or re.fullmatch(pattern, out)):
+            return out
+        assert repeat and time.monotonic() < deadline, "%s\n%s:\n%s\nexpected:\n%sexit code %d:\n%s%s" % (
+            host.log()[-2000:], host.name, commands, output, code, out, error)
+        time.sleep(0.3)
+
+
+def copy(source, path, target, new_path=None):
+    shutil.copy(source.outside(path), target.outside(new_path or path))
+
+
+def package(build, folder, version):
+    subprocess.run([ROOT / "scripts/package-deb.sh", folder, pathlib.Path(build).resolve(), version], check=True,
+                   env=os.environ | {"DPKG_DEB_COMPRESSOR_LEVEL": "1"})
+    return next(pathlib.Path(folder).glob("coracle_%s_*.deb" % version))
+
+
+class Reader:
+    def __init__(self, hosts):
+        self.hosts = hosts
+        self.members = [hosts[name] for name in MEMBERS]
+
+    def run(self, block, hosts=None):
+        commands, output = block
+        head = re.match(r"# on ([\w ]+)(; repeat until)?", commands)
+        where, repeat = head.groups() if head else ("etcd1", None)
+        hosts = hosts or (self.members if where == "each member" else [self.hosts[where]])
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda host: enter(host, commands, output, repeat), hosts))
+
+    def follow(self, page, *headings, hosts=None):
+        for heading in headings or [None]:
+            print(page, heading or "", flush=True)
+            for block in blocks(page, heading):
+                self.run(block, hosts)
+
+
+@contextlib.contextmanager
+def installed(build, **others):
+    """A reader with three hosts for members and some other hosts. All have the package installed."""
+    need("apt", "dpkg-deb", "curl")
+    with tempfile.TemporaryDirectory(prefix="coracle-manual-") as work, Network() as network:
+        reader = Reader({name: network.host(name, address) for name, address in (MEMBERS | others).items()})
+        if not network.systemd:
+            skip("systemd cannot be a host's first process here")
+        deb = package(build, work, "1.0")
+        for host in network.hosts:
+            host.sh("rm -rf /var/lib/apt/lists/* /var/lib/man-db/auto-update")  # both only slow apt down
+            host.purge_debian_etcd()
+            shutil.copy(deb, host.outside("/root"))
+            host.write("/root/.variables", "NAME=%s IP=%s ROOT_PASSWORD=first ETCDCTL_COMMAND_TIMEOUT=20s" % (
+                host.name, host.address))
+        reader.follow("install.md", "The Debian package", hosts=network.hosts)
+        yield reader
