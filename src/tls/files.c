@@ -175,13 +175,15 @@ err tls_contents_load(struct tls_contents *self, const char *cert_path, const ch
     return tls_contents_parse_key(self, &key, ret_reason);
 }
 
-bool tls_contents_revoke(const struct tls_contents *self, const X509 *cert)
+bool tls_contents_revoke(const struct tls_contents *self, const X509 *cert, const X509_NAME *except)
 {
     X509_REVOKED *entry;
-    for (int i = 0; i < sk_X509_CRL_num(self->crls); i++)
-        if (X509_CRL_get0_by_serial(sk_X509_CRL_value(self->crls, i), &entry,
-                                    X509_get0_serialNumber(cert)))
+    for (int i = 0; i < sk_X509_CRL_num(self->crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(self->crls, i);
+        if (X509_CRL_get0_by_serial(crl, &entry, X509_get0_serialNumber(cert)) &&
+            (!except || X509_NAME_cmp(except, X509_CRL_get_issuer(crl)) != 0))
             return true;
+    }
     return false;
 }
 

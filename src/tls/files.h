@@ -40,6 +40,8 @@ MUST err tls_contents_parse_crls(struct tls_contents *self, const struct tls_fil
 MUST err tls_contents_load(struct tls_contents *self, const char *cert_path, const char *key_path,
                            struct tls_reason *ret_reason);
 /* Whether a list holds the certificate's serial number. As in etcd, the issuer, signature and dates
- * of the list do not matter: the file is trusted like any other setting. */
-bool tls_contents_revoke(const struct tls_contents *self, const X509 *cert);
+ * of the list do not matter: the file is trusted like any other setting. Lists from the issuer
+ * `except` are skipped; it may be NULL. */
+bool tls_contents_revoke(const struct tls_contents *self, const X509 *cert,
+                         const X509_NAME *except);
 void tls_contents_done(struct tls_contents *self);

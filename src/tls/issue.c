@@ -273,7 +273,7 @@ err tls_issue_crl(const struct tls_contents *issuer, X509 *revoked, const char *
     CHECK(crl && now);
     for (int i = 0; i < sk_X509_CRL_num(issuer->crls); i++)
         copy_entries(crl, sk_X509_CRL_value(issuer->crls, i));
-    if (revoked && !tls_contents_revoke(issuer, revoked))
+    if (revoked && !tls_contents_revoke(issuer, revoked, NULL))
         add_with_ancestors(crl, revoked, now);
     bool made = X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
                 X509_CRL_set_issuer_name(crl, X509_get_subject_name(authority)) &&

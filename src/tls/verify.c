@@ -118,6 +118,16 @@ static int build_namesake_chain(X509 *authority, X509 *leaf, STACK_OF(X509) * *r
     return code;
 }
 
+/* A failure replaces the earlier one only if that one says no more than "unknown authority". */
+static int try_another(X509 *authority, STACK_OF(X509) * shown, int earlier,
+                       STACK_OF(X509) * *ret_chain, struct tls_reason *ret_reason)
+{
+    struct tls_reason unused;
+    bool replaces = earlier == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT;
+    int code = build_chain_to(authority, shown, ret_chain, replaces ? ret_reason : &unused);
+    return replaces || code == X509_V_OK ? code : earlier;
+}
+
 /* While an authority is replaced, the old and the new one often have the same name. If a
  * certificate does not name its issuer's key, OpenSSL tries only the first of them. */
 static int find_chain(STACK_OF(X509) * trusted, STACK_OF(X509) * shown, STACK_OF(X509) * *ret_chain,
@@ -129,9 +139,8 @@ static int find_chain(STACK_OF(X509) * trusted, STACK_OF(X509) * shown, STACK_OF
         X509 *authority = sk_X509_value(trusted, i);
         if (has_signed_namesake(authority, leaf))
             code = build_namesake_chain(authority, leaf, ret_chain, ret_reason);
-        else if (i > 0 && code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT &&
-                 is_named_as_issuer(authority, shown))
-            code = build_chain_to(authority, shown, ret_chain, ret_reason);
+        else if (i > 0 && is_named_as_issuer(authority, shown))
+            code = try_another(authority, shown, code, ret_chain, ret_reason);
     }
     return code;
 }
@@ -219,7 +228,12 @@ err tls_verify_not_revoked(const struct tls_contents *revoked, const STACK_OF(X5
         X509 *cert = sk_X509_value(chain, i);
         /* A root chooses its own serial number, often the 1 that its first client has, too. */
         bool is_root = i > 0 && (X509_get_extension_flags(cert) & EXFLAG_SS);
-        if (!is_root && tls_contents_revoke(revoked, cert))
+        /* Two authorities often count from the same number. Revoking the first client of an
+         * intermediate authority must not revoke the authority, and so all of its clients. */
+        const X509_NAME *own_lists = i > 0 ? X509_get_subject_name(cert) : NULL;
+        if (own_lists && X509_NAME_cmp(own_lists, X509_get_issuer_name(cert)) == 0)
+            own_lists = NULL; /* they cannot be told from its issuer's */
+        if (!is_root && tls_contents_revoke(revoked, cert, own_lists))
             return TLS_REFUSE(ret_reason, "transport: certificate serial %s revoked (\"%s\")",
                               tls_cert_serial_text(cert).text,
                               tls_name_text(X509_get_subject_name(cert)).text);

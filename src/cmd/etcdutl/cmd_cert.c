@@ -186,7 +186,7 @@ static err keep(struct office *self, const char *name, const struct tls_order *o
     X509 *cert = sk_X509_value(old.certs, 0);
     const char *path = path_of(self, name, "crt"),
                *advice = "remove it and its key to get a new pair";
-    if (tls_contents_revoke(&self->authorities[issuer], cert))
+    if (tls_contents_revoke(&self->authorities[issuer], cert, NULL))
         return TLS_REFUSE(&self->why, "%s is revoked; %s", path, advice);
     for (const char *const *host = order->hosts; host && *host; host++)
         if (!tls_cert_has_host(cert, *host))
@@ -231,7 +231,7 @@ static err renew_one(struct office *self, const char *name)
     X509 *cert = sk_X509_value(old.certs, 0);
     const char *path = path_of(self, name, "crt");
     bool is_bundle = sk_X509_num(old.certs) > 1;
-    if (is_bundle || tls_contents_revoke(&self->authorities[issuer], cert)) {
+    if (is_bundle || tls_contents_revoke(&self->authorities[issuer], cert, NULL)) {
         tls_reason_set(&self->why, "%s %s", path,
                        is_bundle ? "holds several certificates" : "is revoked");
         return ERR_MISMATCH;

@@ -47,11 +47,12 @@ def host_entry(host):
 class Cert:
     """Without an issuer it is a root. No certificate names its issuer's key, like those of `openssl x509 -req`."""
 
-    def __init__(self, name, issuer=None, hosts=(), days=(-1, 400), usage=None, ca=False, key=None, more=None):
+    def __init__(self, name, issuer=None, hosts=(), days=(-1, 400), usage=None, ca=False, key=None, more=None,
+                 serial=None):
         self.key = key or ec.generate_private_key(ec.SECP256R1())
         self.subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name) if name is not None
                                   else x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "nameless")])
-        self.serial = x509.random_serial_number()
+        self.serial = serial or x509.random_serial_number()
         signer, end = issuer or self, day(days[1])
         self.end = end.isoformat() + "Z"
         builder = x509.CertificateBuilder(signer.subject, self.subject, self.key.public_key(), self.serial,

@@ -92,6 +92,18 @@ def named_like_its_authority():
             has(outcome(server.at["client"], cert), result)
 
 
+def old_bundle():
+    """An expired authority hides no namesake, and a revoked client does not take its authority along."""
+    twins = [Cert("twin"), Cert("twin", days=(-9, -1)), Cert("twin")]
+    middle = Cert("middle", CA, ca=True, serial=0x1000)
+    first = Cert("first", middle, serial=0x1000)
+    with Server(trusted_ca_file=file_of(b"".join(c.pem for c in [*twins, middle])),
+                client_crl_file=file_of(middle.crl(first)), **pair()) as server:
+        for cert, result in ((Cert("a", twins[2]), "200"), (Cert("b", twins[1]), "CERTIFICATE_EXPIRED"),
+                             (Cert("second", middle), "200"), (first, "CERTIFICATE_REVOKED")):
+            has(outcome(server.at["client"], cert), result)
+
+
 def system_authorities():
     server = Server(client_cert_auth="true", **pair())
     server.environment["SSL_CERT_FILE"] = CA.file
@@ -161,4 +173,4 @@ def revoked_on_separate_ports():
 
 
 main(chains, anchors, named_like_its_authority, system_authorities, no_certificate_asked, key_types, allowed_names,
-     allowed_hosts, addresses, revoked_on_separate_ports)
+     allowed_hosts, addresses, old_bundle, revoked_on_separate_ports)
