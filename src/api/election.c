@@ -157,6 +157,7 @@ static unsigned leader_parts(const struct request *request, int64_t revision, st
 
 static void leader_found(struct request *request, uint64_t seq)
 {
+    const struct contender *self = request->data;
     const struct mvcc_view *view = front_view(request->front)->mvcc;
     uint8_t head[LEADER_HEAD_BYTES];
     struct bytes parts[2];
@@ -170,7 +171,7 @@ static void leader_found(struct request *request, uint64_t seq)
         request_fail(request, e);
     else
         request_answer(request, parts,
-                       leader_parts(request, view->revision, record.blob, head, parts));
+                       leader_parts(request, self->searched_revision, record.blob, head, parts));
 }
 
 static void leader_after_barrier(struct request *request, const struct replica_reply *reply)
@@ -290,15 +291,16 @@ static void observe_found(struct request *request, uint64_t seq)
     struct observer *self = request->data;
     const struct mvcc_view *view = front_view(request->front)->mvcc;
     struct mvcc_record record;
+    int64_t revision = self->contender.searched_revision;
     buf_clear(&self->key);
-    self->next = view->revision + 1;
+    self->next = revision + 1;
     if (seq) {
         err e = mvcc_view_read(view, seq, &record, NULL);
         if (e.code) {
             request_fail(request, e);
             return;
         }
-        if (!observe_leader(request, view->revision, record.blob))
+        if (!observe_leader(request, revision, record.blob))
             return;
     }
     observe_watch(request);

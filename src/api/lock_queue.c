@@ -353,6 +353,7 @@ static void search(struct request *request, int64_t create_max,
     };
     uint64_t seq = front_view(front)->mvcc->seq;
     mvcc_range_init(&self->walk, &options, seq);
+    self->searched_revision = front_view(front)->mvcc->revision;
     self->searching = true;
     self->found_seq = 0;
     self->found = found;
@@ -411,7 +412,7 @@ static void older_found(struct request *request, uint64_t seq)
     err e = mvcc_view_read(view, seq, &record, NULL);
     if (err_ok(e))
         e = mvcc_kv_decode(record.blob, &kv);
-    struct watch_local_spec spec = {.revision = view->revision + 1, .flags = WATCH_NO_PUT};
+    struct watch_local_spec spec = {.revision = self->searched_revision + 1, .flags = WATCH_NO_PUT};
     if (err_ok(e)) {
         spec.key = kv.key;
         self->stood_in_line = true;

@@ -31,6 +31,9 @@ struct contender {
     bool changed;          /* what lock_queue_change wanted was done */
     int64_t revision;      /* of lock_queue_change */
     bool only_own_create;  /* taking the key away asks for its create revision */
+    /* What the last search has seen. A search takes slices, so the newest view may be later, and a
+     * watch that began there could miss the deletion of the key that was found. */
+    int64_t searched_revision;
 
     /* inside */
     bool queued; /* the key is taken away when the request goes */

@@ -89,6 +89,9 @@ static err read_event(struct large *self, const struct mvcc_view *view,
         unsigned budget = READ_BUDGET;
         TRY(watch_reader_next(&reader, view, &budget, ret_event, ret_found));
     }
+    /* An event is read again for each frame. Checking it each time costs the square of its size. */
+    if (*ret_found && ret_event->seq > self->reader.checked)
+        self->reader.checked = ret_event->seq;
     return OK;
 }
 
@@ -106,10 +109,9 @@ static err show(struct large *self, const struct mvcc_view *view, struct rpc_sli
             return OK;
         push_item(self, event.seq + 1, watch_event_size(&event, event.kv.len, event.before.len));
         room = show_event(self, &event, slice);
-        if (room) {
-            at->next = event.seq + 1;
+        at->next = room ? event.seq + 1 : event.seq;
+        if (room)
             at->offset = 0;
-        }
     }
     return OK;
 }

@@ -90,12 +90,20 @@ static bool reader_wants(const struct watch_reader *self, const struct revlog_ro
            (!(self->flags & filter) || BUG(watch_filter_ignored));
 }
 
+static err read_record(const struct mvcc_view *view, uint64_t seq, bool checked,
+                       struct mvcc_record *ret_record)
+{
+    return checked ? revlog_peek(view->log, seq, ret_record, NULL)
+                   : mvcc_view_read(view, seq, ret_record, NULL);
+}
+
 static err reader_read(const struct watch_reader *self, const struct mvcc_view *view,
                        const struct revlog_row *row, struct watch_event *ret_event, bool *ret_found)
 {
     struct mvcc_record record;
     struct bytes key;
-    TRY(mvcc_view_read(view, row->seq, &record, NULL));
+    bool checked = row->seq <= self->checked;
+    TRY(read_record(view, row->seq, checked, &record));
     TRY(mvcc_record_key(&record, &key));
     *ret_found = mvcc_span_has(&self->span, key);
     if (!*ret_found)
@@ -109,7 +117,7 @@ static err reader_read(const struct watch_reader *self, const struct mvcc_view *
         uint32_t bytes;
         TRY(watch_before(view, row, self->floor, &event.before_seq, &bytes));
         if (event.before_seq) {
-            TRY(mvcc_view_read(view, event.before_seq, &record, NULL));
+            TRY(read_record(view, event.before_seq, checked, &record));
             event.before = record.blob;
         }
     }

@@ -119,6 +119,23 @@ def locks(binary):
             call.cancel()
 
 
+def long_queue(binary):
+    """A contender gets the lock although the keys before it go while it searches a long queue."""
+    with Cluster(binary, flags=["--max-txn-ops=10000"]) as cluster:
+        client, contender = Client(cluster.members[0]), Contend(cluster.members[0].client)
+        older = [b"l/older%d" % n for n in range(40)]
+        for key in older:
+            client.put(key, b"")
+        call = contender.begin("Lock", timeout=60, name=b"l")
+        wait_for(lambda: client.get(b"l/", b"l0", count_only=True).count > len(older), "it waits")
+        for batch in range(5):
+            puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=b"l/%d-%d" % (batch, n))) for n in range(10000)]
+            client.kv.Txn(rpc.TxnRequest(success=puts), timeout=60)
+        for key in reversed(older):
+            client.kv.DeleteRange(rpc.DeleteRangeRequest(key=key), timeout=60)
+        call.result()
+
+
 def large_value(binary):
     """One large value from the disk: its checksum costs what its bytes cost, not their square."""
     value = os.urandom(1 << 20) * 48
@@ -130,6 +147,11 @@ def large_value(binary):
         member.wait_healthy()
         before = member.cpu_seconds()
         assert Client(member).get(b"large").kvs[0].value == value
+        client = Client(member)
+        create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"large", start_revision=1))
+        watch = rpc.WatchStub(client.channel).Watch(iter([create]), timeout=120)
+        assert next(told for told in watch if told.events).events[0].kv.value == value
+        watch.cancel()
         assert member.cpu_seconds() - before < 3, member.cpu_seconds() - before
 
 
@@ -317,7 +339,7 @@ def unknown_alarms(binary):
         member.stop()
 
 
-CASES = [unread_answers, locks, large_value, gateway, pages, gaps, long_list_among_short_ones,
+CASES = [unread_answers, locks, long_queue, large_value, gateway, pages, gaps, long_list_among_short_ones,
          many_operations, damaged_values, unknown_alarms]
 
 
