@@ -226,7 +226,7 @@ void client_call_send(struct client_call *self, const ProtobufCMessage *message)
 {
     struct buf AUTO(buf_done) out;
     CHECK(self->rpc && self->request.opened);
-    buf_init(&out, self->client->send_bytes_max);
+    buf_init(&out, 0); /* the server refuses a message that is too long */
     CHECK(err_ok(wire_encode(message, &out)));
     struct bytes bytes = buf_bytes(&out);
     rpc_client_call_send(self->rpc, &bytes, 1, false);

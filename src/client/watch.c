@@ -152,9 +152,10 @@ static void on_created(struct client_watch_stream *self,
     (void)map_put(&self->by_id, (uint64_t)watch->id + 1, watch);
     if (watch->next == 0)
         watch->next = header_revision(response) + 1;
-    if (!watch->told_created && watch->request.created)
-        watch->request.created(watch->request.ctx, header_revision(response));
+    bool is_first = !watch->told_created;
     watch->told_created = true;
+    if (is_first && watch->request.created) /* last, because the event may cancel the watch */
+        watch->request.created(watch->request.ctx, header_revision(response));
 }
 
 static void tell(struct client_watch *self, const Etcdserverpb__WatchResponse *response)
