@@ -38,6 +38,10 @@ static void count_of_conn(struct request *self, int sign)
         return;
     self->conn->request_count += (unsigned)sign;
     self->conn->request_bytes += (size_t)sign * self->bytes;
+    /* Reading resumes in the output stage. A request that expires or begins to rest makes no
+     * output, so without this its connection would never be read again. */
+    if (sign < 0 && !(self->conn->base.socket.want & IO_READY_READ))
+        client_conn_has_output(&self->conn->base);
 }
 
 /* In or out. */

@@ -15,6 +15,8 @@
 #include <stdlib.h>
 
 #define SLICE_BYTES ((size_t)64 << 10)
+/* About this much is made ahead of a client that does not read. */
+#define AHEAD_BYTES (4 * SLICE_BYTES)
 
 /* mvccpb.KeyValue{key: "\xff"}, and as JSON. */
 static const uint8_t mark_kv[] = {0x0a, 1, 0xff};
@@ -30,8 +32,19 @@ struct answer_json {
     bool begun; /* the response's head is out */
 };
 
+/* Counts the answer's buffers as unread before they fill. An HTTP/2 client can ask for lists much
+ * faster than they are made, so its further requests would otherwise be held back too late. */
+static void count_buffers(struct answer *self)
+{
+    struct request *request = self->request;
+    request_set_credit(request, CREDIT_NONE);
+    request->bytes += self->walk_bytes < AHEAD_BYTES ? self->walk_bytes : AHEAD_BYTES;
+    request_set_credit(request, CREDIT_UNREAD);
+}
+
 void answer_json_begin(struct answer *self)
 {
+    count_buffers(self);
     self->json = calloc(1, sizeof(*self->json));
     CHECK(self->json);
     buf_init(&self->json->text, 0);

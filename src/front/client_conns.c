@@ -97,8 +97,10 @@ bool client_conns_write(struct client_conns *self)
     LIST_FOREACH_SAFE (node, after, &self->output) {
         struct client_conn *conn = LIST_ENTRY(node, struct client_conn, output_node);
         list_remove(node);
-        if (conn->writable && !conn->closing && client_conn_write(conn))
+        if (conn->writable && !conn->closing && client_conn_write(conn)) {
+            list_remove(node); /* events during the write may have queued it again */
             list_push(&busy, node);
+        }
         if (conn->closing || rpc_conn_finished(conn->rpc)) {
             client_conn_close(conn);
             continue;

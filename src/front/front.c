@@ -9,6 +9,12 @@
 /* How often the loop wakes while calls wait for the member to become ready. */
 #define READY_POLL_MS 50
 
+static bool has_work(struct front *self)
+{
+    return !list_empty(&self->jobs) ||
+           (!list_empty(&self->admission.waiting) && admission_has_credit(self));
+}
+
 static bool run_clients(void *ctx)
 {
     struct front *self = ctx;
@@ -16,10 +22,9 @@ static bool run_clients(void *ctx)
     front_guard_enter(self);
     bool more_input = client_conns_read(&self->conns, self->stage_begin_ns);
     calls_admit_waiting(self);
-    bool admits = !list_empty(&self->admission.waiting) && admission_has_credit(self);
     front_run_jobs(self);
     front_guard_leave(self);
-    return admits || more_input || !list_empty(&self->jobs);
+    return more_input;
 }
 
 static bool run_output(void *ctx)
@@ -31,7 +36,7 @@ static bool run_output(void *ctx)
     to_core_flush(self);
     if (!self->admission.ready && !list_empty(&self->admission.waiting))
         io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
-    return more;
+    return more || has_work(self); /* asked last, because writing resumes jobs and frees credit */
 }
 
 static void poll_ready(void *ctx)
@@ -85,7 +90,7 @@ static struct rpc_limits front_limits(const struct front_config *config)
     struct rpc_limits limits = rpc_limits_default();
     limits.receive_bytes_max = config->max_request_bytes + (512 << 10);
     limits.streams_announced = config->max_concurrent_streams;
-    limits.ping_interval_ms = config->keepalive_interval_ms;
+    limits.ping_interval_ms = config->keepalive_timeout_ms ? config->keepalive_interval_ms : 0;
     limits.ping_timeout_ms = config->keepalive_timeout_ms;
     limits.ping_policing = true;
     limits.ping_min_ms = config->keepalive_min_ms;

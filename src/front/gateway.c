@@ -119,6 +119,7 @@ static void serve_unary(struct request *request, struct bytes body)
     request->message = message;
     request->raw = wire_encode_arena(message, &request->arena);
     request->canonical = true;
+    request_count_as(request, request->credit);
     if (request->raw.len > request->front->config.max_request_bytes + (512 << 10)) {
         request_fail_text(request, GRPC_RESOURCE_EXHAUSTED,
                           BYTES_LIT("grpc: received message larger than max"));

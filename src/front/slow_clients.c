@@ -13,16 +13,22 @@ static size_t unsent_bytes(const struct client_conn *conn)
     return rpc_conn_unsent_bytes(conn->rpc) + conn->held_bytes;
 }
 
+/* Returns true if the connection needs another look. Behind a full socket output can pile up
+ * without any further write, and so without a call of slow_clients_note. */
+static bool update(struct client_conn *conn)
+{
+    if (unsent_bytes(conn) <= LARGE_BYTES)
+        conn->slow_since_ms = 0;
+    else if (!conn->slow_since_ms)
+        conn->slow_since_ms = io_loop_now_ms(conn->set->config.loop);
+    return conn->slow_since_ms || !conn->writable;
+}
+
 void slow_clients_note(struct client_conn *conn)
 {
     struct client_conns *set = conn->set;
-    if (unsent_bytes(conn) <= LARGE_BYTES) {
-        conn->slow_since_ms = 0;
+    if (!update(conn))
         return;
-    }
-    if (conn->slow_since_ms)
-        return;
-    conn->slow_since_ms = io_loop_now_ms(set->config.loop);
     if (!set->slow.armed)
         io_loop_timer_after(set->config.loop, &set->slow.timer, LOOK_MS);
     set->slow.armed = true;
@@ -37,6 +43,8 @@ static size_t add_up(struct client_conns *set, bool *ret_any, struct client_conn
     *ret_largest = NULL;
     LIST_FOREACH (node, &set->all) {
         struct client_conn *conn = LIST_ENTRY(node, struct client_conn, node);
+        if (!conn->writable)
+            *ret_any |= update(conn);
         if (!conn->slow_since_ms || conn->closing)
             continue;
         size_t bytes = unsent_bytes(conn);

@@ -486,8 +486,9 @@ static bool call_begin(struct rpc_call *self, bool *ret_gone)
     }
     if (conn->transport == RPC_TLS_HTTP2 &&
         !grpc_content_type_ok(rcbuf_bytes(self->head[HEAD_CONTENT_TYPE]))) {
-        *ret_gone = true;
-        exchange_from_call(self);
+        *ret_gone = !hold(self);
+        if (*ret_gone)
+            exchange_from_call(self);
         return false;
     }
     if (!self->judged && !judge_head(self))

@@ -101,6 +101,14 @@ static uint64_t due_ms(const struct rpc_conn *self)
     }
 }
 
+/* An owner that waits for a full socket has had its event already. It gets another one, or it would
+ * keep the connection until the client reads. */
+static void touch_again(struct rpc_conn *self)
+{
+    self->active = false;
+    conn_touch(self);
+}
+
 static void timer_fire(struct pool_timer *timer)
 {
     struct rpc_conn *self = LIST_ENTRY(timer, struct rpc_conn, timer);
@@ -110,7 +118,7 @@ static void timer_fire(struct pool_timer *timer)
     if (self->closing || self->protocol == CONN_SNIFFING) {
         if (now_ms >= due_ms(self)) {
             self->failed = true;
-            conn_touch(self);
+            touch_again(self);
             return;
         }
     } else if (self->protocol == CONN_HTTP2) {
@@ -121,7 +129,7 @@ static void timer_fire(struct pool_timer *timer)
     if (!self->failed)
         conn_timer_by(self, due_ms(self));
     if (rpc_conn_wants_write(self) || rpc_conn_finished(self))
-        conn_touch(self);
+        touch_again(self);
 }
 
 /* ---- input ------------------------------------------------------------------------------ */

@@ -271,7 +271,6 @@ static void deliver_pieces(struct http_exchange *self)
         if (piece.len == 0)
             return;
         exchange_body(self, piece);
-        h2_stream_consumed(&self->stream, piece.len);
         if (kept) {
             struct bytes chunk = inbox->chunk;
             inbox_done(inbox);
@@ -279,6 +278,7 @@ static void deliver_pieces(struct http_exchange *self)
         } else {
             inbox->chunk = BYTES_NONE;
         }
+        h2_stream_consumed(&self->stream, piece.len); /* only now the piece takes no room */
     }
 }
 

@@ -8,7 +8,8 @@
  * Pings follow grpc-go's rule. A ping is a strike if it comes within ping_min_ms of the previous
  * ping (two hours if no call is open) and we sent no HEADERS or DATA in between. The last condition
  * spares clients that ping after each answer to measure bandwidth. The third strike is answered
- * with GOAWAY ENHANCE_YOUR_CALM, "too_many_pings". */
+ * with GOAWAY ENHANCE_YOUR_CALM, "too_many_pings". There are no strikes over TLS, because etcd
+ * counts none on an ordinary TLS port, and its clients are set up accordingly. */
 #include "rpc/conn_internal.h"
 
 #include "base/check.h"
@@ -51,7 +52,7 @@ static void count_control(struct h2_server *self, uint32_t cost)
 static void police_ping(struct h2_server *self)
 {
     const struct rpc_limits *limits = &self->conn->pool->limits;
-    if (!limits->ping_policing || self->conn->closing)
+    if (!limits->ping_policing || self->conn->transport != RPC_PLAIN || self->conn->closing)
         return;
     uint64_t now_ms = pool_now_ms(self->conn->pool);
     uint64_t last_ms = self->last_ping_ms;

@@ -139,10 +139,10 @@ def kept_alive(address, _cluster):
         return asked
 
 
-def opened(address, path, count, message=b""):
+def opened(address, path, count, message=b"", extra=()):
     """A connection with so many calls, each with that message or with none yet."""
     s = hb.connect(address, 10)
-    heads = hb.grpc_headers(path)
+    heads = hb.grpc_headers(path, extra=extra)
     s.sendall(hb.opening() + hb.frame(hb.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
     for first in range(0, count, 500):
         s.sendall(b"".join(
@@ -300,6 +300,21 @@ def more_than_is_worked_on(binary):
             assert ends(hb.Frames(s), 4000) == (4000, 0)
             s.close()
         print("more_than_is_worked_on: 32000 asked")
+        expired_while_worked_on(leader, others)
+
+
+def expired_while_worked_on(leader, others):
+    """A connection at its limit is read again, even if none of its requests is answered."""
+    for m in others:
+        m.signal(signal.SIGSTOP)
+    with opened(leader.client, "/etcdserverpb.KV/Range", 4096, hb.field(1, b"key"), [("grpc-timeout", "500m")]) as s:
+        s.settimeout(30)
+        frames = hb.Frames(s)
+        ends(frames, 4096)
+        for m in others:
+            m.signal(signal.SIGCONT)
+        s.sendall(hb.frame(hb.PING, 0, 0, bytes(8)))
+        assert frames.until(hb.PING), "closed"
 
 
 def sockets(member):

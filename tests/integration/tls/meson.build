@@ -1,8 +1,10 @@
 tls_programs = [etcd_exe, etcdctl_exe, etcdutl_exe, bench_exe]
-foreach name : ['clusters', 'crowds', 'reloading', 'settings', 'tools', 'verification']
+foreach name : ['clusters', 'crowds', 'habits', 'reloading', 'settings', 'tools', 'verification']
   test('tls-' + name, debian_python, args: [files(name + '.py'), etcd_exe], suite: 'integration',
     timeout: 300, depends: tls_programs)
 endforeach
+test('tls-habits-large', debian_python, args: [files('habits.py'), etcd_exe], env: {'LARGE': '1'},
+  suite: 'long', timeout: 300, depends: tls_programs)
 test('tls-guide', debian_python, args: [files('guide.py'), etcd_exe], suite: 'long',
   timeout: 300, depends: tls_programs)
 test('tls-million-mutations', debian_python, args: [files('crowds.py'), etcd_exe, 'mutations'],
