@@ -54,6 +54,7 @@ def fragments(cluster, side):
     maker.start()
     last = delete(side, *PREFIX)
     wait_for(lambda: len(stream.events(0)) == 40, "all parts")
+    wait_for(lambda: sum(bool(r.created) for r in list(stream.responses)) > 10, "the other watches")
     done.set()
     maker.join()
     responses = list(stream.responses)
@@ -62,7 +63,6 @@ def fragments(cluster, side):
     assert len(parts) > 5 and [responses[i].fragment for i in parts] == (
         [True] * (len(parts) - 1) + [False])
     assert all(responses[i].size < 2 << 20 and responses[i].header == last for i in parts)
-    assert len([r for r in responses if r.created]) > 10
     stream.close()
     return "%d parts" % len(parts)
 
