@@ -127,8 +127,8 @@ def json_on_a_quiet_thread():
     with server:
         put(server, 100000)
         client = Http2(server, OPEN_WINDOWS + hb.settings(window=0))
-        deadline = time.monotonic() + PATIENCE_S  # a timer wakes the thread every 20 s
-        for stream in streams(5):
+        deadline = time.monotonic() + PATIENCE_S  # each stall would last 5 to 20 s, until some timer fires
+        for stream in streams(15):
             client.send(post(stream, "/v3/kv/txn", {"success": [{"request_range": {"key": "aw=="}}] * 5}))
             assert client.until(hb.HEADERS), "closed"
             # The list pauses with 270 KB. After the first window, one write takes all the rest.
