@@ -14,7 +14,7 @@
 #define FRONT_LARGE_BYTES_MAX ((size_t)64 << 20)
 /* Output that waits for slow clients. Above this, those with the most output are disconnected. */
 #define FRONT_UNSENT_BYTES_MAX ((size_t)512 << 20)
-/* Items that sorted ranges collect before they can answer. Above this, such a range fails. */
+/* Items that sorted ranges collect before they can answer. Above this, further ones wait. */
 #define FRONT_SORT_BYTES_MAX ((size_t)256 << 20)
 
 /* One connection's requests that wait or are worked on. At these limits the front stops reading

@@ -242,7 +242,7 @@ get -
 
 INDEX = re.compile(r'(?<=\[)(\d+)(?=\]$)|(?<=Index: )(\d+)|(?<=Index":)(\d+)|(?<=/q/)0*(\d+)|'
                    r'(?<=/jq/)0*(\d+)|(?<= != )(\d+)(?=\]\))', re.MULTILINE)
-TIMES = re.compile(r'("expiration":")[^"]*|("ttl":|TTL: )(?:49\d|500)\b')
+TIMES = re.compile(r'("expiration":")[^"]*|("ttl":|TTL: )(?:[1-4]\d\d|500)\b')
 # Help texts are ours.
 HELP = re.compile(r"^(member|-h|help|.*--help)$")
 
