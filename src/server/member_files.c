@@ -9,6 +9,8 @@
 
 /* The kernel cuts a longer request to the device's read-ahead, which is this much by default. */
 #define LOAD_BYTES ((size_t)128 << 10)
+/* The default quota. Loading all of a larger store would make its start take minutes. */
+#define LOAD_TOTAL_BYTES_MAX (UINT64_C(2) << 30)
 
 static err skip_sync(void *ctx, int file)
 {
@@ -27,11 +29,13 @@ static err skip_pacing(void *ctx, int file, unsigned flags, uint64_t offset, uin
 static err map_loaded(void *ctx, int file, unsigned flags, uint64_t offset, size_t len,
                       void **ret_address)
 {
+    static _Atomic uint64_t loaded_bytes;
     uint64_t from, to = offset;
     TRY(io_fs_real.map(ctx, file, flags, offset, len, ret_address));
-    if (!(flags & IO_MAP_RANDOM))
+    if (!(flags & IO_MAP_RANDOM) || loaded_bytes >= LOAD_TOTAL_BYTES_MAX)
         return OK;
     while (err_ok(io_data_run(&io_fs_real, file, to, &from, &to)) && from < to) {
+        loaded_bytes += to - from;
         for (; from < to; from += LOAD_BYTES)
             (void)readahead(file, (off_t)from, to - from < LOAD_BYTES ? to - from : LOAD_BYTES);
     }
