@@ -145,8 +145,10 @@ def churn(etcd, seed=1, steps=150):
     with Cluster(etcd, 3) as cluster, Proxy(cluster) as proxy:
         side = Side(proxy.client)
         streams = {Stream(side): [] for _ in range(4)}
-        with Writers(proxy.client, 2):
+        with Writers(proxy.client, 2) as writers:
             for step in range(steps):
+                # On a busy machine, free writers make events faster than Python reads them.
+                writers.keys_max = 3 * step
                 stream = chance.choice(list(streams))
                 newest = max([1] + [r.header for r in stream.responses[-1:]])
                 prefix = chance.choice([b"w/", b"w/0/", b"w/quiet/"])

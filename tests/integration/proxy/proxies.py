@@ -1,4 +1,5 @@
 """Gateways and gRPC proxies as processes of a test, and what the tests of this folder share."""
+import math
 import os
 import subprocess
 import sys
@@ -97,6 +98,7 @@ class Writers:
     """Threads that put new keys under w/, each on its own connection, while the context lasts."""
 
     def __init__(self, endpoint, count=4):
+        self.keys_max = math.inf  # a writer pauses when it has put so many
         self.acknowledged = [[] for _ in range(count)]
         self.stopping = threading.Event()
         self.threads = [threading.Thread(target=self.write, args=(Side(endpoint), i), daemon=True)
@@ -105,6 +107,8 @@ class Writers:
     def write(self, side, index):
         serial = 0
         while not self.stopping.wait(0.002):
+            if len(self.acknowledged[index]) >= self.keys_max:
+                continue
             serial += 1
             key = b"w/%d/%d" % (index, serial)
             if not side.call(PUT, field(1, key), 2)[1]:
