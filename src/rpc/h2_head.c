@@ -50,27 +50,35 @@ static void call_keep_field(struct rpc_call *call, nghttp2_rcbuf *name, nghttp2_
     call->stream.head_bytes += rcbuf_bytes(name).len + rcbuf_bytes(value).len;
 }
 
+static bool is_connection_specific(struct bytes name)
+{
+    return bytes_equal(name, BYTES_LIT("connection")) ||
+           bytes_equal(name, BYTES_LIT("keep-alive")) ||
+           bytes_equal(name, BYTES_LIT("proxy-connection")) ||
+           bytes_equal(name, BYTES_LIT("transfer-encoding")) ||
+           bytes_equal(name, BYTES_LIT("upgrade"));
+}
+
 /* Checks a field by RFC 9113 (8.2, 8.3), with two exceptions: blanks around values are allowed, and
  * :authority may be any text, because etcdctl 3.4 sends "http://host:port". Returns false if the
  * field is to be ignored or makes the head malformed. */
-static bool judge_field(struct rpc_call *call, struct bytes name, struct bytes value)
+static bool judge_field(struct rpc_call *call, enum head_field field, struct bytes name,
+                        struct bytes value)
 {
-    static const char *const of_connections[] = {"connection", "keep-alive", "proxy-connection",
-                                                 "transfer-encoding", "upgrade"};
     bool pseudo = name.len > 0 && name.data[0] == ':';
     bool valid = nghttp2_check_header_value(value.data, value.len);
     if (pseudo) {
-        enum head_field field = head_field_of(name);
         bool known = field != HEAD_OTHER || bytes_equal(name, BYTES_LIT(":scheme"));
         call->head_malformed |= !known || !valid || call->head_regular ||
                                 (field != HEAD_OTHER && call->head[field] != NULL);
         return !call->head_malformed;
     }
     call->head_regular = true;
+    if (field != HEAD_OTHER) /* a name from our own table needs no check */
+        return valid;
     for (size_t i = 0; i < name.len; i++)
         call->head_malformed |= name.data[i] >= 'A' && name.data[i] <= 'Z';
-    for (size_t i = 0; i < sizeof(of_connections) / sizeof(of_connections[0]); i++)
-        call->head_malformed |= bytes_equal(name, bytes_str(of_connections[i]));
+    call->head_malformed |= is_connection_specific(name);
     if (bytes_equal(name, BYTES_LIT("te")))
         call->head_malformed |=
             value.len != 8 || strncasecmp((const char *)value.data, "trailers", 8) != 0;
@@ -86,14 +94,14 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghtt
         call->head_malformed)
         return 0;
     struct bytes key = rcbuf_bytes(name);
-    if (!judge_field(call, key, rcbuf_bytes(value)))
+    enum head_field field = head_field_of(key);
+    if (!judge_field(call, field, key, rcbuf_bytes(value)))
         return 0;
     call->head_list_bytes += key.len + rcbuf_bytes(value).len + 32;
     if (call->head_list_bytes > self->conn->pool->limits.header_list_bytes_max) {
         call->head_too_long = true;
         return 0;
     }
-    enum head_field field = head_field_of(key);
     if (field != HEAD_OTHER && !call->head[field]) {
         nghttp2_rcbuf_incref(value);
         call->head[field] = value;
