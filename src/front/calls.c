@@ -157,13 +157,6 @@ static void http_writable(void *ctx, struct http_exchange *exchange)
         request_is_writable(http_exchange_data(exchange));
 }
 
-static void call_cancelled(void *ctx, struct rpc_call *call, enum rpc_cancel why)
-{
-    const struct request *request = rpc_call_data(call);
-    if (request && request->method && why == RPC_CANCEL_REFUSED)
-        call_metrics_stream_failed(request->method, false);
-}
-
 static void call_closed(void *ctx, struct rpc_call *call)
 {
     struct request *request = rpc_call_data(call);
@@ -171,6 +164,16 @@ static void call_closed(void *ctx, struct rpc_call *call)
         rpc_call_set_data(call, NULL);
         request_lost(request);
     }
+}
+
+static void call_cancelled(void *ctx, struct rpc_call *call, enum rpc_cancel why)
+{
+    const struct request *request = rpc_call_data(call);
+    if (request && request->method && why == RPC_CANCEL_REFUSED)
+        call_metrics_stream_failed(request->method, false);
+    /* A full socket delays the close, and a waiter that has given up must not get the lock. */
+    if (request && request->method && request->method->blocks)
+        call_closed(ctx, call);
 }
 
 static void http_request(void *ctx, struct http_exchange *exchange, struct bytes body)
@@ -182,6 +185,8 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
     request_set_credit(request, CREDIT_TAKEN);
     http_exchange_set_data(exchange, request);
     pages_serve(request, body);
+    if (request->state == REQUEST_ANSWERED) /* credit must not wait for the client to read */
+        request_set_credit(request, CREDIT_UNREAD);
 }
 
 /* A client that has given up waiting for a lock must not get it. */

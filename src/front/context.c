@@ -79,7 +79,9 @@ void front_run_jobs(struct front *self)
         if (!request->job(request) && request->job && !request->job_is_new) {
             request->job = NULL;
             list_remove(&request->node);
-        } else if (request->credit == CREDIT_TAKEN && !request_writable(request)) {
+        }
+        if (request->credit == CREDIT_TAKEN &&
+            (request->state == REQUEST_ANSWERED || !request_writable(request))) {
             /* Credit must not wait for a client. Without credit its connection is not read, so the
              * window updates that the job waits for would never arrive. */
             request_set_credit(request, CREDIT_UNREAD);

@@ -99,6 +99,8 @@ void gateway_resume(struct request *request)
 static void serve_stream(struct request *request, struct bytes body)
 {
     err e = request_admissible(request, front_view(request->front));
+    if (err_ok(e) && is_blank(body)) /* no handler will run, and a watch stays open for ever */
+        e = request_rest(request);
     if (e.code)
         request_fail(request, e);
     else if (is_blank(body) && request->method->ends_if_empty)

@@ -166,10 +166,14 @@ static void take_replies(struct front *self, struct replica_replies *replies)
         request->state = REQUEST_OPEN;
         if (request->trace.call)
             call_trace_reply(request);
-        if (!request->call && !request->exchange)
+        if (!request->call && !request->exchange) {
             request_free(request); /* its client had left */
-        else
-            access_deliver_reply(request, reply);
+            continue;
+        }
+        bool is_page = !request->method;
+        access_deliver_reply(request, reply);
+        if (is_page && request->state == REQUEST_ANSWERED)
+            request_set_credit(request, CREDIT_UNREAD);
     }
     mailbox_post(&self->config.core->replies_back, &replies->node);
 }

@@ -382,12 +382,23 @@ void *rpc_call_take_message(struct rpc_call *self, struct bytes *ret_message)
 
 /* ---- the head --------------------------------------------------------------------------- */
 
+static void deliver_cancellation(struct rpc_call *self)
+{
+    const struct rpc_conn *conn = self->conn;
+    if (!self->tell_cancelled)
+        return;
+    self->tell_cancelled = false;
+    if (conn->handler->call_cancelled)
+        conn->handler->call_cancelled(conn->ctx, self, self->cancel_why);
+}
+
 static void deadline_fire(struct pool_timer *timer)
 {
     struct rpc_call *self = LIST_ENTRY(timer, struct rpc_call, deadline);
     if (self->over)
         return;
     call_cancel(self, RPC_CANCEL_DEADLINE, NGHTTP2_CANCEL);
+    deliver_cancellation(self); /* a full socket puts the next delivery off */
 }
 
 static void refuse_quoted(struct rpc_call *self, const char *http_status, enum grpc_status status,
@@ -633,11 +644,7 @@ void call_deliver(struct rpc_call *self)
         deliver_messages(self);
         if (stream->remote_closed)
             deliver_half_close(self);
-        if (self->tell_cancelled) {
-            self->tell_cancelled = false;
-            if (handler->call_cancelled)
-                handler->call_cancelled(conn->ctx, self, self->cancel_why);
-        }
+        deliver_cancellation(self);
         if (stream->tell_writable && !self->over && handler->call_writable) {
             stream->tell_writable = false;
             handler->call_writable(conn->ctx, self);

@@ -53,7 +53,7 @@ def put(server, size):
 def post(stream, path, message):
     head = [(":method", "POST"), (":scheme", "https"), (":path", path), (":authority", "localhost")]
     return (hb.frame(hb.HEADERS, hb.END_HEADERS, stream, hb.header_block(head)) +
-            hb.frame(hb.DATA, hb.END_STREAM, stream, json.dumps(message).encode()))
+            hb.frame(hb.DATA, hb.END_STREAM, stream, json.dumps(message).encode() if message else b""))
 
 
 def json_get(stream):
@@ -100,6 +100,36 @@ def keepalive_behind_a_full_socket():
         put(server, 1000000)
         gets = b"".join(hb.grpc_call("/etcdserverpb.KV/Range", KEY, stream) for stream in streams(100))
         wait_until_dropped(server, Http2(server, OPEN_WINDOWS + gets))
+
+
+def requests_that_wait_for_their_client():
+    """Empty watches and unread pages are not work in progress, of which a connection may have 4,096."""
+    with Server(**pair()) as server:
+        for path in ("/v3/watch", "/no/such/page"):
+            client = Http2(server, hb.settings(window=0))
+            for first in range(0, 4500, 100):
+                client.send(b"".join(post(stream, path, None) for stream in streams(4500)[first:first + 100]))
+                client.ping()
+            client.socket.close()
+
+
+def lock_expires_behind_a_full_socket():
+    """The waiter leaves the queue at its deadline, although it cannot be told."""
+    with Server(**pair()) as server:
+        put(server, 1000000)
+        holder = Https(server.at["client"])
+        assert holder.ask("/v3/lease/grant", '{"ID": 1, "TTL": 3600}')[0] == 200
+        assert holder.ask("/v3/lock/lock", '{"name": "aw=="}')[0] == 200
+        head = hb.grpc_headers("/v3lockpb.Lock/Lock", extra=[("grpc-timeout", "5S")])
+        client = Http2(server, OPEN_WINDOWS + hb.frame(hb.HEADERS, hb.END_HEADERS, 1, head) +
+                       hb.frame(hb.DATA, hb.END_STREAM, 1, hb.grpc_message(KEY + b"\x10\x01")) +  # lease 1
+                       b"".join(hb.grpc_call("/etcdserverpb.KV/Range", KEY, 2 + s) for s in streams(50)))
+
+        def has_left():
+            answer = json.loads(holder.ask("/v3/kv/range", '{"key": "ay8x"}')[1])  # k/1
+            return int(answer["header"]["revision"]) >= 5 and "kvs" not in answer
+        wait_for(has_left, "the waiter's key is deleted", PATIENCE_S)
+        client.socket.close()
 
 
 def unread_json():
@@ -156,5 +186,6 @@ def events_behind_a_full_socket():
 
 
 if os.environ.get("LARGE"):
-    main(unread_json, events_behind_a_full_socket)
-main(pings_without_calls, uploads_that_expire, keepalive_behind_a_full_socket, json_on_a_quiet_thread)
+    main(unread_json, events_behind_a_full_socket, lock_expires_behind_a_full_socket)
+main(pings_without_calls, uploads_that_expire, keepalive_behind_a_full_socket, json_on_a_quiet_thread,
+     requests_that_wait_for_their_client)
