@@ -12,6 +12,10 @@
 #define BUDGET           2000
 /* Reading this many bytes costs as much budget as one key. */
 #define READ_COST_BYTES 4096
+/* Chunks are kept small while this much waits for the client. Otherwise each of its unread streams
+ * would hold several megabytes. */
+#define CONGESTED_BYTES       ((size_t)8 << 20)
+#define CONGESTED_CHUNK_BYTES ((size_t)32 << 10)
 
 struct range_stream {
     struct mvcc_range range;
@@ -81,12 +85,19 @@ static void send_chunk(struct request *request, bool last)
     };
     request_send(request, parts, 4);
     uint64_t limit = request->front->config.max_request_bytes;
-    if (self->kvs.len < limit / 2)
+    if (self->kvs.len < limit / 2 && self->keys == self->chunk_keys)
         self->chunk_keys *= 2;
     else if (self->kvs.len > limit * 2 && self->chunk_keys > 1)
         self->chunk_keys /= 2;
-    buf_clear(&self->kvs);
+    buf_done(&self->kvs); /* only the copy in the output counts against the front's bounds */
     self->keys = 0;
+}
+
+static size_t chunk_bytes(const struct request *request)
+{
+    if (request->conn && rpc_conn_unsent_bytes(request->conn->base.rpc) > CONGESTED_BYTES)
+        return CONGESTED_CHUNK_BYTES;
+    return request->front->config.max_request_bytes * 2;
 }
 
 /* Runs one slice. Sets *ret_end at the end of the range. */
@@ -95,10 +106,10 @@ static err fill_chunk(struct request *request, const struct mvcc_view *view, boo
 {
     struct range_stream *self = request->data;
     unsigned budget = BUDGET;
+    size_t enough_bytes = chunk_bytes(request);
     while (true) {
         enum mvcc_range_step step;
-        *ret_full = self->keys >= self->chunk_keys ||
-                    self->kvs.len > request->front->config.max_request_bytes * 2;
+        *ret_full = self->keys >= self->chunk_keys || self->kvs.len > enough_bytes;
         if (*ret_full)
             return OK;
         TRY(mvcc_range_run(&self->range, view, &budget, &step));

@@ -105,8 +105,8 @@ static bool concerns_versions_or_v2(struct bytes entry)
         if (field.number >= FIRST_CLUSTER_FIELD)
             return true;
     const struct bytes v2_key = BYTES_LIT("\0v2"), version = BYTES_LIT("/0/version");
-    return entry.len && (memmem(entry.data, entry.len, v2_key.data, v2_key.len) ||
-                         memmem(entry.data, entry.len, version.data, version.len));
+    return entry.data && (memmem(entry.data, entry.len, v2_key.data, v2_key.len) ||
+                          memmem(entry.data, entry.len, version.data, version.len));
 }
 
 /* Entries that are not known to be committed stay in the log for etcd. One of them must not raise

@@ -369,6 +369,24 @@ def kept_alive_in_json(address, _cluster):
         return asked
 
 
+def range_streams(address, _cluster):
+    """Streams of 4 MB each, whose windows are closed."""
+    streams = 100
+    for i in range(40):
+        post(address, "/v3/kv/put", {"key": base64.b64encode(b"x%d" % i).decode(), "value": "A" * 133332})
+    question = hb.grpc_message(b"\x0a\x01x\x12\x01y")
+    with hb.connect(address) as s:
+        s.sendall(hb.opening(window=0) + b"".join(
+            hb.frame(hb.HEADERS, hb.END_HEADERS, stream, hb.grpc_headers("/etcdserverpb.KV/RangeStream")) +
+            hb.frame(hb.DATA, hb.END_STREAM, stream, question) for stream in range(1, 2 * streams, 2)))
+        frames = hb.Frames(s)
+        s.settimeout(20)
+        for _ in range(streams):
+            assert frames.until(hb.HEADERS), "closed"
+        yield
+        return streams
+
+
 def post(address, path, message):
     request = urllib.request.Request("http://%s%s" % (address, path), json.dumps(message).encode())
     with urllib.request.urlopen(request, timeout=10) as answer:
@@ -404,6 +422,7 @@ def main():
         for case in (pages, peer_pages, refused_calls, kept_alive, kept_alive_in_json,
                      half_open_calls):
             run(case, cluster)
+        run(range_streams, cluster, 2 * GROWTH_KIB_MAX)
         # Large messages on their way share 64 MiB; a resting stream takes four KiB.
         for case in (half_of_large_messages, more_than_fits_the_window, streams_that_rest):
             run(case, cluster, 3 * GROWTH_KIB_MAX)
