@@ -143,7 +143,7 @@ without_long="--no-suite long"
 [ -n "$long" ] && without_long=""
 
 stage "tests, plain build"
-run_tests build-test $without_long
+run_tests build-test $without_long --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 
 stage "gates"
 wait
