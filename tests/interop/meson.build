@@ -24,9 +24,10 @@ test('members-3.7', debian_python, suite: 'interop', timeout: 900, is_parallel: 
   depends: [etcd_exe], args: [files('members_interop.py'), etcd_exe, meson.current_build_dir()])
 
 # A minute of everything that clients do, and what they were told held against the store's history.
+# Rust's client takes minutes to build, so it joins in suite long only.
 gauntlet = [files('gauntlet.py'), etcd_exe, meson.current_build_dir()]
 test('gauntlet', debian_python, suite: 'interop', timeout: 600, is_parallel: false,
-  depends: [etcd_exe], args: gauntlet)
+  depends: [etcd_exe], args: [gauntlet, '--only', 'go,python,node,java'])
 if get_option('pauses') # and the thread sanitizer, as scripts/test.sh has it
   test('gauntlet-threads', debian_python, suite: 'threads', timeout: 300, is_parallel: false,
     depends: [etcd_exe], args: [gauntlet, '--seconds', '8', '--no-theirs', '--only', 'go,python'],
