@@ -21,6 +21,8 @@ bool auth_name_fits(struct request *request, const char *name);
 void auth_authenticate(struct request *request, const ProtobufCMessage *message);
 void auth_user_add(struct request *request, const ProtobufCMessage *message);
 void auth_user_change_password(struct request *request, const ProtobufCMessage *message);
+void auth_refuse_user_add(struct request *request, const ProtobufCMessage *message, err why);
+void auth_refuse_password_change(struct request *request, const ProtobufCMessage *message, err why);
 
 /* ── auth_read.c ── */
 void auth_status(struct request *request, const ProtobufCMessage *message);

@@ -119,6 +119,25 @@ void auth_user_change_password(struct request *request, const ProtobufCMessage *
         auth_change(request, message);
 }
 
+/* As in etcd, a password that is too long is reported before a lack of permission. */
+static void refuse_password(struct request *request, const char *plain, err why)
+{
+    bool is_too_long = wire_string_bytes(&request->arena, plain).len > PASSWORD_BYTES_MAX;
+    request_fail(request, is_too_long ? ERR_PASSWORD_TOO_LONG : why);
+}
+
+void auth_refuse_user_add(struct request *request, const ProtobufCMessage *message, err why)
+{
+    const Etcdserverpb__AuthUserAddRequest *add = (const void *)message;
+    refuse_password(request, add->options && add->options->no_password ? "" : add->password, why);
+}
+
+void auth_refuse_password_change(struct request *request, const ProtobufCMessage *message, err why)
+{
+    const Etcdserverpb__AuthUserChangePasswordRequest *change = (const void *)message;
+    refuse_password(request, change->password, why);
+}
+
 /* ── Tokens ─────────────────────────────────────────────────────────────────────────────────── */
 
 static void check_password(struct request *request);
