@@ -52,44 +52,6 @@ void front_add_job(struct request *request, bool (*job)(struct request *))
     list_push(&request->front->jobs, &request->node);
 }
 
-/* Moves all nodes of `first` to the front of `list`. */
-static void put_first(struct list *list, struct list *first)
-{
-    if (list_empty(first))
-        return;
-    first->prev->next = list->next;
-    list->next->prev = first->prev;
-    list->next = first->next;
-    first->next->prev = list;
-    list_init(first);
-}
-
-/* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
- * starve the others. */
-void front_run_jobs(struct front *self)
-{
-    struct list round;
-    list_init(&round);
-    put_first(&round, &self->jobs);
-    self->stage_begin_ns = clock_mono_ns();
-    while (!list_empty(&round) && !front_is_late(self)) {
-        struct request *request = LIST_ENTRY(list_pop(&round), struct request, node);
-        list_push(&self->jobs, &request->node);
-        request->job_is_new = false;
-        if (!request->job(request) && request->job && !request->job_is_new) {
-            request->job = NULL;
-            list_remove(&request->node);
-        }
-        if (request->credit == CREDIT_TAKEN &&
-            (request->state == REQUEST_ANSWERED || !request_writable(request))) {
-            /* Credit must not wait for a client. Without credit its connection is not read, so the
-             * window updates that the job waits for would never arrive. */
-            request_set_credit(request, CREDIT_UNREAD);
-        }
-    }
-    put_first(&self->jobs, &round);
-}
-
 /* The seqs of the damaged changes that any front found last. Hashes read no values, so without this
  * list they would vouch for data that cannot be read. */
 #define DAMAGES_KEPT 16

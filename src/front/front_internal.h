@@ -10,8 +10,6 @@
  * first has returned. */
 const struct replica_view *front_hold_view(struct front *self);
 void front_release_view(struct front *self, const struct replica_view *outer);
-/* Runs jobs in turn for one slice. */
-void front_run_jobs(struct front *self);
 
 /* ── service.c. The lookups return NULL if nothing is registered under the name. ── */
 const struct method *method_find(struct bytes service, struct bytes name, bool *ret_service_known);
