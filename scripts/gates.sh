@@ -74,6 +74,7 @@ if [ "$left_out" -gt 0 ]; then
     echo "skip  tidy: $left_out files after $budget s"
 fi
 refuses "tidy: a bad sample" "after it is freed" scripts/tidy.sh --alone tests/gates/bad_tidy.c
+rm -rf build-clang/gate # the bad samples of an earlier run
 holds "symbols: the tree" scripts/symbols.sh build-clang
 samples=build-clang/gate/symbols
 rm -rf $samples
