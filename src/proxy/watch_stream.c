@@ -413,6 +413,7 @@ static struct feed_reader *next_reader(struct stream *self)
     struct feed_reader *reader =
         LIST_ENTRY(self->client.blocked.next, struct feed_reader, turn_node);
     feed_reader_wake(reader);
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): watcher_free unlinks a watcher before it frees it
     return reader;
 }
 
