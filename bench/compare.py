@@ -25,11 +25,13 @@ import plain
 import secure
 import proxied
 import users
+import watches
 from measure import ROOT, Bench, Figures
 
 MODULES = [
     plain,
     secure,
+    watches,
     live,
     clients,
     proxied,

@@ -1,4 +1,4 @@
-"""What goes on beside reads and writes: watchers, leases, compaction, snapshots. Each group starts a
+"""What goes on beside reads and writes: leases, compaction, snapshots. Each group starts a
 member of its own and gives back its figures, which compare.py puts into its table."""
 import json
 import os
@@ -11,14 +11,6 @@ from typing import Any, Callable
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, wait_for
 
 ROWS = [
-    Row("watch_one_rate", "One key, 10,000 watchers, 10 Puts a second: events a second of CPU", "/s",
-        ratio=5, more_is_better=True),
-    Row("watch_one_p99", "… p99 of an event after its Put", "ms", ratio=1 / 3),
-    Row("watch_each_rate", "10,000 keys, a watcher each, 5,000 Puts a second: events a second of CPU",
-        "/s", ratio=5, more_is_better=True),
-    Row("watch_each_p99", "… p99 of an event after its Put", "ms", ratio=1 / 3),
-    Row("watch_most_rate", "… with 1,000 Puts outstanding: events a second of CPU", "/s", ratio=5,
-        more_is_better=True),
     Row("grant_rate", "Leases granted, 50 × 20: throughput", "/s"),
     Row("grant_cpu", "… CPU a grant", "µs", ratio=1 / 5),
     Row("expiry_late", "10,000 leases due at once: the last is gone after", "s"),
@@ -36,27 +28,11 @@ ROWS = [
     Row("snapshot_sync", "… the slowest sync of the log meanwhile, at most", "ms"),
 ]
 
-WATCHERS = 10000
 PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
 LARGE = {"key_bytes": 64, "value_bytes": 256}
 PUTS_A_SECOND = 2000
 COMPACTIONS = 10
 BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
-
-
-def group_watch(binary: str, bench: Bench, quick: bool) -> Figures:
-    """Each load on a member of its own. A single writer's connection, so that what is measured is
-    telling watchers."""
-    figures = {}
-    for key, options in (("one", {"watch_one": True, "key_space": 1, "rate": 10}),
-                         ("each", {"key_space": WATCHERS, "rate": 5000}),
-                         ("most", {"key_space": WATCHERS, "streams": 1000})):
-        with Cluster(binary, 1) as cluster:
-            report = bench.run(cluster.members, **dict(
-                {"kind": "put", "watchers": WATCHERS, "connections": 1, "streams": 100}, **options))
-            figures["watch_%s_rate" % key] = 1e6 / report["event_cpu_us"]
-            figures["watch_%s_p99" % key] = report["event_p99_us"] / 1e3
-    return figures
 
 
 class Observing:
@@ -216,5 +192,5 @@ def group_snapshot(binary: str, bench: Bench, quick: bool) -> Figures:
                 "snapshot_sync": sync_ms}
 
 
-GROUPS: dict[str, Group] = {"watch": group_watch, "lease": group_lease,
-                            "compaction": group_compaction, "snapshot": group_snapshot}
+GROUPS: dict[str, Group] = {"lease": group_lease, "compaction": group_compaction,
+                            "snapshot": group_snapshot}
