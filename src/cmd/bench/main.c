@@ -64,8 +64,9 @@ static bool set_pids(struct load_config *config, const char *text)
 static bool set_kind(struct load_config *config, const char *text)
 {
     static const char *const names[] = {
-        [WORK_PUT] = "put",     [WORK_RANGE] = "range", [WORK_LIST] = "list",  [WORK_TXN] = "txn",
-        [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant", [WORK_LOGIN] = "login"};
+        [WORK_PUT] = "put",     [WORK_RANGE] = "range", [WORK_LIST] = "list",
+        [WORK_TXN] = "txn",     [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant",
+        [WORK_LOGIN] = "login", [WORK_FILL] = "fill"};
     for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(text, names[i]) != 0)
             continue;
@@ -123,7 +124,7 @@ static const struct option options[] = {
     {"cacert", "FILE", set_cacert, "use TLS, and trust these authorities"},
     {"cert", "FILE", set_cert, "use TLS, and show this certificate"},
     {"key", "FILE", set_key, "the certificate's key"},
-    {"kind", "KIND", set_kind, "put, range, list, txn, mixed, grant, login [put]"},
+    {"kind", "KIND", set_kind, "put, range, list, txn, mixed, grant, login, fill (125 puts) [put]"},
     {"connections", "N", set_connections, "[50]"},
     {"streams", "N", set_streams, "calls at once on each connection [20]"},
     {"rate", "N", set_rate, "requests a second, whatever the answers do [0: as fast as answered]"},

@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-#define VALUES_SPARE_BYTES 65536
+#define VALUES_SPARE_BYTES   65536
+#define FILL_VALUE_BYTES_MAX (1 << 20)
 
 /* Numbers of fields and enums: proto/etcdserverpb.proto. */
 enum { PUT_KEY = 1, PUT_VALUE = 2 };
@@ -49,6 +50,9 @@ const char *work_config_check(const struct work_config *config)
     if (config->kind == WORK_LIST &&
         (config->list_keys == 0 || config->list_keys > config->key_space))
         return "a list has at least one key and at most the key space";
+    if (config->kind == WORK_FILL &&
+        (config->key_space < WORK_FILL_KEYS || config->value_bytes > FILL_VALUE_BYTES_MAX))
+        return "a fill needs at least 125 keys, and values of at most 1 MiB";
     if (config->kind == WORK_LOGIN && !config->users)
         return "logins need --users";
     for (const char *user = config->users; user; user = user_after(user))
@@ -77,6 +81,7 @@ void work_done(struct work *self)
 {
     free(self->values);
     free(self->stamped);
+    buf_done(&self->fill);
 }
 
 struct bytes work_key(const struct work *self, uint8_t *to, uint64_t number)
@@ -195,6 +200,26 @@ static void request_txn(struct work *self, struct work_request *request)
     };
 }
 
+static void request_fill(struct work *self, struct work_request *request)
+{
+    buf_clear(&self->fill);
+    for (unsigned i = 0; i < WORK_FILL_KEYS; i++) {
+        struct bytes key = work_key(self, self->key, self->next_key++ % self->config.key_space);
+        struct bytes value = value_pick(self);
+        size_t bytes = put_bytes(key, value);
+        uint8_t *at =
+            wire_put_prefix(self->head, TXN_SUCCESS, wire_message_field_size(OP_PUT, bytes));
+        at = put_head(wire_put_prefix(at, OP_PUT, bytes), key, value);
+        CHECK(err_ok(buf_append(&self->fill, bytes_of(self->head, (size_t)(at - self->head)))));
+        CHECK(err_ok(buf_append(&self->fill, value)));
+    }
+    *request = (struct work_request){
+        .path = BYTES_LIT("/etcdserverpb.KV/Txn"),
+        .parts = {buf_bytes(&self->fill)},
+        .part_count = 1,
+    };
+}
+
 static void request_grant(struct work *self, struct work_request *request)
 {
     uint8_t *end = wire_put_varint_field(self->head, GRANT_TTL, self->config.lease_ttl_s);
@@ -231,6 +256,9 @@ void work_next(struct work *self, struct work_request *ret_request)
         return;
     case WORK_TXN:
         request_txn(self, ret_request);
+        return;
+    case WORK_FILL:
+        request_fill(self, ret_request);
         return;
     case WORK_LOGIN:
         work_next_login(self, ret_request);

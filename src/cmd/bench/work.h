@@ -4,7 +4,7 @@
  * Thread: one at a time.  Owns: its scratch memory. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/buf.h"
 #include "base/prng.h"
 
 enum work_kind {
@@ -15,9 +15,11 @@ enum work_kind {
     WORK_MIXED, /* write_percent puts, else ranges */
     WORK_GRANT, /* a lease of lease_ttl_s, its id chosen by the server */
     WORK_LOGIN, /* as each of the users in turn */
+    WORK_FILL,  /* a transaction of WORK_FILL_KEYS puts, in key order: loads a store fast */
 };
 
 #define WORK_KEY_BYTES_MAX 1024
+#define WORK_FILL_KEYS     125
 #define WORK_PARTS_MAX     3
 #define WORK_STAMP_BYTES   8
 
@@ -43,6 +45,7 @@ struct work {
     const char *next_user;
     uint8_t *values;
     uint8_t *stamped; /* a value of its own */
+    struct buf fill;
     uint8_t key[WORK_KEY_BYTES_MAX];
     uint8_t end_key[WORK_KEY_BYTES_MAX];
     uint8_t head[4 * WORK_KEY_BYTES_MAX];
