@@ -31,6 +31,9 @@ struct restoring {
     bool made_data;                /* DATA was not there before */
     struct snapshot_file file;
     struct buf conf_state; /* raftpb.ConfState */
+    struct wal_snapshot log_snapshot;
+    struct storage_log_bootstrap log_bootstrap;
+    struct storage_log_config log;
 };
 
 static err refuse(struct restoring *self, err e, const char *what)
@@ -73,7 +76,8 @@ static bool is_within(struct restoring *self, const char *path, const char *fold
     return bytes_has_prefix(inner, outer) && inner.data[outer.len] == '/';
 }
 
-/* Whether an unfinished restore says that what lies in the log's directory is its own. */
+/* Whether the log's directory holds what an unfinished restore has left. The mark alone does not
+ * show that, because the directory may have been given to a member since. */
 static bool wal_is_left_over(struct restoring *self)
 {
     char text[PATH_MAX];
@@ -84,7 +88,8 @@ static bool wal_is_left_over(struct restoring *self)
     err e = io_read(&io_fs_real, file, text, sizeof(text), 0, &len);
     io_close(&io_fs_real, file);
     return err_ok(e) &&
-           bytes_equal(bytes_of(text, len), bytes_str(whole_path(self, self->options->wal_dir)));
+           bytes_equal(bytes_of(text, len), bytes_str(whole_path(self, self->options->wal_dir))) &&
+           storage_log_is_unused(&self->log, &self->log_bootstrap);
 }
 
 /* A directory that is not there, or is empty but for what `passed` names. */
@@ -169,7 +174,7 @@ static err prepare_unfinished(struct restoring *self)
     return make_dirs(self, arena_printf(self->arena, "%s/store", self->unfinished), &made);
 }
 
-/* On the disk before there is a log: whatever then lies in its directory is ours. */
+/* The mark is durable before the log is made. */
 static err mark_wal(struct restoring *self)
 {
     int file;
@@ -299,19 +304,25 @@ static err make_conf_state(struct restoring *self)
 
 /* A log that begins behind the store's index: the members' entries alone would not lead to what the
  * store holds, and a member that joins later is to be given a snapshot, not them. */
-static err make_log(struct restoring *self)
+static err plan_log(struct restoring *self)
 {
+    TRY(make_conf_state(self));
     const struct founding *founding = &self->founding;
     size_t count = founding->members->count;
-    const struct wal_snapshot snapshot = {
+    self->log_snapshot = (struct wal_snapshot){
         .index = count, .term = TERM, .conf_state = buf_bytes(&self->conf_state)};
-    const struct storage_log_bootstrap bootstrap = {
+    self->log_bootstrap = (struct storage_log_bootstrap){
         .metadata = founding_metadata(founding->member_id, founding->cluster_id, self->arena),
         .state = {.term = TERM, .vote = founding->members->members[0].id, .commit = count},
-        .snapshot = &snapshot};
-    const struct storage_log_config config = {
+        .snapshot = &self->log_snapshot};
+    self->log = (struct storage_log_config){
         .fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
-    err e = storage_log_create(&config, &bootstrap);
+    return OK;
+}
+
+static err make_log(struct restoring *self)
+{
+    err e = storage_log_create(&self->log, &self->log_bootstrap);
     return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", self->wal)) : OK;
 }
 
@@ -337,7 +348,6 @@ static err make_all(struct restoring *self)
     if (self->options->member)
         TRY(copy_member(self));
     TRY(prepare_wal(self));
-    TRY(make_conf_state(self));
     TRY(make_store(self));
     TRY(make_log(self));
     return give_name(self);
@@ -363,6 +373,7 @@ static err restore(struct restoring *self)
     self->wal = *options->wal_dir ? options->wal_dir
                                   : arena_printf(self->arena, "%s/wal", self->unfinished);
     self->wal_mark = arena_printf(self->arena, "%s/wal-dir", self->unfinished);
+    TRY(plan_log(self));
     TRY(check_empty(self, self->data, "data-dir", "member.restoring"));
     if (*options->wal_dir && is_within(self, self->unfinished, options->wal_dir)) {
         *self->ret_reason = "--wal-dir is the data directory, or holds it";

@@ -117,6 +117,10 @@ MUST err storage_log_exists(const struct io_fs *fs, const char *dir, bool *ret_e
  * ERR_IO. */
 MUST err storage_log_create(const struct storage_log_config *config,
                             const struct storage_log_bootstrap *bootstrap);
+/* Whether the directory holds no more than storage_log_create, finished or not, leaves there for
+ * this bootstrap. False if a member has written to that log, or if it cannot be read. */
+bool storage_log_is_unused(const struct storage_log_config *config,
+                           const struct storage_log_bootstrap *bootstrap);
 
 /* What a log held when it was opened. */
 struct storage_log_recovery {

@@ -194,6 +194,43 @@ err storage_log_create(const struct storage_log_config *config,
     return e;
 }
 
+/* Whether the file begins with the plan's bytes, and no record follows them. */
+static bool holds_only(const struct io_fs *fs, int dir, const char *name, struct wal_plan *plan)
+{
+    static const uint8_t no_record[8];
+    AUTO(buf_done) struct buf wanted = {0};
+    AUTO(buf_done) struct buf found = {0};
+    size_t count = 0;
+    const struct iovec *pieces = wal_plan_pieces(plan, &count);
+    for (size_t i = 0; i < count; i++)
+        CHECK(err_ok(buf_append(&wanted, bytes_of(pieces[i].iov_base, pieces[i].iov_len))));
+    CHECK(err_ok(buf_append(&wanted, bytes_of(no_record, sizeof(no_record)))));
+    CHECK(err_ok(buf_reserve(&found, wanted.len)));
+    int file;
+    if (!err_ok(io_open(fs, dir, name, IO_READ, 0, &file)))
+        return false;
+    err e = io_read(fs, file, found.data, wanted.len, 0, &found.len);
+    io_close(fs, file);
+    return err_ok(e) && bytes_equal(buf_bytes(&found), buf_bytes(&wanted));
+}
+
+bool storage_log_is_unused(const struct storage_log_config *config,
+                           const struct storage_log_bootstrap *bootstrap)
+{
+    struct io_names names AUTO(io_names_done) = {0};
+    struct wal_plan plan AUTO(wal_plan_done);
+    wal_plan_init(&plan, bootstrap->metadata);
+    int dir;
+    if (!err_ok(bootstrap_plan(&plan, bootstrap)) ||
+        !err_ok(io_open(config->fs, IO_CWD, config->dir, IO_READ | IO_DIRECTORY, 0, &dir)))
+        return false;
+    bool unused = err_ok(io_list(config->fs, dir, &names)) && names.count <= 1;
+    if (unused && names.count == 1 && strcmp(names.names[0].text, LOG_NEXT_NAME) != 0)
+        unused = holds_only(config->fs, dir, names.names[0].text, &plan);
+    io_close(config->fs, dir);
+    return unused;
+}
+
 /* ---- opening
  * -------------------------------------------------------------------------------------- */
 

@@ -138,6 +138,16 @@ def check_killed_restores(snapshot, folder):
     assert os.path.exists(os.path.join(wal, "mine")), "what is somebody's stays"
     print("%d restores were killed with their log there" % killed)
 
+    # The mark of a killed restore names a directory that has since become another member's.
+    shutil.rmtree(wal)
+    run(*command, "--initial-cluster-token", "another")
+    os.rename(data + "/member", data + "/member.restoring")
+    with open(data + "/member.restoring/wal-dir", "w") as mark:
+        mark.write(wal)
+    run(*command, fails=True)
+    assert os.listdir(wal), "the other member's log stays"
+    run(*command, "--initial-cluster-token", "another")
+
 
 def check_blanks(snapshot, folder):
     """--initial-cluster as people write it: what is restored starts."""
