@@ -24,8 +24,9 @@ static struct use use_of(const struct segment *segment, const struct cleaning_li
     uint64_t end = atomic_load_explicit(&segment->end, memory_order_relaxed);
     uint64_t records = atomic_load_explicit(&segment->record_bytes, memory_order_relaxed);
     uint64_t dead = atomic_load_explicit(&segment->dead->bytes, memory_order_relaxed);
-    uint64_t kept = kept_again(&segment->kept_deletions, limits->tombstone_limit) +
-                    kept_again(&segment->kept_others, limits->floor);
+    uint64_t kept = 0;
+    for (unsigned kind = 0; kind < SEGMENT_KINDS; kind++)
+        kept += kept_again(&segment->kept[kind], limits->drop_up_to[kind]);
     dead -= dead < kept ? dead : kept;
     struct use use = {.useful = records - dead};
     /* What a cleaning would leave of a segment without any record. */
@@ -74,19 +75,20 @@ void cleaning_run_init(struct cleaning_run *self, const struct segment_table *ta
                        const struct cleaning_plan *plan, const struct cleaning_limits *limits)
 {
     CHECK(plan->count > 0 && plan->count <= CLEANING_RUN_MAX);
-    CHECK(plan->first + plan->count <= table->count && limits->tombstone_limit <= limits->floor);
-    *self = (struct cleaning_run){.count = plan->count,
-                                  .floor = limits->floor,
-                                  .kept_deletions.limit = limits->tombstone_limit,
-                                  .kept_others.limit = limits->floor};
+    CHECK(plan->first + plan->count <= table->count);
+    CHECK(limits->drop_up_to[MVCC_TOMBSTONE] <= limits->drop_up_to[MVCC_PUT] &&
+          limits->drop_up_to[MVCC_BUCKET_DELETE] <= limits->drop_up_to[MVCC_BUCKET_PUT]);
+    *self = (struct cleaning_run){.count = plan->count};
+    for (unsigned kind = 0; kind < SEGMENT_KINDS; kind++)
+        self->kept[kind].limit = limits->drop_up_to[kind];
     for (unsigned i = 0; i < plan->count; i++)
         self->inputs[i] = table->segments[plan->first + i];
 }
 
-uint64_t cleaning_run_save_floor(const struct cleaning_run *self)
+uint64_t cleaning_run_save_floor(const struct cleaning_run *self, enum mvcc_kind kind)
 {
     uint64_t last = self->inputs[self->count - 1]->name.last;
-    return last < self->floor ? last : self->floor;
+    return last < self->kept[kind].limit ? last : self->kept[kind].limit;
 }
 
 struct segment_name cleaning_run_name(const struct cleaning_run *self)
@@ -111,19 +113,16 @@ uint64_t cleaning_run_bytes(const struct cleaning_run *self)
     return bytes;
 }
 
-static bool is_deletion(const struct segment_row *row)
-{
-    enum mvcc_kind kind = segment_row_kind(row);
-    return kind == MVCC_TOMBSTONE || kind == MVCC_BUCKET_DELETE;
-}
-
 static err copy_row(struct cleaning_run *self, const struct segment *from,
                     struct segment_writer *writer)
 {
     const struct segment_row *row = segment_row_at(from, self->row);
     uint64_t seq = segment_row_seq(from, self->row);
     bool dead = segment_dead_get(from->dead, self->row);
-    struct segment_kept *kept = is_deletion(row) ? &self->kept_deletions : &self->kept_others;
+    unsigned kind = segment_row_kind(row);
+    if (kind >= SEGMENT_KINDS)
+        return ERR_CORRUPT;
+    struct segment_kept *kept = &self->kept[kind];
     bool must_stay = dead && seq > kept->limit;
     if (dead && !must_stay)
         return OK;

@@ -6,9 +6,10 @@
  * 1. The records that it superseded in older segments must be marked dead on disk too. Once this
  *    record is gone nothing else says so, and the bits in memory end with the process. An older
  *    segment's bits are saved beside it (`.dead`, see dead_file_encode) with the floor at which
- *    they were taken. No record above that floor is dropped.
+ *    they were taken. No record above that floor is dropped. The small buckets have a floor of
+ *    their own, because they are also swept between compactions.
  * 2. Both kept checkpoints must know of a deletion, or a replay from the older one would bring the
- *    key back. So a deletion is dropped only if its seq <= tombstone_limit.
+ *    key back. So no deletion above the older checkpoint is dropped.
  *
  * The change that made a record dead was durable before the mark, and must never be lost. The
  * result's header and the saved dead bits record how far the log was durable at that time. A start
@@ -24,10 +25,9 @@
 #define CLEANING_RUN_MAX 64 /* segments in one plan */
 
 struct cleaning_limits {
-    uint64_t segment_bytes;   /* a result should not be larger */
-    uint64_t floor;           /* all marks up to it were made */
-    uint64_t tombstone_limit; /* deletions above it stay; never above the floor */
-    unsigned dead_percent;    /* share at which a segment is due: 50, or 5 to defragment */
+    uint64_t segment_bytes;             /* a result should not be larger */
+    uint64_t drop_up_to[SEGMENT_KINDS]; /* by kind: dead records with a greater seq stay */
+    unsigned dead_percent; /* share at which a segment is due: 50, or 5 to defragment */
 };
 
 struct cleaning_plan {
@@ -46,17 +46,16 @@ bool cleaning_pick(const struct segment_table *table, const struct cleaning_limi
 struct cleaning_run {
     struct segment *inputs[CLEANING_RUN_MAX]; /* borrowed until done; seq order */
     unsigned count;
-    uint64_t floor;
     unsigned input; /* the next row to copy */
     uint32_t row;
-    struct segment_kept kept_deletions, kept_others; /* dead records that had to stay */
+    struct segment_kept kept[SEGMENT_KINDS]; /* dead records that had to stay */
     bool done;
 };
 
 void cleaning_run_init(struct cleaning_run *self, const struct segment_table *table,
                        const struct cleaning_plan *plan, const struct cleaning_limits *limits);
 /* The floor up to which the older segments' dead bits must be saved before copying begins. */
-uint64_t cleaning_run_save_floor(const struct cleaning_run *self);
+uint64_t cleaning_run_save_floor(const struct cleaning_run *self, enum mvcc_kind kind);
 /* The result's name: the whole range, one generation above all inputs'. */
 struct segment_name cleaning_run_name(const struct cleaning_run *self);
 /* Bytes that the result's file needs at most. */

@@ -90,7 +90,9 @@ struct segment_dead {
     _Atomic uint64_t words[];
 };
 
-/* Dead bytes that a cleaning had to keep because they lay above a limit. */
+#define SEGMENT_KINDS (MVCC_BUCKET_DELETE + 1) /* for arrays by enum mvcc_kind */
+
+/* Dead bytes of one kind that a cleaning had to keep because they lay above a limit. */
 struct segment_kept {
     uint64_t bytes;
     uint64_t limit; /* a seq */
@@ -114,7 +116,7 @@ struct segment {
     struct bytes row_map; /* sealed: the row file's bytes */
     struct segment_dead *dead;
     /* What a cleaning had to keep though it is dead (cleaning.h). */
-    struct segment_kept kept_deletions, kept_others;
+    struct segment_kept kept[SEGMENT_KINDS];
     unsigned refs;
     /* Called on the core when the last reference is gone. Frees the segment and its files'
      * mappings. */

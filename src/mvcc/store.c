@@ -97,7 +97,6 @@ void mvcc_store_peek(const struct mvcc_store *self, struct mvcc_view *ret_view)
 const struct mvcc_view *mvcc_store_publish(struct mvcc_store *self)
 {
     CHECK(!self->in_txn || BUG(half_entry_published));
-    store_compaction_repeat(self);
     struct mvcc_view *view = malloc(sizeof(*view));
     CHECK(view);
     mvcc_index_publish(self->index);

@@ -140,6 +140,9 @@ struct mvcc_pins *mvcc_store_pins(struct mvcc_store *self);
  * ERR_CORRUPT (where the revision lies).
  */
 MUST err mvcc_store_compact(struct mvcc_store *self, int64_t revision);
+/* Begins a sweep of the small buckets alone, if no other sweep runs and at least changes_min of
+ * their changes were superseded since the last one. Returns whether it did. Legal outside a txn. */
+bool mvcc_store_compact_buckets(struct mvcc_store *self, uint64_t changes_min);
 /* All changes up to seq are synced in the revision log. It only grows. */
 void mvcc_store_synced(struct mvcc_store *self, uint64_t seq);
 /* Does a slice of a compaction's work: at most *budget rows (2,000 take about half a millisecond).
@@ -161,3 +164,5 @@ uint64_t mvcc_store_swept_seq(const struct mvcc_store *self);
  * dead. It may be above swept_seq, because tombstones at the compacted revision are marked only by
  * the next compaction. */
 uint64_t mvcc_store_marked_seq(const struct mvcc_store *self);
+/* The same for the sweeps of the small buckets. It may be above the floor. */
+uint64_t mvcc_store_bucket_marked_seq(const struct mvcc_store *self);

@@ -14,9 +14,9 @@
  * 4. Nothing is marked on the strength of a compaction whose own note is not yet synced: marks
  *    outlive a crash by checkpoints and dead bits, and would then lie above the compaction that the
  *    store knows of, until the log has replayed the newer one.
- * 5. Changes of leases, members or users make no revision. While the compacted revision is the
- *    newest, or no key was ever put, such changes are swept too (store_compaction_repeat), because
- *    no key changed among them. */
+ * 5. Changes of leases, members or users make no revision, and nobody reads their history. They
+ *    are swept between compactions too, up to the synced seq and whatever the pins. Otherwise ended
+ *    leases would fill a store that is never compacted. */
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/store.h"
@@ -26,8 +26,6 @@
 
 /* Reading a tombstone and taking its key out cost about as much as so many rows. */
 #define SWEEP_TOMBSTONE_COST 8
-/* So many changes under the compacted revision are worth a sweep of their own. */
-#define REPEAT_CHANGES 4096
 
 static void store_note_revision(struct mvcc_store *self, const char *name, int64_t revision)
 {
@@ -77,27 +75,25 @@ err mvcc_store_compact(struct mvcc_store *self, int64_t revision)
     self->compact_seq = compaction.seq;
     store_note_revision(self, META_SCHEDULED, revision);
     compaction.noted = self->seq;
-    if (self->phase == COMPACT_IDLE)
+    if (self->phase == COMPACT_IDLE || self->phase == COMPACT_BUCKETS)
         compaction_start(self, &compaction);
     else
         self->next = compaction;
     return OK;
 }
 
-void store_compaction_repeat(struct mvcc_store *self)
+bool mvcc_store_compact_buckets(struct mvcc_store *self, uint64_t changes_min)
 {
-    uint64_t from = mvcc_store_marked_seq(self);
-    if (from < self->compact_seq)
-        from = self->compact_seq;
-    bool no_history = self->revision == self->compact_revision || self->revision == 1;
-    if (!self->open || self->in_txn || self->phase != COMPACT_IDLE || !no_history ||
-        self->seq - from < REPEAT_CHANGES)
-        return;
-    self->compaction = (struct store_compaction){
-        .revision = self->compact_revision, .seq = self->seq, .noted = self->seq, .repeats = true};
-    self->mark_next = from + 1;
-    self->note_finish = false;
-    self->phase = COMPACT_SCHEDULED;
+    struct store_bucket_sweep *sweep = &self->bucket_sweep;
+    CHECK(self->open && !self->in_txn);
+    bool interrupted = sweep->seq < sweep->end;
+    if (self->phase != COMPACT_IDLE || (sweep->superseded < changes_min && !interrupted))
+        return false;
+    uint64_t marked = mvcc_store_marked_seq(self);
+    *sweep = (struct store_bucket_sweep){.seq = sweep->seq > marked ? sweep->seq : marked,
+                                         .end = self->seq};
+    self->phase = COMPACT_BUCKETS;
+    return true;
 }
 
 err store_compaction_resume(struct mvcc_store *self, int64_t finished, int64_t scheduled)
@@ -207,15 +203,19 @@ static err sweep_tombstone(struct mvcc_store *self, uint64_t seq, struct revlog_
     return OK;
 }
 
+static void mark_superseded(struct mvcc_store *self, const struct revlog_row *row)
+{
+    if (row->prev)
+        revlog_mark_dead(self->log, row->prev);
+    if (row->kind == MVCC_BUCKET_DELETE)
+        revlog_mark_dead(self->log, row->seq);
+}
+
 static err sweep_row(struct mvcc_store *self, const struct revlog_row *row, unsigned *budget,
                      struct revlog_fault *fault)
 {
-    if (row->prev) {
-        revlog_mark_dead(self->log, row->prev);
-        self->swept_count++;
-    }
-    if (row->kind == MVCC_BUCKET_DELETE)
-        revlog_mark_dead(self->log, row->seq);
+    mark_superseded(self, row);
+    self->swept_count += row->prev != 0;
     int64_t kept_from = self->compaction.revision + BUG(tombstone_at_compaction_dropped);
     if (row->kind != MVCC_TOMBSTONE || row->main >= kept_from)
         return OK;
@@ -284,10 +284,6 @@ static void compaction_end(struct mvcc_store *self)
 
 static err sweep_trim(struct mvcc_store *self, unsigned *budget)
 {
-    if (self->compaction.repeats) { /* no ladder has changed */
-        compaction_end(self);
-        return OK;
-    }
     uint64_t first_at;
     bool done = mvcc_index_trim(self->index, self->floor, !self->trim_started, budget);
     self->trim_started = true;
@@ -298,6 +294,30 @@ static err sweep_trim(struct mvcc_store *self, unsigned *budget)
         store_note_revision(self, META_FINISHED, self->compaction.revision);
     self->mark_first = BUG(tombstone_at_compaction_dropped) ? self->compaction.seq + 1 : first_at;
     compaction_end(self);
+    return OK;
+}
+
+/* Rule 5. *ret_more false: done, or waits for a sync. */
+static err sweep_buckets(struct mvcc_store *self, unsigned *budget, bool *ret_more,
+                         struct revlog_fault *fault)
+{
+    struct store_bucket_sweep *sweep = &self->bucket_sweep;
+    uint64_t end = sweep->end < self->synced_seq ? sweep->end : self->synced_seq;
+    struct revlog_rows rows;
+    revlog_rows_begin(&rows, self->log, sweep->seq + 1, end);
+    for (; sweep->seq<end && * budget> 0; --*budget) {
+        struct revlog_row row;
+        bool found;
+        TRY(revlog_rows_next(&rows, &row, &found, fault));
+        if (found && (row.kind == MVCC_BUCKET_PUT || row.kind == MVCC_BUCKET_DELETE))
+            mark_superseded(self, &row);
+        sweep->seq = found ? row.seq : end;
+    }
+    *ret_more = sweep->seq < end;
+    if (sweep->seq >= sweep->end) {
+        self->bucket_marked_seq = sweep->seq;
+        self->phase = COMPACT_IDLE;
+    }
     return OK;
 }
 
@@ -312,6 +332,9 @@ err mvcc_store_sweep(struct mvcc_store *self, unsigned *budget, bool *ret_more,
         case COMPACT_SCHEDULED:
         case COMPACT_GRACE:
             more = false;
+            break;
+        case COMPACT_BUCKETS:
+            TRY(sweep_buckets(self, budget, &more, fault));
             break;
         case COMPACT_HASH:
             TRY(sweep_hash(self, budget, fault));
@@ -358,4 +381,9 @@ uint64_t mvcc_store_marked_seq(const struct mvcc_store *self)
 {
     uint64_t swept = mvcc_store_swept_seq(self);
     return self->marked_seq > swept ? self->marked_seq : swept;
+}
+
+uint64_t mvcc_store_bucket_marked_seq(const struct mvcc_store *self)
+{
+    return self->bucket_marked_seq;
 }

@@ -9,7 +9,9 @@
 /* The phases of a compaction (store_compact.c).
  *
  *     IDLE ─compact─> SCHEDULED ─retire─> GRACE ─guards gone─> HASH ─> MARK ─> TRIM ─> IDLE
+ *     IDLE ─compact_buckets─> BUCKETS ─> IDLE
  *
+ * BUCKETS    marks the history of the small buckets dead; a compaction interrupts it
  * SCHEDULED  no view shows it yet
  * GRACE      readers of older views may still take pins below it
  * HASH       folds the hash that is kept, before anything vanishes (left out where the compaction
@@ -18,6 +20,7 @@
  * TRIM       takes away ladders that the floor passed */
 enum compact_phase {
     COMPACT_IDLE,
+    COMPACT_BUCKETS,
     COMPACT_SCHEDULED,
     COMPACT_GRACE,
     COMPACT_HASH,
@@ -37,8 +40,12 @@ struct store_compaction {
     uint64_t noted; /* the change that says scheduledCompactRev */
     int64_t previous_revision;
     uint64_t previous_seq;
-    bool hashed;  /* its hash is to be kept */
-    bool repeats; /* repeats the previous one: see store_compaction_repeat */
+    bool hashed; /* its hash is to be kept */
+};
+
+struct store_bucket_sweep {
+    uint64_t seq, end;   /* the last row that was looked at, and the last that is to be */
+    uint64_t superseded; /* changes of the small buckets, since the sweep began */
 };
 
 struct mvcc_store {
@@ -75,6 +82,8 @@ struct mvcc_store {
     uint64_t swept_count; /* changes that compactions have let go since the store was opened */
     uint64_t mark_first;  /* where this sweep began; in IDLE, where the next one begins */
     uint64_t marked_seq;  /* what changes up to here have superseded is marked */
+    struct store_bucket_sweep bucket_sweep;
+    uint64_t bucket_marked_seq; /* where the last finished one ended */
     bool trim_started;
     bool note_finish; /* else it was noted before the store was opened */
     unsigned hash_count;
@@ -91,9 +100,6 @@ struct mvcc_store {
 
 /* A view now shows the compaction: begins to wait for the guards of older views. */
 void store_compaction_published(struct mvcc_store *self);
-/* Sweeps again if much has changed without a new revision. Granting and revoking leases does that,
- * and no client can ask for a compaction then. */
-void store_compaction_repeat(struct mvcc_store *self);
 /* After the log was replayed: what is to be swept again. finished: the last compaction that had
  * ended, -1: none. Fails: ERR_CORRUPT. */
 MUST err store_compaction_resume(struct mvcc_store *self, int64_t finished, int64_t scheduled);

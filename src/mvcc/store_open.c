@@ -55,6 +55,7 @@ static err replay_bucket(struct mvcc_store *self, const struct mvcc_record *reco
 {
     struct bytes key;
     TRY(mvcc_record_key(record, &key));
+    self->bucket_sweep.superseded += record->prev != 0;
     if (mvcc_buckets_seq(self->buckets, record->bucket, key) >= record->seq)
         return OK;
     if (record->kind == MVCC_BUCKET_PUT)

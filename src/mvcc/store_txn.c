@@ -189,6 +189,7 @@ static void bucket_change(struct mvcc_store *self, enum mvcc_kind kind, enum mvc
         .kind = (uint8_t)kind,
         .bucket = (uint8_t)bucket,
     };
+    self->bucket_sweep.superseded += record.prev != 0;
     store_append(self, &record);
 }
 

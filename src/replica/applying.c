@@ -283,7 +283,10 @@ void applying_sweep(struct replica *self)
         self->sweep.retry_ms = self->now_ms + PIN_CHECK_MS;
         self->sweep.more |= !mvcc_store_is_swept(store);
     }
-    if (!self->sweep.more || state_is_busy(self->state) || self->sweep.slice_ms == self->now_ms)
+    if (state_is_busy(self->state))
+        return;
+    self->sweep.more |= mvcc_store_compact_buckets(store, self->settings.sweep_rows_max * 4ULL);
+    if (!self->sweep.more || self->sweep.slice_ms == self->now_ms)
         return;
     self->sweep.slice_ms = self->now_ms;
     unsigned budget = self->settings.sweep_rows_max;

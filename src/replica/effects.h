@@ -151,6 +151,7 @@ struct replica_effects {
                                 * contradicts itself): it must end */
     bool sync_store;           /* what is written of the store is to be synced */
     uint64_t floor_seq;        /* all marks up to it are made: cleaning may go up to it */
+    uint64_t bucket_floor_seq; /* likewise, for the changes of the small buckets alone */
     uint64_t long_entry_index; /* an entry that several passes applied ended in this one; 0: none */
     uint64_t long_entry_begin_ms;
     bool view_changed;

@@ -406,6 +406,7 @@ static void pass_end(struct replica *self, bool more)
     e->promote_forward_count = self->promotions.forward_count;
     e->failure = self->failure;
     e->floor_seq = mvcc_store_marked_seq(state_store(self->state));
+    e->bucket_floor_seq = mvcc_store_bucket_marked_seq(state_store(self->state));
     /* The change that others waited for is done. */
     bool next_change = self->applying.conf_applied &&
                        (self->proposals.held_count || !list_empty(&self->proposals.unsent_changes));

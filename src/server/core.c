@@ -20,7 +20,7 @@ struct core {
     struct io_timer timer;
     struct buf conf_state; /* of the newest flush, encoded */
     uint64_t pins_expired_ms;
-    uint64_t floor_seq;
+    uint64_t floor_seq, bucket_floor_seq;
     bool running;
     bool woken;
     bool told_stopped;
@@ -272,6 +272,10 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
         flush(self, effects->flush);
     if (effects->sync_store)
         storage_store_sync(config->store);
+    if (effects->bucket_floor_seq > self->bucket_floor_seq) {
+        self->bucket_floor_seq = effects->bucket_floor_seq;
+        storage_store_buckets_swept(config->store, effects->bucket_floor_seq);
+    }
     if (effects->floor_seq > self->floor_seq) {
         self->floor_seq = effects->floor_seq;
         storage_store_swept(config->store, effects->floor_seq);

@@ -117,6 +117,11 @@ void storage_store_swept(struct storage_store *self, uint64_t floor_seq)
     post(self, STORE_SWEPT, &(struct mvcc_frame){.seq = floor_seq});
 }
 
+void storage_store_buckets_swept(struct storage_store *self, uint64_t floor_seq)
+{
+    post(self, STORE_BUCKETS_SWEPT, &(struct mvcc_frame){.seq = floor_seq});
+}
+
 void storage_store_settle(struct storage_store *self, struct storage_store_reply *reply,
                           struct storage_store_status *ret_status)
 {
@@ -208,6 +213,10 @@ static bool take_jobs(struct storage_store *self)
             break;
         case STORE_DEFRAGMENT:
             self->want_defragment = true;
+            break;
+        case STORE_BUCKETS_SWEPT:
+            self->bucket_floor = job->frame.seq;
+            self->clean.due = true;
             break;
         case STORE_SWEPT:
             if (job->frame.seq > self->floor)
@@ -477,6 +486,7 @@ struct storage_store_activity storage_store_activity(const struct storage_store 
         .frame_index = self->frame.index,
         .synced_seq = self->synced_seq,
         .floor = self->floor,
+        .bucket_floor = self->bucket_floor,
         .checkpoint_seq = self->checkpoint_seqs[0],
         .older_checkpoint_seq = self->checkpoint_seqs[1],
         .wants_write = store_wants_write(self),

@@ -111,6 +111,8 @@ void storage_store_sync(struct storage_store *self);
 void storage_store_defragment(struct storage_store *self);
 /* All rows up to floor_seq are marked as the compaction left them: cleaning may have work. */
 void storage_store_swept(struct storage_store *self, uint64_t floor_seq);
+/* The same for the rows of the small buckets alone. */
+void storage_store_buckets_swept(struct storage_store *self, uint64_t floor_seq);
 
 /* Comes out of the completions' mailbox; belongs to the store: storage_store_settle frees it. */
 struct storage_store_reply {
@@ -182,7 +184,7 @@ MUST err storage_store_remove_others(const struct io_fs *fs, const char *parent,
 /* What the store is doing, for a caller that runs its steps. Thread: the store's. */
 struct storage_store_activity {
     uint64_t frame_index; /* raft index of the newest frame written */
-    uint64_t synced_seq, floor;
+    uint64_t synced_seq, floor, bucket_floor;
     uint64_t checkpoint_seq, older_checkpoint_seq;
     bool wants_write; /* storage_store_begin has work */
     bool checkpointing;

@@ -26,13 +26,17 @@ static struct segment_table *table_of(const struct storage_store *self)
     return table;
 }
 
-/* As far as the kept checkpoints and the floor let deletions go. */
-static uint64_t tombstone_limit(const struct storage_store *self)
+/* As far as the kept checkpoints and a floor let deletions go. */
+static uint64_t deletion_limit(const struct storage_store *self, uint64_t floor)
 {
     uint64_t limit = self->checkpoint_seqs[1]; /* the older one; 0 where there are not two */
-    if (BUG(tombstone_cleaned_early))
-        return self->floor;
-    return limit < self->floor ? limit : self->floor;
+    return limit < floor && !BUG(tombstone_cleaned_early) ? limit : floor;
+}
+
+/* A compaction sweeps the small buckets too. */
+static uint64_t bucket_floor(const struct storage_store *self)
+{
+    return self->bucket_floor > self->floor ? self->bucket_floor : self->floor;
 }
 
 static void output_discard(struct storage_store *self)
@@ -86,8 +90,10 @@ static bool start(struct storage_store *self)
     }
     struct cleaning_limits limits = {
         .segment_bytes = store_segment_bytes(self) / (self->disk_full ? FULL_DISK_PARTS : 1),
-        .floor = self->floor,
-        .tombstone_limit = tombstone_limit(self),
+        .drop_up_to = {[MVCC_PUT] = self->floor,
+                       [MVCC_TOMBSTONE] = deletion_limit(self, self->floor),
+                       [MVCC_BUCKET_PUT] = bucket_floor(self),
+                       [MVCC_BUCKET_DELETE] = deletion_limit(self, bucket_floor(self))},
         .dead_percent = clean->defragment ? DEAD_PERCENT_DEFRAGMENT : DEAD_PERCENT,
     };
     struct segment_table *table = table_of(self);
@@ -110,13 +116,16 @@ static bool start(struct storage_store *self)
 static void save_dead(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
-    uint64_t save_floor = cleaning_run_save_floor(&clean->run);
+    uint64_t save_floor = cleaning_run_save_floor(&clean->run, MVCC_PUT);
+    uint64_t save_bucket_floor = cleaning_run_save_floor(&clean->run, MVCC_BUCKET_PUT);
     while (clean->next < clean->plan.first) {
         struct segment *older = self->segments[clean->next++];
         struct store_files *files = store_files_of(older);
         uint64_t count = atomic_load_explicit(&older->dead->count, memory_order_relaxed);
-        if (files->saved_floor >= save_floor || count == files->saved_count ||
-            BUG(dead_bits_not_saved))
+        bool saved =
+            files->saved_floor >= save_floor && (files->saved_floor >= save_bucket_floor ||
+                                                 files->saved_bucket_floor >= save_bucket_floor);
+        if (saved || count == files->saved_count || BUG(dead_bits_not_saved))
             continue;
         struct buf bits AUTO(buf_done);
         buf_init(&bits, 0);
@@ -128,6 +137,7 @@ static void save_dead(struct storage_store *self)
             return;
         }
         files->saved_floor = self->floor;
+        files->saved_bucket_floor = self->bucket_floor;
         files->saved_count = count;
         return; /* one a slice */
     }
@@ -211,8 +221,7 @@ static err output_publish(struct storage_store *self)
     e = store_sealed_open(self, &name, dead, &result);
     if (!err_ok(e))
         store_fatal(self, "open", seg, e);
-    result->kept_deletions = clean->run.kept_deletions;
-    result->kept_others = clean->run.kept_others;
+    memcpy(result->kept, clean->run.kept, sizeof(result->kept));
     store_files_of(result)->saved_floor = clean->floor;
     store_unmap(self, draft->map);
     segment_free(draft);

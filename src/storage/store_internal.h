@@ -26,10 +26,11 @@ struct store_files {
     struct mailbox_node node; /* when the core has released the segment */
     struct storage_store *store;
     struct segment *segment;
-    uint64_t saved_floor; /* of its .dead file; 0: none */
-    uint64_t saved_count; /* so many bits, at least, that file has */
-    bool obsolete;        /* replaced by a cleaning: to be unlinked */
-    bool dead_moved;      /* its dead bits went on in the sealed segment */
+    uint64_t saved_floor;        /* of its .dead file; 0: none */
+    uint64_t saved_bucket_floor; /* likewise; not known after a start */
+    uint64_t saved_count;        /* so many bits, at least, that file has */
+    bool obsolete;               /* replaced by a cleaning: to be unlinked */
+    bool dead_moved;             /* its dead bits went on in the sealed segment */
 };
 
 struct store_spare {
@@ -51,7 +52,14 @@ struct store_reply {
     struct store_install *installs;
 };
 
-enum store_job_kind { STORE_FLUSH, STORE_SPILL, STORE_SYNC, STORE_DEFRAGMENT, STORE_SWEPT };
+enum store_job_kind {
+    STORE_FLUSH,
+    STORE_SPILL,
+    STORE_SYNC,
+    STORE_DEFRAGMENT,
+    STORE_BUCKETS_SWEPT,
+    STORE_SWEPT
+};
 struct store_job {
     struct mailbox_node node;
     enum store_job_kind kind;
@@ -131,7 +139,7 @@ struct storage_store {
     uint64_t want_seq;      /* records to write, with or without a frame */
     bool want_sync;
     bool want_defragment;
-    uint64_t floor;
+    uint64_t floor, bucket_floor;
 
     struct store_spare spares[STORE_SPARES];
     unsigned spare_count;

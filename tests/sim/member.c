@@ -491,7 +491,8 @@ static void store_begin(struct node *self)
 /* There are never that many segments: it rewrites the same ones. */
 static void cleaning_begun(struct node *self, const struct storage_store_activity *store)
 {
-    uint64_t news = store->synced_seq + store->floor + store->older_checkpoint_seq;
+    uint64_t news =
+        store->synced_seq + store->floor + store->bucket_floor + store->older_checkpoint_seq;
     self->sim->counts->cleanings++;
     self->cleanings = news == self->cleaned_at ? self->cleanings + 1 : 0;
     self->cleaned_at = news;

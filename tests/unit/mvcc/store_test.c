@@ -382,10 +382,9 @@ static void leases_come_and_go(struct rig *rig)
         (void)snprintf(id, sizeof(id), "lease-%u", i);
         mvcc_store_bucket_put(rig->store, MVCC_BUCKET_LEASE, bytes_str(id), BYTES_LIT("sixty"));
         assert_true(mvcc_store_bucket_delete(rig->store, MVCC_BUCKET_LEASE, bytes_str(id)));
-        if (i % 500 == 0)
+        if (mvcc_store_compact_buckets(rig->store, 2000))
             rig_sweep_all(rig);
     }
-    rig_sweep_all(rig);
 }
 
 /* Leases come and go, no key changes: no new revision, so no client can ask for a compaction, and
@@ -403,14 +402,17 @@ static void test_buckets_give_back_their_room_without_a_revision(void **state)
     rig_publish(&rig);
     MUST_OK(mvcc_store_compact(rig.store, revision));
     rig_sweep_all(&rig);
+    int64_t first = rig_put(&rig, "b", "1");
+    revision = rig_put(&rig, "b", "2");
     leases_come_and_go(&rig);
     revlog_sizes(rig.log, &sizes);
     assert_true(sizes.size_bytes > 2000000);
     assert_true(sizes.in_use_bytes < 500000);
-    assert_true(mvcc_store_marked_seq(rig.store) > 75000); /* cleaning may take it */
+    assert_true(mvcc_store_bucket_marked_seq(rig.store) > 75000); /* cleaning may take it */
     assert_int_equal(mvcc_store_revision(rig.store), revision);
-    /* What the compacted revision needs is still there: its deletion, for one. */
+    /* The history of the keys is still there. */
     rig_reopen(&rig);
+    assert_value(&rig, "b", first, "1", first, 1);
     assert_int_equal(rig_put(&rig, "a", "2"), revision + 1);
     rig_publish(&rig);
     MUST_OK(mvcc_store_compact(rig.store, revision + 1));
