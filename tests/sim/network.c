@@ -1,5 +1,6 @@
 /* Messages go as etcd's bytes, so that what arrives has passed the production codec. */
 #include "sim.h"
+#include "tls_links.h"
 
 #include "base/buf.h"
 #include "base/check.h"
@@ -109,7 +110,8 @@ void network_deliver(struct sim *sim, const struct event *event)
 {
     struct packet *packet = event->what;
     struct node *to = sim->members[packet->to];
-    if (to->state == MEMBER_UP && !sim->cut[packet->from][packet->to] && accepts(to, packet)) {
+    if (to->state == MEMBER_UP && !sim->cut[packet->from][packet->to] && accepts(to, packet) &&
+        (!sim->tls || tls_links_carry(sim->tls, sim->members[packet->from], to, packet->bytes))) {
         struct arena arena;
         struct raft_message message;
         arena_init(&arena, 4096);

@@ -1,4 +1,5 @@
 #include "sim.h"
+#include "tls_links.h"
 
 #include "base/check.h"
 #include "model_auth.h"
@@ -292,6 +293,7 @@ uint64_t sim_run(const struct sim_options *options, struct sim_counts *counts)
     sim->options = *options;
     sim->counts = counts;
     prng_init(&sim->prng, options->seed);
+    sim->tls = options->tls ? tls_links_new(sim) : NULL;
     start(sim);
     uint64_t events = 0;
     while (!sim->ended) {
@@ -307,6 +309,7 @@ uint64_t sim_run(const struct sim_options *options, struct sim_counts *counts)
     counts->events += events;
     uint64_t trace = sim->trace;
     finish(sim);
+    tls_links_free(sim->tls);
     free(sim);
     return trace;
 }

@@ -285,7 +285,7 @@ enum sim_profile {
 
 struct sim_options {
     uint64_t seed;
-    bool verbose;
+    bool verbose, tls;
     unsigned members;         /* 0: the seed decides */
     enum sim_profile profile; /* PROFILE_COUNT: the seed decides */
     struct sim_script *script;
@@ -358,6 +358,7 @@ struct sim {
     struct model *model;
     struct model_auth *auth;
     struct clients *clients;
+    struct tls_links *tls;                      /* NULL without --tls */
     bool cut[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX]; /* from, to */
     bool linked[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX];
     unsigned cut_generation;
