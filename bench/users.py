@@ -3,6 +3,7 @@ import base64
 import json
 import statistics
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from measure import Bench, Cluster, Figures, Group, Member, Row
 
@@ -18,7 +19,7 @@ ROWS = [
 
 USERS = 100
 ROLES = 10
-TURNS = 3  # with and without authentication in turn, because a machine's speed drifts
+TURNS = 3
 
 
 def post(member: Member, path: str, **message: object) -> None:
@@ -34,10 +35,14 @@ def enable(member: Member, users: int) -> list[str]:
         post(member, "role/grant", name=role,
              perm={"permType": "READWRITE", "key": b"k%015d" % (i * 1000), "range_end": b"k%015d" % (i * 1000 + 1000)})
     names = ["user%d" % i for i in range(users)]
-    for name in names + ["root"]:
+
+    def add(name: str) -> None:
         post(member, "user/add", name=name, password=name)
         for role in ["root"] if name == "root" else roles:
             post(member, "user/grant", user=name, role=role)
+
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(add, names + ["root"]))
     post(member, "enable")
     return ["%s:%s" % (name, name) for name in names]
 
@@ -47,9 +52,15 @@ def group_users(binary: str, bench: Bench, quick: bool) -> Figures:
     shape = {"connections": USERS, "streams": 10, "duration": bench.seconds / 2, "warm_up": 0.3}
     with Cluster(binary, 1) as plain, Cluster(binary, 1, flags=["--bcrypt-cost=4"]) as guarded:
         users = ",".join(enable(guarded.members[0], USERS))
+
+        def both(kind: str) -> list[float]:
+            """At the same time, because the machine's speed drifts by more than the difference."""
+            loads = [bench.begin(guarded.members, kind=kind, users=users, **shape),
+                     bench.begin(plain.members, kind=kind, **shape)]
+            return [bench.wait(load)["cpu_us"] for load in loads]
+
         for kind in "put", "range":
-            turns = [(bench.run(guarded.members, kind=kind, users=users, **shape)["cpu_us"],
-                      bench.run(plain.members, kind=kind, **shape)["cpu_us"]) for _ in range(TURNS)]
+            turns = [both(kind) for _ in range(TURNS)]
             if not all(on and off for on, off in turns):  # too few requests for the CPU clock
                 continue
             figures["users_%s_cpu" % kind] = statistics.median(on for on, _ in turns)
