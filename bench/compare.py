@@ -20,6 +20,7 @@ import tempfile
 import time
 
 import clients
+import footprint
 import live
 import plain
 import secure
@@ -32,6 +33,7 @@ MODULES = [
     plain,
     secure,
     watches,
+    footprint,
     live,
     clients,
     proxied,

@@ -1,0 +1,75 @@
+"""What idle members and connections cost, and how fast connections are accepted."""
+import glob
+import os
+import time
+from functools import partial
+
+from crowd import crowd
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib
+from secure import certificates
+
+ROWS = [
+    Row("rested_memory", "Three members, idle after 30,000 Puts: memory not backed by files, each", "MB", ratio=1 / 4),
+    Row("rested_cpu_most", "… CPU of the leader, of a core", "%", limit=0.1),
+    Row("rested_cpu_least", "… of a follower", "%", limit=0.1),
+    Row("plain_held", "10,000 idle connections of Go's client, after a call: memory each", "KiB", limit=8),
+    Row("secure_held", "… with TLS", "KiB", limit=40),
+    Row("plain_accepted", "New connections with one call each", "/s", ratio=3, more_is_better=True),
+    Row("plain_accept_cpu", "… CPU each", "µs"),
+    Row("secure_accepted", "… with TLS", "/s", ratio=2, more_is_better=True),
+    Row("secure_accept_cpu", "… CPU each", "µs"),
+]
+
+CONNECTIONS = 10000
+IDLE_S = 8  # what "idle" means here, not a wait for something
+
+
+def exact_cpu_seconds(member: Member) -> float:
+    """The scheduler's count. That of Member.cpu_seconds moves in steps of 10 ms."""
+    total_ns = 0
+    for path in glob.glob("/proc/%d/task/*/schedstat" % member.process.pid):
+        with open(path) as f:
+            total_ns += int(f.read().split()[0])
+    return total_ns / 1e9
+
+
+def group_rested(binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 3) as cluster:
+        bench.run(cluster.members, kind="put", connections=51, total=30000, warm_up=0)
+        time.sleep(IDLE_S)
+        before = {m: exact_cpu_seconds(m) for m in cluster.members}
+        time.sleep(bench.seconds)
+        percents = [(exact_cpu_seconds(m) - before[m]) * 100 / bench.seconds for m in cluster.members]
+        return {"rested_memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB,
+                "rested_cpu_most": max(percents), "rested_cpu_least": min(percents)}
+
+
+def port_flags(member: Member) -> dict[str, object]:
+    if not member.tls:
+        return {"endpoint": member.client}
+    return {"endpoint": member.secure_client, "identity": os.path.join(member.tls, "root")}
+
+
+def group_held(port: str, binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 1, tls=certificates(bench) if port == "secure" else None) as cluster:
+        member = cluster.members[0]
+        before_kib = memory_kib(member)
+        with crowd("hold", count=CONNECTIONS, **port_flags(member)):
+            time.sleep(IDLE_S)
+            return {port + "_held": (memory_kib(member) - before_kib) / CONNECTIONS}
+
+
+def group_accept(binary: str, bench: Bench, quick: bool) -> Figures:
+    figures = {}
+    for port, folder in (("plain", None), ("secure", certificates(bench))):
+        with Cluster(binary, 1, tls=folder) as cluster:
+            member = cluster.members[0]
+            before_s = member.cpu_seconds()
+            with crowd("reconnect", seconds=2, **port_flags(member)) as report:
+                figures[port + "_accepted"] = report["connections"] / report["seconds"]
+                figures[port + "_accept_cpu"] = (member.cpu_seconds() - before_s) * 1e6 / report["connections"]
+    return figures
+
+
+GROUPS: dict[str, Group] = {"rested": group_rested, "accept": group_accept,
+                            "held": partial(group_held, "plain"), "held_tls": partial(group_held, "secure")}
