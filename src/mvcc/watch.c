@@ -10,12 +10,25 @@
 
 void watch_numbers_push(struct watch_numbers *self, uint32_t number)
 {
-    if (self->count == self->cap) {
+    if (self->first + self->count == self->cap) {
         self->cap = self->cap ? self->cap * 2 : 16;
         self->items = realloc(self->items, self->cap * sizeof(self->items[0]));
         CHECK(self->items);
     }
-    self->items[self->count++] = number;
+    self->items[self->first + self->count++] = number;
+}
+
+uint32_t watch_numbers_pop(struct watch_numbers *self)
+{
+    CHECK(self->count > 0);
+    uint32_t number = self->items[self->first++];
+    if (--self->count == 0) {
+        watch_numbers_done(self);
+    } else if (self->first > self->count) {
+        memcpy(self->items, self->items + self->first, self->count * sizeof(self->items[0]));
+        self->first = 0;
+    }
+    return number;
 }
 
 void watch_numbers_done(struct watch_numbers *self)
@@ -54,19 +67,23 @@ static uint32_t find_watcher(const struct watch_hub *hub, const struct watch_str
 static uint32_t *list_head(struct watch_hub *hub, const struct watcher *watcher)
 {
     enum watch_list list = watcher->place == WATCHER_LIVE ? WATCH_LIST_LIVE : WATCH_LIST_WALKED;
-    /* Packed, but aligned for its words. */
-    return (uint32_t *)(void *)watch_ranges_at(&hub->ranges, watcher->range)->watchers + list;
+    return &watch_ranges_at(&hub->ranges, watcher->range)->watchers[list];
 }
 
+/* Appends, so that watchers are served in the order in which they have waited. */
 static void list_link(struct watch_hub *hub, uint32_t number)
 {
     struct watcher *watcher = watcher_at(hub, number);
     uint32_t *head = list_head(hub, watcher);
-    watcher->prev = 0;
-    watcher->next = *head;
-    if (*head)
-        watcher_at(hub, *head)->prev = number;
-    *head = number;
+    watcher->next = 0;
+    if (!*head) {
+        *head = watcher->prev = number;
+        return;
+    }
+    struct watcher *first = watcher_at(hub, *head);
+    watcher->prev = first->prev;
+    watcher_at(hub, first->prev)->next = number;
+    first->prev = number;
 }
 
 static void list_unlink(struct watch_hub *hub, uint32_t number)
@@ -76,12 +93,12 @@ static void list_unlink(struct watch_hub *hub, uint32_t number)
     for (unsigned i = 0; i < 2; i++)
         if (chunks[i]->at_watcher == number)
             chunks[i]->at_watcher = watcher->next;
-    if (watcher->prev)
-        watcher_at(hub, watcher->prev)->next = watcher->next;
+    uint32_t *head = list_head(hub, watcher);
+    watcher_at(hub, watcher->next ? watcher->next : *head)->prev = watcher->prev;
+    if (*head == number)
+        *head = watcher->next;
     else
-        *list_head(hub, watcher) = watcher->next;
-    if (watcher->next)
-        watcher_at(hub, watcher->next)->prev = watcher->prev;
+        watcher_at(hub, watcher->prev)->next = watcher->next;
 }
 
 static bool is_listed(unsigned place)
@@ -147,7 +164,8 @@ static void set_least(struct watcher *watcher, int64_t least)
 
 static void stream_wait(struct watch_hub *hub, struct watch_stream *self, uint32_t number)
 {
-    watch_numbers_push(&self->waiting, number);
+    watch_numbers_push(watcher_at(hub, number)->has_turn ? &self->unserved : &self->waiting,
+                       number);
     list_remove(&self->ready_node);
     if (!self->blocked && !self->dead)
         list_push(&hub->ready, &self->ready_node);
@@ -222,6 +240,7 @@ static void stream_bury(struct watch_hub *hub, struct watch_stream *self)
     hub->streams[self->number] = NULL;
     hub->free_streams[hub->free_stream_count++] = self->number;
     watch_numbers_done(&self->waiting);
+    watch_numbers_done(&self->unserved);
     watch_table_done(&self->table);
     free(self);
 }
@@ -257,7 +276,8 @@ static void reap(struct watch_hub *self, unsigned *budget)
 void watch_stream_ready(struct watch_hub *hub, struct watch_stream *self)
 {
     self->blocked = false;
-    if (self->waiting.count == 0 || self->dead)
+    self->entered = 0;
+    if (!watch_stream_has_waiting(self) || self->dead)
         return;
     list_remove(&self->ready_node);
     list_push(&hub->ready, &self->ready_node);
@@ -321,7 +341,7 @@ err watch_create(struct watch_hub *hub, struct watch_stream *stream, const struc
     int64_t id = choose_id(hub, stream, spec->id);
     uint32_t number = watch_slab_alloc(&hub->watchers);
     struct watcher *watcher = watcher_at(hub, number);
-    watcher->stream = stream->number;
+    watcher->stream = stream->number & INT32_MAX;
     watcher->id = id;
     watcher->flags = spec->flags & WATCH_FLAGS_ALL;
     watcher->range = watch_ranges_get(&hub->ranges, &span);

@@ -15,7 +15,9 @@
  * 2. A range that is pending or being matched is referenced, so that its number is not reused.
  * 3. at_watcher is in the list of at_pending's range. It moves on if that watcher leaves the list.
  * 4. A response of several revisions never exceeds CHUNK_BYTES_MAX, previous values included.
- *    Clients refuse messages above 4 MB, and our batching must not be the cause. */
+ *    Clients refuse messages above 4 MB, and our batching must not be the cause.
+ * 5. A revision of many changes is read and matched in rounds, and only changes that refs name are
+ *    kept. Otherwise deleting millions of keys would take memory for each, on every front. */
 #include "mvcc/watch_internal.h"
 
 #include "base/array.h"
@@ -78,7 +80,8 @@ void watch_chunk_begin(struct watch_chunk *self, const struct mvcc_view *view, u
     self->floor = view->compact_revision;
     self->read_bytes = 0;
     self->revision_begin = 0;
-    self->at_change = 0;
+    self->long_revision = 0;
+    self->at_change = self->kept_count = 0;
     self->key_matched = self->sending = false;
     self->ref_count = self->pending_count = 1;
     self->payload_pending = 0;
@@ -109,6 +112,7 @@ static void read_end(struct watch_chunk *self, uint64_t last_seq, int64_t last_r
 {
     self->last_seq = last_seq;
     self->last_revision = last_revision;
+    self->reads_on = false;
     self->phase = CHUNK_MATCH;
 }
 
@@ -129,6 +133,10 @@ static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
     struct chunk_change change = {.row = *row};
     if (!watch_is_event(row))
         return OK;
+    if (self->long_revision && row->main != self->long_revision) {
+        read_end(self, row->seq - 1, self->long_revision);
+        return OK;
+    }
     /* Look up the previous value only if some watcher wants prev_kv. */
     if (hub->before_count)
         TRY(watch_before(view, row, self->floor, &change.before_seq, &change.before_bytes));
@@ -139,6 +147,11 @@ static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
     self->changes[self->change_count++] = change;
     self->read_bytes += change_bytes(&change, true);
     cut_revision(self);
+    if (self->phase == CHUNK_READ && self->change_count - self->kept_count > CHUNK_CHANGES_MAX) {
+        self->long_revision = row->main;
+        self->reads_on = true;
+        self->phase = CHUNK_MATCH;
+    }
     return OK;
 }
 
@@ -169,10 +182,11 @@ static struct chunk_pending *pending_of(struct watch_hub *hub, struct watch_chun
 {
     struct watch_range *range = watch_ranges_at(&hub->ranges, number);
     if (!range->pending[self->list]) {
+        const struct revlog_row *row = &self->changes[self->at_change].row;
         self->pendings = array_grow(self->pendings, self->pending_count, &self->pending_cap,
                                     sizeof(self->pendings[0]));
-        self->pendings[self->pending_count] =
-            (struct chunk_pending){.range = number, .first_change = self->at_change, .whole = true};
+        self->pendings[self->pending_count] = (struct chunk_pending){
+            .range = number, .first_seq = row->seq, .first_revision = row->main, .whole = true};
         watch_ranges_ref(&hub->ranges, number);
         range->pending[self->list] = self->pending_count++;
     }
@@ -187,7 +201,7 @@ static void add_ref(struct watch_chunk *self, struct chunk_pending *pending)
     if (!pending->whole)
         return;
     self->refs = array_grow(self->refs, self->ref_count, &self->ref_cap, sizeof(self->refs[0]));
-    self->refs[self->ref_count] = (struct chunk_ref){.change = self->at_change};
+    self->refs[self->ref_count] = (struct chunk_ref){.change = self->kept_count};
     if (pending->last_ref)
         self->refs[pending->last_ref].next = self->ref_count;
     else
@@ -203,11 +217,20 @@ static void match_range(struct watch_hub *hub, struct watch_chunk *self, uint32_
     const struct chunk_change *change = &self->changes[self->at_change];
     struct chunk_pending *pending = pending_of(hub, self, number);
     unsigned kind = kind_of(change);
-    pending->last_change = self->at_change;
+    pending->last_seq = change->row.seq;
+    pending->last_revision = change->row.main;
     pending->counts[kind]++;
     pending->bytes[kind][0] += change_bytes(change, false);
     pending->bytes[kind][1] += change_bytes(change, true);
     add_ref(self, pending);
+}
+
+static void next_change(struct watch_chunk *self)
+{
+    if (self->ref_count > 1 && self->refs[self->ref_count - 1].change == self->kept_count)
+        self->changes[self->kept_count++] = self->changes[self->at_change];
+    self->at_change++;
+    self->key_matched = false;
 }
 
 static err match_change(struct watch_hub *hub, struct watch_chunk *self,
@@ -232,8 +255,7 @@ static err match_change(struct watch_hub *hub, struct watch_chunk *self,
             watch_ranges_unref(&hub->ranges, self->at_range);
         self->at_range = number;
         if (!number) {
-            self->at_change++;
-            self->key_matched = false;
+            next_change(self);
             return OK;
         }
         (*budget)--;
@@ -264,7 +286,12 @@ static err match(struct watch_hub *hub, struct watch_chunk *self, const struct m
         if (self->at_change > before)
             cut(self);
     }
-    if (self->at_change == self->change_count) {
+    if (self->at_change < self->change_count)
+        return OK;
+    if (self->reads_on) {
+        self->phase = CHUNK_READ;
+        self->at_change = self->change_count = self->kept_count;
+    } else {
         self->phase = CHUNK_SEND;
         self->at_pending = 1;
     }
@@ -316,8 +343,8 @@ static struct watch_reader reader_of(const struct watch_hub *hub, const struct w
         .flags = share->flags,
         .least = share->least,
         .floor = self->floor,
-        .next = self->changes[pending->first_change].row.seq,
-        .last = self->changes[pending->last_change].row.seq,
+        .next = pending->first_seq,
+        .last = pending->last_seq,
     };
 }
 
@@ -346,7 +373,7 @@ static err measure(const struct watch_hub *hub, const struct watch_chunk *self,
 {
     if (share->least == 0)
         share_of_sums(pending, share);
-    else if (share->least > self->changes[pending->last_change].row.main)
+    else if (share->least > pending->last_revision)
         return OK;
     else if (pending->whole)
         share_of_refs(self, pending, share);
@@ -401,7 +428,7 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
     struct watcher *watcher = watcher_at(hub, number);
     struct watch_stream *stream = hub->streams[watcher->stream];
     const struct chunk_pending *pending = &self->pendings[self->at_pending];
-    int64_t first = self->changes[pending->first_change].row.main;
+    int64_t first = pending->first_revision;
     struct share share = {.flags =
                               watcher->flags & (WATCH_NO_PUT | WATCH_NO_DELETE | WATCH_PREV_KV)};
     if ((int64_t)watcher->least > first)
@@ -413,10 +440,10 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
     if (share.count == 0)
         return OK;
     bool taken = false;
-    if (!stream->blocked) {
+    if (!stream->blocked && !(stream->crowded && self->place == WATCHER_LIVE)) {
         /* The header must name no later revision than was delivered, because clients resume after
          * it. */
-        int64_t revision = self->changes[pending->last_change].row.main;
+        int64_t revision = pending->last_revision;
         struct watch_delivery delivery = {.watch_id = watcher->id,
                                           .revision = revision,
                                           .flags = watcher->flags,
@@ -430,12 +457,14 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
             *budget = *budget > steps ? *budget - steps : 0;
         }
         taken = hub->ops->deliver(stream->owner, &delivery);
+        stream->blocked = !taken;
     }
     if (taken) {
         watcher->told = true;
+        watcher->has_turn = false;
         hub->events += share.count;
     } else if (!stream->dead) {
-        stream->blocked = true;
+        stream->crowded = true;
         watcher_wait(hub, number, share.least ? share.least : first);
     }
     return OK;

@@ -28,9 +28,10 @@ enum watcher_place {
 #define WATCH_REVISION_MAX  ((INT64_C(1) << WATCH_REVISION_BITS) - 1)
 
 struct watcher {
-    uint32_t next, prev; /* in its range's list; next first: the slab's link */
+    uint32_t next, prev; /* in its range's list, where the first one's prev is the last one */
     uint32_t range;
-    uint32_t stream;
+    uint32_t stream : 31;
+    uint32_t has_turn : 1; /* it has joined a walk, and has had no delivery since */
     int64_t id;
     uint64_t least : WATCH_REVISION_BITS; /* the least revision that it may still be told */
     uint64_t place : 5;
@@ -40,12 +41,14 @@ struct watcher {
 };
 _Static_assert(sizeof(struct watcher) == 32, "memory a watcher");
 
-/* A growing array of numbers. Entries may be stale and are checked when they are used. */
+/* A queue of numbers. Entries may be stale and are checked when they are used. */
 struct watch_numbers {
     uint32_t *items;
-    uint32_t count, cap;
+    uint32_t first, count, cap;
 };
 void watch_numbers_push(struct watch_numbers *self, uint32_t number);
+/* Takes the oldest entry. There must be one. */
+uint32_t watch_numbers_pop(struct watch_numbers *self);
 void watch_numbers_done(struct watch_numbers *self);
 
 struct watch_stream {
@@ -61,13 +64,21 @@ struct watch_stream {
     uint32_t ahead; /* a watcher that waited for a future revision when it was looked for */
     int64_t future; /* no watcher waits for a revision above this one */
     struct watch_numbers waiting;
+    struct watch_numbers unserved; /* waiting too, and first: the stream was full at their turn */
+    uint32_t entered; /* watchers that have stopped waiting since the stream last became ready */
     /* While in hub.kept: changes after kept_seq are kept for this stream despite compactions. */
     uint64_t kept_since_ms;
     uint64_t kept_seq;
     int64_t kept_revision;
     bool blocked; /* takes no more */
+    bool crowded; /* was full, and watchers still wait: live ones must queue behind them */
     bool dead;    /* freed by its owner */
 };
+
+static inline bool watch_stream_has_waiting(const struct watch_stream *self)
+{
+    return self->unserved.count > 0 || self->waiting.count > 0;
+}
 
 /* ── A run of changes ───────────────────────────────────────────────────────────────────────── */
 
@@ -87,7 +98,8 @@ struct chunk_ref {
 struct chunk_pending {
     uint32_t range;
     uint32_t first_ref, last_ref;
-    uint32_t first_change, last_change;
+    uint64_t first_seq, last_seq;
+    int64_t first_revision, last_revision;
     bool whole; /* refs name all changes */
     /* Framed lengths by kind: of puts and of deletions, without and with what was before. */
     uint64_t counts[2];
@@ -113,11 +125,14 @@ struct watch_chunk {
     uint32_t change_count, ref_count, pending_count;
     size_t change_cap, ref_cap, pending_cap;
     uint32_t revision_begin; /* the change with which the last revision begins */
-    uint32_t at_change;      /* matching */
-    uint32_t at_range;       /* the interval matched last, counted; 0: none */
-    bool key_matched;        /* the change's own key has been looked up */
-    uint32_t at_pending;     /* sending */
-    uint32_t at_watcher;     /* the next one; 0: the pending is not begun, or done */
+    int64_t long_revision;   /* the chunk's only revision, if it is read in rounds; else 0 */
+    bool reads_on;           /* another round follows this one's matching */
+    uint32_t kept_count; /* matched changes that refs name; they lie at the front of `changes` */
+    uint32_t at_change;  /* matching */
+    uint32_t at_range;   /* the interval matched last, counted; 0: none */
+    bool key_matched;    /* the change's own key has been looked up */
+    uint32_t at_pending; /* sending */
+    uint32_t at_watcher; /* the next one; 0: the pending is not begun, or done */
     bool sending;
     /* The response that was made last, for watchers that want the same. */
     struct buf payload;

@@ -25,26 +25,63 @@ uint64_t watch_hash(uint64_t seed, struct bytes what)
 
 /* ── Ranges ─────────────────────────────────────────────────────────────────────────────────── */
 
-struct watch_range *watch_ranges_at(const struct watch_ranges *self, uint32_t number)
+/* A number:  1 bit: is an interval | 4 bits: size class | 27 bits: place in the slab */
+#define PLACE_BITS       27
+#define PLACE_MASK       ((UINT32_C(1) << PLACE_BITS) - 1)
+#define CLASSES          (WATCH_RANGE_SLABS / 2)
+#define CLASS_STEP_BYTES ((size_t)8)
+#define INLINE_BYTES_MAX (CLASSES * CLASS_STEP_BYTES)
+
+struct watch_interval {
+    uint32_t left, right, most;
+    struct watch_range range;
+};
+
+static bool is_interval(uint32_t number)
 {
-    if (number & WATCH_RANGE_INTERVAL)
-        return watch_slab_at(&self->intervals, number & ~WATCH_RANGE_INTERVAL);
-    return watch_slab_at(&self->keys, number);
+    return number >> PLACE_BITS >= CLASSES;
+}
+
+static void *item_at(const struct watch_ranges *self, uint32_t number)
+{
+    return watch_slab_at(&self->slabs[number >> PLACE_BITS], number & PLACE_MASK);
 }
 
 static struct watch_interval *interval_at(const struct watch_ranges *self, uint32_t number)
 {
-    return watch_slab_at(&self->intervals, number & ~WATCH_RANGE_INTERVAL);
+    return item_at(self, number);
+}
+
+struct watch_range *watch_ranges_at(const struct watch_ranges *self, uint32_t number)
+{
+    return is_interval(number) ? &interval_at(self, number)->range : item_at(self, number);
+}
+
+/* The allocation that holds the bytes of a long range; NULL for any other. */
+static uint8_t *long_bytes(const struct watch_range *self)
+{
+    uint8_t *bytes = NULL;
+    size_t end_len = self->end_len < WATCH_END_OPEN ? self->end_len : 0;
+    if (self->key_len + end_len > INLINE_BYTES_MAX)
+        memcpy(&bytes, self + 1, sizeof(bytes));
+    return bytes;
+}
+
+static const uint8_t *range_bytes(const struct watch_range *self)
+{
+    const uint8_t *bytes = long_bytes(self);
+    return bytes ? bytes : (const uint8_t *)(self + 1);
 }
 
 struct mvcc_span watch_range_span(const struct watch_range *self)
 {
-    struct mvcc_span span = {.key = bytes_of(self->bytes, self->key_len), .kind = MVCC_SPAN_KEY};
+    struct mvcc_span span = {.key = bytes_of(range_bytes(self), self->key_len),
+                             .kind = MVCC_SPAN_KEY};
     if (self->end_len == WATCH_END_OPEN) {
         span.kind = MVCC_SPAN_FROM;
     } else if (self->end_len != WATCH_END_NONE) {
         span.kind = MVCC_SPAN_RANGE;
-        span.end = bytes_of(self->bytes + self->key_len, self->end_len);
+        span.end = bytes_of(range_bytes(self) + self->key_len, self->end_len);
     }
     return span;
 }
@@ -55,69 +92,55 @@ static int end_compare(const struct watch_range *a, const struct mvcc_span *b)
     bool a_open = a->end_len == WATCH_END_OPEN, b_open = b->kind == MVCC_SPAN_FROM;
     if (a_open || b_open)
         return (int)a_open - (int)b_open;
-    return bytes_compare(bytes_of(a->bytes + a->key_len, a->end_len), b->end);
+    return bytes_compare(bytes_of(range_bytes(a) + a->key_len, a->end_len), b->end);
 }
 
 static int interval_compare(const struct watch_range *a, const struct mvcc_span *b)
 {
-    int order = bytes_compare(bytes_of(a->bytes, a->key_len), b->key);
+    int order = bytes_compare(bytes_of(range_bytes(a), a->key_len), b->key);
     return order ? order : end_compare(a, b);
 }
 
 static bool ends_above(const struct watch_range *self, struct bytes key)
 {
     return self->end_len == WATCH_END_OPEN ||
-           bytes_compare(key, bytes_of(self->bytes + self->key_len, self->end_len)) < 0;
+           bytes_compare(key, bytes_of(range_bytes(self) + self->key_len, self->end_len)) < 0;
 }
 
-/* NULL: too long for a slab. */
-static struct slab *bytes_slab(struct watch_ranges *self, size_t len)
-{
-    size_t step = len / WATCH_BYTES_STEP;
-    return len > 0 && step < WATCH_BYTES_SLABS ? &self->bytes[step] : NULL;
-}
-
-static uint8_t *bytes_alloc(struct watch_ranges *self, size_t len)
-{
-    CHECK(len > 0); /* an empty key has become one zero byte */
-    struct slab *slab = bytes_slab(self, len);
-    uint8_t *bytes = slab ? slab_alloc(slab) : malloc(len);
-    CHECK(bytes);
-    return bytes;
-}
-
-static void bytes_free(struct watch_ranges *self, const struct watch_range *range)
-{
-    bool ends = range->end_len < WATCH_END_OPEN;
-    struct slab *slab = bytes_slab(self, range->key_len + (ends ? range->end_len : 0));
-    if (slab)
-        slab_free(slab, range->bytes);
-    else
-        free(range->bytes);
-}
-
-static void range_fill(struct watch_ranges *self, struct watch_range *range,
-                       const struct mvcc_span *span)
+static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *span)
 {
     size_t end_len = span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
+    size_t len = span->key.len + end_len;
+    CHECK(len > 0); /* an empty key has become one zero byte */
+    uint32_t class = len > INLINE_BYTES_MAX ? 0 : (uint32_t)((len - 1) / CLASS_STEP_BYTES);
+    uint32_t slab = span->kind == MVCC_SPAN_KEY ? class : CLASSES + class;
+    uint32_t place = watch_slab_alloc(&self->slabs[slab]);
+    CHECK(place <= PLACE_MASK);
+    uint32_t number = slab << PLACE_BITS | place;
+    struct watch_range *range = watch_ranges_at(self, number);
     range->refs = 1;
     range->key_len = (uint32_t)span->key.len;
     range->end_len = span->kind == MVCC_SPAN_RANGE  ? (uint32_t)end_len
                      : span->kind == MVCC_SPAN_FROM ? WATCH_END_OPEN
                                                     : WATCH_END_NONE;
-    uint8_t *bytes = bytes_alloc(self, span->key.len + end_len);
+    uint8_t *bytes = (uint8_t *)(range + 1);
+    if (len > INLINE_BYTES_MAX) {
+        bytes = malloc(len);
+        CHECK(bytes);
+        memcpy(range + 1, &bytes, sizeof(bytes));
+    }
     memcpy(bytes, span->key.data, span->key.len);
     if (end_len)
         memcpy(bytes + span->key.len, span->end.data, end_len);
-    range->bytes = bytes;
+    return number;
 }
 
 /* ── Keys ───────────────────────────────────────────────────────────────────────────────────── */
 
 static struct bytes key_of(const struct watch_ranges *self, uint32_t number)
 {
-    const struct watch_range *range = watch_slab_at(&self->keys, number);
-    return bytes_of(range->bytes, range->key_len);
+    const struct watch_range *range = item_at(self, number);
+    return bytes_of(range_bytes(range), range->key_len);
 }
 
 static uint64_t key_hash(const void *ctx, uint32_t number)
@@ -143,8 +166,7 @@ static uint32_t key_get(struct watch_ranges *self, const struct mvcc_span *span)
         watch_ranges_at(self, number)->refs++;
         return number;
     }
-    number = watch_slab_alloc(&self->keys);
-    range_fill(self, watch_slab_at(&self->keys, number), span);
+    number = range_new(self, span);
     watch_table_add(&self->table, number, key_hash, self);
     return number;
 }
@@ -252,8 +274,7 @@ static uint32_t interval_get(struct watch_ranges *self, const struct mvcc_span *
         }
         at = order > 0 ? node->left : node->right;
     }
-    uint32_t number = watch_slab_alloc(&self->intervals) | WATCH_RANGE_INTERVAL;
-    range_fill(self, &interval_at(self, number)->range, span);
+    uint32_t number = range_new(self, span);
     self->root = tree_insert(self, self->root, number, span);
     return number;
 }
@@ -270,7 +291,7 @@ static uint32_t tree_stab(const struct watch_ranges *self, uint32_t at, struct b
             uint32_t found = tree_stab(self, node->left, key, after);
             if (found)
                 return found;
-            if (bytes_compare(bytes_of(node->range.bytes, node->range.key_len), key) > 0)
+            if (bytes_compare(bytes_of(range_bytes(&node->range), node->range.key_len), key) > 0)
                 return 0; /* and what is right of it begins later still */
             if (ends_above(&node->range, key))
                 return at;
@@ -293,30 +314,21 @@ uint32_t watch_ranges_stab(const struct watch_ranges *self, struct bytes key, ui
 void watch_ranges_init(struct watch_ranges *self, uint64_t seed)
 {
     *self = (struct watch_ranges){.seed = seed};
-    for (size_t i = 0; i < WATCH_BYTES_SLABS; i++)
-        slab_init(&self->bytes[i], (i + 1) * WATCH_BYTES_STEP);
-    watch_slab_init(&self->keys, sizeof(struct watch_range));
-    watch_slab_init(&self->intervals, sizeof(struct watch_interval));
-}
-
-/* Free ones are zero behind their link. */
-static void slab_free_bytes(struct watch_ranges *self, const struct watch_slab *slab)
-{
-    for (uint32_t i = 1; i < slab->next; i++) {
-        const struct watch_range *range = watch_slab_at(slab, i);
-        if (range->bytes)
-            bytes_free(self, range);
+    for (size_t i = 0; i < CLASSES; i++) {
+        size_t room = (i + 1) * CLASS_STEP_BYTES;
+        watch_slab_init(&self->slabs[i], sizeof(struct watch_range) + room);
+        watch_slab_init(&self->slabs[CLASSES + i], sizeof(struct watch_interval) + room);
     }
 }
 
 void watch_ranges_done(struct watch_ranges *self)
 {
-    slab_free_bytes(self, &self->keys);
-    slab_free_bytes(self, &self->intervals);
-    for (size_t i = 0; i < WATCH_BYTES_SLABS; i++)
-        slab_done(&self->bytes[i]);
-    watch_slab_done(&self->keys);
-    watch_slab_done(&self->intervals);
+    for (uint32_t slab = 0; slab < WATCH_RANGE_SLABS; slab++) {
+        /* Long ranges are of class 0. A free range has no length. */
+        for (uint32_t place = 1; slab % CLASSES == 0 && place < self->slabs[slab].next; place++)
+            free(long_bytes(watch_ranges_at(self, slab << PLACE_BITS | place)));
+        watch_slab_done(&self->slabs[slab]);
+    }
     watch_table_done(&self->table);
 }
 
@@ -336,12 +348,11 @@ void watch_ranges_unref(struct watch_ranges *self, uint32_t number)
     CHECK(range->refs > 0);
     if (--range->refs > 0)
         return;
-    bool interval = number & WATCH_RANGE_INTERVAL;
     struct mvcc_span span = watch_range_span(range);
-    if (interval)
+    if (is_interval(number))
         self->root = tree_remove(self, self->root, number, &span);
     else
         watch_table_remove(&self->table, number, key_hash, self);
-    bytes_free(self, range);
-    watch_slab_free(interval ? &self->intervals : &self->keys, number & ~WATCH_RANGE_INTERVAL);
+    free(long_bytes(range));
+    watch_slab_free(&self->slabs[number >> PLACE_BITS], number & PLACE_MASK);
 }

@@ -14,7 +14,6 @@
  * Thread: one at a time.  Owns: copies of keys and ends. */
 #pragma once
 
-#include "mvcc/index_slab.h"
 #include "mvcc/span.h"
 #include "mvcc/watch_slab.h"
 #include "mvcc/watch_table.h"
@@ -22,33 +21,22 @@
 /* A range has two lists of watchers, first ones by number. */
 enum watch_list { WATCH_LIST_LIVE, WATCH_LIST_WALKED, WATCH_LISTS };
 
-/* 36 bytes, an interval 48. */
+/* In memory it is followed by its key and its end, or by a pointer to them if they are long. */
 struct watch_range {
     uint32_t refs; /* first: the slab's link while free */
     uint32_t key_len;
     uint32_t end_len; /* WATCH_END_NONE: of one key, WATCH_END_OPEN: no end */
     uint32_t watchers[WATCH_LISTS];
     uint32_t pending[WATCH_LISTS]; /* what the response in the making holds for it; 0: nothing */
-    uint8_t *bytes;                /* key, then end */
-} __attribute__((packed, aligned(4)));
+};
 #define WATCH_END_NONE UINT32_MAX
 #define WATCH_END_OPEN (UINT32_MAX - 1)
 
-struct watch_interval {
-    struct watch_range range;
-    uint32_t left, right, most;
-} __attribute__((packed, aligned(4)));
-
-/* Set in the number of an interval. */
-#define WATCH_RANGE_INTERVAL (UINT32_C(1) << 31)
-
-/* Bytes up to here lie in slabs by length, eight bytes a step, without a header each. */
-#define WATCH_BYTES_STEP  8
-#define WATCH_BYTES_SLABS 32
+/* Ranges lie in slabs by kind and size. The upper bits of a range's number name its slab. */
+#define WATCH_RANGE_SLABS 32
 
 struct watch_ranges {
-    struct watch_slab keys, intervals;
-    struct slab bytes[WATCH_BYTES_SLABS];
+    struct watch_slab slabs[WATCH_RANGE_SLABS];
     struct watch_table table; /* key ranges by key */
     uint32_t root;            /* of the intervals */
     uint64_t seed;

@@ -5,13 +5,22 @@
 #include <stdlib.h>
 
 #define CAP_MIN    4
-#define PLACE_BITS 24 /* of a slot in its part */
+#define PLACE_BITS 14 /* of a slot in its part */
+/* Numbers in an average part. One that is due to be split has twice as many, in 1,024 slots. */
+#define PART_NUMBERS 352
+
+static uint32_t highest_bit(uint32_t n)
+{
+    return UINT32_C(1) << (31 - __builtin_clz(n));
+}
 
 static struct watch_table_part *part_of(const struct watch_table *self, uint64_t hash)
 {
     if (!self->parts)
         return (struct watch_table_part *)(uintptr_t)&self->one;
-    return &self->parts[hash >> 32 & (WATCH_TABLE_PARTS - 1)];
+    uint32_t half = highest_bit(self->splits);
+    uint32_t part = (uint32_t)(hash >> 32) & (2 * half - 1);
+    return &self->parts[part <= self->splits ? part : part - half];
 }
 
 static void part_put(struct watch_table_part *self, uint32_t number, uint64_t hash)
@@ -46,10 +55,13 @@ static void part_add(struct watch_table_part *self, uint32_t number, watch_table
 
 static void split(struct watch_table *self, watch_table_hash *hash, const void *ctx)
 {
-    struct watch_table_part old = self->one;
-    self->one = (struct watch_table_part){0};
-    self->parts = calloc(WATCH_TABLE_PARTS, sizeof(self->parts[0]));
-    CHECK(self->parts);
+    uint32_t added = ++self->splits, half = highest_bit(added);
+    if (added == half) {
+        self->parts = realloc(self->parts, (size_t)2 * half * sizeof(self->parts[0]));
+        CHECK(self->parts);
+    }
+    struct watch_table_part old = added == 1 ? self->one : self->parts[added - half];
+    self->one = self->parts[added - half] = self->parts[added] = (struct watch_table_part){0};
     for (uint32_t i = 0; i < old.cap; i++)
         if (old.slots[i])
             part_add(part_of(self, hash(ctx, old.slots[i])), old.slots[i], hash, ctx);
@@ -58,7 +70,7 @@ static void split(struct watch_table *self, watch_table_hash *hash, const void *
 
 void watch_table_done(struct watch_table *self)
 {
-    for (unsigned i = 0; self->parts && i < WATCH_TABLE_PARTS; i++)
+    for (unsigned i = 0; self->parts && i <= self->splits; i++)
         free(self->parts[i].slots);
     free(self->parts);
     free(self->one.slots);
@@ -80,7 +92,7 @@ uint32_t watch_table_find(const struct watch_table *self, uint64_t hash, watch_t
 void watch_table_add(struct watch_table *self, uint32_t number, watch_table_hash *hash,
                      const void *ctx)
 {
-    if (!self->parts && self->count >= WATCH_TABLE_SPLIT)
+    if (self->count / PART_NUMBERS > self->splits)
         split(self, hash, ctx);
     part_add(part_of(self, hash(ctx, number)), number, hash, ctx);
     self->count++;
@@ -112,7 +124,7 @@ void watch_table_remove(struct watch_table *self, uint32_t number, watch_table_h
 bool watch_table_step(const struct watch_table *self, uint32_t *place, uint32_t *ret_number)
 {
     const struct watch_table_part *parts = self->parts ? self->parts : &self->one;
-    uint32_t part_count = self->parts ? WATCH_TABLE_PARTS : 1;
+    uint32_t part_count = self->splits + 1;
     uint32_t part = *place >> PLACE_BITS;
     uint32_t slot = *place & ((UINT32_C(1) << PLACE_BITS) - 1);
     while (part < part_count && slot >= parts[part].cap) {

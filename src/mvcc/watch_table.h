@@ -1,9 +1,8 @@
 /* A hash table of numbers: finds ranges by key, and a stream's watchers by id. A large table
- * consists of many small ones, so that growing never takes long: 8,192 slots are moved in a fifth
- * of a millisecond.
+ * consists of many small ones, so that no addition moves more than about a thousand numbers.
  *
- *     parts   one at first; WATCH_TABLE_PARTS from WATCH_TABLE_SPLIT numbers on,
- *             chosen by the hash's upper half
+ *     parts   chosen by the hash's upper half. As the table grows, they are split in turn
+ *             (linear hashing; Litwin 1980)
  *     slots   linear probing, at most 3/4 full; a removal shifts numbers back, so that
  *             no slot between a number's home and its place is empty
  *
@@ -13,9 +12,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define WATCH_TABLE_PARTS 128
-#define WATCH_TABLE_SPLIT 4096
-
 struct watch_table_part {
     uint32_t *slots; /* 0: empty */
     uint32_t cap, count;
@@ -24,6 +20,7 @@ struct watch_table_part {
 struct watch_table {
     struct watch_table_part *parts; /* NULL: the only one is `one` */
     struct watch_table_part one;
+    uint32_t splits; /* there is one part more than this */
     uint32_t count;
 };
 

@@ -14,7 +14,10 @@
  * 2. A walk always stands at the start of a revision, so no revision is split.
  * 3. A walk ends with its last watcher.
  * 4. Watchers join or change walks only between chunks. They become live only at the live position,
- *    and only while no live chunk is being sent. */
+ *    and only while no live chunk is being sent.
+ * 5. The watchers of a full stream take turns, and each gets what it has missed in few responses.
+ *    A response costs Go's client several times as much as an event in it, so this is what lets an
+ *    overloaded client catch up. */
 #include "base/bug.h"
 #include "mvcc/watch_internal.h"
 
@@ -23,6 +26,8 @@
 /* A watcher joins a walk that is at most this many changes behind it: less than a millisecond's
  * reading. */
 #define WALK_NEAR 1000
+/* How many watchers of a ready stream join walks before the first of them is served. */
+#define FIRST_BATCH 128
 
 static unsigned place_of(const struct watch_walks *self, const struct watch_walk *walk)
 {
@@ -83,7 +88,7 @@ static bool is_gone(const struct watch_stream *stream, int64_t least, int64_t co
 static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
                      const struct watch_stream *stream, uint32_t number)
 {
-    const struct watcher *watcher = watcher_at(hub, number);
+    struct watcher *watcher = watcher_at(hub, number);
     int64_t least = (int64_t)watcher->least;
     uint64_t before;
     /* The number may have been reused for another watcher. */
@@ -94,8 +99,16 @@ static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
         return OK;
     }
     TRY(revlog_find_revision(view->log, least - 1, view->seq, &before, NULL));
+    watcher->has_turn = true;
     join(hub, number, walk_for(hub, before + 1));
     return OK;
+}
+
+/* A stream's watchers join in batches that double. If all joined at once, most would find the
+ * stream full again, and one change would cost the square of their number. */
+static bool ends_batch(uint32_t entered)
+{
+    return entered >= FIRST_BATCH && (entered & (entered - 1)) == 0;
 }
 
 static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
@@ -103,14 +116,19 @@ static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *
     while (*budget > 0 && !list_empty(&hub->ready) && free_walk(&hub->walks)) {
         struct watch_stream *stream = LIST_ENTRY(hub->ready.next, struct watch_stream, ready_node);
         (*budget)--;
-        if (stream->blocked || stream->waiting.count == 0) {
+        if (stream->blocked || !watch_stream_has_waiting(stream)) {
             list_remove(&stream->ready_node);
             continue;
         }
-        uint32_t number = stream->waiting.items[--stream->waiting.count];
-        if (stream->waiting.count == 0)
-            watch_numbers_done(&stream->waiting);
+        uint32_t number =
+            watch_numbers_pop(stream->unserved.count ? &stream->unserved : &stream->waiting);
+        stream->crowded &= watch_stream_has_waiting(stream);
         TRY(enter_one(hub, view, stream, number));
+        if (ends_batch(++stream->entered) && !stream->dead) {
+            list_remove(&stream->ready_node);
+            list_push(&hub->ready, &stream->ready_node);
+            break;
+        }
     }
     return OK;
 }
@@ -158,7 +176,7 @@ static void arrive(struct watch_hub *hub, struct watch_walk *walk, struct watch_
 {
     unsigned place = place_of(&hub->walks, walk);
     while (*budget > 0 && walk->members.count > 0) {
-        uint32_t number = walk->members.items[--walk->members.count];
+        uint32_t number = watch_numbers_pop(&walk->members);
         (*budget)--;
         if (watcher_at(hub, number)->place != place)
             continue;
@@ -181,7 +199,8 @@ static void go_on(struct watch_hub *hub, const struct mvcc_view *view, struct wa
         bool larger = walk->count > ahead->count;
         arrive(hub, larger ? ahead : walk, larger ? walk : ahead, budget); /* fewer are moved */
     } else {
-        if (ahead && ahead->seq - 1 < to_seq)
+        /* Near the end, stopping to merge would save little reading and split the responses. */
+        if (ahead && ahead->seq - 1 + WALK_NEAR < to_seq)
             to_seq = ahead->seq - 1;
         watch_chunk_begin(&hub->walks.chunk, view, place_of(&hub->walks, walk), walk->seq, to_seq,
                           0);

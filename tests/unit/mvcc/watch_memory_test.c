@@ -126,12 +126,40 @@ static void test_shared(void **state)
     measure("one interval", SHARED);
 }
 
+static void test_a_large_revision_is_not_held(void **state)
+{
+    enum { CHANGES = 30000 };
+    struct rig rig;
+    rig_init(&rig, 1 << 20);
+    rig_publish(&rig);
+    struct watch_hub *hub = watch_hub_new(&(struct watch_hub_config){.seed = 5, .ops = &ops});
+    const struct watch_spec all = {.range_end = BYTES_LIT("\0")};
+    int64_t id;
+    MUST_OK(watch_create(hub, watch_stream_new(hub, NULL), &all, mvcc_store_view(rig.store), &id));
+    mvcc_txn_begin(rig.store);
+    for (unsigned i = 0; i < CHANGES; i++) {
+        const struct mvcc_put put = {.key = bytes_of((const uint8_t *)&i, sizeof(i))};
+        MUST_OK(mvcc_txn_put(rig.store, &put, NULL));
+    }
+    mvcc_txn_end(rig.store);
+    rig_publish(&rig);
+    size_t before = heap_bytes();
+    for (unsigned budget = 1000; watch_hub_run(hub, mvcc_store_view(rig.store), 1, &budget);
+         budget = 1000)
+        assert_true(!MALLOC_IS_GLIBC || heap_bytes() <= before + (512 << 10));
+    struct watch_counts counts;
+    watch_hub_counts(hub, &counts);
+    assert_int_equal(counts.events, CHANGES);
+    watch_hub_free(hub);
+    rig_done(&rig);
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 2)
         watcher_count = (unsigned)strtoul(argv[1], NULL, 10);
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_keys),
-                                       cmocka_unit_test(test_intervals),
-                                       cmocka_unit_test(test_shared)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_keys), cmocka_unit_test(test_intervals),
+        cmocka_unit_test(test_shared), cmocka_unit_test(test_a_large_revision_is_not_held)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

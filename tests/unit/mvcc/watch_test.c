@@ -437,6 +437,80 @@ static void test_freed_inside(void **state)
     tear_down(&rig, &log);
 }
 
+/* A stream that takes a few responses each time that it becomes ready. */
+struct narrow {
+    unsigned room;
+    int64_t *revisions; /* the last one of each watcher */
+};
+
+static bool deliver_narrow(void *owner, const struct watch_delivery *delivery)
+{
+    struct narrow *self = owner;
+    if (self->room == 0)
+        return false;
+    self->room--;
+    self->revisions[delivery->watch_id] = delivery->revision;
+    return true;
+}
+
+/* The key changes faster than the client reads. No watcher is starved, and the work follows what
+ * is sent, not the number of watchers that wait. */
+static void test_watchers_of_a_full_stream_take_turns(void **state)
+{
+    enum { WATCHERS = 10000, ROOM = 200, ROUND = WATCHERS / ROOM, STEPS = 30 * ROOM };
+    static const struct watch_ops narrow_ops = {.deliver = deliver_narrow};
+    static int64_t revisions[WATCHERS];
+    struct narrow client = {.revisions = revisions};
+    struct rig rig;
+    rig_init(&rig, 1 << 20);
+    rig_publish(&rig);
+    struct log log = {.rig = &rig,
+                      .hub =
+                          watch_hub_new(&(struct watch_hub_config){.seed = 3, .ops = &narrow_ops})};
+    log.stream = watch_stream_new(log.hub, &client);
+    for (unsigned i = 0; i < WATCHERS; i++)
+        watch_all(&log, 0, 0);
+    for (unsigned turn = 0; turn < 8 * ROUND; turn++) {
+        unsigned budget = turn ? STEPS : 2 * WATCHERS;
+        rig_put(&rig, "a", "1");
+        rig_publish(&rig);
+        client.room = ROOM;
+        watch_stream_ready(log.hub, log.stream);
+        assert_false(watch_hub_run(log.hub, mvcc_store_view(rig.store), 0, &budget));
+    }
+    int64_t newest = mvcc_store_view(rig.store)->revision;
+    for (unsigned i = 0; i < WATCHERS; i++)
+        assert_in_range(revisions[i], newest - 2 * ROUND, newest);
+    tear_down(&rig, &log);
+}
+
+/* Enough to split the tables many times, with keys and intervals of every size class. */
+static void test_ranges_of_all_lengths(void **state)
+{
+    enum { COUNT = 6000, KEY_BYTES_MAX = 151 };
+    struct rig rig;
+    struct log log;
+    set_up(&rig, &log);
+    mvcc_txn_begin(rig.store);
+    for (int i = 0; i < COUNT; i++) {
+        char text[KEY_BYTES_MAX + 2];
+        size_t len = (size_t)snprintf(text, sizeof(text), "%0*d!", i % KEY_BYTES_MAX, i);
+        struct bytes end = bytes_str(text), key = bytes_of(end.data, len - 1);
+        struct watch_spec spec = {.key = key, .range_end = i % 2 ? end : BYTES_NONE};
+        int64_t id;
+        MUST_OK(watch_create(log.hub, log.stream, &spec, mvcc_store_view(rig.store), &id));
+        MUST_OK(mvcc_txn_put(rig.store, &(struct mvcc_put){.key = key}, NULL));
+    }
+    mvcc_txn_end(rig.store);
+    for (int id = 0; id < COUNT; id += 3)
+        assert_true(watch_cancel(log.hub, log.stream, id));
+    rig_publish(&rig);
+    run(&log);
+    assert_int_equal(log.events, COUNT / 3 * 2);
+    assert_int_equal(log.responses, log.events);
+    tear_down(&rig, &log);
+}
+
 static void test_ids(void **state)
 {
     (void)state;
@@ -490,6 +564,8 @@ int main(void)
         cmocka_unit_test(test_long_history),
         cmocka_unit_test(test_many_behind),
         cmocka_unit_test(test_freed_inside),
+        cmocka_unit_test(test_watchers_of_a_full_stream_take_turns),
+        cmocka_unit_test(test_ranges_of_all_lengths),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_another_store)};
     return cmocka_run_group_tests(tests, NULL, NULL);
