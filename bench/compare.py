@@ -21,6 +21,7 @@ import time
 
 import clients
 import footprint
+import growth
 import live
 import plain
 import secure
@@ -35,6 +36,7 @@ MODULES = [
     watches,
     footprint,
     live,
+    growth,
     clients,
     proxied,
     users,

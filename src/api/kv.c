@@ -68,6 +68,16 @@ static void note_page(struct request *request, const struct answer_walk *walk)
                         key, walk->count - walk->items);
 }
 
+static void recall_page(struct request *request, uint64_t seq, struct mvcc_range_options *options)
+{
+    const struct page_count *page =
+        page_counts_get(service_state(request->front, &kv_service), seq, &options->span);
+    if (!page)
+        return;
+    options->known_from = arena_copy(&request->arena, bytes_of(page->from, page->from_len));
+    options->known_count = page->count;
+}
+
 static void compose_range(struct answer *answer, void *ctx)
 {
     struct walk_answer *self = ctx;
@@ -90,9 +100,8 @@ static void range_read(struct request *request)
     }
     metric_add(&op_ranges, 1);
     struct mvcc_range_options options = kv_range_options(request->front, range);
-    options.count_is_known =
-        seq != view->mvcc->seq && page_counts_get(service_state(request->front, &kv_service), seq,
-                                                  &options.span, &options.known_count);
+    if (seq != view->mvcc->seq)
+        recall_page(request, seq, &options);
     struct wire_header header = request_header(request, view, view->mvcc->revision);
     struct walk_answer *ctx = ARENA_NEW(&request->arena, struct walk_answer);
     ctx->header = header;

@@ -12,6 +12,16 @@
 /* Finding a ladder's head costs about as much as so many rows of a sweep. */
 #define TRIM_COST 8
 
+/* A root from before a mass deletion. If a node or head is replaced that is old enough to be part
+ * of the newest such root, it waits here instead of being retired. That protects the older roots
+ * too, because they are released first. */
+struct kept_root {
+    struct kept_root *next; /* newer */
+    uint64_t batch;         /* of its newest nodes */
+    uint64_t last_seq;      /* of the deletion */
+    struct retire_bag *held;
+};
+
 struct mvcc_index {
     struct tree tree;
     struct slab narrow;
@@ -20,6 +30,7 @@ struct mvcc_index {
     struct head_ladder *ladders; /* of heads in the root being built */
     struct head_ladder *trim_at; /* the next one that mvcc_index_trim looks at */
     uint64_t ladder_bytes;
+    struct kept_root *oldest_kept, *newest_kept;
 };
 
 /* What a retired item is, in its address's lowest bits. */
@@ -58,7 +69,12 @@ static void index_retire(struct mvcc_index *self, const void *object, enum index
 
 static void index_drop_node(void *ctx, struct tree_node *node)
 {
-    index_retire(ctx, node, ITEM_NODE);
+    struct mvcc_index *self = ctx;
+    struct kept_root *kept = self->newest_kept;
+    if (kept && node->batch <= kept->batch)
+        retire_hold(&self->retired, &kept->held, (uint64_t)(uintptr_t)node | ITEM_NODE);
+    else
+        index_retire(self, node, ITEM_NODE);
 }
 
 static void index_closed(void *ctx)
@@ -69,20 +85,18 @@ static void index_closed(void *ctx)
     free(self);
 }
 
+static uint64_t index_kill_word(void *ctx, uint64_t word, struct mvcc_death death);
+
 struct mvcc_index *mvcc_index_new(struct epoch *epoch)
 {
     struct mvcc_index *self = calloc(1, sizeof(*self));
     CHECK(self);
     tree_init(&self->tree, index_drop_node, self);
+    self->tree.kill_word = index_kill_word;
     slab_init(&self->narrow, sizeof(struct head_narrow));
     slab_init(&self->wide, sizeof(struct head_wide));
     retire_init(&self->retired, epoch, index_drop, index_closed, self);
     return self;
-}
-
-static void *word_head(uint64_t word)
-{
-    return (void *)(uintptr_t)(word & ~(uint64_t)7);
 }
 
 static void index_free_word(void *ctx, uint64_t word)
@@ -104,6 +118,7 @@ void mvcc_index_free(struct mvcc_index *self)
     tree_load_done(&self->tree);
     tree_visit(self->tree.root, index_free_word, self);
     tree_done(&self->tree);
+    mvcc_index_release(self, UINT64_MAX);
     retire_close(&self->retired);
 }
 
@@ -184,13 +199,25 @@ static void ladder_follow(struct mvcc_index *self, struct bytes key, const struc
 
 /* ── Heads ──────────────────────────────────────────────────────────────────────────────────── */
 
+static bool head_fits_narrow(const struct head_wide *wide)
+{
+    uint64_t high = (uint64_t)wide->main | (uint64_t)wide->create;
+    uint64_t low = (uint64_t)wide->version | wide->blob_bytes;
+    return wide->lease == 0 && !wide->ladder && high <= UINT64_MAX >> HEAD_LOW_BITS &&
+           low <= HEAD_LOW_MAX;
+}
+
 /* Makes the head that wide describes, as small as it may be; returns its word. */
 static uint64_t head_make(struct mvcc_index *self, const struct head_wide *wide, bool dead)
 {
     uint64_t word = dead ? TREE_DEAD : 0;
-    if (wide->lease == 0 && !wide->ladder && wide->version_high == 0) {
+    if (head_fits_narrow(wide)) {
         struct head_narrow *narrow = slab_alloc(&self->narrow);
-        *narrow = wide->narrow;
+        *narrow = (struct head_narrow){
+            .seq_steps = wide->seq_steps,
+            .main_bytes = (uint64_t)wide->main << HEAD_LOW_BITS | wide->blob_bytes,
+            .create_version = (uint64_t)wide->create << HEAD_LOW_BITS | (uint64_t)wide->version,
+        };
         return word | (uint64_t)(uintptr_t)narrow;
     }
     struct head_wide *copy = slab_alloc(&self->wide);
@@ -201,19 +228,34 @@ static uint64_t head_make(struct mvcc_index *self, const struct head_wide *wide,
 static void head_fill(struct head_wide *wide, const struct mvcc_head *head, uint32_t steps)
 {
     *wide = (struct head_wide){
-        .narrow = {.seq_steps = head->seq << HEAD_STEPS_BITS | steps,
-                   .main = head->main,
-                   .create = head->create,
-                   .version = (uint32_t)head->version,
-                   .blob_bytes = head->blob_bytes},
+        .seq_steps = head->seq << HEAD_STEPS_BITS | steps,
+        .main = head->main,
+        .create = head->create,
+        .version = head->version,
         .lease = head->lease,
-        .version_high = (uint32_t)((uint64_t)head->version >> 32),
+        .blob_bytes = head->blob_bytes,
     };
 }
 
 static void head_retire(struct mvcc_index *self, uint64_t word)
 {
-    index_retire(self, word_head(word), word & HEAD_WIDE ? ITEM_WIDE : ITEM_NARROW);
+    enum index_item kind = word & HEAD_WIDE ? ITEM_WIDE : ITEM_NARROW;
+    struct kept_root *kept = self->newest_kept;
+    if (kept && word_seq(word) <= kept->last_seq)
+        retire_hold(&self->retired, &kept->held, (uint64_t)(uintptr_t)word_head(word) | kind);
+    else
+        index_retire(self, word_head(word), kind);
+}
+
+/* The place of a key's word, with no marker above it; NULL if the key is not there. */
+static uint64_t *index_place(struct mvcc_index *self, struct bytes key)
+{
+    bool marked;
+    uint64_t *place = tree_place(self->tree.root, key, &marked);
+    if (!place || !marked)
+        return place;
+    tree_unmark(&self->tree, key);
+    return tree_place(self->tree.root, key, &marked);
 }
 
 bool mvcc_index_find(const struct mvcc_index *self, struct bytes key, struct mvcc_head *ret_head)
@@ -225,7 +267,7 @@ void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc
                     uint64_t floor_seq)
 {
     CHECK(key.len <= MVCC_KEY_BYTES_MAX && head->seq < UINT64_C(1) << 48);
-    uint64_t *place = tree_place(self->tree.root, key);
+    uint64_t *place = index_place(self, key);
     bool dead = !mvcc_head_is_live(head);
     struct head_wide wide;
     if (!place) {
@@ -252,9 +294,10 @@ void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc
 
 bool mvcc_index_remove(struct mvcc_index *self, struct bytes key)
 {
-    uint64_t word;
-    if (!tree_find(self->tree.root, key, &word))
+    const uint64_t *place = index_place(self, key);
+    if (!place)
         return false;
+    uint64_t word = *place;
     if (word & HEAD_WIDE) {
         struct head_wide *wide = word_head(word);
         if (wide->ladder)
@@ -291,7 +334,7 @@ bool mvcc_index_trim(struct mvcc_index *self, uint64_t floor_seq, bool restart, 
         self->trim_at = ladder->next;
         *budget -= *budget < TRIM_COST ? *budget : TRIM_COST;
         struct bytes key = {(const uint8_t *)(ladder->seqs + ladder->cap), ladder->key_bytes};
-        uint64_t *place = tree_place(self->tree.root, key);
+        uint64_t *place = index_place(self, key);
         CHECK(place && *place & HEAD_WIDE);
         uint64_t before = *place;
         const struct head_wide *old = word_head(before);
@@ -306,6 +349,56 @@ bool mvcc_index_trim(struct mvcc_index *self, uint64_t floor_seq, bool restart, 
         head_retire(self, before);
     }
     return !self->trim_at;
+}
+
+/* ── Mass deletion ──────────────────────────────────────────────────────────────────────────── */
+
+static uint64_t index_kill_word(void *ctx, uint64_t word, struct mvcc_death death)
+{
+    struct mvcc_index *self = ctx;
+    struct mvcc_head head;
+    struct head_wide wide;
+    head_decode(word, &head);
+    head_kill(&head, death);
+    head_fill(&wide, &head, head.steps);
+    if (word & HEAD_WIDE) {
+        const struct head_wide *old = word_head(word);
+        wide.ladder = old->ladder;
+        wide.rung_first = old->rung_first;
+        wide.rung_count = old->rung_count;
+    }
+    head_retire(self, word);
+    return head_make(self, &wide, true);
+}
+
+const struct tree_node *mvcc_index_kill(struct mvcc_index *self, uint64_t rank, uint64_t count,
+                                        struct mvcc_death first)
+{
+    CHECK(count > 0 && first.seq > 0 && first.seq + count <= UINT64_C(1) << 48);
+    struct kept_root *kept = malloc(sizeof(*kept));
+    CHECK(kept);
+    *kept = (struct kept_root){.batch = self->tree.batch, .last_seq = first.seq + count - 1};
+    if (self->newest_kept)
+        self->newest_kept->next = kept;
+    else
+        self->oldest_kept = kept;
+    self->newest_kept = kept;
+    const struct tree_node *before = self->tree.root;
+    tree_seal(&self->tree);
+    tree_mark_dead(&self->tree, rank, count, first);
+    return before;
+}
+
+void mvcc_index_release(struct mvcc_index *self, uint64_t seq)
+{
+    while (self->oldest_kept && self->oldest_kept->last_seq < seq) {
+        struct kept_root *kept = self->oldest_kept;
+        self->oldest_kept = kept->next;
+        retire_add_held(&self->retired, kept->held);
+        free(kept);
+    }
+    if (!self->oldest_kept)
+        self->newest_kept = NULL;
 }
 
 /* ── Batches ────────────────────────────────────────────────────────────────────────────────── */

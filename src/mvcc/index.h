@@ -8,7 +8,8 @@
  * roots see the new head, find its seq above their own and go back by `prev` (view.h). A birth, a
  * death or a removal copies the path from the root, each node at most once a batch.
  *
- * A deleted key stays in the index, as a dead key, until a compaction removes it.
+ * A deleted key stays in the index, as a dead key, until a compaction removes it. Any number of
+ * adjacent keys can be deleted in O(log n): mvcc_index_kill.
  *
  * 1. Nothing that a published root reaches ever changes, except head pointers that swing from a
  *    live head to a newer live head of the same key.
@@ -23,6 +24,7 @@
  * guard of the epoch. */
 #pragma once
 
+#include "base/buf.h"
 #include "base/bytes.h"
 #include "base/epoch.h"
 #include "base/err.h"
@@ -41,7 +43,7 @@ struct mvcc_head {
     int64_t create;  /* 0: dead */
     int64_t version; /* 0: dead */
     int64_t lease;
-    uint32_t blob_bytes;   /* of the stored KeyValue */
+    uint32_t blob_bytes;   /* of the stored KeyValue; meaningless if dead */
     uint32_t steps;        /* changes since the last rung, or since the first known one */
     const uint64_t *rungs; /* ascending seqs, lent as long as the head; NULL without a ladder */
     uint32_t rung_count;
@@ -51,6 +53,12 @@ static inline bool mvcc_head_is_live(const struct mvcc_head *self)
 {
     return self->version != 0;
 }
+
+/* The tombstone of a key. */
+struct mvcc_death {
+    uint64_t seq;
+    int64_t main;
+};
 
 /* epoch is borrowed and outlives the index. */
 struct mvcc_index *mvcc_index_new(struct epoch *epoch);
@@ -64,6 +72,15 @@ bool mvcc_index_find(const struct mvcc_index *self, struct bytes key, struct mvc
  * key: at most MVCC_KEY_BYTES_MAX (CHECK). */
 void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc_head *head,
                     uint64_t floor_seq);
+/* Deletes `count` live keys from this rank on (mvcc_root_rank), in O(log n). Their tombstones have
+ * consecutive seqs from `first` on, in key order.
+ * Returns the root from just before. Any thread may read these keys and the seqs of their heads in
+ * it, under a guard, until mvcc_index_release passes the last tombstone. */
+const struct tree_node *mvcc_index_kill(struct mvcc_index *self, uint64_t rank, uint64_t count,
+                                        struct mvcc_death first);
+/* Releases the roots that mvcc_index_kill kept for tombstones below this seq. Guards entered from
+ * now on must not read those roots. */
+void mvcc_index_release(struct mvcc_index *self, uint64_t seq);
 /* The key leaves the index. False: it was not there. */
 bool mvcc_index_remove(struct mvcc_index *self, struct bytes key);
 /* Frees ladders that the floor has passed, and counts *budget down. restart begins at the first
@@ -91,6 +108,8 @@ bool mvcc_root_find(const struct tree_node *root, struct bytes key, struct mvcc_
 /* Live keys in the span, at the seq that the root was published with. O(log n). */
 uint64_t mvcc_root_count(const struct tree_node *root, const struct mvcc_span *span);
 uint64_t mvcc_root_live(const struct tree_node *root);
+/* The number of live keys below key. O(log n). */
+uint64_t mvcc_root_rank(const struct tree_node *root, struct bytes key);
 
 /* Iterates over a root in either key order, dead keys included. Valid within one guard. To continue
  * under a later guard, seek to the key after (or before) the last one seen. */
@@ -98,13 +117,19 @@ uint64_t mvcc_root_live(const struct tree_node *root);
 struct mvcc_cursor {
     const struct tree_node *path[TREE_DEPTH_MAX];
     uint16_t slot[TREE_DEPTH_MAX];
-    int depth; /* of the leaf; -1: not at a key */
+    int depth;               /* of the leaf; -1: not at a key */
+    struct mvcc_death death; /* below a marker: of the leaf's first live word; else seq is 0 */
 };
 /* At the first key >= key. */
 void mvcc_cursor_seek(struct mvcc_cursor *self, const struct tree_node *root, struct bytes key);
 /* At the last key < key (BYTES_NONE with last: at the last key of all). */
 void mvcc_cursor_seek_before(struct mvcc_cursor *self, const struct tree_node *root,
                              struct bytes key, bool last);
+/* At the live key with this rank, if there is one. */
+void mvcc_cursor_seek_rank(struct mvcc_cursor *self, const struct tree_node *root, uint64_t rank);
+/* From a dead key to the nearest live key after it (or before it), in O(log n). Stays where it is
+ * at a live key or at no key. */
+void mvcc_cursor_skip_dead(struct mvcc_cursor *self, bool backwards);
 static inline bool mvcc_cursor_valid(const struct mvcc_cursor *self)
 {
     return self->depth >= 0;
@@ -115,5 +140,7 @@ void mvcc_cursor_head(const struct mvcc_cursor *self, struct mvcc_head *ret_head
 size_t mvcc_cursor_key_bytes(const struct mvcc_cursor *self);
 /* Writes the key's mvcc_cursor_key_bytes bytes. */
 void mvcc_cursor_key(const struct mvcc_cursor *self, uint8_t *out);
+/* Replaces the contents of `into` by the key, and leaves room for one more byte. */
+struct bytes mvcc_cursor_copy_key(const struct mvcc_cursor *self, struct buf *into);
 /* As bytes_compare(the cursor's key, key), without making the key. */
 int mvcc_cursor_compare(const struct mvcc_cursor *self, struct bytes key);

@@ -21,18 +21,38 @@ void retire_init(struct retire_box *self, struct epoch *epoch,
     *self = (struct retire_box){.epoch = epoch, .drop = drop, .closed = closed, .ctx = ctx};
 }
 
-void retire_add(struct retire_box *self, uint64_t item)
+void retire_hold(struct retire_box *self, struct retire_bag **held, uint64_t item)
 {
-    struct retire_bag *bag = self->open;
+    struct retire_bag *bag = *held;
     if (!bag || bag->count == RETIRE_BAG_ITEMS) {
         bag = malloc(sizeof(*bag));
         CHECK(bag);
         bag->box = self;
-        bag->next = self->open;
+        bag->next = *held;
         bag->count = 0;
-        self->open = bag;
+        *held = bag;
     }
     bag->items[bag->count++] = item;
+}
+
+void retire_add(struct retire_box *self, uint64_t item)
+{
+    retire_hold(self, &self->open, item);
+}
+
+static void bags_move(struct retire_bag **from, struct retire_bag **to)
+{
+    while (*from) {
+        struct retire_bag *bag = *from;
+        *from = bag->next;
+        bag->next = *to;
+        *to = bag;
+    }
+}
+
+void retire_add_held(struct retire_box *self, struct retire_bag *held)
+{
+    bags_move(&held, &self->open);
 }
 
 static void retire_empty(struct retire_bag *bag)
@@ -54,12 +74,7 @@ static void retire_bag_free(struct epoch_item *item)
 
 void retire_seal(struct retire_box *self)
 {
-    while (self->open) {
-        struct retire_bag *bag = self->open;
-        self->open = bag->next;
-        bag->next = self->sealed;
-        self->sealed = bag;
-    }
+    bags_move(&self->open, &self->sealed);
 }
 
 void retire_flush(struct retire_box *self)

@@ -25,6 +25,10 @@ void retire_init(struct retire_box *self, struct epoch *epoch,
                  void (*drop)(void *ctx, uint64_t item), void (*closed)(void *ctx), void *ctx);
 /* drop is called with item once no guard can see it. */
 void retire_add(struct retire_box *self, uint64_t item);
+/* Sets an item aside in a list of the caller's (at first NULL), if more than guards may see it. */
+void retire_hold(struct retire_box *self, struct retire_bag **held, uint64_t item);
+/* Does retire_add for all items of such a list. */
+void retire_add_held(struct retire_box *self, struct retire_bag *held);
 /* Ends the batch. The next flush hands over the items added so far. */
 void retire_seal(struct retire_box *self);
 /* Hands the sealed items to the epoch. They must be unreachable for guards entered from now on. */

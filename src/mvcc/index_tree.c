@@ -110,9 +110,12 @@ unsigned tree_child_slot(const struct tree_node *node, struct bytes key)
     return equal ? slot : slot - 1;
 }
 
-static const struct tree_node *tree_leaf(const struct tree_node *root, struct bytes key)
+static const struct tree_node *tree_leaf(const struct tree_node *root, struct bytes key,
+                                         bool *ret_marked)
 {
+    *ret_marked = false;
     while (root && root->level > 0) {
+        *ret_marked |= root->is_marker;
         root = tree_child(root, tree_child_slot(root, key));
         /* The search will jump about in the heads: fetch them at once, not one after the other. */
         for (unsigned i = 0; i < TREE_FETCH_BYTES; i += 64)
@@ -121,9 +124,9 @@ static const struct tree_node *tree_leaf(const struct tree_node *root, struct by
     return root;
 }
 
-uint64_t *tree_place(const struct tree_node *root, struct bytes key)
+uint64_t *tree_place(const struct tree_node *root, struct bytes key, bool *ret_marked)
 {
-    const struct tree_node *leaf = tree_leaf(root, key);
+    const struct tree_node *leaf = tree_leaf(root, key, ret_marked);
     if (!leaf)
         return NULL;
     bool equal;
@@ -133,7 +136,8 @@ uint64_t *tree_place(const struct tree_node *root, struct bytes key)
 
 bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_word)
 {
-    const uint64_t *place = tree_place(root, key);
+    bool marked;
+    const uint64_t *place = tree_place(root, key, &marked);
     if (!place)
         return false;
     *ret_word = __atomic_load_n(place, __ATOMIC_ACQUIRE);
@@ -326,7 +330,8 @@ static bool tree_sound_below(const struct tree_node *node, const struct buf *low
         if (i + 1u < node->count)
             tree_sound_key(node, i + 1, &to);
         const struct tree_node *child = tree_child(node, i);
-        bool ok = child->level + 1 == node->level && tree_node_live(child) == tree_lives(node)[i] &&
+        uint64_t live = node->is_marker ? 0 : tree_node_live(child);
+        bool ok = child->level + !child->is_marker == node->level && live == tree_lives(node)[i] &&
                   tree_sound_below(child, i > 0 ? &from : low, i + 1u < node->count ? &to : high);
         buf_done(&from);
         buf_done(&to);

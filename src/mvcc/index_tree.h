@@ -17,10 +17,16 @@
  *
  * A word's lowest bit says that the key is dead; words with it do not count as live.
  *
+ * A *marker* deletes a whole subtree without touching it. It is an inner node with one child and no
+ * live keys, placed between the subtree and its parent. Its heap holds a struct mvcc_death. The
+ * keys that the child counts as live died in key order, with consecutive seqs from that death on.
+ * An edit first pushes the markers on its path down: to the children, and at a leaf into the words.
+ * Only the key index has markers, and a root is never one.
+ *
  * 1. Keys ascend strictly within a node and from leaf to leaf.
  * 2. Inner slot i > 0 holds a separator: above every key left of it, at or below every key of its
  *    child. Slot 0 holds no key (below everything), and no part in the prefix.
- * 3. lives[i] is the sum of what lies below words[i].
+ * 3. lives[i] is the sum of what lies below words[i], except in a marker, where it is 0.
  * 4. A node whose batch is the tree's is private: only the writer sees it and edits it in place.
  *    Every other node changes in nothing but words that swing (tree_swing).
  * 5. A node is split above TREE_WIDTH slots, or above TREE_NODE_BYTES_MAX where it has two keys.
@@ -48,7 +54,7 @@ struct tree_node {
     uint16_t count;
     uint16_t slots;
     uint16_t level; /* 0: leaf */
-    uint16_t pad;
+    bool is_marker;
     uint64_t data[];
 };
 
@@ -58,6 +64,8 @@ struct tree {
     uint64_t bytes; /* of all nodes that the newest root and its predecessors hold */
     /* A published node or word that is no longer part of the root being built. */
     void (*drop_node)(void *ctx, struct tree_node *node);
+    /* Returns the dead word that replaces a live one. Needed only with tree_mark_dead. */
+    uint64_t (*kill_word)(void *ctx, uint64_t word, struct mvcc_death death);
     void *ctx;
     struct tree_entry *entries; /* room to take nodes apart */
     struct buf scratch;
@@ -81,8 +89,9 @@ void tree_seal(struct tree *self);
 
 /* The word of a key; false if it is not there. */
 bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_word);
-/* The word's place, for tree_swing; NULL if the key is not there. */
-uint64_t *tree_place(const struct tree_node *root, struct bytes key);
+/* The word's place, for tree_swing; NULL if the key is not there. *ret_marked: the place is below a
+ * marker, so the key is dead whatever the word says. */
+uint64_t *tree_place(const struct tree_node *root, struct bytes key, bool *ret_marked);
 /* Replaces a word in place, for readers of all roots that hold this leaf. The old and the new word
  * must both be dead or both be live. */
 static inline void tree_swing(uint64_t *place, uint64_t word)
@@ -93,6 +102,13 @@ static inline void tree_swing(uint64_t *place, uint64_t word)
 void tree_set(struct tree *self, struct bytes key, uint64_t word);
 /* False if the key was not there. */
 bool tree_remove(struct tree *self, struct bytes key);
+/* Removes key and the keys after it in the same leaf, max at most. Returns how many; 0 if key was
+ * not there. */
+unsigned tree_remove_from(struct tree *self, struct bytes key, uint64_t max);
+/* Kills `count` live keys, from the one with this rank on, in O(log n). */
+void tree_mark_dead(struct tree *self, uint64_t rank, uint64_t count, struct mvcc_death first);
+/* Pushes down the markers above a key, so that its word tells the truth. */
+void tree_unmark(struct tree *self, struct bytes key);
 
 /* Builds from ascending keys (CHECK), the tree empty before the first. */
 void tree_load(struct tree *self, struct bytes key, uint64_t word);
@@ -154,6 +170,17 @@ static inline size_t tree_key_bytes(const struct tree_node *node, unsigned slot)
 {
     return node->prefix_bytes + tree_head_bytes(node, slot) + tree_rest_end(node, slot) -
            tree_rest_begin(node, slot);
+}
+/* Live keys at or below a slot. */
+static inline uint64_t tree_slot_live(const struct tree_node *node, unsigned slot)
+{
+    return node->level ? tree_lives(node)[slot] : !(tree_word(node, slot) & TREE_DEAD);
+}
+static inline struct mvcc_death tree_marker_death(const struct tree_node *marker)
+{
+    struct mvcc_death death;
+    memcpy(&death, tree_heap(marker), sizeof(death));
+    return death;
 }
 /* Live keys at and below a node. */
 uint64_t tree_node_live(const struct tree_node *node);

@@ -66,6 +66,73 @@ static struct tree_node *tree_own(struct tree *self, struct tree_path *path, int
     return node;
 }
 
+/* ── Markers ────────────────────────────────────────────────────────────────────────────────── */
+
+static struct tree_node *marker_new(struct tree *self, const struct tree_node *child,
+                                    struct mvcc_death first)
+{
+    struct tree_node *marker = tree_node_new(self, child->level + 1u, 1, sizeof(first));
+    marker->is_marker = true;
+    marker->count = 1;
+    tree_words(marker)[0] = (uint64_t)(uintptr_t)child;
+    tree_lives(marker)[0] = 0;
+    memcpy(tree_heap(marker), &first, sizeof(first));
+    return marker;
+}
+
+/* Below the path's node at this depth, skips `skip` live keys and kills the next `count`. The nodes
+ * above are private, and their counts are the caller's job. */
+static void tree_mark_below(struct tree *self, struct tree_path *path, int depth, uint64_t skip,
+                            uint64_t count, struct mvcc_death death)
+{
+    struct tree_node *node = tree_own(self, path, depth, 0, 0);
+    for (unsigned slot = 0; count > 0; slot++) {
+        CHECK(slot < node->count && depth < TREE_DEPTH_MAX - 1);
+        uint64_t *word = tree_words(node) + slot;
+        uint64_t live = tree_slot_live(node, slot);
+        if (live <= skip) {
+            skip -= live;
+            continue;
+        }
+        uint64_t dying = live - skip < count ? live - skip : count;
+        if (node->level == 0) {
+            *word = self->kill_word(self->ctx, *word, death);
+            node->dead++;
+        } else if (dying == live) {
+            *word = (uint64_t)(uintptr_t)marker_new(self, tree_child(node, slot), death);
+            tree_lives(node)[slot] = 0;
+        } else {
+            path->slot[depth] = slot;
+            path->node[depth + 1] = tree_child(node, slot);
+            tree_mark_below(self, path, depth + 1, skip, dying, death); /* as deep as the tree */
+            tree_lives(node)[slot] -= dying;
+        }
+        death.seq += dying;
+        count -= dying;
+        skip = 0;
+    }
+}
+
+void tree_mark_dead(struct tree *self, uint64_t rank, uint64_t count, struct mvcc_death first)
+{
+    CHECK(self->root && self->kill_word);
+    struct tree_path path = {.node = {self->root}};
+    tree_mark_below(self, &path, 0, rank, count, first);
+}
+
+/* Moves the marker at this depth one level down. Returns the node that takes its place. */
+static struct tree_node *marker_push_down(struct tree *self, struct tree_path *path, int depth,
+                                          struct tree_node *marker)
+{
+    for (int above = 0; above < depth; above++)
+        tree_own(self, path, above, 0, 0);
+    struct tree_node *child = tree_child(marker, 0);
+    tree_relink(self, path, depth, child);
+    tree_mark_below(self, path, depth, 0, tree_node_live(child), tree_marker_death(marker));
+    tree_dispose(self, marker);
+    return path->node[depth];
+}
+
 /* ── Taking nodes apart ─────────────────────────────────────────────────────────────────────── */
 
 /* Appends the node's entries to self->entries at `at`; their keys lie in self->scratch, which must
@@ -224,6 +291,7 @@ static void tree_split(struct tree *self, struct tree_path *path, int depth, uns
     }
 }
 
+/* Finds the path to a key, and clears it of markers. */
 static void tree_descend(struct tree *self, struct tree_path *path, struct bytes key,
                          bool *ret_equal)
 {
@@ -234,10 +302,19 @@ static void tree_descend(struct tree *self, struct tree_path *path, struct bytes
         path->node[depth] = node;
         path->slot[depth] = tree_child_slot(node, key);
         node = tree_child(node, path->slot[depth]);
+        if (node->is_marker)
+            node = marker_push_down(self, path, depth + 1, node);
     }
     path->node[depth] = node;
     path->slot[depth] = tree_lower(node, 0, key, ret_equal);
     path->leaf = depth;
+}
+
+void tree_unmark(struct tree *self, struct bytes key)
+{
+    struct tree_path path;
+    bool equal;
+    tree_descend(self, &path, key, &equal);
 }
 
 /* The nodes above the leaf become private and count `delta` more live keys. */
@@ -316,6 +393,8 @@ static bool tree_join(struct tree *self, struct tree_path *path, int depth)
     unsigned left_slot = slot + 1u < above->count ? slot : slot - 1;
     struct tree_node *left = tree_child(above, left_slot);
     struct tree_node *right = tree_child(above, left_slot + 1);
+    if (left->is_marker || right->is_marker)
+        return false;
     size_t bytes = tree_expanded_bytes(left) + tree_expanded_bytes(right);
     if (left->count + right->count > TREE_JOINED_MAX || bytes > TREE_NODE_BYTES_MAX / 2)
         return false;
@@ -335,19 +414,32 @@ static bool tree_join(struct tree *self, struct tree_path *path, int depth)
     return true;
 }
 
-bool tree_remove(struct tree *self, struct bytes key)
+static bool root_is_needless(const struct tree_node *root)
+{
+    return root->count == 0 || (root->level && root->count == 1 && !tree_child(root, 0)->is_marker);
+}
+
+unsigned tree_remove_from(struct tree *self, struct bytes key, uint64_t max)
 {
     if (!self->root)
-        return false;
+        return 0;
     struct tree_path path;
     bool equal;
     tree_descend(self, &path, key, &equal);
     if (!equal)
-        return false;
-    unsigned slot = path.slot[path.leaf];
-    bool dead = tree_words(path.node[path.leaf])[slot] & TREE_DEAD;
-    tree_own_above(self, &path, dead ? 0 : -1);
-    tree_take_out(tree_own(self, &path, path.leaf, 0, 0), slot);
+        return 0;
+    struct tree_node *leaf = path.node[path.leaf];
+    unsigned first = path.slot[path.leaf];
+    unsigned count = leaf->count - first < max ? leaf->count - first : (unsigned)max;
+    int64_t live = 0;
+    for (unsigned i = 0; i < count; i++)
+        live += (int64_t)tree_slot_live(leaf, first + i);
+    tree_own_above(self, &path, -live);
+    leaf = tree_own(self, &path, path.leaf, 0, 0);
+    if (count == leaf->count)
+        leaf->count = 0;
+    for (unsigned i = count; i > 0 && leaf->count > 0; i--)
+        tree_take_out(leaf, first + i - 1);
     for (int depth = path.leaf; depth > 0; depth--) {
         struct tree_node *node = path.node[depth];
         if (node->count == 0) {
@@ -357,11 +449,15 @@ bool tree_remove(struct tree *self, struct bytes key)
             break;
         }
     }
-    while (self->root &&
-           (self->root->count == 0 || (self->root->level && self->root->count == 1))) {
+    while (self->root && root_is_needless(self->root)) {
         struct tree_node *old = self->root;
         self->root = old->count ? tree_child(old, 0) : NULL;
         tree_dispose(self, old);
     }
-    return true;
+    return count;
+}
+
+bool tree_remove(struct tree *self, struct bytes key)
+{
+    return tree_remove_from(self, key, 1) > 0;
 }

@@ -32,6 +32,7 @@ mvcc_src = files(
   'store_open.c',
   'store_txn.c',
   'tail.c',
+  'tombstones.c',
   'view.c',
   'view_kv.c',
   'view_pin.c',

@@ -6,6 +6,7 @@
  * How the count is had, decided at the start (range_choose_count):
  *     KNOWN   the span is read at the view's own seq: from the index's live counts
  *     WALKED  the walk sees every key of the span anyway, or that is cheapest
+ *     HINTED  the walk begins at known_from, and takes the keys before the span off known_count
  *     ROWS    today's count, less births and plus deaths since the seq read at */
 #include "mvcc/range.h"
 
@@ -14,7 +15,7 @@
 #include "mvcc/range_sort.h"
 
 enum range_phase { RANGE_START, RANGE_WALK, RANGE_ROWS, RANGE_SORT, RANGE_GIVE, RANGE_ENDED };
-enum range_counting { COUNT_KNOWN, COUNT_WALKED, COUNT_ROWS };
+enum range_counting { COUNT_KNOWN, COUNT_WALKED, COUNT_HINTED, COUNT_ROWS };
 
 /* What going back in history, or reading a record for its key, counts against the budget. */
 #define RANGE_BACK_COST 4
@@ -64,12 +65,7 @@ static void range_make_key(struct mvcc_range *self)
 {
     if (self->key_made)
         return;
-    size_t bytes = mvcc_cursor_key_bytes(&self->at);
-    buf_clear(&self->key);
-    err e = buf_reserve(&self->key, bytes + 1);
-    CHECK(err_ok(e));
-    mvcc_cursor_key(&self->at, self->key.data);
-    self->key.len = bytes;
+    mvcc_cursor_copy_key(&self->at, &self->key);
     self->key_made = true;
 }
 
@@ -95,7 +91,9 @@ void mvcc_range_pause(struct mvcc_range *self)
 static void range_seek_first(struct mvcc_range *self, const struct mvcc_view *view)
 {
     const struct mvcc_span *span = &self->options.span;
-    if (!self->descend)
+    if (self->counting == COUNT_HINTED)
+        mvcc_cursor_seek(&self->at, view->root, self->options.known_from);
+    else if (!self->descend)
         mvcc_cursor_seek(&self->at, view->root, span->key);
     else
         mvcc_cursor_seek_before(&self->at, view->root, span->end, span->kind == MVCC_SPAN_FROM);
@@ -181,6 +179,13 @@ static err range_take(struct mvcc_range *self, const struct mvcc_view *view,
 {
     bool passes;
     *ret_item = false;
+    if (self->counting == COUNT_HINTED) {
+        if (mvcc_cursor_compare(&self->at, self->options.span.key) < 0) {
+            self->count--;
+            return OK;
+        }
+        self->counting = COUNT_KNOWN;
+    }
     if (self->counting == COUNT_WALKED)
         self->count++;
     if (self->options.count_only || self->more || self->given == self->sorted_max)
@@ -205,7 +210,7 @@ static err range_take(struct mvcc_range *self, const struct mvcc_view *view,
 /* True if no further key would be returned or counted. */
 static bool range_has_enough(const struct mvcc_range *self)
 {
-    return self->counting != COUNT_WALKED &&
+    return self->counting != COUNT_WALKED && self->counting != COUNT_HINTED &&
            (self->more || self->options.count_only || self->given == self->sorted_max);
 }
 
@@ -248,6 +253,9 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
             return OK;
         }
         range_step(self);
+        /* Dead keys stay until a compaction, perhaps millions in a row. */
+        if (!found && self->seq == view->seq)
+            mvcc_cursor_skip_dead(&self->at, self->descend);
     }
     return OK;
 }
@@ -260,16 +268,20 @@ static bool span_is_all(const struct mvcc_span *span)
            (span->key.len == 0 || (span->key.len == 1 && span->key.data[0] == 0));
 }
 
+static bool hint_is_near(const struct mvcc_range *self, const struct mvcc_view *view,
+                         uint64_t keys_max)
+{
+    struct mvcc_span between = {self->options.known_from, self->options.span.key, MVCC_SPAN_RANGE};
+    return between.key.len > 0 && !self->descend &&
+           mvcc_root_count(view->root, &between) <= keys_max;
+}
+
 static void range_choose_count(struct mvcc_range *self, const struct mvcc_view *view)
 {
     const struct mvcc_range_options *options = &self->options;
     self->counting = COUNT_KNOWN;
     if (options->skip_count)
         return;
-    if (options->count_is_known) {
-        self->count = options->known_count;
-        return;
-    }
     uint64_t now = mvcc_root_count(view->root, &options->span);
     self->count = now;
     if (self->seq == view->seq)
@@ -278,6 +290,11 @@ static void range_choose_count(struct mvcc_range *self, const struct mvcc_view *
     bool walks_all =
         !options->count_only &&
         (!range_is_limited(self) || (range_is_sorted(self) && self->sorted_max == UINT64_MAX));
+    if (!walks_all && hint_is_near(self, view, now < rows ? now : rows)) {
+        self->counting = COUNT_HINTED;
+        self->count = options->known_count;
+        return;
+    }
     uint64_t cost = span_is_all(&options->span) ? rows : rows * RANGE_BACK_COST;
     if (walks_all || now * RANGE_BACK_COST <= cost) {
         self->counting = COUNT_WALKED;

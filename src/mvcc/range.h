@@ -51,8 +51,10 @@ struct mvcc_range_options {
         max_create_revision; /* 0: none */
     bool keys_only;          /* items carry has_meta, the value is never read */
     bool count_only;
-    bool skip_count;     /* self->count is not wanted (compares, streams) */
-    bool count_is_known; /* it is known_count */
+    bool skip_count; /* self->count is not wanted (compares, streams) */
+    /* A hint from an earlier page: at this seq there are known_count keys from known_from (at or
+     * below the span's key; lent like it; empty: no hint) to the span's end. */
+    struct bytes known_from;
     uint64_t known_count;
     struct mvcc_range_room *room; /* for sorting; NULL: no bound */
 };

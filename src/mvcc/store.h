@@ -83,13 +83,18 @@ struct mvcc_delete {
     void (*on_deleted)(void *ctx, struct bytes key, const struct mvcc_change *change);
     void *ctx;
     int64_t deleted;
-    struct buf at; /* inside: the key to go on from */
-    bool started;
+    struct buf key; /* inside */
 };
 void mvcc_delete_init(struct mvcc_delete *self, const struct mvcc_span *span);
 void mvcc_delete_done(struct mvcc_delete *self);
-/* Looks at no more than *budget keys and counts them down; true: done. */
+/* Deletes no more than *budget keys and counts them down; true: done. */
 bool mvcc_txn_delete_run(struct mvcc_store *self, struct mvcc_delete *del, unsigned *budget);
+
+/* The number of live keys in the span if they are enough for a mass deletion, else 0. */
+uint64_t mvcc_store_mass_count(const struct mvcc_store *self, const struct mvcc_span *span);
+/* A mass deletion: makes the same changes as mvcc_txn_delete_run, but in O(log n) and without
+ * telling the caller each key (tombstones.h). Returns the number of keys deleted. */
+int64_t mvcc_txn_delete_mass(struct mvcc_store *self, const struct mvcc_span *span);
 
 /* The current revision. */
 int64_t mvcc_txn_end(struct mvcc_store *self);

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "mvcc/store.h"
 #include "mvcc/store_internal.h"
+#include "mvcc/tombstones.h"
 
 void mvcc_txn_begin(struct mvcc_store *self)
 {
@@ -109,66 +110,86 @@ err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
 void mvcc_delete_init(struct mvcc_delete *self, const struct mvcc_span *span)
 {
     *self = (struct mvcc_delete){.span = *span};
-    buf_init(&self->at, 0);
+    buf_init(&self->key, 0);
 }
 
 void mvcc_delete_done(struct mvcc_delete *self)
 {
-    buf_done(&self->at);
+    buf_done(&self->key);
 }
 
-/* Deletes the key in del->at. */
-static void delete_one(struct mvcc_store *self, struct mvcc_delete *del,
+static void delete_one(struct mvcc_store *self, struct mvcc_delete *del, struct bytes key,
                        const struct mvcc_head *before)
 {
-    struct mvcc_kv kv = {.key = buf_bytes(&del->at)};
+    struct mvcc_kv kv = {.key = key};
     struct mvcc_change change;
     store_change(self, &kv, MVCC_TOMBSTONE, before, &change);
     del->deleted++;
     if (del->on_deleted)
-        del->on_deleted(del->ctx, kv.key, &change);
+        del->on_deleted(del->ctx, key, &change);
 }
 
-static void delete_remember(struct mvcc_delete *del, const struct mvcc_cursor *cursor)
+/* Finds the first key of the span that is still live. */
+static bool delete_find_next(const struct mvcc_store *self, struct mvcc_delete *del,
+                             struct bytes *ret_key, struct mvcc_head *ret_head)
 {
-    size_t bytes = mvcc_cursor_key_bytes(cursor);
-    buf_clear(&del->at);
-    err e = buf_reserve(&del->at, bytes + 1);
-    CHECK(err_ok(e));
-    mvcc_cursor_key(cursor, del->at.data);
-    del->at.len = bytes;
+    const struct mvcc_span *span = &del->span;
+    if (span->kind == MVCC_SPAN_KEY) {
+        *ret_key = span->key;
+        return del->deleted == 0 && mvcc_store_find(self, span->key, ret_head);
+    }
+    struct mvcc_cursor cursor;
+    mvcc_cursor_seek(&cursor, mvcc_index_root(self->index),
+                     del->key.len ? buf_bytes(&del->key) : span->key);
+    mvcc_cursor_skip_dead(&cursor, false);
+    if (!mvcc_cursor_valid(&cursor))
+        return false;
+    mvcc_cursor_head(&cursor, ret_head);
+    *ret_key = mvcc_cursor_copy_key(&cursor, &del->key);
+    return mvcc_span_has(span, *ret_key);
 }
 
 bool mvcc_txn_delete_run(struct mvcc_store *self, struct mvcc_delete *del, unsigned *budget)
 {
     CHECK(self->in_txn);
-    struct mvcc_span *span = &del->span;
-    struct mvcc_cursor cursor;
-    mvcc_cursor_seek(&cursor, mvcc_index_root(self->index),
-                     del->started ? buf_bytes(&del->at) : span->key);
-    while (*budget > 0 && mvcc_cursor_valid(&cursor)) {
-        if ((span->kind == MVCC_SPAN_RANGE && mvcc_cursor_compare(&cursor, span->end) >= 0) ||
-            (span->kind == MVCC_SPAN_KEY && mvcc_cursor_compare(&cursor, span->key) != 0))
-            return true;
+    struct bytes key;
+    struct mvcc_head before;
+    while (delete_find_next(self, del, &key, &before)) {
+        if (*budget == 0)
+            return false;
         --*budget;
-        struct mvcc_head before;
-        mvcc_cursor_head(&cursor, &before);
-        if (!mvcc_head_is_live(&before)) {
-            mvcc_cursor_next(&cursor);
-            continue;
-        }
-        delete_remember(del, &cursor);
-        delete_one(self, del, &before);
-        /* The death may have moved every node: go on from the key's immediate successor. */
-        del->at.data[del->at.len++] = 0;
-        del->started = true;
-        mvcc_cursor_seek(&cursor, mvcc_index_root(self->index), buf_bytes(&del->at));
+        delete_one(self, del, key, &before);
     }
-    if (!mvcc_cursor_valid(&cursor))
-        return true;
-    delete_remember(del, &cursor);
-    del->started = true;
-    return false;
+    return true;
+}
+
+uint64_t mvcc_store_mass_count(const struct mvcc_store *self, const struct mvcc_span *span)
+{
+    if (span->kind == MVCC_SPAN_KEY)
+        return 0;
+    uint64_t count = mvcc_root_count(mvcc_index_root(self->index), span);
+    return tail_is_mass(self->tail, count) ? count : 0;
+}
+
+int64_t mvcc_txn_delete_mass(struct mvcc_store *self, const struct mvcc_span *span)
+{
+    const struct tree_node *root = mvcc_index_root(self->index);
+    struct mass_deletion deletion = {
+        .rank = mvcc_root_rank(root, span->key),
+        .count = mvcc_root_count(root, span),
+        .seq = self->seq + 1,
+        .main = self->revision + 1,
+        .sub = self->txn_changes,
+    };
+    CHECK(self->in_txn && deletion.count <= UINT32_MAX - self->txn_changes);
+    if (deletion.count == 0)
+        return 0;
+    struct mvcc_death first = {deletion.seq, deletion.main};
+    deletion.root = mvcc_index_kill(self->index, deletion.rank, deletion.count, first);
+    tail_append_deletion(self->tail, &deletion);
+    self->seq += deletion.count;
+    self->txn_changes += (uint32_t)deletion.count;
+    return (int64_t)deletion.count;
 }
 
 /* ── Small buckets ──────────────────────────────────────────────────────────────────────────── */

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/pause.h"
+#include "mvcc/tombstones.h"
 
 #include <stdlib.h>
 
@@ -11,6 +12,7 @@
 #define DIR_CHUNKS_FIRST 64
 #define TRIM_STEPS_MAX   65536 /* a call stays far below a millisecond; the next one goes on */
 #define TRIM_STEPS_EACH  8     /* by each append, so that what trim left is made up for */
+#define GAPS_MAX         256 /* the tail is full from here on, because readers search them in turn */
 
 struct chunk {
     struct epoch_item retired;
@@ -19,7 +21,7 @@ struct chunk {
     struct mvcc_record records[CHUNK_RECORDS];
 };
 
-/* Finds a chunk by number & mask. Replaced by one of twice the size when it is full. */
+/* Finds a chunk by number & mask. Replaced by a larger one when it is full. */
 struct directory {
     struct epoch_item retired;
     uint64_t mask;
@@ -35,6 +37,15 @@ struct slab {
     uint8_t data[];
 };
 
+/* The seqs of a mass deletion. Their slots stay empty, and chunks wholly inside are never made. */
+struct gap {
+    struct epoch_item retired; /* first */
+    _Atomic(struct gap *) next;
+    uint64_t first, last;
+    uint64_t bytes_before; /* as of a chunk */
+    struct tombstones *tombstones;
+};
+
 struct tail {
     struct epoch *epoch;
     struct tail_limits limits;
@@ -45,6 +56,8 @@ struct tail {
     uint64_t end_chunk;     /* one behind the newest */
     struct slab *slabs;     /* oldest first */
     struct slab *newest_slab;
+    _Atomic(struct gap *) gaps; /* oldest first */
+    unsigned gap_count;
     uint8_t *reserved;
     uint64_t written;
     uint64_t total_bytes;   /* cost of all changes ever appended, */
@@ -79,6 +92,21 @@ static void slab_free(struct epoch_item *item)
     free((char *)item - offsetof(struct slab, retired));
 }
 
+static void gap_free(struct epoch_item *item)
+{
+    struct gap *gap = (struct gap *)item;
+    tombstones_free(gap->tombstones);
+    free(gap);
+}
+
+static struct gap *gap_at(const struct tail *self, uint64_t seq)
+{
+    struct gap *gap = atomic_load(&self->gaps);
+    while (gap && gap->last < seq)
+        gap = atomic_load(&gap->next);
+    return gap && gap->first <= seq ? gap : NULL;
+}
+
 static struct directory *directory_new(uint64_t chunks)
 {
     struct directory *self = allocate(sizeof(*self) + chunks * sizeof(self->chunks[0]));
@@ -98,6 +126,8 @@ struct tail *tail_new(struct epoch *epoch, uint64_t last_seq, const struct tail_
         self->limits.keep_bytes = TAIL_KEEP_BYTES;
     if (!self->limits.max_bytes)
         self->limits.max_bytes = TAIL_MAX_BYTES;
+    if (!self->limits.mass_keys)
+        self->limits.mass_keys = TAIL_MASS_KEYS;
     atomic_init(&self->directory, directory_new(DIR_CHUNKS_FIRST));
     atomic_init(&self->first, last_seq + 1);
     atomic_init(&self->last, last_seq);
@@ -118,6 +148,10 @@ void tail_free(struct tail *self)
         next = slab->next;
         free(slab);
     }
+    for (struct gap *gap = atomic_load(&self->gaps), *next; gap; gap = next) {
+        next = atomic_load(&gap->next);
+        gap_free(&gap->retired);
+    }
     free(self);
 }
 
@@ -129,9 +163,12 @@ static struct chunk *chunk_at(const struct tail *self, uint64_t number)
     return chunk && chunk->number == number ? chunk : NULL;
 }
 
-static void directory_grow(struct tail *self, struct directory *old)
+static void directory_grow(struct tail *self, struct directory *old, uint64_t number)
 {
-    struct directory *dir = directory_new((old->mask + 1) * 2);
+    uint64_t chunks = old->mask + 1;
+    while (number - self->first_chunk >= chunks)
+        chunks *= 2;
+    struct directory *dir = directory_new(chunks);
     for (uint64_t n = self->first_chunk; n < self->end_chunk; n++) {
         struct chunk *chunk =
             atomic_load_explicit(&old->chunks[n & old->mask], memory_order_relaxed);
@@ -147,8 +184,10 @@ static struct chunk *chunk_for_append(struct tail *self, uint64_t seq)
     if (number < self->end_chunk)
         return chunk_at(self, number);
     struct directory *dir = atomic_load_explicit(&self->directory, memory_order_relaxed);
-    if (self->end_chunk - self->first_chunk > dir->mask) {
-        directory_grow(self, dir);
+    if (self->first_chunk == self->end_chunk) /* a gap may have been trimmed since */
+        self->first_chunk = self->end_chunk = number;
+    if (number - self->first_chunk > dir->mask) {
+        directory_grow(self, dir, number);
         dir = atomic_load_explicit(&self->directory, memory_order_relaxed);
     }
     struct chunk *chunk = calloc(1, sizeof(*chunk));
@@ -192,7 +231,8 @@ static void release_unreachable(struct tail *self)
         uint64_t at = self->first_chunk++ & dir->mask;
         struct chunk *chunk = atomic_load_explicit(&dir->chunks[at], memory_order_relaxed);
         atomic_store_explicit(&dir->chunks[at], NULL, memory_order_release);
-        epoch_retire(self->epoch, &chunk->retired, chunk_free);
+        if (chunk)
+            epoch_retire(self->epoch, &chunk->retired, chunk_free);
     }
 }
 
@@ -213,6 +253,23 @@ static void drop_written(struct tail *self, unsigned steps)
     atomic_store_explicit(&self->first, first, memory_order_release);
     PAUSE_HERE("tail trim");
     release_unreachable(self);
+}
+
+/* Drops the written part of gaps, and everything before it. */
+static void drop_written_gaps(struct tail *self)
+{
+    struct gap *gap;
+    while ((gap = atomic_load(&self->gaps)) && gap->first <= self->written) {
+        uint64_t last = gap->last < self->written ? gap->last : self->written;
+        self->first_bytes = gap->bytes_before;
+        atomic_store_explicit(&self->first, last + 1, memory_order_release);
+        release_unreachable(self);
+        if (last < gap->last)
+            return;
+        atomic_store(&self->gaps, atomic_load(&gap->next));
+        self->gap_count--;
+        epoch_retire(self->epoch, &gap->retired, gap_free);
+    }
 }
 
 const struct mvcc_record *tail_append(struct tail *self, const struct mvcc_record *record)
@@ -245,15 +302,45 @@ const struct mvcc_record *tail_append(struct tail *self, const struct mvcc_recor
     return stored;
 }
 
+bool tail_is_mass(const struct tail *self, uint64_t count)
+{
+    return count >= self->limits.mass_keys;
+}
+
+void tail_append_deletion(struct tail *self, const struct mass_deletion *deletion)
+{
+    CHECK(deletion->seq == tail_last(self) + 1 && deletion->count > 0);
+    struct gap *gap = allocate(sizeof(*gap));
+    *gap = (struct gap){.first = deletion->seq,
+                        .last = deletion->seq + deletion->count - 1,
+                        .bytes_before = self->total_bytes,
+                        .tombstones = tombstones_new(deletion)};
+    _Atomic(struct gap *) *end = &self->gaps;
+    for (struct gap *older; (older = atomic_load(end));)
+        end = &older->next;
+    atomic_store(end, gap);
+    self->gap_count++;
+    atomic_store_explicit(&self->last, gap->last, memory_order_release);
+}
+
+void tail_shed(struct tail *self)
+{
+    for (struct gap *gap = atomic_load(&self->gaps); gap; gap = atomic_load(&gap->next))
+        tombstones_shed(gap->tombstones, self->epoch);
+}
+
 const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq)
 {
     if (seq < atomic_load_explicit(&self->first, memory_order_acquire) ||
         seq > atomic_load_explicit(&self->last, memory_order_acquire))
         return NULL;
     PAUSE_HERE("tail find");
-    /* NULL if the trim overtook this reader: the revision log has it by then. */
     const struct chunk *chunk = chunk_at(self, seq / CHUNK_RECORDS);
-    return chunk ? &chunk->records[seq % CHUNK_RECORDS] : NULL;
+    if (chunk && chunk->records[seq % CHUNK_RECORDS].seq == seq)
+        return &chunk->records[seq % CHUNK_RECORDS];
+    /* NULL if the trim overtook this reader: the revision log has it by then. */
+    const struct gap *gap = gap_at(self, seq);
+    return gap ? tombstones_find(gap->tombstones, seq) : NULL;
 }
 
 uint64_t tail_first(const struct tail *self)
@@ -266,15 +353,18 @@ uint64_t tail_last(const struct tail *self)
     return atomic_load_explicit(&self->last, memory_order_acquire);
 }
 
-/* Cost of all changes ever appended up to seq, which is still in a chunk or the last. */
+/* Cost of all changes ever appended up to seq, which is still in the tail. */
 static uint64_t bytes_up_to(const struct tail *self, uint64_t seq)
 {
     if (seq == atomic_load_explicit(&self->last, memory_order_relaxed))
         return self->total_bytes;
+    const struct gap *gap = gap_at(self, seq);
+    if (gap)
+        return gap->bytes_before;
     const struct chunk *chunk = chunk_at(self, seq / CHUNK_RECORDS);
     uint64_t sum = chunk->bytes_before;
     uint64_t begin = seq / CHUNK_RECORDS * CHUNK_RECORDS;
-    /* In the chunk that the tail began in, slots before its first change are empty. */
+    /* Slots are empty in gaps, and before the tail's very first change. */
     for (uint64_t s = begin ? begin : 1; s <= seq; s++)
         if (chunk->records[s % CHUNK_RECORDS].seq == s)
             sum += cost_of(&chunk->records[s % CHUNK_RECORDS]);
@@ -287,6 +377,7 @@ void tail_trim(struct tail *self, uint64_t written_seq)
     if (written_seq > self->written) {
         self->written_bytes = bytes_up_to(self, written_seq);
         self->written = written_seq;
+        drop_written_gaps(self);
     }
     drop_written(self, TRIM_STEPS_MAX);
 }
@@ -303,5 +394,5 @@ size_t tail_unwritten_bytes(const struct tail *self)
 
 bool tail_is_full(const struct tail *self)
 {
-    return tail_unwritten_bytes(self) >= self->limits.max_bytes;
+    return tail_unwritten_bytes(self) >= self->limits.max_bytes || self->gap_count >= GAPS_MAX;
 }

@@ -4,20 +4,25 @@
  * while they fit into keep_bytes. Nothing here ever moves, so a record that a reader has found is
  * valid until the reader leaves its guard.
  *
- * Thread: append, trim, full: the core. find, first, last: any thread under a guard of the epoch,
- * the store thread too.
- * Owns: copies of the blobs. */
+ * A mass deletion only reserves its seqs. Its tombstones are computed when they are asked for
+ * (tombstones.h), count as no bytes, and leave the tail as soon as they are written.
+ *
+ * Thread: append, shed, trim, full: the core. find, first, last: any thread under a guard of the
+ * epoch, the store thread too. Owns: copies of the blobs. */
 #pragma once
 
 #include "base/epoch.h"
 #include "mvcc/record.h"
 
+struct mass_deletion;
 struct tail;
 
 struct tail_limits {
-    size_t keep_bytes; /* written changes kept for reading; 0: TAIL_KEEP_BYTES */
-    size_t max_bytes;  /* full from here on; 0: TAIL_MAX_BYTES */
+    size_t keep_bytes;  /* written changes kept for reading; 0: TAIL_KEEP_BYTES */
+    size_t max_bytes;   /* full from here on; 0: TAIL_MAX_BYTES */
+    uint64_t mass_keys; /* a mass deletion has at least so many; 0: TAIL_MASS_KEYS */
 };
+#define TAIL_MASS_KEYS  4096
 #define TAIL_KEEP_BYTES ((size_t)8 << 20)
 #define TAIL_MAX_BYTES  ((size_t)64 << 20)
 
@@ -36,6 +41,14 @@ const struct mvcc_record *tail_append(struct tail *self, const struct mvcc_recor
 /* Room for a blob that the caller encodes in place, to be handed to tail_append as record->blob
  * next (then nothing is copied). Lost if another call comes between. */
 uint8_t *tail_blob_reserve(struct tail *self, size_t bytes);
+
+/* Are so many tombstones worth tail_append_deletion? */
+bool tail_is_mass(const struct tail *self, uint64_t count);
+/* Appends all tombstones of a deletion; the first has seq last + 1 (CHECK). Its root must stay
+ * readable until tail_first has passed them. */
+void tail_append_deletion(struct tail *self, const struct mass_deletion *deletion);
+/* Retires the tombstones that readers have computed. Call it in every pass of the core. */
+void tail_shed(struct tail *self);
 
 /* NULL where seq was trimmed (then the revision log has it) or is not there yet. */
 const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq);

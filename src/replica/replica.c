@@ -437,6 +437,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     more |= leases_run(self);
     publish_hand_out(self);
     publish_flush(self);
+    tail_shed(self->tail);
     (void)epoch_reclaim(self->epoch, RECLAIM_MAX);
     pass_end(self, more);
     return &self->effects;

@@ -213,19 +213,17 @@ static bool apply_delete(struct state *self, const Etcdserverpb__DeleteRangeRequ
             end = bytes_of(behind, end.len + 1);
         }
         struct mvcc_span span = mvcc_span_of(bytes_pb(request->key), end);
-        mvcc_delete_init(&self->deletion, &span);
-        self->deletion.on_deleted = state_lease_deleted;
-        self->deletion.ctx = self->leases;
+        deletion_init(&self->deletion, self->store, self->leases, &span);
         if (request->prev_kv)
             result->op.seq = result->seq_min = mvcc_store_seq(self->store);
         mvcc_txn_begin(self->store);
         self->started = true;
     }
-    if (!mvcc_txn_delete_run(self->store, &self->deletion, budget))
+    if (!deletion_run(&self->deletion, budget))
         return false;
     metric_add(&op_deletes, 1);
-    result->op.deleted = self->deletion.deleted;
-    mvcc_delete_done(&self->deletion);
+    result->op.deleted = self->deletion.keys.deleted;
+    deletion_done(&self->deletion);
     state_finish(self, mvcc_txn_end(self->store));
     return true;
 }

@@ -36,11 +36,6 @@ void state_lease_moved(struct lease_table *leases, struct bytes key,
     lease_table_move(leases, key, change->before.lease, lease);
 }
 
-void state_lease_deleted(void *ctx, struct bytes key, const struct mvcc_change *change)
-{
-    state_lease_moved(ctx, key, change, 0);
-}
-
 /* --- grant ------------------------------------------------------------------------------- */
 
 static err check_grant(const struct state *self, const Etcdserverpb__LeaseGrantRequest *request)
@@ -96,14 +91,12 @@ static bool next_key(struct state *self, int64_t id, struct bytes *ret_key)
 static void delete_key(struct state *self, struct bytes key)
 {
     struct mvcc_span span = mvcc_span_of(key, BYTES_NONE);
-    struct mvcc_delete deletion;
+    struct deletion deletion;
     unsigned one = 1;
-    mvcc_delete_init(&deletion, &span);
-    deletion.on_deleted = state_lease_deleted;
-    deletion.ctx = self->leases;
-    (void)mvcc_txn_delete_run(self->store, &deletion, &one);
-    CHECK(deletion.deleted == 1); /* what a lease holds is there (lease.h, 1) */
-    mvcc_delete_done(&deletion);
+    deletion_init(&deletion, self->store, self->leases, &span);
+    (void)deletion_run(&deletion, &one);
+    CHECK(deletion.keys.deleted == 1); /* what a lease holds is there (lease.h, 1) */
+    deletion_done(&deletion);
 }
 
 static void revoke_end(struct state *self, int64_t id)

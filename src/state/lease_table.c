@@ -147,6 +147,42 @@ void lease_table_move(struct lease_table *self, struct bytes key, int64_t from, 
         tree_set(&self->keys, attachment(self, to, key), ATTACHED);
 }
 
+/* The rank of the first attachment after those that this lease has in the span. */
+static uint64_t rank_after(struct lease_table *self, uint64_t id, const struct mvcc_span *span)
+{
+    const struct tree_node *root = self->keys.root;
+    if (span->kind == MVCC_SPAN_RANGE)
+        return mvcc_root_rank(root, attachment(self, (int64_t)id, span->end));
+    if (id == UINT64_MAX)
+        return mvcc_root_live(root);
+    return mvcc_root_rank(root, attachment(self, (int64_t)(id + 1), BYTES_NONE));
+}
+
+bool lease_table_detach_span(struct lease_table *self, const struct mvcc_span *span,
+                             uint64_t *next_id, unsigned *budget)
+{
+    CHECK(span->kind != MVCC_SPAN_KEY);
+    AUTO(buf_done) struct buf copy = {0};
+    for (; *budget > 0; --*budget) {
+        struct mvcc_cursor at;
+        mvcc_cursor_seek(&at, self->keys.root, attachment(self, (int64_t)*next_id, span->key));
+        if (!mvcc_cursor_valid(&at))
+            return true;
+        struct bytes found = mvcc_cursor_copy_key(&at, &copy);
+        struct bytes key = bytes_skip(found, LEASE_KEY_BYTES);
+        *next_id = bytes_get_be64(found.data);
+        if (mvcc_span_has(span, key)) {
+            uint64_t rank = mvcc_root_rank(self->keys.root, found);
+            (void)tree_remove_from(&self->keys, found, rank_after(self, *next_id, span) - rank);
+        } else if (bytes_compare(key, span->key) >= 0) { /* past the span */
+            if (*next_id == UINT64_MAX)
+                return true;
+            ++*next_id;
+        }
+    }
+    return false;
+}
+
 const struct tree_node *lease_table_root(const struct lease_table *self)
 {
     return self->keys.root;

@@ -16,6 +16,11 @@ void lease_table_remove(struct lease_table *self, struct lease *lease);
 
 /* The key's newest change names `to` instead of `from`; 0: none. Ids without a lease count as 0. */
 void lease_table_move(struct lease_table *self, struct bytes key, int64_t from, int64_t to);
+/* Detaches all keys of a span (not MVCC_SPAN_KEY) from their leases, in slices. *next_id is 0 at
+ * first. Each lease with keys, and each leaf of detached keys, counts *budget down. Returns true at
+ * the end. */
+bool lease_table_detach_span(struct lease_table *self, const struct mvcc_span *span,
+                             uint64_t *next_id, unsigned *budget);
 
 /* The root being built, for the core's own reading. */
 const struct tree_node *lease_table_root(const struct lease_table *self);

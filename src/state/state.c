@@ -93,7 +93,7 @@ void state_free(struct state *self)
     if (has_open_request && self->request->txn)
         txn_abandon(&self->txn);
     else if (has_open_request && self->request->delete_range)
-        mvcc_delete_done(&self->deletion);
+        deletion_done(&self->deletion);
     retire_replaced(self);
     mvcc_store_free(self->store);
     membership_free(self->members);

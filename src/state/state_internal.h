@@ -54,7 +54,7 @@ struct state {
     bool in_progress;
     bool over_quota; /* judged before the effects */
     bool started;
-    struct mvcc_delete deletion; /* of a delete range */
+    struct deletion deletion; /* of a delete range */
     struct txn_run txn;
     struct buf revoke_key; /* of a revoke: the key that is deleted next, behind its lease */
     bool revoke_at_once;
@@ -91,8 +91,6 @@ void state_finish(struct state *self, int64_t revision);
  * `lease`. */
 void state_lease_moved(struct lease_table *leases, struct bytes key,
                        const struct mvcc_change *change, int64_t lease);
-/* on_deleted of a deletion; ctx is the lease table. */
-void state_lease_deleted(void *ctx, struct bytes key, const struct mvcc_change *change);
 
 /* --- leases (lease_apply.c) ---------------------------------------------------------------- */
 

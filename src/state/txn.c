@@ -240,6 +240,8 @@ static err compare_span(struct txn_run *self, const Etcdserverpb__Compare *c, un
         self->ranging = true;
         self->range_any = false;
     }
+    if (!self->store) /* a walk must know that the root may be newer than the seq it reads at */
+        view.seq = self->view->seq;
     bool holds = true;
     enum mvcc_range_step step = MVCC_RANGE_ITEM;
     err e = OK;
@@ -395,20 +397,18 @@ static bool effect_delete(struct txn_run *self, const Etcdserverpb__DeleteRangeR
 {
     if (!self->deleting) {
         struct mvcc_span span = mvcc_span_of(bytes_pb(request->key), bytes_pb(request->range_end));
-        mvcc_delete_init(&self->deletion, &span);
-        self->deletion.on_deleted = state_lease_deleted;
-        self->deletion.ctx = self->leases;
+        deletion_init(&self->deletion, self->store, self->leases, &span);
         self->deleting = true;
         op->kind = STATE_DELETE_RANGE;
         if (request->prev_kv)
             promise(self, op, mvcc_store_seq(self->store));
     }
-    if (!mvcc_txn_delete_run(self->store, &self->deletion, budget))
+    if (!deletion_run(&self->deletion, budget))
         return false;
     metric_add(&op_deletes, 1);
-    op->deleted = self->deletion.deleted;
+    op->deleted = self->deletion.keys.deleted;
     op->revision = mvcc_txn_revision(self->store);
-    mvcc_delete_done(&self->deletion);
+    deletion_done(&self->deletion);
     self->deleting = false;
     return true;
 }
@@ -522,7 +522,7 @@ void txn_abandon(struct txn_run *self)
     if (self->ranging)
         mvcc_range_done(&self->range);
     if (self->deleting)
-        mvcc_delete_done(&self->deletion);
+        deletion_done(&self->deletion);
 }
 
 int64_t put_cost(const Etcdserverpb__PutRequest *request)

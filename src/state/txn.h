@@ -18,6 +18,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "mvcc/range.h"
 #include "mvcc/store.h"
+#include "state/deletion.h"
 #include "state/state.h"
 
 enum txn_phase { TXN_COMPARE, TXN_CHECK, TXN_EFFECTS, TXN_DONE };
@@ -46,8 +47,8 @@ struct txn_run {
     size_t compare_at;
     struct mvcc_range range; /* of the compare in progress */
     bool ranging;
-    bool range_any;              /* it has met a key */
-    struct mvcc_delete deletion; /* of the op in progress */
+    bool range_any;           /* it has met a key */
+    struct deletion deletion; /* of the op in progress */
     bool deleting;
     uint64_t seq;     /* of a txn that only reads */
     int64_t revision; /* likewise: the current one when it began */

@@ -301,6 +301,7 @@ struct sim_flags {
     unsigned apply_ops_max; /* likewise */
     size_t message_bytes;   /* likewise */
     size_t tail_bytes;      /* likewise; of changes that a read finds in memory */
+    unsigned mass_keys;     /* likewise; from so many keys on, a deletion is a mass deletion */
 };
 
 /* What the seed has chosen: rates are means between two, in ms; 0: never. The chase's is the time

@@ -6,6 +6,7 @@ foreach name : [
   'revlog_checkpoint_test',
   'revlog_read_test',
   'revlog_scan_test',
+  'store_mass_test',
   'store_model_test',
   'store_test',
   'store_threads_test',

@@ -119,6 +119,22 @@ static void do_delete(struct history *self, const struct mvcc_span *span)
     mvcc_delete_done(&del);
 }
 
+static void do_delete_mass(struct history *self, const struct mvcc_span *span, uint32_t sub)
+{
+    int64_t count = 0;
+    for (unsigned i = 0; i < MODEL_KEYS; i++) {
+        unsigned key = self->order[i];
+        if (!mvcc_span_has(span, model_key(key)) || !model_at(self->model, key, UINT64_MAX))
+            continue;
+        struct model_change *added = model_add(self->model, key);
+        added->seq = mvcc_store_seq(self->rig.store) + (uint64_t)++count;
+        added->main = self->model->revision + 1;
+        added->sub = sub++;
+        added->tombstone = true;
+    }
+    assert_int_equal(mvcc_txn_delete_mass(self->rig.store, span), count);
+}
+
 static void do_txn(struct history *self)
 {
     size_t before = self->model->count;
@@ -130,7 +146,10 @@ static void do_txn(struct history *self)
         struct mvcc_span span = any_span(self);
         if (below(self, 4))
             span = mvcc_span_of(model_key((unsigned)below(self, MODEL_KEYS)), BYTES_NONE);
-        do_delete(self, &span);
+        if (below(self, 2))
+            do_delete(self, &span);
+        else
+            do_delete_mass(self, &span, (uint32_t)(self->model->count - before));
     }
     bool changed = self->model->count > before;
     self->model->revision += changed;
@@ -218,6 +237,7 @@ static void do_something(struct history *self)
         rig_sweep(rig, (unsigned)below(self, 40) + 1);
         break;
     case 5:
+        tail_shed(rig->tail);
         epoch_reclaim(&rig->epoch, 100);
         break;
     case 6:
@@ -348,6 +368,19 @@ static void assert_item(struct history *self, struct mvcc_range *range,
         assert_true(bytes_equal(mvcc_range_key(range), kv.key));
 }
 
+/* Often adds the count that an earlier page would have left. */
+static void add_hint(struct history *self, struct mvcc_range_options *options, uint64_t seq)
+{
+    struct mvcc_range_options earlier = {.span = options->span, .count_only = true};
+    struct expected expected;
+    earlier.span.key = model_key((unsigned)below(self, MODEL_KEYS));
+    if (bytes_compare(earlier.span.key, options->span.key) > 0)
+        return;
+    expect(self, &earlier, seq, &expected);
+    options->known_from = earlier.span.key;
+    options->known_count = expected.total;
+}
+
 /* Walks a range in slices; between them the history may go on, under a pin. */
 static void ask_range(struct history *self, const struct mvcc_range_options *options, uint64_t seq,
                       bool go_on)
@@ -359,7 +392,9 @@ static void ask_range(struct history *self, const struct mvcc_range_options *opt
     size_t given = 0;
     expect(self, options, seq, &expected);
     MUST_OK(mvcc_pin_take(mvcc_store_pins(rig->store), seq, self->now_ms, &pin));
-    mvcc_range_init(&range, options, seq);
+    struct mvcc_range_options hinted = *options;
+    add_hint(self, &hinted, seq);
+    mvcc_range_init(&range, &hinted, seq);
     self->busy = true;
     for (enum mvcc_range_step step = MVCC_RANGE_MORE; step != MVCC_RANGE_END;) {
         unsigned budget = (unsigned)below(self, 12) + 1;

@@ -53,6 +53,16 @@ static void move_token(struct rig *rig, struct prng *prng, bool *alive)
     alive[to] = true;
 }
 
+/* Deletes all tokens at once, and puts them again. */
+static void renew_tokens(struct rig *rig, const bool *alive)
+{
+    struct mvcc_span tokens = mvcc_span_of(BYTES_LIT("token/"), BYTES_LIT("token0"));
+    assert_int_equal(mvcc_txn_delete_mass(rig->store, &tokens), TOKENS);
+    for (unsigned i = 0; i < TOKEN_KEYS; i++)
+        if (alive[i])
+            put_number(rig, "token/%04u", i, 0);
+}
+
 static void write_batches(struct shared *shared)
 {
     struct rig *rig = &shared->rig;
@@ -74,6 +84,8 @@ static void write_batches(struct shared *shared)
             put_number(rig, "pair/%04u/a", pair, batch);
             put_number(rig, "pair/%04u/b", pair, batch);
             move_token(rig, &prng, alive);
+            if (prng_below(&prng, 100) == 0)
+                renew_tokens(rig, alive);
             mvcc_txn_end(rig->store);
         }
         if (prng_below(&prng, 100) == 0 && mvcc_store_is_swept(rig->store))
@@ -84,6 +96,7 @@ static void write_batches(struct shared *shared)
         if (prng_below(&prng, 50) == 0 && revlog_memory_seal(rig->memory))
             revlog_memory_clean(rig->memory);
         rig_sweep(rig, 50);
+        tail_shed(rig->tail);
         epoch_reclaim(&rig->epoch, 50);
     }
     atomic_store(&shared->stop, true);

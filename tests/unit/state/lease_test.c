@@ -313,10 +313,45 @@ static void a_large_lease_goes_in_slices(void **ctx)
     fixture_end(&f);
 }
 
+static void a_mass_deletion_detaches_its_keys(void **ctx)
+{
+    const int64_t ids[] = {1, 2, 300, INT64_MIN, -1};
+    const char *const left[] = {"a0 z0", "a1 z1", "a2 z2", "a3 z3", "a4 z4"};
+    enum { LEASES = 5, KEYS = 2 * TAIL_MASS_KEYS };
+    (void)ctx;
+    struct fixture f;
+    char key[16];
+    fixture_begin(&f, &config);
+    for (unsigned i = 0; i < LEASES; i++) {
+        do_grant(&f, ids[i], 60);
+        put_with(&f, (char[]){'a', (char)('0' + i), 0}, ids[i]);
+        put_with(&f, (char[]){'z', (char)('0' + i), 0}, ids[i]);
+    }
+    for (int open_end = 0; open_end < 2; open_end++) {
+        for (unsigned i = 0; i < KEYS; i++) {
+            snprintf(key, sizeof(key), "%s%u", open_end ? "zz" : "m", i);
+            put_with(&f, key, i % LEASES == 1 ? 0 : ids[i % LEASES]);
+        }
+        Etcdserverpb__DeleteRangeRequest *del = delete_of(&f, open_end ? "zz" : "m", "z0");
+        if (open_end)
+            del->range_end = (ProtobufCBinaryData){1, (uint8_t *)""};
+        f.slice = 1;
+        assert_int_equal(do_delete(&f, del)->op.deleted, KEYS);
+        assert_true(f.runs < KEYS / 16);
+        for (unsigned i = 0; i < LEASES; i++)
+            assert_string_equal(keys_of(&f, ids[i]), left[i]);
+    }
+    put_with(&f, "m5000", 0);
+    assert_true(err_ok(do_revoke(&f, ids[0])->error));
+    assert_string_equal(value_now(&f, "m5000"), "v");
+    fixture_end(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_grant_is_judged_in_order),
+        cmocka_unit_test(a_mass_deletion_detaches_its_keys),
         cmocka_unit_test(a_grant_is_stored_as_etcd_stores_it),
         cmocka_unit_test(a_put_needs_its_lease),
         cmocka_unit_test(keys_move_between_leases),

@@ -1,0 +1,96 @@
+"""Work whose cost must not grow with the store: Puts, pages of an old revision, a mass deletion."""
+import base64
+import json
+import time
+import urllib.request
+from functools import partial
+from typing import Any
+
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib
+
+SIZES = {"growth": 1_000_000, "growth_large": 10_000_000}
+KEY_BYTES = 64
+PAGE_KEYS = 500
+EVERYTHING = {"key": "AA==", "range_end": "AA=="}
+
+
+def rows_of(group: str, keys: int) -> list[Row]:
+    return [
+        Row(group + "_put", f"{keys:,} keys of 64 B just loaded: CPU of a Put", "µs", limit=8),
+        Row(group + "_slower", "… against that with 10,000 keys", "×", limit=1.45),
+        Row(group + "_page", "… a page of 500 at an old revision: CPU", "ms"),
+        Row(group + "_memory", "… memory not backed by files", "MB"),
+        Row(group + "_delete", "… all deleted in one request: time", "ms"),
+        Row(group + "_wait", "… the longest of 2,000 Puts a second meanwhile", "ms", limit=50),
+        Row(group + "_peak", "… memory meanwhile, at most", "MB"),
+        Row(group + "_left", "… memory after a compaction", "MB"),
+    ]
+
+
+ROWS = [row for group, keys in SIZES.items() for row in rows_of(group, keys)]
+
+
+def call(member: Member, method: str, **request: Any) -> Any:
+    url = "http://%s/v3/kv/%s" % (member.client, method)
+    try:
+        with urllib.request.urlopen(url, json.dumps(request).encode(), 300) as response:
+            return json.load(response)
+    except OSError as e:
+        raise AssertionError("%s: %s" % (method, e)) from e
+
+
+def revision_of(member: Member) -> int:
+    return int(call(member, "range", key="AA==")["header"]["revision"])
+
+
+def page_cpu_ms(member: Member, revision: int, keys: int) -> float:
+    """Lists as Kubernetes does, for a second. The first page has to count, and is not measured."""
+    def page(request: dict[str, str], left: int) -> dict[str, str]:
+        answer = call(member, "range", **request, limit=PAGE_KEYS, revision=revision)
+        assert int(answer["count"]) == left, "a page has the wrong count"
+        return dict(request, key=base64.b64encode(base64.b64decode(answer["kvs"][-1]["key"]) + b"\0").decode())
+
+    request = page(EVERYTHING, keys)
+    pages, cpu_s, end = 0, member.cpu_seconds(), time.monotonic() + 1
+    while time.monotonic() < end and (pages + 1) * PAGE_KEYS < keys:
+        pages += 1
+        request = page(request, keys - pages * PAGE_KEYS)
+    return (member.cpu_seconds() - cpu_s) / pages * 1e3
+
+
+def delete_all(member: Member, bench: Bench, keys: int) -> Figures:
+    """Puts go into the deleted range. They are measured until the tombstones are on disk."""
+    load = bench.begin([member], kind="put", rate=2000, connections=9, streams=11, key_space=keys,
+                       key_bytes=KEY_BYTES, warm_up=0.3, duration=300)
+    try:
+        time.sleep(0.6)
+        begin = time.monotonic()
+        assert int(call(member, "deleterange", **EVERYTHING)["deleted"]) == keys
+        delete_s = time.monotonic() - begin
+        time.sleep(1 + keys / 1e6)
+    finally:
+        report = bench.end(load)
+    return {"delete": delete_s * 1e3, "wait": report["max_us"] / 1e3, "peak": report["anon_kib_peak"] / MEGABYTE_KIB}
+
+
+def group_growth(group: str, binary: str, bench: Bench, quick: bool) -> Figures:
+    keys = SIZES[group] // (10 if quick else 1)
+    # A physical compaction must end within the request timeout, which grows with the election timeout.
+    flags = ["--quota-backend-bytes", str(8 << 30), "--election-timeout", "30000"]
+    with Cluster(binary, 1, flags) as cluster:
+        member = cluster.members[0]
+        put = partial(bench.run, [member], kind="put", key_bytes=KEY_BYTES, warm_up=0, duration=2)
+        small_us = put(warm_up=0.5)["cpu_us"]
+        put(sequential=True, total=keys, key_space=keys, value_bytes=16)
+        loaded = revision_of(member)
+        figures = {"put": put(key_space=keys)["cpu_us"]}
+        figures["slower"] = figures["put"] / small_us
+        figures["page"] = page_cpu_ms(member, loaded, keys)
+        figures["memory"] = memory_kib(member) / MEGABYTE_KIB
+        figures.update(delete_all(member, bench, keys))
+        call(member, "compaction", revision=revision_of(member), physical=True)
+        figures["left"] = memory_kib(member) / MEGABYTE_KIB
+    return {group + "_" + key: value for key, value in figures.items()}
+
+
+GROUPS: dict[str, Group] = {group: partial(group_growth, group) for group in SIZES}
