@@ -1,24 +1,68 @@
 #include "front/identity.h"
 
+#include "base/buf.h"
+#include "base/check.h"
 #include "state/auth_tokens.h"
 
+#include <openssl/crypto.h>
 #include <time.h>
+
+/* The simple token that was accepted last, because a connection's requests come in runs. It stays
+ * valid for the same millisecond and revision: its lifetime has just begun again, and every change
+ * that makes a token void raises the revision. */
+struct last_token {
+    struct buf text, user;
+    uint64_t at_ms, revision;
+};
 
 void identity_init(struct identity *self, const struct identity_config *config)
 {
     self->token_kind = config->token_kind;
     self->verifier = config->jwt ? jwt_verifier_new(config->jwt) : NULL;
+    self->last = calloc(1, sizeof(*self->last));
+    CHECK(self->last);
 }
 
 void identity_done(struct identity *self)
 {
     jwt_verifier_free(TAKE(self->verifier));
+    if (!self->last)
+        return;
+    buf_done(&self->last->text);
+    buf_done(&self->last->user);
+    free(TAKE(self->last));
 }
 
 struct bytes identity_token(struct bytes value)
 {
     const struct bytes bearer = BYTES_LIT("Bearer ");
     return bytes_has_prefix(value, bearer) ? bytes_skip(value, bearer.len) : value;
+}
+
+/* The secret is compared in constant time. The number behind it is public. */
+static bool is_same_token(struct bytes a, struct bytes b)
+{
+    const size_t secret = AUTH_TOKEN_SECRET_BYTES;
+    return a.len == b.len && a.len > secret &&
+           bytes_equal(bytes_skip(a, secret), bytes_skip(b, secret)) &&
+           CRYPTO_memcmp(a.data, b.data, secret) == 0;
+}
+
+static err use_simple_token(struct last_token *last, const struct auth_view *view,
+                            struct bytes token, uint64_t now_ms, struct bytes *ret_user)
+{
+    if (last->at_ms != now_ms || last->revision != view->revision ||
+        !is_same_token(buf_bytes(&last->text), token)) {
+        struct bytes user;
+        TRY(auth_token_use(view, token, now_ms, &user));
+        buf_clear(&last->text);
+        buf_clear(&last->user);
+        CHECK(err_ok(buf_append(&last->text, token)) && err_ok(buf_append(&last->user, user)));
+        last->at_ms = now_ms;
+        last->revision = view->revision;
+    }
+    *ret_user = buf_bytes(&last->user);
+    return OK;
 }
 
 err identity_of_token(struct identity *self, struct jwt_sender *sender,
@@ -28,7 +72,7 @@ err identity_of_token(struct identity *self, struct jwt_sender *sender,
     struct jwt_claims claims;
     switch (self->token_kind) {
     case TOKEN_KIND_SIMPLE:
-        TRY(auth_token_use(view, token, now_ms, &ret_caller->name));
+        TRY(use_simple_token(self->last, view, token, now_ms, &ret_caller->name));
         ret_caller->revision = view->revision;
         return OK;
     case TOKEN_KIND_JWT:

@@ -5,6 +5,7 @@
 #include "credentials/jwt.h"
 #include "state/auth_decide.h"
 
+struct last_token;
 struct password_pool;
 
 /* The same for all threads of a member. The pointers are borrowed. */
@@ -20,6 +21,7 @@ struct identity_config {
 struct identity {
     enum token_kind token_kind;
     struct jwt_verifier *verifier;
+    struct last_token *last;
 };
 
 void identity_init(struct identity *self, const struct identity_config *config);
