@@ -4,6 +4,7 @@
 #include "base/metrics.h"
 #include "replica/replica_internal.h"
 #include "state/op_metrics.h"
+#include "state/plain_password.h"
 
 #include <stdlib.h>
 
@@ -234,7 +235,8 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
 static bool may_apply(const struct replica *self)
 {
     return err_ok(self->failure) && self->applying.committed_at < self->applying.committed_count &&
-           !tail_is_full(self->tail);
+           !tail_is_full(self->tail) &&
+           !(self->applying.entry_begun && state_waits_for_hash(self->state));
 }
 
 bool applying_run(struct replica *self)

@@ -2,8 +2,7 @@
 
 #include "base/log.h"
 #include "credentials/password_pool.h"
-
-_Static_assert(STATE_SALT_BYTES == PASSWORD_SALT_BYTES, "the state supplies bcrypt's salt");
+#include "server/plain_passwords.h"
 
 static unsigned bcrypt_cost(const struct config *config)
 {
@@ -47,25 +46,13 @@ void auth_settings_close(struct auth_settings *self)
     jwt_free(self->jwt);
 }
 
-/* etcd 3.4 takes a password of any length, and uses its beginning. */
-static struct bytes hash_password(struct bytes password, unsigned cost,
-                                  const uint8_t salt[STATE_SALT_BYTES], struct arena *arena)
-{
-    struct password_hash hash;
-    if (password.len > PASSWORD_BYTES_MAX)
-        password.len = PASSWORD_BYTES_MAX;
-    if (!err_ok(password_hash(password, cost, salt, &hash)))
-        return BYTES_NONE;
-    return arena_copy(arena, bytes_str(hash.text));
-}
-
 struct state_auth_config auth_settings_of_state(const struct config *config)
 {
     uint64_t ttl_s = config->auth_token_ttl_s;
     return (struct state_auth_config){.token_ttl_ms =
                                           ttl_s > UINT64_MAX / 1000 ? UINT64_MAX : ttl_s * 1000,
                                       .bcrypt_cost = bcrypt_cost(config),
-                                      .hash_password = hash_password};
+                                      .hash_password = plain_password_hash};
 }
 
 void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view)

@@ -23,6 +23,7 @@
 #include "server/member_metrics.h"
 #include "server/member_tls.h"
 #include "server/peer_bridge.h"
+#include "server/plain_passwords.h"
 #include "server/services.h"
 #include "server/supervisor.h"
 
@@ -56,6 +57,7 @@ struct member_run {
     struct request_ids ids;
     struct boot boot;
     struct auth_settings auth;
+    struct plain_passwords plain_passwords;
     struct arena reasons; /* of refusals that come before the boot */
     struct core *core;
     struct replica *replica;
@@ -459,6 +461,7 @@ static void stop_threads(struct member_run *self)
     fronts_stop(&self->fronts);
     if (self->core)
         core_stop(self->core);
+    plain_passwords_stop(&self->plain_passwords);
     if (self->boot.log)
         storage_log_stop(self->boot.log);
     if (self->boot.store.storage)
@@ -679,6 +682,7 @@ static void start(struct member_run *self)
     io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
     event_log_start(self->config, &self->boot);
     peers_set_members(self->bridge.peers, replica_view_get(self->replica)->members);
+    plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->loop);
     core_start(self->core, &core);
     corruption_start(self->corruption);
     self->started = true;

@@ -29,6 +29,7 @@ server_src = files(
   'member_tls.c',
   'opened_store.c',
   'peer_bridge.c',
+  'plain_passwords.c',
   'services.c',
   'service_checks.c',
   'staged_store.c',

@@ -2,6 +2,7 @@
  * it stops this member. */
 #include "state/auth.h"
 
+#include "base/check.h"
 #include "state/auth_role.h"
 #include "state/state_internal.h"
 #include "wire/base64.h"
@@ -248,18 +249,53 @@ static bool is_standard_base64(const char *text)
     return len % 4 == 0 && !strpbrk(text, "-_");
 }
 
-/* Entries of etcd 3.4 hold the password itself. The salt comes from the entry, so that all our
- * members store the same hash, and store it again if they apply the entry again after a crash. */
-static struct bytes hash_plain(struct state *self, const char *plain)
+void state_hash_elsewhere(struct state *self, state_hash_fn *begin, void *ctx)
+{
+    self->auth.hashing = (struct state_hashing){.begin = begin, .ctx = ctx};
+}
+
+bool state_waits_for_hash(const struct state *self)
+{
+    return self->auth.hashing.step == HASH_AWAITED;
+}
+
+void state_give_hash(struct state *self, struct bytes hash)
+{
+    CHECK(state_waits_for_hash(self));
+    self->auth.hashing.hash = arena_copy(&self->arena, hash);
+    self->auth.hashing.step = HASH_GIVEN;
+}
+
+/* The salt comes from the entry, so that all our members store the same hash, and store it again if
+ * they apply the entry again after a crash. */
+static void ask_for_hash(struct state *self, const char *plain)
 {
     const struct state_auth_config *config = &self->auth.config;
-    uint8_t salt[STATE_SALT_BYTES];
-    if (!config->hash_password)
-        return BYTES_NONE;
-    bytes_put_be64(salt, self->request->header ? self->request->header->id : 0);
-    bytes_put_be64(salt + 8, self->entry_index);
-    return config->hash_password(wire_string_bytes(&self->arena, plain), config->bcrypt_cost, salt,
-                                 &self->arena);
+    struct state_hashing *hashing = &self->auth.hashing;
+    struct state_plain_password password = {.text = wire_string_bytes(&self->arena, plain),
+                                            .cost = config->bcrypt_cost};
+    bytes_put_be64(password.salt, self->request->header ? self->request->header->id : 0);
+    bytes_put_be64(password.salt + 8, self->entry_index);
+    hashing->step = HASH_AWAITED;
+    if (hashing->begin)
+        hashing->begin(hashing->ctx, &password);
+    else if (config->hash_password)
+        state_give_hash(
+            self, config->hash_password(password.text, password.cost, password.salt, &self->arena));
+    else
+        state_give_hash(self, BYTES_NONE);
+}
+
+/* ERR_AGAIN: the entry runs again from its beginning once the hash has been given. */
+static err user_set_plain_password(struct state *self, Authpb__User *user, const char *plain)
+{
+    if (self->auth.hashing.step == HASH_NOT_ASKED)
+        ask_for_hash(self, plain);
+    if (state_waits_for_hash(self))
+        return ERR_AGAIN;
+    user->password = binary(self->auth.hashing.hash);
+    self->auth.hashing.step = HASH_NOT_ASKED;
+    return OK;
 }
 
 static err user_set_password(struct state *self, Authpb__User *user, const char *plain,
@@ -267,10 +303,8 @@ static err user_set_password(struct state *self, Authpb__User *user, const char 
 {
     if (user->options && user->options->no_password)
         return OK;
-    if (*plain && !*hashed) {
-        user->password = binary(hash_plain(self, plain));
-        return OK;
-    }
+    if (*plain && !*hashed)
+        return user_set_plain_password(self, user, plain);
     struct bytes text = bytes_str(hashed);
     user->password.data = arena_alloc_bytes(&self->arena, base64_room(text.len));
     if (!is_standard_base64(hashed) ||

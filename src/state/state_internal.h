@@ -9,8 +9,16 @@
 #include "state/auth_index.h"
 #include "state/auth_tokens.h"
 #include "state/lease_table.h"
+#include "state/plain_password.h"
 #include "state/state.h"
 #include "state/txn.h"
+
+struct state_hashing {
+    state_hash_fn *begin; /* NULL: state_run hashes by itself */
+    void *ctx;
+    enum { HASH_NOT_ASKED, HASH_AWAITED, HASH_GIVEN } step;
+    struct bytes hash;
+};
 
 struct state_auth {
     struct state_auth_config config;
@@ -21,6 +29,7 @@ struct state_auth {
     uint64_t disputed_index;
     struct auth_index index;
     struct auth_tokens tokens;
+    struct state_hashing hashing;
     struct bytes visited_user; /* how far the deletion of a role has come */
     struct auth_view published;
 };

@@ -73,6 +73,23 @@ def checks_that_etcd_has_changed(ours, theirs, version):
         wait_for(warned, "the warning")
 
 
+def plain_password(ours, theirs):
+    """Our member answers while it hashes a password of etcd 3.4. At this cost the hash would take days."""
+    cluster = Cluster([ours, theirs], flags=FLAGS)
+    own, other = cluster.members
+    args = own.args() + ["--bcrypt-cost=31"]
+    own.args = lambda: args
+    with cluster:
+        try:
+            Caller(other).must("Auth/UserAdd", "user", "password")
+            for _ in range(3):  # each needs both members
+                Caller(other).must("KV/Put", "k", "v")
+            Caller(own).must("Maintenance/Status")
+        finally:
+            own.kill()
+            other.kill()
+
+
 def restart(member, binary):
     member.binary = binary
     member.start().wait_healthy(60)
@@ -110,6 +127,8 @@ def main(ours, etcdutl, build_dir, version):
     one_cluster(ours, theirs, version)
     if version != "3.7":
         checks_that_etcd_has_changed(ours, theirs, version)
+    if version == "3.4":
+        plain_password(ours, theirs)
     there_and_back(ours, etcdutl, theirs, version)
 
 
