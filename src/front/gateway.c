@@ -142,6 +142,7 @@ static bool refuse_certificate(struct request *request)
     if (!front_view(request->front)->auth.enabled || !access_certificate_name(request, &name) ||
         name.len == 0)
         return false;
+    audit_refusal(request, NULL, ERR_PERMISSION_DENIED);
     http_response(request->exchange, 400, PAGE_TEXT_PLAIN,
                   BYTES_LIT("CommonName of client sending a request against gateway will be "
                             "ignored and not used as expected\n"));
@@ -149,17 +150,28 @@ static bool refuse_certificate(struct request *request)
     return true;
 }
 
-void gateway_serve(struct request *request, struct bytes body)
+/* NULL if the request has been refused. */
+static const struct method *route(struct request *request)
 {
     if (refuse_certificate(request))
-        return;
+        return NULL;
     const struct method *method = method_find_gateway(canonical_path(request));
     if (!method) {
         request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
-        return;
+        return NULL;
     }
     if (!bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("POST"))) {
         request_fail_text(request, GRPC_UNIMPLEMENTED, BYTES_LIT("Method Not Allowed"));
+        return NULL;
+    }
+    return method;
+}
+
+void gateway_serve(struct request *request, struct bytes body)
+{
+    const struct method *method = route(request);
+    if (!method) {
+        request_wipe_input(request, body); /* it may have been a login */
         return;
     }
     request->method = method;

@@ -7,6 +7,7 @@ import sys
 import urllib.error
 import urllib.request
 
+from advisories import in_memory
 from callers import BAD_TOKEN, DENIED, NOBODY, READWRITE, Caller, Side, expect, grpc, message
 from cluster import leave, wait_for
 
@@ -21,9 +22,9 @@ def holder(server, name, token=None):
     return Caller(server, token, side)
 
 
-def over_http(server, method, path):
+def over_http(server, method, path, body=b'{"key":"aw=="}'):
     """With the certificate of root."""
-    request = urllib.request.Request("https://" + server.at["client"] + path, b'{"key":"aw=="}', method=method)
+    request = urllib.request.Request("https://" + server.at["client"] + path, body, method=method)
     try:
         return urllib.request.urlopen(request, timeout=60, context=client_context(Cert("root", CA))).read().decode()
     except urllib.error.HTTPError as e:
@@ -64,7 +65,24 @@ def names_count_only_if_asked_for():
         expect(root.error("KV/Range", "k"), NOBODY)
 
 
+def passwords_are_not_kept():
+    """Neither in the buffers of OpenSSL, nor after a refusal. The sizes vary, because freed memory is reused."""
+    with Server(client_cert_auth="true", trusted_ca_file=CA.file, bcrypt_cost=4, audit_log="log", **pair()) as server:
+        root, mark = holder(server, "root"), "correct-horse"
+        root.add_user("root")
+        root.enable()
+        for name in ("n" * size for size in (5, 100, 150, 200, 300)):
+            root.must("Auth/UserAdd", name, "a" * 32 + mark)
+            root.log_in(name, "a" * 32 + mark)
+            wait_for(lambda: not in_memory(server, mark), "the password leaves the memory")
+        login = b'{"name":"%s","password":"%s"}' % (b"n" * 12000, mark.encode())
+        assert "CommonName of client" in over_http(server, "POST", "/v3/auth/authenticate", login)
+        wait_for(lambda: not in_memory(server, mark), "the refused password leaves the memory")
+        server.wait_line("/v3/auth/authenticate", DENIED)
+
+
 if __name__ == "__main__":
     names_count()
     names_count_only_if_asked_for()
+    passwords_are_not_kept()
     leave(0)
