@@ -1,7 +1,12 @@
 /* Calls of the Auth service that only read. Each is linearizable. */
 #include "api/auth.h"
 
+#include "base/budget.h"
 #include "state/auth.h"
+
+/* One slice of a list takes this many short names. */
+#define LIST_BUDGET     2000
+#define LIST_COST_BYTES 128
 
 static bool failed(struct request *request, err e)
 {
@@ -92,35 +97,85 @@ void auth_role_get(struct request *request, const ProtobufCMessage *message)
     front_read_barrier(request->front, request, answer_role);
 }
 
-/* Both lists are a header, and the names as field 2. They are made in one piece, because buckets
- * have no history from which a later slice could go on. */
-static err put_names(const struct mvcc_view *view, enum mvcc_bucket bucket, struct buf *out)
+/* Both lists are a header, and the names as field 2. */
+struct listing {
+    enum mvcc_bucket bucket;
+    uint64_t auth_revision; /* of the names so far */
+    struct buf names;
+    size_t last_name_bytes;
+};
+
+static void listing_release(struct request *request)
 {
+    struct listing *self = request->data;
+    buf_done(&self->names);
+}
+
+/* ERR_AGAIN: the budget is spent. */
+static err put_names(struct listing *self, const struct mvcc_view *view, unsigned budget)
+{
+    struct buf *out = &self->names;
     struct mvcc_bucket_cursor at;
-    mvcc_bucket_cursor_seek(&at, view, bucket, BYTES_NONE);
+    struct bytes last =
+        out->len ? bytes_skip(buf_bytes(out), out->len - self->last_name_bytes) : BYTES_NONE;
+    mvcc_bucket_cursor_seek(&at, view, self->bucket, last);
+    if (out->len)
+        mvcc_bucket_cursor_next(&at);
     for (; mvcc_bucket_cursor_valid(&at); mvcc_bucket_cursor_next(&at)) {
-        size_t len = mvcc_bucket_cursor_key_bytes(&at);
+        if (budget == 0)
+            return ERR_AGAIN;
+        size_t len = self->last_name_bytes = mvcc_bucket_cursor_key_bytes(&at);
         size_t size = wire_message_field_size(2, len);
         TRY(buf_reserve(out, size));
         mvcc_bucket_cursor_key(&at, wire_put_prefix(out->data + out->len, 2, len));
         out->len += size;
+        budget_spend(&budget, 1 + len / LIST_COST_BYTES);
     }
     return OK;
+}
+
+/* Buckets have no history. If users or roles change between two slices the list begins again, and
+ * in one piece, because under constant changes it would never end. */
+static err list_slice(struct request *request, const struct replica_view *view)
+{
+    struct listing *self = request->data;
+    TRY(access_recheck(request, view));
+    bool is_outdated = self->names.len && self->auth_revision != view->auth.revision;
+    if (is_outdated)
+        buf_clear(&self->names);
+    self->auth_revision = view->auth.revision;
+    return put_names(self, view->mvcc, is_outdated ? UINT32_MAX : LIST_BUDGET);
+}
+
+static bool list_job(struct request *request)
+{
+    struct listing *self = request->data;
+    const struct replica_view *view = front_view(request->front);
+    err e = list_slice(request, view);
+    if (err_is(e, ERR_AGAIN))
+        return true;
+    if (failed(request, e))
+        return false;
+    struct wire_header header = request_header(request, view, view->mvcc->revision);
+    uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX];
+    const struct bytes parts[] = {
+        bytes_of(head, (size_t)(wire_put_header_field(head, &header) - head)),
+        buf_bytes(&self->names)};
+    request_answer(request, parts, 2);
+    buf_done(&self->names);
+    return false;
 }
 
 static void answer_names(struct request *request, const struct replica_reply *reply,
                          enum mvcc_bucket bucket)
 {
-    const struct replica_view *view = front_view(request->front);
-    AUTO(buf_done) struct buf names = {0};
-    if (failed(request, reply->result.error) ||
-        failed(request, put_names(view->mvcc, bucket, &names)))
+    if (failed(request, reply->result.error))
         return;
-    struct wire_header header = request_header(request, view, view->mvcc->revision);
-    uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX];
-    const struct bytes parts[] = {
-        bytes_of(head, (size_t)(wire_put_header_field(head, &header) - head)), buf_bytes(&names)};
-    request_answer(request, parts, 2);
+    struct listing *self = ARENA_NEW(&request->arena, struct listing);
+    self->bucket = bucket;
+    request->data = self;
+    request->release = listing_release;
+    front_add_job(request, list_job);
 }
 
 static void answer_users(struct request *request, const struct replica_reply *reply)

@@ -106,6 +106,18 @@ def member_that_is_behind(root, follower):
         expect([json.loads(next(lines))["result"].get("canceled") for _ in range(2)], [True, None])
 
 
+def long_lists(root, follower):
+    """A list that takes several slices is whole, also if roles go meanwhile."""
+    others, names = root.names("Auth/RoleList"), [b"%02d" % number * 10000 for number in range(60)]
+    for name in names:
+        root.must("Auth/RoleAdd", name)
+    assert root.names("Auth/RoleList") == names + others
+    for number, name in enumerate(names):
+        deletion = root.start("Auth/RoleDelete", name)
+        assert root.names("Auth/RoleList") in (names[number:] + others, names[number + 1:] + others)
+        list(deletion)
+
+
 def leases_expire(root, follower):
     root.lease("mortal", ttl_s=4)
     wait_for(lambda: root.get("mortal") is None, "the lease takes its key along", 60)
@@ -132,7 +144,7 @@ def main(etcd):
         expect(wait_for(lambda: anonymous.error, "a watch from before ends")[0], "UNAVAILABLE")
         assert NOBODY in Caller(cluster.members[1]).watch().create(b"k").reason
         for test in (watches_end, waiters_end, readers_of_a_lock, tokens_end, member_that_is_behind, leases_expire,
-                     promotion):
+                     long_lists, promotion):
             follower, _, leader = sorted(cluster.members, key=lambda member: root.at(member).leads())
             test(root.at(leader), follower)
         expect(root.error("Auth/RoleAdd", "r" * 40000), "etcdserver: request is too large")
