@@ -24,6 +24,11 @@ struct range_stream {
     uint64_t chunk_keys; /* wanted of the next message */
     uint64_t keys;       /* in the one being built */
     struct buf kvs;      /* its KeyValues, framed */
+    /* A sorted range is first walked to its end, whether or not the client reads, because other
+     * sorted ranges may wait for its memory. Only the seqs of its items are kept. */
+    bool is_sorted, is_sorting;
+    struct buf seqs;
+    size_t seqs_sent_bytes;
 };
 
 static void stream_release(struct request *request)
@@ -32,14 +37,58 @@ static void stream_release(struct request *request)
     mvcc_range_done(&self->range);
     mvcc_pin_drop(request->front->config.pins, &self->pin);
     buf_done(&self->kvs);
+    if (request->conn)
+        request->conn->base.held_bytes -= self->seqs.len;
+    buf_done(&self->seqs);
 }
 
-static err add_item(struct range_stream *self, const struct mvcc_view *view, unsigned *budget)
+static err sort_slice(struct request *request, const struct mvcc_view *view)
+{
+    struct range_stream *self = request->data;
+    unsigned budget = BUDGET;
+    enum mvcc_range_step step;
+    while (true) {
+        TRY(mvcc_range_run(&self->range, view, &budget, &step));
+        if (step != MVCC_RANGE_ITEM)
+            break;
+        uint64_t seq = self->range.item.seq;
+        TRY(buf_append(&self->seqs, bytes_of(&seq, sizeof(seq))));
+        if (request->conn)
+            request->conn->base.held_bytes += sizeof(seq);
+    }
+    self->is_sorting = step != MVCC_RANGE_END;
+    if (!self->is_sorting)
+        mvcc_range_done(&self->range);
+    return OK;
+}
+
+/* Sets *ret_seq if the step is an item. */
+static err next_item(struct range_stream *self, const struct mvcc_view *view, unsigned *budget,
+                     enum mvcc_range_step *ret_step, uint64_t *ret_seq)
+{
+    if (!self->is_sorted) {
+        TRY(mvcc_range_run(&self->range, view, budget, ret_step));
+        *ret_seq = self->range.item.seq;
+    } else if (self->seqs_sent_bytes == self->seqs.len) {
+        *ret_step = MVCC_RANGE_END;
+    } else if (*budget == 0) {
+        *ret_step = MVCC_RANGE_MORE;
+    } else {
+        budget_spend(budget, 1);
+        memcpy(ret_seq, self->seqs.data + self->seqs_sent_bytes, sizeof(*ret_seq));
+        self->seqs_sent_bytes += sizeof(*ret_seq);
+        *ret_step = MVCC_RANGE_ITEM;
+    }
+    return OK;
+}
+
+static err add_item(struct range_stream *self, const struct mvcc_view *view, uint64_t seq,
+                    unsigned *budget)
 {
     struct mvcc_record record;
-    budget_spend(budget, self->range.item.blob_bytes / READ_COST_BYTES);
-    TRY(mvcc_view_read(view, self->range.item.seq, &record, &self->range.fault));
+    TRY(mvcc_view_read(view, seq, &record, &self->range.fault));
     struct bytes blob = record.blob;
+    budget_spend(budget, blob.len / READ_COST_BYTES);
     struct mvcc_kv kv;
     struct wire_kv plain;
     size_t inner = blob.len;
@@ -112,11 +161,12 @@ static err fill_chunk(struct request *request, const struct mvcc_view *view, boo
         *ret_full = self->keys >= self->chunk_keys || self->kvs.len > enough_bytes;
         if (*ret_full)
             return OK;
-        TRY(mvcc_range_run(&self->range, view, &budget, &step));
+        uint64_t seq = 0;
+        TRY(next_item(self, view, &budget, &step, &seq));
         *ret_end = step == MVCC_RANGE_END;
         if (step != MVCC_RANGE_ITEM)
             return OK;
-        TRY(add_item(self, view, &budget));
+        TRY(add_item(self, view, seq, &budget));
     }
 }
 
@@ -124,18 +174,21 @@ static bool stream_job(struct request *request)
 {
     struct range_stream *self = request->data;
     struct front *front = request->front;
-    if (!request_writable(request)) {
+    if (!self->is_sorting && !request_writable(request)) {
         list_remove(&request->node); /* until the call is writable again */
         return true;
     }
     bool full = false, end = false;
     err e = mvcc_pin_touch(&self->pin, io_loop_now_ms(front->config.loop));
-    if (err_ok(e))
+    if (err_ok(e) && self->is_sorting)
+        e = sort_slice(request, front_view(front)->mvcc);
+    else if (err_ok(e))
         e = fill_chunk(request, front_view(front)->mvcc, &full, &end);
     mvcc_range_pause(&self->range);
     if (err_is(e, ERR_CORRUPT))
         front_note_damage(front, &self->range.fault);
     if (e.code) {
+        mvcc_range_done(&self->range); /* the request stays until the client has read the error */
         request_fail(request, e);
         return false;
     }
@@ -164,6 +217,7 @@ static void stream_begin(struct request *request)
     struct mvcc_range_options options = kv_range_options(front, range);
     mvcc_range_init(&self->range, &options, seq);
     self->header = request_header(request, view, view->mvcc->revision);
+    self->is_sorted = self->is_sorting = options.target != MVCC_TARGET_KEY;
     self->chunk_keys = FIRST_CHUNK_KEYS;
     buf_init(&self->kvs, 0);
     request->data = self;

@@ -322,6 +322,7 @@ void answer_fail(struct answer *self, err e)
 {
     if (err_is(e, ERR_CORRUPT))
         front_note_damage(self->request->front, &self->range.fault);
+    walk_close(self); /* other sorted ranges must not wait until the client has read the error */
     if (self->of_write)
         request_fail_text(self->request, (enum grpc_status)err_grpc_code(e),
                           bytes_str(arena_printf(&self->request->arena,

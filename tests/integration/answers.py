@@ -5,6 +5,7 @@ whatever others read meanwhile, and whatever has become of the bytes that it rep
     answers.py OURS OUR-BENCH [CASE...]
 """
 import base64
+import contextlib
 import glob
 import json
 import os
@@ -244,6 +245,37 @@ def long_list_among_short_ones(binary):
             load.wait()
 
 
+def unread_sorted_streams(binary):
+    """Sorted streams that nobody reads do not keep the memory that all sorted ranges share."""
+    keys, streams = 8200, 35  # sorting takes 384 KiB for each stream, and 20 clients need more than there is
+    with Cluster(binary, flags=["--max-txn-ops=10000"]) as cluster, contextlib.ExitStack() as connections:
+        client = Client(cluster.members[0])
+        puts = [rpc.PutRequest(key=b"s/%04d" % n, value=b"%08d" % (n * 7919 % keys) * 8) for n in range(keys)]
+        client.kv.Txn(rpc.TxnRequest(success=[rpc.RequestOp(request_put=put) for put in puts]), timeout=60)
+        request = rpc.RangeRequest(key=b"s/", range_end=b"s0", sort_target=rpc.RangeRequest.VERSION)
+        calls = b"".join(hb.frame(hb.HEADERS, hb.END_HEADERS, stream, hb.grpc_headers(KV + "RangeStream")) +
+                         hb.frame(hb.DATA, hb.END_STREAM, stream, hb.grpc_message(request.SerializeToString()))
+                         for stream in range(1, 2 * streams, 2))
+        for _ in range(20):
+            connection = connections.enter_context(hb.connect(cluster.members[0].client, 30))
+            connection.sendall(hb.opening(window=0) + calls)
+            frames = hb.Frames(connection)
+            assert all(frames.until(hb.HEADERS) for _ in range(streams))
+        request.sort_target = rpc.RangeRequest.VALUE
+        # A ResponseOp has the form of a stream's message.
+        chunks = client.channel.unary_stream(KV + "RangeStream", None, rpc.ResponseOp.FromString)(
+            request.SerializeToString(), timeout=60)
+        assert [kv.value for chunk in chunks for kv in chunk.response_range.kvs] == sorted(put.value for put in puts)
+
+
+def url_as_authority(binary):
+    """For commands such as `endpoint status`, etcdctl 3.4 sends the whole URL as :authority."""
+    with Cluster(binary) as cluster:
+        address = cluster.members[0].client
+        with grpc.insecure_channel(address, options=[("grpc.default_authority", "http://" + address)]) as channel:
+            assert rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=60).leader
+
+
 def many_operations(binary):
     """--max-txn-ops bounds each level of a transaction, as it does with etcd."""
     def puts(first, count):
@@ -340,7 +372,7 @@ def unknown_alarms(binary):
 
 
 CASES = [unread_answers, locks, long_queue, large_value, gateway, pages, gaps, long_list_among_short_ones,
-         many_operations, damaged_values, unknown_alarms]
+         unread_sorted_streams, url_as_authority, many_operations, damaged_values, unknown_alarms]
 
 
 def main():
