@@ -105,6 +105,8 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
     uint64_t now_ms = io_loop_now_ms(client->hub.loop);
     bool token_refused =
         status != GRPC_OK && login_note_refusal(&client->login, self->token_number, text);
+    if (token_refused) /* the login goes to this member, which is known to answer */
+        client->next = self->endpoint;
     bool at_learner = met_a_learner(self, text);
     client->eager |= at_learner; /* or the learner would stay the only endpoint with a connection */
     if (client->closing || self->cancelled) {

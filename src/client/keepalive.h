@@ -1,9 +1,12 @@
 /* Keeps one lease alive until it is lost, over as many members as it takes: a request each third
  * of its time to live, on a stream that is opened anew 100 ms after one has ended.
  *
+ * A member that is frozen or cut off ends no stream. So if an answer takes a sixth of the time to
+ * live, all other endpoints are asked too, and the first stream that brings an answer is kept.
+ *
  * Lost is a lease of which a server says so, and one whose time to live has passed since the last
  * answer without another (before the first: since the start, patience_ms).
- * Thread: the client's loop.  Owns: its stream. Freed before its client. */
+ * Thread: the client's loop.  Owns: its streams. Freed before its client. */
 #pragma once
 
 #include "client/client.h"
