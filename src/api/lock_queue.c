@@ -98,11 +98,17 @@ static void take_key_away(struct request *request)
         return;
     arena_init(&arena, 512);
     conditional_init(&what, self->key, self->create);
-    unsigned field = self->only_own_create ? FIELD_TXN : FIELD_DELETE_RANGE;
-    struct bytes body =
-        wire_encode_arena(self->only_own_create ? &what.txn.base : &what.del.base, &arena);
+    bool is_unconfirmed = self->create == 0; /* the put may have been refused */
+    if (is_unconfirmed) {
+        what.compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE;
+        what.compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE;
+        what.compare.lease = self->lease;
+    }
+    bool compares = self->only_own_create || is_unconfirmed;
+    unsigned field = compares ? FIELD_TXN : FIELD_DELETE_RANGE;
+    struct bytes body = wire_encode_arena(compares ? &what.txn.base : &what.del.base, &arena);
     uint64_t id = front_next_id(front);
-    /* The caller was permitted to write this key, or it would not be queued. The key must go even
+    /* The caller was permitted to write this key, or it would not be there. The key must go even
      * if that permission has been revoked since, because it would block other contenders. */
     const struct auth_caller author = AUTH_CALLER_SERVER;
     size_t size = state_request_size(field, body.len, id, author.name, author.revision);
@@ -193,6 +199,7 @@ static void granted(struct request *request, const struct replica_reply *reply)
         return;
     }
     self->lease = reply->result.lease_id;
+    self->made_lease = true;
     name_key(request);
     self->then(request);
 }
@@ -263,6 +270,10 @@ void lock_queue_make_key(struct request *request, struct bytes value,
     conditional_init(&what, self->key, 0);
     conditional_put(&what, value, self->lease);
     self->then = then;
+    /* If the call ends while the key is being written, no client could free a key under a lease
+     * that was made here. Under the client's own lease the key must stay: the client may have
+     * called again, at any member, and hold the lock by this key when a deletion arrives. */
+    self->queued = self->made_lease;
     propose_conditional(request, &what, key_made);
 }
 

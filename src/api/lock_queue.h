@@ -36,7 +36,8 @@ struct contender {
     int64_t searched_revision;
 
     /* inside */
-    bool queued; /* the key is taken away when the request goes */
+    bool queued;     /* the key is taken away when the request goes */
+    bool made_lease; /* the client has brought none */
     bool searching;
     struct mvcc_range walk;
     struct mvcc_pin pin;

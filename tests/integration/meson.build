@@ -128,6 +128,8 @@ foreach t : [['fault-calls', 'fault_calls.py', [disk_fault], ['--seconds', '22']
   test(t[0], debian_python, args: [files(t[1]), etcd_exe] + t[2] + fault_tools + t[3], suite: t[4],
     is_parallel: false, priority: -1, timeout: t[5], depends: [etcd_exe, disk_fault] + fault_tools)
 endforeach
+test('pauses', debian_python, args: [files('pauses.py'), etcd_exe, disk_fault, etcdctl_exe],
+  suite: 'integration', timeout: 240)
 test('fault-recovery', debian_python, args: [files('fault_recovery.py'), etcd_exe, disk_fault] + fault_tools,
   suite: 'integration', timeout: 240, depends: [etcd_exe, disk_fault] + fault_tools)
 foreach t : [['fault-disk-ext4', ['--only', 'ext4'], 'integration', 180], ['fault-disks', [], 'long', 600]]
