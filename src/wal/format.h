@@ -29,7 +29,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 
-#define WAL_SEGMENT_BYTES    64000000u /* cut after a batch that reaches it */
+#define WAL_SEGMENT_BYTES    16000000u /* cut after a batch that reaches it */
 #define WAL_FRAME_HEAD_BYTES 8u
 #define WAL_MARK_BYTES       16u /* a whole frame of type 4 */
 #define WAL_NAME_BYTES       38u /* with its NUL */
