@@ -208,6 +208,26 @@ static err take_rungs(struct checkpoint_reader *self, uint64_t count, uint64_t b
     return OK;
 }
 
+/* varint_get with a short way for up to five bytes. Decoding these is a third of a start. */
+__attribute__((always_inline)) static inline bool field_get(const uint8_t **at, const uint8_t *end,
+                                                            uint64_t *ret_value)
+{
+    const uint8_t *p = *at;
+    uint64_t value = 0;
+    if (end - p < 5)
+        return varint_get(at, end, ret_value);
+#pragma GCC unroll 5
+    for (unsigned i = 0; i < 5; i++) {
+        value |= (uint64_t)(p[i] & 0x7f) << (7 * i);
+        if (p[i] < 0x80) {
+            *at = p + i + 1;
+            *ret_value = value;
+            return true;
+        }
+    }
+    return varint_get(at, end, ret_value);
+}
+
 err checkpoint_reader_head(struct checkpoint_reader *self, struct checkpoint_head *ret_head,
                            bool *ret_found)
 {
@@ -219,9 +239,12 @@ err checkpoint_reader_head(struct checkpoint_reader *self, struct checkpoint_hea
     struct bytes at = self->block;
     TRY(take_key(self, first, &at));
     uint64_t fields[8]; /* seq, main, create, version, blob length, lease, steps, rungs */
+    const uint8_t *next = at.data, *end = bytes_end(at);
+#pragma GCC unroll 8 /* each field has its usual length, which the processor then predicts */
     for (unsigned i = 0; i < 8; i++)
-        if (!varint_take(&at, &fields[i]))
+        if (!field_get(&next, end, &fields[i]))
             return ERR_CORRUPT;
+    at = bytes_of(next, (size_t)(end - next));
     if (fields[0] == 0 || fields[0] > self->greatest_seq || fields[4] > MVCC_BLOB_BYTES_MAX ||
         fields[6] > UINT32_MAX)
         return ERR_CORRUPT;

@@ -4,6 +4,9 @@
 #include "base/varint.h"
 #include "mvcc/checkpoint.h"
 #include "mvcc/checkpoint_format.h"
+#include "mvcc/key_prefix.h"
+
+#define HEAD_VARINTS 10 /* without the rungs */
 
 static void put(struct buf *out, struct bytes what)
 {
@@ -100,22 +103,22 @@ void checkpoint_writer_head(struct checkpoint_writer *self, const struct checkpo
     struct buf *block = block_for(self, CHECKPOINT_HEAD);
     struct bytes last = buf_bytes(&self->last_key);
     CHECK(!self->head_count || bytes_compare(last, head->key) < 0);
-    size_t shared = 0;
-    if (block->len)
-        while (shared < last.len && shared < head->key.len &&
-               last.data[shared] == head->key.data[shared])
-            shared++;
-    put_varint(block, shared);
-    put_varint(block, head->key.len - shared);
-    put(block, bytes_skip(head->key, shared));
-    put_varint(block, head->seq);
-    put_varint(block, (uint64_t)head->main);
-    put_varint(block, (uint64_t)head->create);
-    put_varint(block, (uint64_t)head->version);
-    put_varint(block, head->blob_bytes);
-    put_varint(block, (uint64_t)head->lease);
-    put_varint(block, head->steps);
-    put_varint(block, head->rung_count);
+    size_t shared = block->len ? key_shared_bytes(last, head->key) : 0;
+    struct bytes rest = bytes_skip(head->key, shared);
+    CHECK(err_ok(buf_reserve(block, rest.len + (size_t)HEAD_VARINTS * VARINT_BYTES_MAX)));
+    uint8_t *at = varint_put(block->data + block->len, shared);
+    at = varint_put(at, rest.len);
+    if (rest.len)
+        at = mempcpy(at, rest.data, rest.len);
+    at = varint_put(at, head->seq);
+    at = varint_put(at, (uint64_t)head->main);
+    at = varint_put(at, (uint64_t)head->create);
+    at = varint_put(at, (uint64_t)head->version);
+    at = varint_put(at, head->blob_bytes);
+    at = varint_put(at, (uint64_t)head->lease);
+    at = varint_put(at, head->steps);
+    at = varint_put(at, head->rung_count);
+    block->len = (size_t)(at - block->data);
     uint64_t before = 0;
     for (uint32_t i = 0; i < head->rung_count; i++) {
         CHECK(head->rungs[i] > before);

@@ -33,7 +33,7 @@ static struct use use_of(const struct segment *segment, const struct cleaning_li
     uint64_t least = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(&(struct mvcc_frame){0});
     use.waste = end > least + use.useful ? end - least - use.useful : 0;
     use.due = use.waste * 100 > (uint64_t)limits->dead_percent * end;
-    use.small = use.useful <= limits->segment_bytes / 2;
+    use.small = use.useful <= limits->small_bytes;
     return use;
 }
 

@@ -26,6 +26,7 @@
 
 struct cleaning_limits {
     uint64_t segment_bytes;             /* a result should not be larger */
+    uint64_t small_bytes;               /* a fuller segment is not rewritten just to merge it */
     uint64_t drop_up_to[SEGMENT_KINDS]; /* by kind: dead records with a greater seq stay */
     unsigned dead_percent; /* share at which a segment is due: 50, or 5 to defragment */
 };
@@ -37,8 +38,8 @@ struct cleaning_plan {
 };
 
 /* Picks the run of neighbouring sealed segments whose cleaning frees most. Candidates are segments
- * that are more than dead_percent useless, and neighbours, each at most half full, that fit into
- * one. Returns false if there is none. */
+ * that are more than dead_percent useless, and small neighbours that fit into one.
+ * Returns false if there is none. */
 bool cleaning_pick(const struct segment_table *table, const struct cleaning_limits *limits,
                    struct cleaning_plan *ret_plan);
 

@@ -3,11 +3,13 @@
 #include "mvcc/index_tree.h"
 
 #include "base/check.h"
+#include "mvcc/key_prefix.h"
 
 #include <stdlib.h>
 
 /* Not quite full: the first births after an opening need not split every leaf. */
-#define LOAD_WIDTH 60
+#define LOAD_WIDTH      60
+#define LOAD_HEAP_BYTES (TREE_NODE_BYTES_MAX / 2)
 
 struct tree_level {
     struct tree_entry entries[LOAD_WIDTH];
@@ -19,8 +21,6 @@ struct tree_level {
 
 struct tree_loader {
     struct tree_level *levels[TREE_DEPTH_MAX];
-    struct buf last; /* the key loaded last */
-    bool any;
 };
 
 static void load_append(struct buf *buf, struct bytes what)
@@ -58,7 +58,7 @@ static size_t load_heap_bytes(const struct tree_level *at, unsigned level, struc
     if (at->count <= first)
         return 0;
     struct bytes lowest = {at->keys.data + at->offsets[first], at->entries[first].key.len};
-    size_t shared = tree_separator(lowest, key).len - 1;
+    size_t shared = key_shared_bytes(lowest, key);
     size_t sum = at->keys.len - at->offsets[first] + key.len;
     return sum - (at->count - first) * shared;
 }
@@ -68,7 +68,8 @@ static void load_add(struct tree *self, unsigned level, struct bytes separator,
                      const struct tree_entry *entry)
 {
     struct tree_level *at = load_level(self->loader, level);
-    bool large = at->count > 1 && load_heap_bytes(at, level, entry->key) > TREE_NODE_BYTES_MAX / 2;
+    bool large = at->count > 1 && at->keys.len + entry->key.len > LOAD_HEAP_BYTES &&
+                 load_heap_bytes(at, level, entry->key) > LOAD_HEAP_BYTES;
     if (at->count == LOAD_WIDTH || large) {
         struct tree_node *node = load_finish(self, level);
         /* The node's own separator is the key of its first entry on an inner level, and was
@@ -92,19 +93,17 @@ void tree_load(struct tree *self, struct bytes key, uint64_t word)
         CHECK(!self->root);
         self->loader = calloc(1, sizeof(*self->loader));
         CHECK(self->loader);
-        buf_init(&self->loader->last, 0);
     }
-    struct tree_loader *loader = self->loader;
+    const struct tree_level *leaf = self->loader->levels[0];
     struct bytes separator = BYTES_NONE;
-    if (loader->any) {
-        CHECK(bytes_compare(buf_bytes(&loader->last), key) < 0);
-        separator = tree_separator(buf_bytes(&loader->last), key);
+    if (leaf) {
+        struct bytes last = bytes_skip(buf_bytes(&leaf->keys), leaf->offsets[leaf->count - 1]);
+        size_t shared = key_shared_bytes(last, key);
+        CHECK(shared < key.len && (shared == last.len || last.data[shared] < key.data[shared]));
+        separator = bytes_of(key.data, shared + 1);
     }
     struct tree_entry entry = {key, word, 0};
     load_add(self, 0, separator, &entry);
-    buf_clear(&loader->last);
-    load_append(&loader->last, key);
-    loader->any = true;
 }
 
 void tree_load_done(struct tree *self)
@@ -126,7 +125,6 @@ void tree_load_done(struct tree *self)
         buf_done(&at->keys);
         free(at);
     }
-    buf_done(&loader->last);
     free(loader);
     self->loader = NULL;
 }

@@ -1,9 +1,12 @@
 #include "mvcc/revlog.h"
 
 #include "base/check.h"
+#include "base/pages.h"
 #include "base/pause.h"
 
 #include <stdlib.h>
+
+#define AHEAD_ROWS (32 * SEGMENT_ROWS_PER_PAGE)
 
 struct revlog {
     struct epoch *epoch;
@@ -135,6 +138,49 @@ err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret
                 struct revlog_fault *fault)
 {
     return record_of(self, seq, segment_record_peek, ret_record, fault);
+}
+
+static void ahead_move(struct revlog_ahead *self, struct bytes map, struct bytes record)
+{
+    uintptr_t from = (uintptr_t)record.data;
+    if (from < self->from || from > self->to)
+        self->from = self->to = from;
+    while (self->to < from + record.len)
+        self->to += pages_read_ahead(bytes_skip(map, self->to - (uintptr_t)map.data));
+}
+
+err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlog_ahead *ahead,
+                      struct mvcc_record *ret_record, struct revlog_fault *fault)
+{
+    const struct tail *tail = tail_of(self);
+    if (tail && tail_find(tail, seq))
+        return revlog_read(self, seq, ret_record, fault);
+    const struct segment *segment;
+    uint32_t row;
+    TRY(row_locate(self, seq, &segment, &row, fault));
+    ahead_move(ahead, segment->map, segment_record_place(segment, row));
+    if (!err_ok(segment_record_read(segment, row, ret_record)))
+        return corrupt(segment, row, seq, fault);
+    return OK;
+}
+
+bool revlog_is_resident(const struct revlog *self, uint64_t seq, uint64_t now_ms)
+{
+    const struct tail *tail = tail_of(self);
+    if (tail && seq >= tail_first(tail))
+        return true;
+    const struct segment_table *table = revlog_table(self);
+    unsigned at = segment_table_find(table, seq);
+    return at == table->count || segment_is_resident(table->segments[at], seq, now_ms);
+}
+
+struct bytes revlog_place(const struct revlog *self, uint64_t seq)
+{
+    const struct segment *segment;
+    uint32_t row;
+    if (!err_ok(row_locate(self, seq, &segment, &row, NULL)))
+        return BYTES_NONE;
+    return segment_record_place(segment, row);
 }
 
 static void row_from_record(const struct mvcc_record *record, struct revlog_row *ret_row)
@@ -311,6 +357,10 @@ static err next_in_segments(struct revlog_rows *self, struct revlog_row *ret_row
     while (self->segment < self->table->count) {
         const struct segment *segment = self->table->segments[self->segment];
         PAUSE_HERE("revlog rows next");
+        if (segment->rows && self->row % AHEAD_ROWS == 0 && self->row < self->row_count)
+            (void)pages_read_ahead(
+                bytes_of(segment->rows + self->row,
+                         (self->row_count - self->row) * sizeof(segment->rows[0])));
         /* Also where a search has come to the end, past a row that it took for a smaller one. */
         if (!self->page_checked || self->row % SEGMENT_ROWS_PER_PAGE == 0)
             TRY(rows_check_around(segment, self->row, self->next, fault));

@@ -66,6 +66,19 @@ MUST err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record
 /* The same without the value. Fails: ERR_NOT_FOUND; ERR_CORRUPT. */
 MUST err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
                     struct revlog_fault *fault);
+
+/* Like revlog_read, for a reader that goes through many changes in seq order. If they are not in
+ * memory, they are fetched in large pieces instead of page by page. Zero *ahead at the start. */
+struct revlog_ahead {
+    uintptr_t from, to; /* addresses that are resident or requested */
+};
+MUST err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlog_ahead *ahead,
+                           struct mvcc_record *ret_record, struct revlog_fault *fault);
+/* Whether revlog_read would get by without the disk (base/pages.h). Never waits for it. */
+bool revlog_is_resident(const struct revlog *self, uint64_t seq, uint64_t now_ms);
+/* The mapped bytes of a change, unread and unchecked. Empty if no segment has a good row for it. */
+struct bytes revlog_place(const struct revlog *self, uint64_t seq);
+
 /* The greatest seq whose main <= revision and that is still there; 0 where none is. Binary search
  * over the tail, then over the rows, of which those that the answer rests on are checked. Only seqs
  * <= max_seq are looked at. Fails: ERR_CORRUPT. */

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/map_guard.h"
+#include "base/pages.h"
 #include "mvcc/segment_format.h"
 
 #include <inttypes.h>
@@ -69,6 +70,12 @@ static void coarse_bounds(const struct segment *self, uint64_t delta, uint32_t *
     *hi = to;
 }
 
+/* Whether no row has been dropped, so that a seq says which row it has. */
+static bool is_dense(const struct segment *self, uint32_t rows)
+{
+    return self->name.last == SEGMENT_OPEN || self->name.last - self->name.first + 1 == rows;
+}
+
 uint32_t segment_row_find(const struct segment *self, uint64_t seq)
 {
     uint32_t lo = 0, hi = segment_row_count(self);
@@ -77,8 +84,7 @@ uint32_t segment_row_find(const struct segment *self, uint64_t seq)
     uint64_t delta = seq - self->name.first;
     if (delta > SEGMENT_SPAN_MAX || (hi && seq > self->name.last))
         return hi;
-    /* Where nothing has been dropped the row is where it would be. */
-    if (delta < hi && segment_row_at(self, (uint32_t)delta)->seq_delta == delta)
+    if (delta < hi && is_dense(self, hi))
         return (uint32_t)delta;
     coarse_bounds(self, delta, &lo, &hi);
     while (lo < hi) {
@@ -137,14 +143,19 @@ uint32_t segment_row_find_main(const struct segment *self, int64_t revision)
     return lo;
 }
 
+static bool page_is_checked(const struct segment *self, uint32_t page)
+{
+    uint64_t word = atomic_load_explicit(&self->pages_checked[page / 64], memory_order_relaxed);
+    return word >> (page % 64) & 1;
+}
+
 err segment_row_check_page(const struct segment *self, uint32_t i)
 {
     if (!self->rows)
         return OK;
     uint32_t page = i / SEGMENT_ROWS_PER_PAGE;
     uint64_t bit = UINT64_C(1) << (page % 64);
-    if ((atomic_load_explicit(&self->pages_checked[page / 64], memory_order_relaxed) & bit) &&
-        !map_guard_faults())
+    if (page_is_checked(self, page) && !map_guard_faults())
         return OK;
     struct bytes bytes =
         bytes_of(self->rows + (size_t)page * SEGMENT_ROWS_PER_PAGE, SEGMENT_ROW_PAGE_BYTES);
@@ -198,6 +209,45 @@ err segment_record_read(const struct segment *self, uint32_t i, struct mvcc_reco
         return ERR_CORRUPT;
     *ret_record = record;
     return OK;
+}
+
+struct bytes segment_record_place(const struct segment *self, uint32_t i)
+{
+    const struct segment_row *row = segment_row_at(self, i);
+    return pages_part(self->map, (uint64_t)row->offset8 * 8, mvcc_record_bytes(row->blob_bytes));
+}
+
+static bool row_file_has(const struct segment *self, const void *at, size_t len, uint64_t now_ms)
+{
+    return pages_are_resident(self->row_memo, self->row_map, bytes_of(at, len), now_ms);
+}
+
+/* Covers what segment_row_find and segment_row_check_page read of a sealed segment. */
+static bool rows_are_resident(const struct segment *self, uint64_t seq, uint64_t now_ms)
+{
+    uint32_t lo = 0, hi = segment_row_count(self);
+    uint64_t delta = seq - self->name.first;
+    if (is_dense(self, hi)) {
+        lo = (uint32_t)delta;
+        hi = lo + 1;
+    } else if (row_file_has(self, self->coarse, sizeof(self->coarse[0]), now_ms)) {
+        coarse_bounds(self, delta, &lo, &hi);
+    } else {
+        return false;
+    }
+    uint32_t page = lo / SEGMENT_ROWS_PER_PAGE;
+    return row_file_has(self, self->rows + lo, (hi - lo) * sizeof(self->rows[0]), now_ms) &&
+           (page_is_checked(self, page) ||
+            row_file_has(self, self->page_crcs + page, sizeof(self->page_crcs[0]), now_ms));
+}
+
+bool segment_is_resident(const struct segment *self, uint64_t seq, uint64_t now_ms)
+{
+    if (self->rows && !rows_are_resident(self, seq, now_ms))
+        return false;
+    uint32_t row = segment_row_find(self, seq);
+    return row >= segment_row_count(self) ||
+           pages_are_resident(self->map_memo, self->map, segment_record_place(self, row), now_ms);
 }
 
 void segment_row_make(const struct mvcc_record *record, uint64_t first, uint64_t offset,
@@ -298,6 +348,8 @@ err segment_open_sealed(struct segment_name name, struct segment_owner owner, st
     self->nonce = header.nonce;
     self->map = map;
     self->row_map = row_map;
+    self->map_memo = pages_memo_new(map.len);
+    self->row_memo = pages_memo_new(row_map.len);
     atomic_init(&self->end, end);
     atomic_init(&self->record_bytes, bytes_get_le64(row_map.data + 48));
     atomic_init(&self->row_count, rows);
@@ -325,6 +377,8 @@ void segment_free(struct segment *self)
             free(*page);
         free(self->pages);
     }
+    free(self->map_memo);
+    free(self->row_memo);
     free(self->dead);
     free(self->pages_checked);
     free(self);

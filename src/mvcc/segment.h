@@ -114,6 +114,7 @@ struct segment {
     const uint32_t *coarse;          /* sealed */
     uint32_t coarse_shift;
     struct bytes row_map; /* sealed: the row file's bytes */
+    struct pages_memo *map_memo, *row_memo;
     struct segment_dead *dead;
     /* What a cleaning had to keep though it is dead (cleaning.h). */
     struct segment_kept kept[SEGMENT_KINDS];
@@ -196,6 +197,12 @@ MUST err segment_record_read(const struct segment *self, uint32_t i,
 /* The same but for the blob's checksum (mvcc_record_peek). */
 MUST err segment_record_peek(const struct segment *self, uint32_t i,
                              struct mvcc_record *ret_record);
+
+/* Where row i says that its record lies. Nothing is checked, except that it is within the file. */
+struct bytes segment_record_place(const struct segment *self, uint32_t i);
+/* Whether the record with this seq, which is in the segment's range, can be found and read without
+ * waiting for the disk (base/pages.h). */
+bool segment_is_resident(const struct segment *self, uint64_t seq, uint64_t now_ms);
 
 struct segment_dead *segment_dead_new(uint32_t capacity);
 bool segment_dead_get(const struct segment_dead *self, uint32_t row);

@@ -1,6 +1,7 @@
 #include "mvcc/segment_writer.h"
 
 #include "base/check.h"
+#include "base/pages.h"
 #include "base/pause.h"
 #include "mvcc/segment_format.h"
 
@@ -24,6 +25,7 @@ static struct segment *segment_new(struct segment_name name, struct segment_owne
     self->synced = synced;
     self->nonce = nonce;
     self->map = map;
+    self->map_memo = pages_memo_new(map.len);
     self->pages = calloc((size_t)rows / SEGMENT_ROWS_PER_PAGE + 2, sizeof(struct segment_row *));
     CHECK(self->pages != NULL);
     self->dead = segment_dead_new(rows);

@@ -99,7 +99,8 @@ const struct mvcc_view *mvcc_store_publish(struct mvcc_store *self)
     CHECK(!self->in_txn || BUG(half_entry_published));
     struct mvcc_view *view = malloc(sizeof(*view));
     CHECK(view);
-    mvcc_index_release(self->index, tail_first(self->tail));
+    if (self->tail) /* NULL before mvcc_store_attach */
+        mvcc_index_release(self->index, tail_first(self->tail));
     mvcc_index_publish(self->index);
     mvcc_buckets_publish(self->buckets);
     store_fill_view(self, view);

@@ -49,6 +49,13 @@ err mvcc_store_load_checkpoint(struct mvcc_store *self, struct checkpoint_reader
     return OK;
 }
 
+void mvcc_store_attach(struct mvcc_store *self, struct revlog *log, struct tail *tail)
+{
+    CHECK(!self->log && !self->tail && self->loading);
+    self->log = log;
+    self->tail = tail;
+}
+
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
 
 static bool source_begin(void *ctx, struct epoch_slot *slot, struct checkpoint_info *ret_info)

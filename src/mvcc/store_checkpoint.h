@@ -24,3 +24,6 @@ void mvcc_checkpoint_source_done(struct mvcc_checkpoint_source *self);
 /* Loads all heads and entries into a new store (mvcc_store_new), before any replay.
  * Fails: ERR_CORRUPT; the store is then of no use any more. */
 MUST err mvcc_store_load_checkpoint(struct mvcc_store *self, struct checkpoint_reader *reader);
+/* Loading needs neither log nor tail, so a store may be made without them. This call supplies them,
+ * before any replay. */
+void mvcc_store_attach(struct mvcc_store *self, struct revlog *log, struct tail *tail);

@@ -89,6 +89,7 @@ err mvcc_store_replay_log(struct mvcc_store *self, uint64_t *from, uint64_t to, 
                           bool *ret_done, struct revlog_fault *fault)
 {
     struct revlog_rows rows;
+    struct revlog_ahead ahead = {0};
     revlog_rows_begin(&rows, self->log, *from + 1, to);
     while (*budget > 0) {
         struct revlog_row row;
@@ -104,7 +105,7 @@ err mvcc_store_replay_log(struct mvcc_store *self, uint64_t *from, uint64_t to, 
         *from = row.seq;
         if (is_gone(&row))
             continue;
-        TRY(revlog_read(self->log, row.seq, &record, fault));
+        TRY(revlog_read_ahead(self->log, row.seq, &ahead, &record, fault));
         TRY(mvcc_store_replay(self, &record));
     }
     *ret_done = false;

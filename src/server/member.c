@@ -33,8 +33,11 @@
 #include <unistd.h>
 
 #define STOP_TIMEOUT_MS 500
-#define NS_PER_MS       1000000
-#define READY_POLL_MS   100
+/* A large store gets more time for its last checkpoint. Service managers often wait only 10 s. */
+#define STOP_KEYS_PER_MS  4000
+#define STOP_EXTRA_MS_MAX 7000
+#define NS_PER_MS         1000000
+#define READY_POLL_MS     100
 /* A member that has applied its own removal keeps running until a peer tells it that it is removed.
  * Peers that do not know yet that the removal is committed still count it as a voter, and may lack
  * a quorum without it; its answers to their vote requests tell them the commit index. If no peer
@@ -444,13 +447,23 @@ static void end_now(int number)
     (void)raise(end_result);
 }
 
-static void end_in_time(bool reborn, int result)
+static uint64_t stop_extra_ms(const struct member_run *self)
 {
-    const struct itimerval limit = {.it_value = {.tv_usec = STOP_TIMEOUT_MS * 1000}};
+    uint64_t keys = mvcc_root_count(replica_view_get(self->replica)->mvcc->root, &MVCC_SPAN_ALL);
+    uint64_t ms = keys / STOP_KEYS_PER_MS;
+    return ms < STOP_EXTRA_MS_MAX ? ms : STOP_EXTRA_MS_MAX;
+}
+
+static void end_in_time(struct member_run *self, int result)
+{
     (void)signal(SIGTERM, SIG_DFL);
     (void)signal(SIGINT, SIG_DFL);
-    if (reborn) /* nobody waits for the end */
+    if (self->reborn) /* nobody waits for the end */
         return;
+    uint64_t extra_ms = stop_extra_ms(self);
+    storage_store_extend_stop(self->boot.store.storage, extra_ms);
+    long limit_ms = STOP_TIMEOUT_MS + (long)extra_ms;
+    const struct itimerval limit = {.it_value = {limit_ms / 1000, limit_ms % 1000 * 1000}};
     end_result = result;
     (void)signal(SIGALRM, end_now);
     (void)setitimer(ITIMER_REAL, &limit, NULL);
@@ -738,7 +751,7 @@ static int live(const struct config *config, struct supervisor *supervisor, stru
     int result = err_ok(e) && !to_hear_it ? self->signal_number : -1;
     *ret_again = err_ok(e) && self->reborn;
     if (err_ok(e))
-        end_in_time(self->reborn, result);
+        end_in_time(self, result);
     take_down(self);
     free(self);
     return result;

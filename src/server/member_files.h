@@ -1,5 +1,4 @@
-/* The file calls of a member: they preload its store, and obey --unsafe-no-fsync and
- * --memory-mlock. */
+/* The file calls of a member: they obey --unsafe-no-fsync and --memory-mlock. */
 #pragma once
 
 #include "io/file.h"

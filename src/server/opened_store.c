@@ -18,11 +18,20 @@ static void damage_log(const struct storage_store_config *config,
          LOG_UINT("dead-files-lost", recovery->marks_refused));
 }
 
+static err checkpoint_load(void *mvcc, struct checkpoint_reader *checkpoint)
+{
+    return mvcc_store_load_checkpoint(mvcc, checkpoint);
+}
+
 static err stage_open(struct opened_store *self, const struct storage_store_config *config,
                       struct arena *arena, const char **ret_reason)
 {
     struct revlog_fault fault = {0};
-    err e = storage_store_open(config, 0, &self->storage, &self->recovery, &fault);
+    self->mvcc = mvcc_store_new(&(struct mvcc_store_config){.epoch = config->epoch});
+    struct storage_store_config loading = *config;
+    loading.load = checkpoint_load;
+    loading.load_ctx = self->mvcc;
+    err e = storage_store_open(&loading, 0, &self->storage, &self->recovery, &fault);
     if (err_is(e, ERR_CORRUPT) || err_is(e, ERR_MISMATCH))
         *ret_reason = arena_printf(arena, "the store is %s: %s/%s at offset %llu, change %llu",
                                    err_is(e, ERR_CORRUPT) ? "corrupt" : "another member's",
@@ -42,10 +51,7 @@ static err mvcc_load(struct opened_store *self, struct epoch *epoch,
     const struct mvcc_frame *frame = &self->recovery.frame;
     self->tail = tail_new(epoch, frame->seq, limits);
     revlog_set_tail(self->recovery.log, self->tail);
-    struct mvcc_store_config store = {epoch, self->recovery.log, self->tail};
-    self->mvcc = mvcc_store_new(&store);
-    if (self->recovery.checkpoint)
-        TRY(mvcc_store_load_checkpoint(self->mvcc, self->recovery.checkpoint));
+    mvcc_store_attach(self->mvcc, self->recovery.log, self->tail);
     uint64_t from = self->recovery.replay_from - 1;
     bool done = from >= frame->seq;
     while (!done) {

@@ -37,6 +37,7 @@ struct snapshot_source {
     uint64_t term;
     char version[VERSION_TEXT_MAX];
     struct mvcc_dump dump;
+    struct revlog_ahead ahead;
     struct buf small; /* entries in the order of `buckets` and of their keys */
     enum snapshot_pass pass;
     struct bolt_extent extent;
@@ -233,7 +234,7 @@ static err put_change(struct snapshot_source *self, const struct mvcc_view *view
     struct mvcc_record record = {.main = row->main, .blob = bytes_of(NULL, row->blob_bytes)};
     uint64_t sub;
     if (self->pass == SNAPSHOT_READ) {
-        TRY(mvcc_view_read(view, row->seq, &record, &self->dump.fault));
+        TRY(revlog_read_ahead(view->log, row->seq, &self->ahead, &record, &self->dump.fault));
         sub = record.sub;
     } else {
         self->nth = row->main == self->main ? self->nth + 1 : 0;

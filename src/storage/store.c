@@ -12,11 +12,10 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#define STOP_CHECKPOINT_NS    (UINT64_C(300) * 1000 * 1000)
-#define STOP_CHECKPOINT_BYTES ((uint64_t)1 << 20) /* less new log is replayed as fast */
-#define RETRY_MS              200
-#define REST_NS_MAX           (UINT64_C(16) * 1000 * 1000) /* however slow the disk is */
-#define SECOND_NS             UINT64_C(1000000000)
+#define STOP_CHECKPOINT_MS 300
+#define RETRY_MS           200
+#define REST_NS_MAX        (UINT64_C(16) * 1000 * 1000) /* however slow the disk is */
+#define SECOND_NS          UINT64_C(1000000000)
 /* Writers wait for the core's and the log's threads, but for this one only if the tail is full. On
  * two cores it should yield to them. */
 #define STORE_NICE 5
@@ -329,15 +328,13 @@ static void sleep_until_woken(struct storage_store *self, bool retry)
     mailbox_awake(&self->jobs);
 }
 
-/* A checkpoint at stop is worth its time only if the next start would replay much. */
+/* Finishes the checkpoint in progress, and writes another if the next start would replay much. */
 static void checkpoint_at_stop(struct storage_store *self)
 {
-    uint64_t until = store_now_ns(self) + STOP_CHECKPOINT_NS;
-    if (self->checkpoint.step == CHECKPOINT_IDLE && self->log_bytes < STOP_CHECKPOINT_BYTES)
-        return;
-    self->checkpoint.wanted = true;
-    while (store_now_ns(self) < until && store_checkpoint_work(self))
-        ;
+    uint64_t until_ns = store_now_ns(self) + (STOP_CHECKPOINT_MS + self->stop_extra_ms) * 1000000;
+    do
+        self->checkpoint.wanted = store_checkpoint_saves_time(self);
+    while (store_now_ns(self) < until_ns && store_checkpoint_work(self));
     store_checkpoint_abandon(self);
 }
 
@@ -346,7 +343,7 @@ static void checkpoint_at_stop(struct storage_store *self)
 static bool work(struct storage_store *self)
 {
     uint64_t from_ns = clock_mono_ns();
-    if (from_ns < self->rest_to_ns || !storage_store_work(self))
+    if (from_ns < self->rest_to_ns || !(storage_store_work(self) || store_preload(self)))
         return false;
     storage_store_finish(self);
     uint64_t now_ns = clock_mono_ns(), rest_ns = now_ns - from_ns;
@@ -366,6 +363,9 @@ static void *run(void *arg)
             break;
         if (stopping)
             continue;
+        /* Writers must not outrun checkpoints, or the replay after a crash has no bound. */
+        while (store_checkpoint_lags(self))
+            (void)store_checkpoint_work(self);
         /* A slice after each write, so that steady load starves neither spares nor cleaning; none
          * while more waits to be written. */
         bool behind = store_wants_write(self);
@@ -410,6 +410,11 @@ err storage_store_start(struct storage_store *self)
     self->started = true;
     (void)pthread_setname_np(self->thread, "store");
     return OK;
+}
+
+void storage_store_extend_stop(struct storage_store *self, uint64_t extra_ms)
+{
+    self->stop_extra_ms = extra_ms;
 }
 
 void storage_store_stop(struct storage_store *self)

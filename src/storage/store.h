@@ -15,7 +15,8 @@
  * Cleaning and checkpoints run on this thread between flushes, in slices of 256 KiB. So all bulk
  * writing goes through one paced writer (io/bulk.h), and flushing, sealing and cleaning need no
  * lock. The room of deleted files is given back in slices too. After each slice the thread rests
- * for as long as the slice took. A flush waits for one slice at most.
+ * for as long as the slice took. A flush waits for one slice at most, unless writes outrun
+ * a checkpoint.
  *
  * In the store's directory:
  *     F-L-G.seg, F-L-G.row    segments and their rows (mvcc/segment.h)
@@ -49,8 +50,12 @@ struct storage_store_config {
     struct mailbox *completions;            /* the core's */
     const struct checkpoint_source *source; /* borrowed; may be set later, before start */
     uint64_t seed;                          /* random: the nonces of segments come from it */
-    uint64_t segment_bytes;                 /* 0: 4 MiB, and 64 MiB once the log is large */
+    uint64_t segment_bytes;                 /* 0: from 4 to 64 MiB, as the log grows */
     uint64_t checkpoint_bytes;              /* of new log, at least; 0: 16 MiB */
+    /* If there is a checkpoint, storage_store_open calls this, and meanwhile checks the segments of
+     * a large store on a second thread. An error fails the opening. May be NULL. */
+    err (*load)(void *ctx, struct checkpoint_reader *checkpoint);
+    void *load_ctx;
     /* Ends the process. what: the call that failed. Any thread; must not return. */
     void (*fatal)(void *ctx, const char *what, const char *file, err e);
     void *fatal_ctx;
@@ -89,9 +94,11 @@ void storage_store_loaded(struct storage_store *self, struct tail *tail);
 void storage_store_set_source(struct storage_store *self, const struct checkpoint_source *source);
 /* Starts the thread. Fails: ERR_LIMIT. */
 MUST err storage_store_start(struct storage_store *self);
-/* Writes and syncs what was submitted, writes a checkpoint if that is likely to fit in 300 ms,
+/* Writes and syncs what was submitted, spends up to 300 ms on a checkpoint, and
  * joins the thread. Completions still come. Nothing happens where it was not started. */
 void storage_store_stop(struct storage_store *self);
+/* Before stop: gives that checkpoint more time. */
+void storage_store_extend_stop(struct storage_store *self, uint64_t extra_ms);
 /* After stop (where it was started), revlog_free and a last epoch_reclaim or epoch_done: the log's
  * segments come back to be unmapped. NULL is legal. */
 void storage_store_free(struct storage_store *self);

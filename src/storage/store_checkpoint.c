@@ -28,6 +28,13 @@
 
 #define CHECKPOINT_BYTES_MIN ((uint64_t)16 << 20)
 #define FILL_BYTES_AN_ITEM   128 /* 2,048 items under one guard: well below a millisecond */
+/* A checkpoint is due once the changes since the last one are this part of its items, */
+#define DUE_PART 8
+/* or take this many times its bytes. */
+#define DUE_SIZES 4
+/* Replaying changes of this part of the keys takes about as long as writing all keys. */
+#define STOP_PART      32
+#define STOP_BYTES_MIN ((uint64_t)1 << 20) /* less new log is replayed in no time */
 
 void store_checkpoint_name(uint64_t seq, char out[STORE_FILE_NAME_BYTES])
 {
@@ -37,12 +44,43 @@ void store_checkpoint_name(uint64_t seq, char out[STORE_FILE_NAME_BYTES])
 
 static const char tmp_name[] = "checkpoint.tmp";
 
+static uint64_t changes_since(const struct storage_store *self, uint64_t seq)
+{
+    return self->written_seq > seq ? self->written_seq - seq : 0;
+}
+
+/* The distance between checkpoints grows with the index, so that their cost for each change stays
+ * the same, and a replay takes about as long as loading the checkpoint. */
 static bool is_due(const struct storage_store *self)
 {
     uint64_t least =
         self->config.checkpoint_bytes ? self->config.checkpoint_bytes : CHECKPOINT_BYTES_MIN;
-    uint64_t half = self->checkpoint_size / 2;
-    return self->checkpoint.wanted || self->log_bytes > (half > least ? half : least);
+    uint64_t many = self->checkpoint_items / DUE_PART;
+    /* A long sweep counts too: it may have emptied the index, and its deletions wait to be cleaned.
+     */
+    bool is_old = changes_since(self, self->checkpoint_seqs[0]) > many ||
+                  self->floor > self->checkpoint_floor + many ||
+                  self->log_bytes > self->checkpoint_size * DUE_SIZES;
+    return self->checkpoint.wanted || (self->log_bytes > least && is_old);
+}
+
+static uint64_t items_written(const struct store_checkpoint *checkpoint)
+{
+    return checkpoint->writer.head_count + checkpoint->writer.entry_count;
+}
+
+bool store_checkpoint_lags(const struct storage_store *self)
+{
+    const struct store_checkpoint *checkpoint = &self->checkpoint;
+    return checkpoint->step == CHECKPOINT_FILL &&
+           items_written(checkpoint) < changes_since(self, checkpoint->info.seq) * DUE_PART;
+}
+
+bool store_checkpoint_saves_time(const struct storage_store *self)
+{
+    uint64_t changes = changes_since(self, self->checkpoint_seqs[0]);
+    return self->log_bytes >= STOP_BYTES_MIN && (changes > self->checkpoint_items / STOP_PART ||
+                                                 self->log_bytes > self->checkpoint_size);
 }
 
 static void end(struct storage_store *self)
@@ -139,6 +177,8 @@ static void publish(struct storage_store *self)
     self->checkpoint_seqs[1] = self->checkpoint_seqs[0];
     self->checkpoint_seqs[0] = checkpoint->info.seq;
     self->checkpoint_size = checkpoint->offset;
+    self->checkpoint_floor = checkpoint->info.floor;
+    self->checkpoint_items = items_written(checkpoint);
     self->clean.due = true; /* deletions that it reflects may go */
     end(self);
     if (old) {

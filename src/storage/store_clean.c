@@ -88,8 +88,10 @@ static bool start(struct storage_store *self)
         stop(self);
         return asked;
     }
+    unsigned parts = self->disk_full ? FULL_DISK_PARTS : 1;
     struct cleaning_limits limits = {
-        .segment_bytes = store_segment_bytes(self) / (self->disk_full ? FULL_DISK_PARTS : 1),
+        .segment_bytes = store_segment_bytes(self) / parts,
+        .small_bytes = store_small_bytes(self) / parts,
         .drop_up_to = {[MVCC_PUT] = self->floor,
                        [MVCC_TOMBSTONE] = deletion_limit(self, self->floor),
                        [MVCC_BUCKET_PUT] = bucket_floor(self),

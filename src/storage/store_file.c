@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/pages.h"
 #include "storage/store_internal.h"
 
 #include <inttypes.h>
@@ -6,6 +7,13 @@
 #include <stdlib.h>
 
 #define FILE_MODE 0600
+/* A new segment is this part of the store, so that the spares add little to its size. */
+#define SEGMENT_PART 64
+/* Segments below this part of the store are merged. That bounds their number, but does not rewrite
+ * the store each time new segments become larger. */
+#define SMALL_PART 1024
+/* The default quota. Of a larger store, only the newest changes are loaded. */
+#define PRELOAD_BYTES_MAX (UINT64_C(2) << 30)
 
 bool store_check(struct storage_store *self, err e, const char *what, const char *file)
 {
@@ -179,14 +187,49 @@ bool store_files_reclaim(struct storage_store *self)
     return any;
 }
 
-uint64_t store_segment_bytes(const struct storage_store *self)
+/* The largest size of segments that is at most this part of the store. */
+static uint64_t size_for_part(const struct storage_store *self, unsigned part)
 {
     if (self->config.segment_bytes)
         return self->config.segment_bytes;
-    uint64_t sum = 0;
+    uint64_t sum = 0, bytes = SEGMENT_BYTES_LARGE;
     for (unsigned i = 0; i < self->segment_count; i++)
         sum += atomic_load_explicit(&self->segments[i]->end, memory_order_relaxed);
-    return sum < STORE_LARGE_BYTES ? SEGMENT_BYTES_SMALL : SEGMENT_BYTES_LARGE;
+    while (bytes > SEGMENT_BYTES_SMALL && bytes > sum / part)
+        bytes /= 2;
+    return bytes;
+}
+
+uint64_t store_segment_bytes(const struct storage_store *self)
+{
+    return size_for_part(self, SEGMENT_PART);
+}
+
+uint64_t store_small_bytes(const struct storage_store *self)
+{
+    return size_for_part(self, SMALL_PART / 2) / 2;
+}
+
+bool store_preload(struct storage_store *self)
+{
+    if (!self->preload.seq || self->preload.bytes >= PRELOAD_BYTES_MAX)
+        return false;
+    unsigned at = self->segment_count - 1;
+    while (self->segments[at]->name.first > self->preload.seq)
+        at--;
+    const struct segment *segment = self->segments[at];
+    struct bytes used = bytes_of(segment->map.data, atomic_load(&segment->end));
+    struct bytes slice = pages_part(used, self->preload.offset, store_slice_bytes(self));
+    if (!slice.len) {
+        self->preload.seq = segment->name.first - 1;
+        self->preload.offset = 0;
+        return true;
+    }
+    pages_request(slice);
+    pages_touch(bytes_skip(slice, slice.len - 1)); /* keeps the disk's queue short */
+    self->preload.offset += slice.len;
+    self->preload.bytes += slice.len;
+    return true;
 }
 
 uint64_t store_nonce(struct storage_store *self)

@@ -17,7 +17,6 @@
 #define STORE_UNSYNCED_BYTES  ((uint64_t)16 << 20) /* a start distrusts no more than that */
 #define STORE_SPARES          2
 #define STORE_ROOMS           16 /* unlinked files whose room is given back piece by piece */
-#define STORE_LARGE_BYTES     ((uint64_t)256 << 20) /* from here on segments are large */
 #define STORE_FILE_NAME_BYTES 96
 #define STORE_UNFINISHED      ".new" /* behind the name of a directory that is being built */
 
@@ -120,6 +119,7 @@ struct storage_store {
     sem_t wake;
     atomic_bool stop;
     bool started;
+    uint64_t stop_extra_ms; /* set by the core before `stop` */
 
     /* The log as this thread knows it: ahead of the published table by what is in replies. */
     struct segment **segments;
@@ -155,9 +155,16 @@ struct storage_store {
 
     uint64_t log_bytes;          /* written since the last checkpoint */
     uint64_t checkpoint_size;    /* of the last one */
+    uint64_t checkpoint_items;   /* its heads and entries */
+    uint64_t checkpoint_floor;   /* and its floor */
     uint64_t checkpoint_seqs[2]; /* kept ones, newest first; 0: none */
     struct store_checkpoint checkpoint;
     struct store_clean clean;
+    struct {
+        uint64_t seq;    /* in the segment that is being loaded; 0: finished */
+        uint64_t offset; /* in that segment */
+        uint64_t bytes;  /* loaded so far */
+    } preload;
 
     /* Opening only. */
     struct checkpoint_reader reader;
@@ -220,7 +227,11 @@ void store_unmap(struct storage_store *self, struct bytes map);
 void store_files_attach(struct storage_store *self, struct segment *segment);
 /* Takes back what the core has released. False: nothing came. */
 bool store_files_reclaim(struct storage_store *self);
+/* The size of a new segment, and the size up to which one is merged with its neighbours. */
 uint64_t store_segment_bytes(const struct storage_store *self);
+uint64_t store_small_bytes(const struct storage_store *self);
+/* Brings a slice of the store that was opened into the page cache. False: no more is to come. */
+bool store_preload(struct storage_store *self);
 uint64_t store_nonce(struct storage_store *self);
 
 /* store_write.c */
@@ -242,6 +253,10 @@ MUST err store_sealed_open(struct storage_store *self, const struct segment_name
 
 /* store_checkpoint.c */
 bool store_checkpoint_work(struct storage_store *self);
+/* Whether the checkpoint in progress would not be finished before the next one is due. */
+bool store_checkpoint_lags(const struct storage_store *self);
+/* Whether writing a checkpoint now is quicker than replaying the new changes at the next start. */
+bool store_checkpoint_saves_time(const struct storage_store *self);
 void store_checkpoint_abandon(struct storage_store *self);
 void store_checkpoint_name(uint64_t seq, char out[STORE_FILE_NAME_BYTES]);
 

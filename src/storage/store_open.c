@@ -13,15 +13,17 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/pages.h"
 #include "storage/store_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define DIR_MODE       0700
-#define READ_ALIGN     4096 /* direct reads want whole pages of aligned memory */
-#define ROW_PAGES_READ ((uint32_t)256)
+#define DIR_MODE        0700
+#define READ_ALIGN      4096 /* direct reads want whole pages of aligned memory */
+#define ROW_PAGES_READ  ((uint32_t)256)
+#define APART_ITEMS_MIN 10000 /* a smaller checkpoint is loaded in a millisecond */
 
 struct found {
     struct segment_name *segments; /* sorted by first, then generation, higher first */
@@ -39,6 +41,7 @@ struct opening {
     uint64_t synced_seq; /* what must be there */
     struct storage_store_recovery *recovery;
     struct revlog_fault *fault;
+    err segments_error; /* of the second thread */
 };
 
 static void found_done(struct found *self)
@@ -154,12 +157,14 @@ static err checkpoint_read(struct opening *self)
         if (!err_ok(e) && !err_is(e, ERR_CORRUPT))
             return e;
         if (err_ok(e)) {
+            pages_request(map);
             e = checkpoint_reader_init(&store->reader, store->config.owner, map);
             if (err_ok(e)) {
                 store->has_reader = true;
                 store->reader_map = (void *)(uintptr_t)map.data;
                 store->reader_map_bytes = map.len;
                 store->checkpoint_size = map.len;
+                store->checkpoint_items = store->reader.head_count + store->reader.entry_count;
                 store->checkpoint_seqs[0] = self->found.checkpoints[i];
                 if (i + 1 < self->found.checkpoint_count)
                     store->checkpoint_seqs[1] = self->found.checkpoints[i + 1];
@@ -354,6 +359,7 @@ static err rows_rebuild(struct opening *self, const struct segment_name *name)
     struct segment_writer writer;
     struct segment_scan scan;
     struct segment_fault fault;
+    pages_request(map);
     e = segment_writer_scan(&writer, *name, store->config.owner, 0, map, map, &scan, &fault);
     if (err_ok(e)) {
         struct buf rows AUTO(buf_done);
@@ -382,6 +388,7 @@ static void dead_load(struct opening *self, struct segment *segment)
     if (err_is(e, ERR_NOT_FOUND))
         return; /* no cleaning has relied on such a file */
     if (err_ok(e)) {
+        pages_request(map);
         e = dead_file_apply(segment, map, &about);
         store_unmap(store, map);
     }
@@ -527,12 +534,10 @@ static err chain_cut(struct opening *self, size_t count)
     return OK;
 }
 
-static err load(struct opening *self)
+static err segments_open(struct opening *self)
 {
     struct storage_store *store = self->store;
     struct found *found = &self->found;
-    TRY(names_read(self));
-    TRY(checkpoint_read(self));
     if (!found->chosen_count) {
         self->recovery->is_new = true;
         if (!self->synced_seq)
@@ -556,7 +561,43 @@ static err load(struct opening *self)
     TRY(io_sync_dir(store->fs, store->dir));
     TRY(go_on_in(self, found->chosen[count - 1], &last));
     store->segments[store->segment_count++] = store->writer.segment;
-    return dead_from_checkpoint(store);
+    return OK;
+}
+
+static void *segments_run(void *arg)
+{
+    struct opening *self = arg;
+    self->segments_error = segments_open(self);
+    return NULL;
+}
+
+/* Checking the rows mostly waits for the disk, and loading the checkpoint for the processor. The
+ * two share no data. */
+static err load(struct opening *self)
+{
+    struct storage_store *store = self->store;
+    TRY(names_read(self));
+    TRY(checkpoint_read(self));
+    pthread_t thread;
+    bool apart = store->checkpoint_items >= APART_ITEMS_MIN &&
+                 pthread_create(&thread, NULL, segments_run, self) == 0;
+    if (!apart)
+        TRY(segments_open(self));
+    err e = OK;
+    if (store->has_reader && store->config.load)
+        e = store->config.load(store->config.load_ctx, &store->reader);
+    if (apart)
+        CHECK(pthread_join(thread, NULL) == 0);
+    TRY(self->segments_error);
+    if (err_ok(e))
+        e = dead_from_checkpoint(store);
+    if (!err_ok(e)) {
+        char name[STORE_FILE_NAME_BYTES];
+        store_checkpoint_name(store->checkpoint_seqs[0], name);
+        *self->fault = (struct revlog_fault){0};
+        (void)snprintf(self->fault->file, sizeof(self->fault->file), "%.63s", name);
+    }
+    return e;
 }
 
 /* The bytes of a segment's records from `seq` on, which a checkpoint at seq does not cover. */
@@ -574,7 +615,7 @@ static void recovery_fill(struct storage_store *store, struct storage_store_reco
 {
     store->written_seq = store->synced_seq = store->frame.seq;
     store->synced_index = store->frame.index;
-    store->want_seq = store->written_seq;
+    store->want_seq = store->preload.seq = store->written_seq;
     recovery->frame = store->frame;
     recovery->log = store->log = revlog_new(store->config.epoch, NULL);
     if (store->segment_count)
@@ -585,7 +626,7 @@ static void recovery_fill(struct storage_store *store, struct storage_store_reco
         if (store->segments[i]->name.last >= recovery->replay_from)
             store->log_bytes += bytes_from(store->segments[i], recovery->replay_from);
     if (store->has_reader)
-        store->floor = store->reader.info.floor;
+        store->floor = store->checkpoint_floor = store->reader.info.floor;
 }
 
 static err make_dir(const struct io_fs *fs, const char *path)

@@ -36,13 +36,14 @@ bool store_spare_make(struct storage_store *self)
     return true;
 }
 
-/* A file of at least so many bytes, still under a .tmp name: a spare where one is large enough. */
-static err room_take(struct storage_store *self, uint64_t bytes, char name[STORE_FILE_NAME_BYTES],
-                     uint64_t *ret_bytes, int *ret_file)
+/* Gives a file under a .tmp name: a spare that holds need_bytes, or else a new one of `bytes`. A
+ * spare that was made when segments were smaller must serve too, or a full disk has no reserve. */
+static err room_take(struct storage_store *self, uint64_t need_bytes, uint64_t bytes,
+                     char name[STORE_FILE_NAME_BYTES], uint64_t *ret_bytes, int *ret_file)
 {
     for (unsigned i = 0; i < self->spare_count; i++) {
         struct store_spare spare = self->spares[i];
-        if (spare.bytes < bytes)
+        if (spare.bytes < need_bytes)
             continue;
         spare_name(spare.number, name);
         err e = io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, ret_file);
@@ -122,7 +123,7 @@ static err open_next(struct storage_store *self, size_t room, const struct mvcc_
     char tmp[STORE_FILE_NAME_BYTES], seg[SEGMENT_NAME_BYTES];
     segment_name_print(&name, ".seg", seg);
     struct io_bulk bulk = {0};
-    TRY(room_take(self, bytes, tmp, &bytes, &bulk.file));
+    TRY(room_take(self, need, bytes, tmp, &bytes, &bulk.file));
     void *address;
     err e = io_map(self->fs, bulk.file, IO_MAP_READ | IO_MAP_RANDOM, 0, bytes, &address);
     if (!err_ok(e))

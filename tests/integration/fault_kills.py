@@ -5,7 +5,7 @@ members have the same hash, and so has what is restored from a backup.
 
     fault_kills.py ETCD ETCDCTL ETCDUTL [--kills N] [--seconds S] [--seed N] [--members N] [--base-mib N]
 
---base-mib writes so much first that stays: above 256 MiB the store goes over to large segments.
+--base-mib writes so much first that stays: above 512 MiB the store goes over to larger segments.
 """
 import argparse
 import random

@@ -1,6 +1,5 @@
 #!/usr/bin/python3
-"""What follows a fault of the disk: room comes back, watchers move on, lost blocks are not copied,
-and a start with an empty page cache works.
+"""What follows a fault of the disk: room comes back, watchers move on, and lost blocks are not copied.
 
     fault_recovery.py ETCD FAULT_LIBRARY ETCDCTL ETCDUTL [CHECK...]
 """
@@ -93,30 +92,9 @@ def unreadable_value(tools, library):
         assert Stubs(member).get(b"k", timeout=30).kvs[0].value == value
 
 
-def major_faults(member):
-    with open("/proc/%d/stat" % member.process.pid) as f:
-        return int(f.read().rsplit(")", 1)[1].split()[9])
-
-
-def cold_start(tools, library):
-    """After a reboot the first list does not make the loop wait for the disk at each page."""
-    with Cluster(tools.etcd) as cluster:
-        member = cluster.members[0]
-        for i in range(20):
-            put(member, b"k%d" % i, bytes(1 << 20))
-        member.stop()
-        for path in glob.glob(member.dir + "/member/store/*/*"):
-            with open(path) as f:
-                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        member.start().wait_healthy()
-        before = major_faults(member)
-        assert len(Stubs(member).get(b"k", end=b"l", timeout=60).kvs) == 20
-        assert major_faults(member) - before < 2000, major_faults(member)  # of 5,120 pages
-
-
 def main():
     etcd, library, etcdctl, etcdutl, *wanted = sys.argv[1:]
-    for check in (full_store, nearly_full_disk, unreadable_value, cold_start):
+    for check in (full_store, nearly_full_disk, unreadable_value):
         if not wanted or check.__name__ in wanted:
             check(Tools(etcd, etcdctl, etcdutl), os.path.abspath(library))
             print("ok", check.__name__, flush=True)

@@ -228,6 +228,61 @@ static void the_thread_writes_and_stops(void **state)
     free(fixture);
 }
 
+#define MANY_HEADS 100000
+
+/* A large index, of keys that the log's changes do not concern. */
+static bool many_heads_fill(void *ctx, struct epoch_slot *slot, struct checkpoint_writer *writer,
+                            unsigned max)
+{
+    for (; max && writer->head_count < MANY_HEADS; max--) {
+        uint8_t key[8];
+        bytes_put_be64(key, writer->head_count);
+        checkpoint_writer_head(writer,
+                               &(struct checkpoint_head){.key = bytes_of(key, 8), .seq = 1});
+    }
+    return writer->head_count < MANY_HEADS;
+}
+
+static uint64_t checkpoint_after(struct fixture *fixture, unsigned changes)
+{
+    fixture_changes(fixture, changes);
+    fixture_flush(fixture);
+    fixture_run(fixture, true);
+    return storage_store_activity(fixture->store).checkpoint_seq;
+}
+
+/* Each look at this clock takes a tenth of a second. */
+static uint64_t slow_now_ns(void *ctx)
+{
+    return *(uint64_t *)ctx += 100000000;
+}
+
+static void a_large_index_is_written_rarely_and_at_the_stop(void **state)
+{
+    struct fixture *fixture = malloc(sizeof(*fixture));
+    uint64_t now_ns = 0;
+    fixture_init(fixture, 1 << 22);
+    fixture->source.fill = many_heads_fill;
+    fixture->config.source = &fixture->source;
+    fixture->config.checkpoint_bytes = 1;
+    fixture->config.now_ns = slow_now_ns;
+    fixture->config.now_ctx = &now_ns;
+    fixture_open(fixture);
+    assert_int_equal(checkpoint_after(fixture, 10), 10);
+    assert_int_equal(checkpoint_after(fixture, 10000), 10);
+    assert_int_equal(checkpoint_after(fixture, 3000), 13010);
+    assert_int_equal(checkpoint_after(fixture, 10000), 13010);
+    assert_true(err_ok(storage_store_start(fixture->store)));
+    storage_store_extend_stop(fixture->store, 5000);
+    storage_store_stop(fixture->store);
+    fixture_close(fixture);
+    fixture_open(fixture);
+    assert_int_equal(fixture->recovery.replay_from, 23011);
+    fixture_assert_log(fixture, 23010);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 static void directories_are_found_by_index(void **state)
 {
     char parent[] = "/tmp/store-dirs-XXXXXX";
@@ -271,6 +326,7 @@ int main(void)
         cmocka_unit_test(an_entry_is_spilled_in_pieces),
         cmocka_unit_test(another_store_is_refused),
         cmocka_unit_test(the_thread_writes_and_stops),
+        cmocka_unit_test(a_large_index_is_written_rarely_and_at_the_stop),
         cmocka_unit_test(directories_are_found_by_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,110 @@
+#include "base/pages.h"
+
+#include "base/check.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define GROUP_PAGES  32
+#define ALL_RESIDENT UINT32_MAX
+#define MEMO_MS      4000
+#define AHEAD_GROUPS 4
+/* The kernel cuts a longer request to the device's read-ahead, which is this much by default. */
+#define REQUEST_BYTES ((size_t)128 << 10)
+
+struct pages_memo {
+    size_t group_count;
+    _Atomic uint64_t groups[]; /* the time of the last look << 32 | one bit for each page */
+};
+
+static unsigned page_shift;
+
+__attribute__((constructor)) static void page_shift_find(void)
+{
+    page_shift = (unsigned)__builtin_ctzl((unsigned long)sysconf(_SC_PAGESIZE));
+}
+
+static size_t group_bytes(void)
+{
+    return (size_t)GROUP_PAGES << page_shift;
+}
+
+static uintptr_t page_start(const uint8_t *address)
+{
+    return (uintptr_t)address >> page_shift << page_shift;
+}
+
+/* One bit for each of the first GROUP_PAGES pages of `rest`. Pages after its end count as
+ * resident. */
+static uint32_t group_look(struct bytes rest)
+{
+    unsigned char states[GROUP_PAGES];
+    memset(states, 1, sizeof(states));
+    uintptr_t start = page_start(rest.data);
+    size_t len = (uintptr_t)bytes_end(rest) - start;
+    if (mincore((void *)start, len < group_bytes() ? len : group_bytes(), states) != 0)
+        return ALL_RESIDENT;
+    uint32_t bits = 0;
+    for (unsigned i = 0; i < GROUP_PAGES; i++)
+        bits |= (uint32_t)(states[i] & 1) << i;
+    return bits;
+}
+
+struct pages_memo *pages_memo_new(size_t map_bytes)
+{
+    size_t count = map_bytes / group_bytes() + 1;
+    struct pages_memo *self = calloc(1, sizeof(*self) + count * sizeof(self->groups[0]));
+    CHECK(self);
+    self->group_count = count;
+    return self;
+}
+
+bool pages_are_resident(struct pages_memo *memo, struct bytes map, struct bytes part,
+                        uint64_t now_ms)
+{
+    if (!part.len)
+        return true;
+    size_t offset = (size_t)(part.data - map.data);
+    size_t last = (offset + part.len - 1) >> page_shift;
+    CHECK(last / GROUP_PAGES < memo->group_count);
+    for (size_t page = offset >> page_shift; page <= last; page++) {
+        size_t group = page / GROUP_PAGES;
+        uint32_t bit = UINT32_C(1) << page % GROUP_PAGES;
+        uint64_t known = atomic_load_explicit(&memo->groups[group], memory_order_relaxed);
+        /* The age is negative if another thread has read its clock later than this one. */
+        int32_t age_ms = (int32_t)(now_ms - (known >> 32));
+        if ((known & bit) && age_ms > -MEMO_MS && age_ms < MEMO_MS)
+            continue;
+        known = now_ms << 32 | group_look(bytes_skip(map, group * group_bytes()));
+        atomic_store_explicit(&memo->groups[group], known, memory_order_relaxed);
+        if (!(known & bit))
+            return false;
+    }
+    return true;
+}
+
+void pages_request(struct bytes part)
+{
+    uintptr_t end = (uintptr_t)bytes_end(part);
+    for (uintptr_t at = page_start(part.data); at < end; at += REQUEST_BYTES)
+        (void)madvise((void *)at, end - at < REQUEST_BYTES ? end - at : REQUEST_BYTES,
+                      MADV_WILLNEED);
+}
+
+void pages_touch(struct bytes part)
+{
+    const volatile uint8_t *data = part.data;
+    for (size_t at = 0; at < part.len; at += (size_t)1 << page_shift)
+        (void)data[at];
+    if (part.len)
+        (void)data[part.len - 1];
+}
+
+size_t pages_read_ahead(struct bytes rest)
+{
+    if (group_look(rest) != ALL_RESIDENT)
+        pages_request(pages_part(rest, 0, AHEAD_GROUPS * group_bytes()));
+    return pages_part(rest, 0, group_bytes()).len;
+}

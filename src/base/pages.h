@@ -1,0 +1,32 @@
+/* The pages of mapped files: finds out whether they are in memory, and brings them in.
+ *
+ * All of this is advice. A wrong answer costs a page fault or a needless request, and never changes
+ * what is read. If the kernel refuses mincore, all pages count as resident.
+ * Thread: any. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* As much of [offset, offset + len) as lies within the mapping. */
+static inline struct bytes pages_part(struct bytes map, uint64_t offset, uint64_t len)
+{
+    if (offset >= map.len)
+        return BYTES_NONE;
+    return bytes_of(map.data + offset, len < map.len - offset ? len : map.len - offset);
+}
+
+/* Remembers for a few seconds which pages of one mapping were resident, so that readers of warm
+ * pages rarely make a system call. Takes 8 bytes for 32 pages; free() frees it. */
+struct pages_memo;
+struct pages_memo *pages_memo_new(size_t map_bytes);
+/* Whether `part` of `map` can be read without waiting for the disk. */
+bool pages_are_resident(struct pages_memo *memo, struct bytes map, struct bytes part,
+                        uint64_t now_ms);
+
+/* Starts to read the pages, and does not wait for them. They need not be mapped any more. */
+void pages_request(struct bytes part);
+/* Waits until each page has been in memory. */
+void pages_touch(struct bytes part);
+/* For a reader that goes through `rest` from its start. If the first pages are not resident,
+ * requests them and some more. Returns how many bytes may be read before the next call. */
+size_t pages_read_ahead(struct bytes rest);

@@ -1,0 +1,18 @@
+/* What neighbouring keys have in common. Thread: any. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* The length of the longest prefix of both. */
+static inline size_t key_shared_bytes(struct bytes a, struct bytes b)
+{
+    size_t len = a.len < b.len ? a.len : b.len, at = 0;
+    for (; at + 8 <= len; at += 8) {
+        uint64_t differ = bytes_get_le64(a.data + at) ^ bytes_get_le64(b.data + at);
+        if (differ)
+            return at + (size_t)__builtin_ctzll(differ) / 8;
+    }
+    while (at < len && a.data[at] == b.data[at])
+        at++;
+    return at;
+}
