@@ -5,6 +5,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
+#include "front/cold.h"
 #include "mvcc/range.h"
 #include "state/op_metrics.h"
 
@@ -20,6 +21,8 @@
 struct range_stream {
     struct mvcc_range range;
     struct mvcc_pin pin;
+    struct cold *cold;
+    uint64_t cold_seq; /* the next item, if it had to be fetched; else 0 */
     struct wire_header header;
     uint64_t chunk_keys; /* wanted of the next message */
     uint64_t keys;       /* in the one being built */
@@ -34,6 +37,7 @@ struct range_stream {
 static void stream_release(struct request *request)
 {
     struct range_stream *self = request->data;
+    cold_cancel(self->cold);
     mvcc_range_done(&self->range);
     mvcc_pin_drop(request->front->config.pins, &self->pin);
     buf_done(&self->kvs);
@@ -156,6 +160,9 @@ static err fill_chunk(struct request *request, const struct mvcc_view *view, boo
     struct range_stream *self = request->data;
     unsigned budget = BUDGET;
     size_t enough_bytes = chunk_bytes(request);
+    if (self->cold_seq)
+        TRY(add_item(self, view, self->cold_seq, &budget));
+    self->cold_seq = 0;
     while (true) {
         enum mvcc_range_step step;
         *ret_full = self->keys >= self->chunk_keys || self->kvs.len > enough_bytes;
@@ -166,6 +173,10 @@ static err fill_chunk(struct request *request, const struct mvcc_view *view, boo
         *ret_end = step == MVCC_RANGE_END;
         if (step != MVCC_RANGE_ITEM)
             return OK;
+        if (cold_note(&self->cold, request, view, seq, 0)) {
+            self->cold_seq = seq;
+            return OK;
+        }
         TRY(add_item(self, view, seq, &budget));
     }
 }
@@ -178,6 +189,8 @@ static bool stream_job(struct request *request)
         list_remove(&request->node); /* until the call is writable again */
         return true;
     }
+    if (cold_wait(&self->cold))
+        return true;
     bool full = false, end = false;
     err e = mvcc_pin_touch(&self->pin, io_loop_now_ms(front->config.loop));
     if (err_ok(e) && self->is_sorting)

@@ -17,6 +17,7 @@ static void release(struct request *request)
     if (self->range_open)
         mvcc_range_done(&self->range);
     self->range_open = false;
+    cold_cancel(self->cold);
     free(self->ring);
     answer_json_done(self->json);
     for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
@@ -374,6 +375,8 @@ static bool answer_job(struct request *request)
     struct answer *self = request->data;
     const struct mvcc_view *view = front_view(request->front)->mvcc;
     unsigned budget = ANSWER_BUDGET;
+    if (self->cold && cold_wait(&self->cold))
+        return true;
     err e = mvcc_pin_touch(&self->pin, io_loop_now_ms(request->front->config.loop));
     while (self->measuring && err_ok(e)) {
         bool done;
@@ -389,7 +392,7 @@ static bool answer_job(struct request *request)
         answer_fail(self, e);
         return false;
     }
-    return self->measuring || answer_send(self, view);
+    return self->measuring || self->cold || answer_send(self, view);
 }
 
 static bool has_ranges(const struct answer *self)
@@ -407,7 +410,7 @@ void answer_start(struct answer *self, void (*compose)(struct answer *self, void
     self->ctx = ctx;
     self->measuring = self->walks;
     bool waits = has_ranges(self) && front_is_late(request->front);
-    if (!waits && (!answer_job(request) || request->job))
+    if (!waits && (!answer_job(request) || self->json))
         return;
     answer_pin(self);
     front_add_job(request, answer_job);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "front/answer.h"
+#include "front/cold.h"
 #include "front/front_internal.h"
 
 /* Keys looked at in one slice. */
@@ -57,6 +58,7 @@ struct answer {
     struct mvcc_check check; /* of it */
     size_t looked_at;        /* keys since the last item */
     struct mvcc_pin pin;
+    struct cold *cold; /* measured items that are not in memory */
     void (*compose)(struct answer *self, void *ctx);
     void *ctx;
     struct answer_part *parts, *last_part;

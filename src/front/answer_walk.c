@@ -116,6 +116,11 @@ static struct answer_item item_of(const struct mvcc_state *state)
     return (struct answer_item){.seq = state->seq, .blob_bytes = state->blob_bytes};
 }
 
+static bool measuring_reads(const struct answer_walk *walk)
+{
+    return walk->is_replaced || walk->options.keys_only;
+}
+
 /* The walk's next item, measured. */
 static err walk_next(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
                      unsigned *budget, struct answer_item *ret_item, enum mvcc_range_step *ret_step)
@@ -127,6 +132,11 @@ static err walk_next(struct answer *self, struct answer_walk *walk, const struct
         self->item = item_of(&self->range.item);
         self->check = (struct mvcc_check){0};
         self->item_open = true;
+        if (cold_note(&self->cold, self->request, view, self->item.seq, self->item.blob_bytes) &&
+            (measuring_reads(walk) || cold_is_full(self->cold))) {
+            *ret_step = MVCC_RANGE_MORE;
+            return OK;
+        }
     }
     bool done;
     TRY(item_measure(self, walk, view, budget, &done));

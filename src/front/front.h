@@ -70,6 +70,7 @@ struct front_config {
     /* Stored bytes that a client asked for are bad. */
     void (*damaged)(const struct revlog_fault *fault);
     struct io_workers *workers; /* for what reads long */
+    struct io_workers *readers; /* for cold values (cold.h) */
     int64_t quota_bytes;        /* shown by Status */
     uint64_t watch_progress_ms; /* between two timed progress reports */
     uint64_t seed;              /* of hashes over what clients choose; secret */

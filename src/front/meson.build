@@ -12,6 +12,7 @@ front_src = files(
   'calls.c',
   'client_conn.c',
   'client_conns.c',
+  'cold.c',
   'context.c',
   'dispatch.c',
   'front.c',

@@ -8,6 +8,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* Readers only wait for the disk, so their number does not depend on the processors. */
+#define READERS 8
+
 /* CORACLE_FRONTS=N sets the number of front threads. With 0, the front runs on the core's
  * thread. */
 static unsigned fronts_wanted(void)
@@ -79,6 +82,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .snapshot = event_log_snapshot,
         .damaged = event_log_damage,
         .workers = shared->workers,
+        .readers = self->readers,
         .quota_bytes = config_quota_bytes(config),
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
@@ -97,6 +101,7 @@ err fronts_open(struct fronts *self, const struct fronts_config *config)
 {
     if (config->config->distributed_tracing)
         TRY(trace_export_new(config->config, &self->traces));
+    TRY(io_workers_new(READERS, &self->readers));
     self->cors = list_of(&config->config->cors);
     self->hosts = list_of(&config->config->host_whitelist);
     for (unsigned i = 0; i < self->count; i++)
@@ -220,6 +225,10 @@ void fronts_close(struct fronts *self)
 {
     for (unsigned i = 0; i < self->count; i++)
         front_close(self->items[i]);
+    io_workers_free(TAKE(self->readers));
+    for (unsigned i = 0; self->apart && i < self->count; i++)
+        if (self->loops[i])
+            io_loop_run_tasks(self->loops[i]); /* frees what the readers gave back */
 }
 
 void fronts_free(struct fronts *self)

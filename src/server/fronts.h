@@ -18,6 +18,7 @@ struct fronts {
     unsigned count;
     bool apart;
     bool running;
+    struct io_workers *readers;  /* fetch cold values for all fronts */
     struct trace_export *traces; /* NULL: tracing is off */
     const char **cors, **hosts;
 };

@@ -123,13 +123,15 @@ foreach t : [['fault-calls', 'fault_calls.py', [disk_fault], ['--seconds', '22']
              ['fault-calls-all', 'fault_calls.py', [disk_fault], ['--all'], 'long', 5400],
              ['fault-kills', 'fault_kills.py', [], ['--seconds', '22'], 'integration', 180],
              ['fault-kills-2000', 'fault_kills.py', [], ['--kills', '2000', '--seed', '2'], 'long', 10800],
-             ['fault-kills-large', 'fault_kills.py', [], ['--kills', '200', '--base-mib', '300'],
+             ['fault-kills-large', 'fault_kills.py', [], ['--kills', '200', '--base-mib', '550'],
               'long', 5400]]
   test(t[0], debian_python, args: [files(t[1]), etcd_exe] + t[2] + fault_tools + t[3], suite: t[4],
     is_parallel: false, priority: -1, timeout: t[5], depends: [etcd_exe, disk_fault] + fault_tools)
 endforeach
 test('pauses', debian_python, args: [files('pauses.py'), etcd_exe, disk_fault, etcdctl_exe],
   suite: 'integration', timeout: 240)
+test('cold-reads', debian_python, args: [files('cold_reads.py'), etcd_exe], suite: 'integration',
+  timeout: 240, depends: [etcd_exe])
 test('fault-recovery', debian_python, args: [files('fault_recovery.py'), etcd_exe, disk_fault] + fault_tools,
   suite: 'integration', timeout: 240, depends: [etcd_exe, disk_fault] + fault_tools)
 foreach t : [['fault-disk-ext4', ['--only', 'ext4'], 'integration', 180], ['fault-disks', [], 'long', 600]]
