@@ -22,6 +22,7 @@ import time
 import clients
 import footprint
 import growth
+import large
 import live
 import plain
 import secure
@@ -36,6 +37,7 @@ MODULES = [
     watches,
     footprint,
     live,
+    large,
     growth,
     clients,
     proxied,
@@ -43,7 +45,7 @@ MODULES = [
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}
-ONCE = {"million", "snapshot"}  # minutes long
+ONCE = {"million", "snapshot", "disk", "keys3m", "keys30m", "store40g"}  # minutes long
 
 
 def fdatasync_us(directory: str) -> float:

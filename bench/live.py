@@ -1,20 +1,22 @@
-"""What goes on beside reads and writes: leases, compaction, snapshots. Each group starts a
+"""What goes on beside reads and writes: leases, compaction, snapshots, a new member. Each group starts a
 member of its own and gives back its figures, which compare.py puts into its table."""
 import json
 import os
 import re
-import subprocess
 import time
 import urllib.request
 from typing import Any, Callable
 
+from large import fill, save_snapshot, settle
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, wait_for
+from cluster import free_ports
 
 ROWS = [
     Row("grant_rate", "Leases granted, 50 × 20: throughput", "/s"),
     Row("grant_cpu", "… CPU a grant", "µs", ratio=1 / 5),
     Row("expiry_late", "10,000 leases due at once: the last is gone after", "s"),
-    Row("expiry_p99", "… p99 of 1,000 Puts a second meanwhile", "ms", ratio=1 / 3),
+    Row("expiry_p99", "… p99 of 2,000 Puts a second meanwhile", "ms", ratio=1 / 3),
+    Row("expiry_moved", "… the same / before", "×", limit=1.2),
     Row("expiry_longest", "… the longest of them", "ms", limit=50),
     Row("compaction_time", "500,000 changes compacted to 100,000 in ten pieces: time", "s"),
     Row("compaction_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
@@ -26,6 +28,9 @@ ROWS = [
     Row("snapshot_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
     Row("snapshot_longest", "… the longest of them", "ms", limit=50),
     Row("snapshot_sync", "… the slowest sync of the log meanwhile, at most", "ms"),
+    Row("join_time", "A learner receives 1,000,000 keys (64 B, 256 B): time", "s"),
+    Row("join_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
+    Row("join_longest", "… the longest of them", "ms", limit=50),
 ]
 
 PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
@@ -74,12 +79,13 @@ def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 5) -> Fig
     """All are due within the time that granting took; Puts go on meanwhile, and are measured from
     the first one's end to the last one's. It is looked at rarely, so as not to measure the looking.
     """
+    alone = bench.run([member], kind="put", rate=PUTS_A_SECOND, **PACE)
     begin = time.monotonic()
     bench.run([member], kind="grant", total=count, lease_ttl=ttl_s, warm_up=0)
     granted = time.monotonic()
     assert leases(member) >= count
     time.sleep(max(0, begin + ttl_s - 1.2 - time.monotonic()))
-    load = bench.begin([member], kind="put", rate=1000, warm_up=1, duration=120, **PACE)
+    load = bench.begin([member], kind="put", rate=PUTS_A_SECOND, warm_up=1, duration=120, **PACE)
     with Observing():
         time.sleep(1.2)
         while leases(member):
@@ -88,7 +94,7 @@ def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 5) -> Fig
         over = time.monotonic()
     report = bench.end(load)
     return {"expiry_late": over - granted - ttl_s, "expiry_p99": report["p99_us"] / 1e3,
-            "expiry_longest": report["max_us"] / 1e3}
+            "expiry_moved": report["p99_us"] / alone["p99_us"], "expiry_longest": report["max_us"] / 1e3}
 
 
 # ── Compaction and snapshots, and what writers notice ────────────────────────────────────────
@@ -121,6 +127,7 @@ def beside_writes(member: Member, bench: Bench, key_space: int,
     taken as long: (p99 meanwhile / p99 alone, the longest meanwhile in ms, memory grown in MB, the
     slowest sync's bucket in ms)."""
     options = dict(PACE, kind="put", rate=PUTS_A_SECOND, key_space=key_space, sample_ms=10, **LARGE)
+    settle(member)
     alone = bench.run([member], **options)
     syncs = sync_counts(member)
     puts = member.metric("etcd_mvcc_put_total")
@@ -169,22 +176,24 @@ def group_compaction(binary: str, bench: Bench, quick: bool) -> Figures:
                 "compaction_longest": longest, "compaction_sync": sync_ms}
 
 
+def fill_and_release_log(member: Member, bench: Bench, keys: int) -> None:
+    """The small entries at the end make the member release the large ones now, and not while it is measured."""
+    fill(member, bench, 0, keys, LARGE["value_bytes"])
+    bench.run([member], kind="put", total=20000, key_space=keys, warm_up=0, **LARGE)
+
+
 def group_snapshot(binary: str, bench: Bench, quick: bool) -> Figures:
     keys = 100000 if quick else 1000000
     with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
         member = cluster.members[0]
-        bench.run([member], kind="put", sequential=True, total=keys, key_space=keys, warm_up=0,
-                  **LARGE)
+        fill_and_release_log(member, bench, keys)
         path = os.path.join(cluster.dir, "large.db")
         took: list[float] = []
 
         def save(end: float) -> None:
             while not took or time.monotonic() < end:
                 begin = time.monotonic()
-                done = subprocess.run(
-                    [bench.ctl, "--endpoints", member.client, "snapshot", "save", path],
-                    stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=300, check=False)
-                assert done.returncode == 0, done.stderr
+                save_snapshot(member, bench, path)
                 took.append(time.monotonic() - begin)
         moved, longest, grown, sync_ms = beside_writes(member, bench, keys, save)
         return {"snapshot_time": min(took), "snapshot_size": os.path.getsize(path) / 1e6,
@@ -192,5 +201,37 @@ def group_snapshot(binary: str, bench: Bench, quick: bool) -> Figures:
                 "snapshot_sync": sync_ms}
 
 
+def group_join(binary: str, bench: Bench, quick: bool) -> Figures:
+    """The learner shares processors and disk with the leader, which it would not in production."""
+    keys = 100000 if quick else 1000000
+    with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
+        member = cluster.members[0]
+        fill_and_release_log(member, bench, keys)
+        learner = Member(cluster, "learner", binary, *free_ports(2))
+        cluster.members.append(learner)
+        cluster.flags.append("--initial-cluster-state=existing")
+        filled = revision(member)
+        took: list[float] = []
+
+        def has_arrived() -> bool:
+            try:
+                return int(post(learner, "/v3/maintenance/status", {}, 5)["header"]["revision"]) >= filled
+            except OSError:
+                return False
+
+        def join(end: float) -> None:
+            begin = time.monotonic()
+            post(member, "/v3/cluster/member/add", {"peerURLs": [learner.peer_url], "isLearner": True})
+            learner.start()
+            with Observing():
+                while not has_arrived():
+                    assert learner.alive() and time.monotonic() < begin + 200, learner.log_tail()
+                    time.sleep(0.1)
+            took.append(time.monotonic() - begin)
+        moved, longest, _, _ = beside_writes(member, bench, keys, join)
+        return {"join_time": took[0], "join_moved": moved, "join_longest": longest}
+
+
 GROUPS: dict[str, Group] = {"lease": group_lease, "compaction": group_compaction,
-                            "snapshot": group_snapshot}
+                            "snapshot": group_snapshot,
+                            "join": group_join}

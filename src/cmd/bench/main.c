@@ -102,6 +102,7 @@ SETTER(set_key_bytes, number32(text, &config->work.key_bytes))
 SETTER(set_value_bytes,
        number32(text, &config->work.value_bytes) && config->work.value_bytes < 1 << 30)
 SETTER(set_key_space, number(text, UINT64_MAX, &config->work.key_space))
+SETTER(set_first_key, number(text, UINT64_MAX, &config->work.first_key))
 SETTER(set_list_keys, number(text, UINT64_MAX, &config->work.list_keys))
 SETTER(set_writes, number32(text, &config->work.write_percent))
 SETTER(set_lease_ttl, number(text, UINT32_MAX, &config->work.lease_ttl_s))
@@ -135,6 +136,7 @@ static const struct option options[] = {
     {"value-bytes", "N", set_value_bytes, "[256]"},
     {"key-space", "N", set_key_space, "different keys [10000]"},
     {"sequential", NULL, set_sequential, "keys in order, each once a round; else by chance"},
+    {"first-key", "N", set_first_key, "the number at which keys in order begin [0]"},
     {"list-keys", "N", set_list_keys, "keys of one list [1000]"},
     {"serializable", NULL, set_serializable, "ranges need no quorum"},
     {"lease-ttl", "SECONDS", set_lease_ttl, "of leases that are granted [60]"},

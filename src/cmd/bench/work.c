@@ -63,7 +63,7 @@ const char *work_config_check(const struct work_config *config)
 
 void work_init(struct work *self, const struct work_config *config)
 {
-    *self = (struct work){.config = *config};
+    *self = (struct work){.config = *config, .next_key = config->first_key};
     prng_init(&self->chance, config->seed);
     size_t bytes = (config->value_bytes + VALUES_SPARE_BYTES + 7) & ~(size_t)7;
     self->values = malloc(bytes);

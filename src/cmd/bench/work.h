@@ -31,6 +31,7 @@ struct work_config {
     uint32_t key_bytes;
     uint32_t value_bytes;
     uint64_t key_space; /* how many different keys */
+    uint64_t first_key; /* where keys in order begin */
     uint64_t list_keys;
     uint32_t write_percent;
     uint64_t lease_ttl_s;
