@@ -6,11 +6,13 @@ import urllib.request
 from functools import partial
 from typing import Any
 
+from live import BIG_QUOTA, PACE
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib
 
 SIZES = {"growth": 1_000_000, "growth_large": 10_000_000}
 KEY_BYTES = 64
 PAGE_KEYS = 500
+FILL_KEYS = 125  # puts in one request of etcd-bench --kind=fill
 EVERYTHING = {"key": "AA==", "range_end": "AA=="}
 
 
@@ -18,7 +20,7 @@ def rows_of(group: str, keys: int) -> list[Row]:
     return [
         Row(group + "_put", f"{keys:,} keys of 64 B just loaded: CPU of a Put", "µs", limit=8),
         Row(group + "_slower", "… against that with 10,000 keys", "×", limit=1.45),
-        Row(group + "_page", "… a page of 500 at an old revision: CPU", "ms"),
+        Row(group + "_page", "… a page of 500 at an old revision, as JSON: CPU", "ms"),
         Row(group + "_memory", "… memory not backed by files", "MB"),
         Row(group + "_delete", "… all deleted in one request: time", "ms"),
         Row(group + "_wait", "… the longest of 2,000 Puts a second meanwhile", "ms", limit=50),
@@ -59,9 +61,9 @@ def page_cpu_ms(member: Member, revision: int, keys: int) -> float:
 
 
 def delete_all(member: Member, bench: Bench, keys: int) -> Figures:
-    """Puts go into the deleted range. They are measured until the tombstones are on disk."""
-    load = bench.begin([member], kind="put", rate=2000, connections=9, streams=11, key_space=keys,
-                       key_bytes=KEY_BYTES, warm_up=0.3, duration=300)
+    """Puts go into the deleted range. They go on for a second per million keys, while the tombstones are written."""
+    load = bench.begin([member], kind="put", rate=2000, key_space=keys,
+                       key_bytes=KEY_BYTES, warm_up=0.3, duration=300, **PACE)
     try:
         time.sleep(0.6)
         begin = time.monotonic()
@@ -73,22 +75,29 @@ def delete_all(member: Member, bench: Bench, keys: int) -> Figures:
     return {"delete": delete_s * 1e3, "wait": report["max_us"] / 1e3, "peak": report["anon_kib_peak"] / MEGABYTE_KIB}
 
 
+def compact(member: Member) -> None:
+    """Waits by a metric, because a physical compaction of this size outlasts the request's timeout."""
+    call(member, "compaction", revision=revision_of(member))
+    deadline = time.monotonic() + 600
+    while not member.metric("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"):
+        assert time.monotonic() < deadline, "the compaction does not end"
+        time.sleep(0.2)
+
+
 def group_growth(group: str, binary: str, bench: Bench, quick: bool) -> Figures:
     keys = SIZES[group] // (10 if quick else 1)
-    # A physical compaction must end within the request timeout, which grows with the election timeout.
-    flags = ["--quota-backend-bytes", str(8 << 30), "--election-timeout", "30000"]
-    with Cluster(binary, 1, flags) as cluster:
+    with Cluster(binary, 1, BIG_QUOTA) as cluster:
         member = cluster.members[0]
         put = partial(bench.run, [member], kind="put", key_bytes=KEY_BYTES, warm_up=0, duration=2)
         small_us = put(warm_up=0.5)["cpu_us"]
-        put(sequential=True, total=keys, key_space=keys, value_bytes=16)
+        put(kind="fill", total=keys // FILL_KEYS, key_space=keys, value_bytes=16, connections=2, streams=8)
         loaded = revision_of(member)
         figures = {"put": put(key_space=keys)["cpu_us"]}
         figures["slower"] = figures["put"] / small_us
         figures["page"] = page_cpu_ms(member, loaded, keys)
         figures["memory"] = memory_kib(member) / MEGABYTE_KIB
         figures.update(delete_all(member, bench, keys))
-        call(member, "compaction", revision=revision_of(member), physical=True)
+        compact(member)
         figures["left"] = memory_kib(member) / MEGABYTE_KIB
     return {group + "_" + key: value for key, value in figures.items()}
 

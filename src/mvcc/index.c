@@ -24,8 +24,7 @@ struct kept_root {
 
 struct mvcc_index {
     struct tree tree;
-    struct slab narrow;
-    struct slab wide;
+    struct slab *slab; /* for heads and nodes */
     struct retire_box retired;
     struct head_ladder *ladders; /* of heads in the root being built */
     struct head_ladder *trim_at; /* the next one that mvcc_index_trim looks at */
@@ -50,10 +49,10 @@ static void index_drop(void *ctx, uint64_t item)
         tree_node_free(&self->tree, object);
         break;
     case ITEM_NARROW:
-        slab_free(&self->narrow, object);
+        slab_give(self->slab, object, sizeof(struct head_narrow));
         break;
     case ITEM_WIDE:
-        slab_free(&self->wide, object);
+        slab_give(self->slab, object, sizeof(struct head_wide));
         break;
     case ITEM_LADDER:
         self->ladder_bytes -= ladder_bytes(object);
@@ -80,8 +79,7 @@ static void index_drop_node(void *ctx, struct tree_node *node)
 static void index_closed(void *ctx)
 {
     struct mvcc_index *self = ctx;
-    slab_done(&self->narrow);
-    slab_done(&self->wide);
+    slab_free(self->slab);
     free(self);
 }
 
@@ -93,8 +91,8 @@ struct mvcc_index *mvcc_index_new(struct epoch *epoch)
     CHECK(self);
     tree_init(&self->tree, index_drop_node, self);
     self->tree.kill_word = index_kill_word;
-    slab_init(&self->narrow, sizeof(struct head_narrow));
-    slab_init(&self->wide, sizeof(struct head_wide));
+    self->slab = self->tree.slab = slab_new();
+    slab_use_huge_pages(self->slab, true);
     retire_init(&self->retired, epoch, index_drop, index_closed, self);
     return self;
 }
@@ -103,12 +101,12 @@ static void index_free_word(void *ctx, uint64_t word)
 {
     struct mvcc_index *self = ctx;
     if (!(word & HEAD_WIDE)) {
-        slab_free(&self->narrow, word_head(word));
+        slab_give(self->slab, word_head(word), sizeof(struct head_narrow));
         return;
     }
     struct head_wide *wide = word_head(word);
     free(wide->ladder);
-    slab_free(&self->wide, wide);
+    slab_give(self->slab, wide, sizeof(struct head_wide));
 }
 
 void mvcc_index_free(struct mvcc_index *self)
@@ -212,7 +210,7 @@ static uint64_t head_make(struct mvcc_index *self, const struct head_wide *wide,
 {
     uint64_t word = dead ? TREE_DEAD : 0;
     if (head_fits_narrow(wide)) {
-        struct head_narrow *narrow = slab_alloc(&self->narrow);
+        struct head_narrow *narrow = slab_take(self->slab, sizeof(struct head_narrow));
         *narrow = (struct head_narrow){
             .seq_steps = wide->seq_steps,
             .main_bytes = (uint64_t)wide->main << HEAD_LOW_BITS | wide->blob_bytes,
@@ -220,7 +218,7 @@ static uint64_t head_make(struct mvcc_index *self, const struct head_wide *wide,
         };
         return word | (uint64_t)(uintptr_t)narrow;
     }
-    struct head_wide *copy = slab_alloc(&self->wide);
+    struct head_wide *copy = slab_take(self->slab, sizeof(struct head_wide));
     *copy = *wide;
     return word | HEAD_WIDE | (uint64_t)(uintptr_t)copy;
 }
@@ -410,6 +408,8 @@ const struct tree_node *mvcc_index_root(const struct mvcc_index *self)
 
 const struct tree_node *mvcc_index_publish(struct mvcc_index *self)
 {
+    if (self->tree.root) /* loading is over: from now on clients would wait for the kernel */
+        slab_use_huge_pages(self->slab, false);
     tree_seal(&self->tree);
     retire_seal(&self->retired);
     return self->tree.root;
@@ -422,5 +422,5 @@ void mvcc_index_retire(struct mvcc_index *self)
 
 uint64_t mvcc_index_bytes(const struct mvcc_index *self)
 {
-    return self->tree.bytes + self->narrow.used_bytes + self->wide.used_bytes + self->ladder_bytes;
+    return slab_used_bytes(self->slab) + self->ladder_bytes;
 }

@@ -5,7 +5,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#define RETIRE_BAG_ITEMS 250 /* 2 KiB */
+#define RETIRE_BAG_ITEMS     250 /* 2 KiB */
+#define BACKLOG_BAGS_A_BATCH 8
 
 struct retire_bag {
     struct epoch_item retired; /* first: a bag is known by it */
@@ -40,9 +41,9 @@ void retire_add(struct retire_box *self, uint64_t item)
     retire_hold(self, &self->open, item);
 }
 
-static void bags_move(struct retire_bag **from, struct retire_bag **to)
+static void bags_move(struct retire_bag **from, struct retire_bag **to, size_t max)
 {
-    while (*from) {
+    for (; *from && max > 0; max--) {
         struct retire_bag *bag = *from;
         *from = bag->next;
         bag->next = *to;
@@ -52,7 +53,7 @@ static void bags_move(struct retire_bag **from, struct retire_bag **to)
 
 void retire_add_held(struct retire_box *self, struct retire_bag *held)
 {
-    bags_move(&held, &self->open);
+    bags_move(&held, &self->backlog, SIZE_MAX);
 }
 
 static void retire_empty(struct retire_bag *bag)
@@ -74,7 +75,8 @@ static void retire_bag_free(struct epoch_item *item)
 
 void retire_seal(struct retire_box *self)
 {
-    bags_move(&self->open, &self->sealed);
+    bags_move(&self->open, &self->sealed, SIZE_MAX);
+    bags_move(&self->backlog, &self->sealed, BACKLOG_BAGS_A_BATCH);
 }
 
 void retire_flush(struct retire_box *self)
@@ -89,6 +91,7 @@ void retire_flush(struct retire_box *self)
 
 void retire_close(struct retire_box *self)
 {
+    bags_move(&self->backlog, &self->sealed, SIZE_MAX);
     retire_seal(self);
     while (self->sealed) {
         struct retire_bag *bag = self->sealed;

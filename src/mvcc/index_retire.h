@@ -12,9 +12,10 @@ struct retire_bag;
 
 struct retire_box {
     struct epoch *epoch;
-    struct retire_bag *open;   /* of this batch, newest first */
-    struct retire_bag *sealed; /* of the batch published last */
-    uint64_t out;              /* bags that the epoch holds */
+    struct retire_bag *open;    /* of this batch, newest first */
+    struct retire_bag *sealed;  /* of the batch published last */
+    struct retire_bag *backlog; /* from retire_add_held */
+    uint64_t out;               /* bags that the epoch holds */
     void (*drop)(void *ctx, uint64_t item);
     void (*closed)(void *ctx); /* called once all items are dropped, after retire_close */
     void *ctx;
@@ -27,7 +28,7 @@ void retire_init(struct retire_box *self, struct epoch *epoch,
 void retire_add(struct retire_box *self, uint64_t item);
 /* Sets an item aside in a list of the caller's (at first NULL), if more than guards may see it. */
 void retire_hold(struct retire_box *self, struct retire_bag **held, uint64_t item);
-/* Does retire_add for all items of such a list. */
+/* Takes over such a list. It may be long, so each batch retires only a part of it. */
 void retire_add_held(struct retire_box *self, struct retire_bag *held);
 /* Ends the batch. The next flush hands over the items added so far. */
 void retire_seal(struct retire_box *self);

@@ -1,22 +1,30 @@
-/* Objects of one size without a header each. Memory of freed ones is used again, chunks are given
- * back only at the end. In sanitizer builds each object is a malloc of its own.
- * Thread: one at a time. */
+/* The memory of the key index. Unlike malloc it adds no header to an object, and it returns memory
+ * to the system piece by piece as the index shrinks, without a pause for trimming the heap.
+ *
+ *     region (2 MiB, mapped) ──> 32 chunks (64 KiB) ──> objects of one size
+ *
+ * Objects never move, so a chunk is returned only when all its objects are freed. Large objects
+ * come from malloc, and with the address sanitizer all do. Thread: one at a time. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-struct slab_chunk;
-struct slab {
-    size_t item_bytes; /* a multiple of 8 */
-    void *free;
-    uint8_t *at;
-    uint8_t *end;
-    struct slab_chunk *chunks;
-    uint64_t used_bytes;
-};
+struct slab;
 
-void slab_init(struct slab *self, size_t item_bytes);
-void slab_done(struct slab *self);
-void *slab_alloc(struct slab *self);
-void slab_free(struct slab *self, void *item);
+struct slab *slab_new(void);
+/* All objects must have been given back. */
+void slab_free(struct slab *self);
+
+/* The room that an object of this size takes. The caller may ask for all of it. */
+size_t slab_round(size_t bytes);
+/* Aligned to 8 bytes. Never fails. */
+void *slab_take(struct slab *self, size_t bytes);
+/* bytes: as it was taken. */
+void slab_give(struct slab *self, void *object, size_t bytes);
+/* Of the objects that are taken. */
+uint64_t slab_used_bytes(const struct slab *self);
+/* While this is on, a large slab asks for huge pages. They are faster to fill and to read, but the
+ * kernel may need milliseconds to find one. */
+void slab_use_huge_pages(struct slab *self, bool on);

@@ -1,6 +1,7 @@
 #include "mvcc/index_tree.h"
 
 #include "base/check.h"
+#include "mvcc/index_slab.h"
 
 #include <stdlib.h>
 
@@ -154,21 +155,13 @@ struct bytes tree_separator(struct bytes left, struct bytes right)
 
 /* ── Making a node ──────────────────────────────────────────────────────────────────────────── */
 
-/* Blocks come in few sizes, so that those which path copies give back are used again. */
-static size_t tree_block_bytes(size_t bytes)
-{
-    size_t step = bytes <= 1024 ? 64 : bytes <= 4096 ? 256 : 1024;
-    /* 8 bytes of malloc's own make the sum a whole class. */
-    return (bytes + 8 + step - 1) / step * step - 8;
-}
-
 struct tree_node *tree_node_new(struct tree *self, unsigned level, unsigned slots,
                                 size_t heap_bytes)
 {
     slots = (slots + 3) & ~3u;
     size_t fixed = sizeof(struct tree_node) + slots * (size_t)((level ? 24 : 16) + 4);
-    size_t bytes = tree_block_bytes(fixed + heap_bytes);
-    struct tree_node *node = malloc(bytes);
+    size_t bytes = slab_round(fixed + heap_bytes);
+    struct tree_node *node = self->slab ? slab_take(self->slab, bytes) : malloc(bytes);
     CHECK(node && bytes <= UINT32_MAX && heap_bytes <= TREE_END_MASK);
     size_t heap_cap = bytes - fixed;
     *node = (struct tree_node){
@@ -178,14 +171,15 @@ struct tree_node *tree_node_new(struct tree *self, unsigned level, unsigned slot
         .slots = (uint16_t)slots,
         .level = (uint16_t)level,
     };
-    self->bytes += bytes;
     return node;
 }
 
 void tree_node_free(struct tree *self, struct tree_node *node)
 {
-    self->bytes -= node->block_bytes;
-    free(node);
+    if (self->slab)
+        slab_give(self->slab, node, node->block_bytes);
+    else
+        free(node);
 }
 
 static size_t tree_common_bytes(struct bytes a, struct bytes b)

@@ -60,8 +60,8 @@ struct tree_node {
 
 struct tree {
     struct tree_node *root;
-    uint64_t batch; /* of private nodes */
-    uint64_t bytes; /* of all nodes that the newest root and its predecessors hold */
+    uint64_t batch;    /* of private nodes */
+    struct slab *slab; /* where nodes come from; NULL: malloc */
     /* A published node or word that is no longer part of the root being built. */
     void (*drop_node)(void *ctx, struct tree_node *node);
     /* Returns the dead word that replaces a live one. Needed only with tree_mark_dead. */

@@ -11,6 +11,7 @@ integration_tests = [
   ['watch-history', 'watch_history.py', [etcd_exe, '--seed', '1', '--rounds', '20'], 180],
   ['watch-live', 'watch_live.py', [etcd_exe, 'failover', 'no_leader', 'timed_progress', 'many_watchers', 'gateway', 'others'], 180],
   ['watch-promises', 'watch_promises.py', [etcd_exe], 180],
+  ['mass-deletion', 'mass_deletion.py', [etcd_exe], 180],
   ['quota', 'quota.py', [etcd_exe], 120],
   ['quota-three', 'quota.py', [etcd_exe, '--members', '3'], 120],
   ['corruption', 'corruption.py', [etcd_exe], 180],

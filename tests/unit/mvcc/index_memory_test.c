@@ -1,5 +1,5 @@
-/* What a key costs in memory, by what malloc really holds: at most 140 bytes a key of 64 bytes,
- * whether loaded sorted, put in random order in one batch, or born one a batch. */
+/* What a key costs in memory, by what the process really holds: at most 140 bytes a key of 64
+ * bytes, whether loaded sorted, put in random order in one batch, or born one a batch. */
 #include "mvcc/index.h"
 
 #include "base/prng.h"
@@ -33,9 +33,15 @@
 
 static size_t held_bytes(void)
 {
-    malloc_trim(0);
-    struct mallinfo2 info = mallinfo2();
-    return info.arena + info.hblkhd;
+    char line[128];
+    size_t kib = 0;
+    FILE *file = fopen("/proc/self/smaps", "r");
+    assert_non_null(file);
+    while (fgets(line, sizeof(line), file))
+        if (strncmp(line, "Anonymous:", 10) == 0)
+            kib += strtoul(line + 10, NULL, 10);
+    fclose(file);
+    return kib * 1024;
 }
 
 enum key_form { KEYS_KUBERNETES, KEYS_RANDOM };
@@ -66,13 +72,14 @@ static double bytes_a_key(enum key_form form, enum key_order order)
 {
     uint8_t(*keys)[KEY_BYTES] = mmap(NULL, (size_t)KEYS * KEY_BYTES, PROT_READ | PROT_WRITE,
                                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    assert_true(keys != MAP_FAILED); /* not from malloc: it would be counted */
+    assert_true(keys != MAP_FAILED);
     for (uint64_t i = 0; i < KEYS; i++)
         make_key(keys[i], form, i);
     if (order == LOAD_SORTED)
         qsort(keys, KEYS, KEY_BYTES, order_keys);
     struct epoch epoch;
     epoch_init(&epoch);
+    malloc_trim(0); /* what qsort left */
     size_t before = held_bytes();
     struct mvcc_index *index = mvcc_index_new(&epoch);
     for (uint64_t i = 0; i < KEYS; i++) {
@@ -137,10 +144,50 @@ static void test_bytes_a_key(void **state)
     }
 }
 
+static void end_batch(struct mvcc_index *index, struct epoch *epoch)
+{
+    mvcc_index_publish(index);
+    mvcc_index_retire(index);
+    while (epoch_reclaim(epoch, 1000))
+        ;
+}
+
+static void test_memory_of_deleted_keys_is_returned(void **state)
+{
+    if (!MALLOC_IS_GLIBC)
+        skip();
+    const uint64_t keys = 600000;
+    uint8_t key[KEY_BYTES] = {0};
+    struct epoch epoch;
+    epoch_init(&epoch);
+    size_t before = held_bytes();
+    struct mvcc_index *index = mvcc_index_new(&epoch);
+    for (uint64_t i = 0; i < keys; i++) {
+        struct mvcc_head head = {.seq = i + 1, .main = 2, .create = 2, .version = 1};
+        bytes_put_be64(key + KEY_BYTES - 8, i);
+        mvcc_index_load(index, bytes_of(key, KEY_BYTES), &head);
+    }
+    mvcc_index_load_done(index);
+    end_batch(index, &epoch);
+    mvcc_index_kill(index, 0, keys - 1, (struct mvcc_death){keys + 1, 3});
+    assert_true(held_bytes() < before + keys * 60);
+    mvcc_index_release(index, UINT64_MAX);
+    for (uint64_t i = 0; i < keys - 1; i++) {
+        bytes_put_be64(key + KEY_BYTES - 8, i);
+        assert_true(mvcc_index_remove(index, bytes_of(key, KEY_BYTES)));
+        if (i % 200 == 0)
+            end_batch(index, &epoch);
+    }
+    assert_true(held_bytes() < before + keys * 12);
+    mvcc_index_free(index);
+    epoch_done(&epoch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bytes_a_key),
+        cmocka_unit_test(test_memory_of_deleted_keys_is_returned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
