@@ -29,6 +29,7 @@ struct mvcc_index {
     struct head_ladder *ladders; /* of heads in the root being built */
     struct head_ladder *trim_at; /* the next one that mvcc_index_trim looks at */
     uint64_t ladder_bytes;
+    uint64_t long_key_bytes;
     struct kept_root *oldest_kept, *newest_kept;
 };
 
@@ -256,6 +257,11 @@ static uint64_t *index_place(struct mvcc_index *self, struct bytes key)
     return tree_place(self->tree.root, key, &marked);
 }
 
+static size_t long_bytes(struct bytes key)
+{
+    return key.len > MVCC_LONG_KEY_BYTES ? key.len : 0;
+}
+
 bool mvcc_index_find(const struct mvcc_index *self, struct bytes key, struct mvcc_head *ret_head)
 {
     return mvcc_root_find(self->tree.root, key, ret_head);
@@ -269,6 +275,7 @@ void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc
     bool dead = !mvcc_head_is_live(head);
     struct head_wide wide;
     if (!place) {
+        self->long_key_bytes += long_bytes(key);
         head_fill(&wide, head, 0);
         tree_set(&self->tree, key, head_make(self, &wide, dead));
         return;
@@ -301,6 +308,7 @@ bool mvcc_index_remove(struct mvcc_index *self, struct bytes key)
         if (wide->ladder)
             ladder_drop(self, wide->ladder);
     }
+    self->long_key_bytes -= long_bytes(key);
     tree_remove(&self->tree, key);
     head_retire(self, word);
     return true;
@@ -315,6 +323,7 @@ void mvcc_index_load(struct mvcc_index *self, struct bytes key, const struct mvc
         wide.ladder = ladder_new(self, key, head->rungs, head->rung_count);
         wide.rung_count = head->rung_count;
     }
+    self->long_key_bytes += long_bytes(key);
     tree_load(&self->tree, key, head_make(self, &wide, !mvcc_head_is_live(head)));
 }
 
@@ -423,4 +432,9 @@ void mvcc_index_retire(struct mvcc_index *self)
 uint64_t mvcc_index_bytes(const struct mvcc_index *self)
 {
     return slab_used_bytes(self->slab) + self->ladder_bytes;
+}
+
+uint64_t mvcc_index_long_key_bytes(const struct mvcc_index *self)
+{
+    return self->long_key_bytes;
 }

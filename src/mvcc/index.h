@@ -101,6 +101,9 @@ void mvcc_index_retire(struct mvcc_index *self);
 
 /* Bytes held for keys, heads and nodes. */
 uint64_t mvcc_index_bytes(const struct mvcc_index *self);
+/* The summed length of the keys, live or dead, that are longer than MVCC_LONG_KEY_BYTES. */
+#define MVCC_LONG_KEY_BYTES 4096
+uint64_t mvcc_index_long_key_bytes(const struct mvcc_index *self);
 
 /* ── Reading a root ─────────────────────────────────────────────────────────────────────────── */
 

@@ -90,7 +90,7 @@ void mvcc_delete_done(struct mvcc_delete *self);
 /* Deletes no more than *budget keys and counts them down; true: done. */
 bool mvcc_txn_delete_run(struct mvcc_store *self, struct mvcc_delete *del, unsigned *budget);
 
-/* The number of live keys in the span if they are enough for a mass deletion, else 0. */
+/* The number of live keys in the span if a mass deletion suits them, else 0. */
 uint64_t mvcc_store_mass_count(const struct mvcc_store *self, const struct mvcc_span *span);
 /* A mass deletion: makes the same changes as mvcc_txn_delete_run, but in O(log n) and without
  * telling the caller each key (tombstones.h). Returns the number of keys deleted. */

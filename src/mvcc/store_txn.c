@@ -4,6 +4,11 @@
 #include "mvcc/store_internal.h"
 #include "mvcc/tombstones.h"
 
+/* Readers of the revision log count their slices in rows, but the row of an unwritten tombstone
+ * costs a copy of its key. A store with more bytes of long keys therefore makes no mass deletions.
+ */
+#define MASS_LONG_KEY_BYTES_MAX ((uint64_t)4 << 20)
+
 void mvcc_txn_begin(struct mvcc_store *self)
 {
     CHECK(self->open && !self->in_txn);
@@ -165,7 +170,8 @@ bool mvcc_txn_delete_run(struct mvcc_store *self, struct mvcc_delete *del, unsig
 
 uint64_t mvcc_store_mass_count(const struct mvcc_store *self, const struct mvcc_span *span)
 {
-    if (span->kind == MVCC_SPAN_KEY)
+    if (span->kind == MVCC_SPAN_KEY ||
+        mvcc_index_long_key_bytes(self->index) > MASS_LONG_KEY_BYTES_MAX)
         return 0;
     uint64_t count = mvcc_root_count(mvcc_index_root(self->index), span);
     return tail_is_mass(self->tail, count) ? count : 0;

@@ -8,6 +8,7 @@ members have the same hash, and so has what is restored from a backup.
 --base-mib writes so much first that stays: above 512 MiB the store goes over to larger segments.
 """
 import argparse
+import contextlib
 import random
 import shutil
 import time
@@ -18,6 +19,8 @@ from snapshot_tools import Restored, Tools
 
 KILLS_A_ROUND = 6
 BASE_VALUE = b"b" * 65536
+MASS_KEYS = 4500  # enough for a mass deletion
+MASS_SPAN = {"key": b"mass/", "range_end": b"mass0"}
 
 
 def hashes(members):
@@ -43,12 +46,30 @@ class Kills:
         self.args, self.cluster, self.tools = args, cluster, tools
         self.chance = random.Random(args.seed)
         self.killed = self.rounds = self.restored = self.keys = 0
+        self.mass_deleted = 0  # the revision of the last mass deletion that was acknowledged
+        self.mass_puts = rpc.TxnRequest(success=[
+            rpc.RequestOp(request_put=rpc.PutRequest(key=b"mass/%d" % n)) for n in range(MASS_KEYS)])
+
+    def delete_mass(self, member):
+        """Leaves the member with tombstones to write."""
+        stubs = Stubs(member.client)
+        with stubs.channel, contextlib.suppress(grpc.RpcError):
+            stubs.kv.Txn(self.mass_puts, timeout=3)
+            self.mass_deleted = stubs.kv.DeleteRange(rpc.DeleteRangeRequest(**MASS_SPAN), timeout=3).header.revision
+
+    def check_mass(self, member):
+        """The keys are all gone, or all put again since."""
+        left = Stubs(member.client).kv.Range(rpc.RangeRequest(limit=1, **MASS_SPAN), timeout=20, wait_for_ready=True)
+        assert left.count == 0 or (left.count == MASS_KEYS and left.kvs[0].create_revision > self.mass_deleted), left
 
     def kill(self):
         """One member or all of them; some are killed again while they start."""
         members = self.cluster.members
         victims = members if self.chance.random() < 0.3 else [self.chance.choice(members)]
         time.sleep(self.chance.uniform(0.02, 0.5))  # the fault itself: when it comes
+        if self.chance.random() < 0.3:
+            self.delete_mass(victims[0])
+            time.sleep(self.chance.uniform(0, 0.1))  # likewise
         for member in victims:
             member.kill()
             self.killed += 1
@@ -83,6 +104,7 @@ class Kills:
             Stubs(m.client).hash() for m in members], 30)
         for member in members:
             self.keys = self.history.check(member.client, member.name)
+            self.check_mass(member)
         path = self.tools.save(self.chance.choice(members), self.upkeep[0].folder + "/last.db")
         self.restore(path, "the backup of round %d" % self.rounds, expected)
         good = [path for upkeep in self.upkeep for path in upkeep.good]
@@ -139,7 +161,7 @@ def main():
     parser.add_argument("--base-mib", type=int, default=0)
     args = parser.parse_args()
     tools = Tools(args.etcd, args.etcdctl, args.etcdutl)
-    flags = ["--snapshot-count", "500", "--quota-backend-bytes", "8589934592"]
+    flags = ["--snapshot-count", "500", "--quota-backend-bytes", "8589934592", "--max-txn-ops", str(MASS_KEYS)]
     with Cluster(args.etcd, members=args.members, flags=flags) as cluster, cluster.logs_on_failure():
         Kills(args, cluster, tools).run()
     return 0

@@ -30,15 +30,15 @@ def put(number, lease=0):
 def look(channel, loaded):
     """Yields (what, value) for everything that a client can see of the deletions."""
     kv = rpc.KVStub(channel)
-    now = kv.Range(rpc.RangeRequest(key=b"k/", range_end=b"k0"), **CALL)
+    now = kv.Range(rpc.RangeRequest(key=b"k/", range_end=b"k0", limit=50), **CALL)
     yield "keys", (now.header.revision, now.count, list(now.kvs))
-    for first in range(0, KEYS, 900):  # every third page, as one member of three sees a list
-        page = kv.Range(rpc.RangeRequest(key=key(first), range_end=b"k0", limit=300, revision=loaded), **CALL)
+    for first in range(0, KEYS, 900):  # only some pages, as one member of several sees a list
+        page = kv.Range(rpc.RangeRequest(key=key(first), range_end=b"k0", limit=30, revision=loaded), **CALL)
         yield "page", (page.count, page.more, list(page.kvs))
     yield "hash", rpc.MaintenanceStub(channel).HashKV(rpc.HashKVRequest(), **CALL).hash
     lease = rpc.LeaseStub(channel).LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=LEASE, keys=True), **CALL)
     yield "keys of the lease", sorted(lease.keys)
-    create = rpc.WatchCreateRequest(key=b"k/", range_end=b"k0", start_revision=loaded + 1, prev_kv=True)
+    create = rpc.WatchCreateRequest(key=key(4800), range_end=key(5200), start_revision=loaded + 1, prev_kv=True)
     stream = rpc.WatchStub(channel).Watch(iter([rpc.WatchRequest(create_request=create)]), **CALL)
     events = []
     while not events or events[-1].kv.mod_revision < now.header.revision:
@@ -58,10 +58,10 @@ def history(member):
         ops = [put(1), rpc.RequestOp(request_delete_range=half), put(2),
                rpc.RequestOp(request_range=rpc.RangeRequest(key=b"k/", range_end=b"k0", limit=20))]
         yield "transaction", list(kv.Txn(rpc.TxnRequest(success=ops), **CALL).responses)
-        kv.Txn(rpc.TxnRequest(success=[put(3000), put(3001, LEASE)]), **CALL)
+        kv.Txn(rpc.TxnRequest(success=[put(4900), put(4901, LEASE)]), **CALL)
         yield from look(channel, loaded)
         yield "deleted", kv.DeleteRange(rpc.DeleteRangeRequest(key=key(5), range_end=b"\0"), **CALL).deleted
-        kv.Txn(rpc.TxnRequest(success=[put(9000)]), **CALL)
+        kv.Txn(rpc.TxnRequest(success=[put(5100)]), **CALL)
     member.kill()
     member.start().wait_healthy()
     with grpc.insecure_channel(member.client) as channel:

@@ -44,7 +44,9 @@ def json_form(binary):
             stubs.kv.Txn(rpc.TxnRequest(success=[
                 rpc.RequestOp(request_put=rpc.PutRequest(key=b"many/%d/%d" % (i, k), value=b"v"))
                 for k in range(128)]), timeout=5)
-        stubs.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"many", range_end=b"manz"), timeout=10)
+        stubs.kv.Txn(rpc.TxnRequest(success=[  # in small spans, which are deleted key by key
+            rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"many/%d/" % i, range_end=b"many/%d0" % i))
+            for i in range(40)]), timeout=10)
         slow = wait_for(lambda: find(second, "request stats"), "a slow call is told")[0]
         assert slow["level"] == "warn" and slow["response type"] == "/etcdserverpb.KV/Put", slow
         assert re.fullmatch(r"[\d.]+(ns|µs|ms|s)", slow["time spent"]), slow

@@ -1,6 +1,7 @@
 /* The key index against a plain sorted array: puts, deaths, rebirths, removals, in batches of any
  * size, with the roots of older batches read all the while. */
 #include "mvcc/index.h"
+#include "mvcc/index_slab.h"
 #include "mvcc/index_tree.h"
 
 #include "base/prng.h"
@@ -311,6 +312,7 @@ static void test_long_keys_load_into_full_nodes(void **state)
     static uint8_t key[BYTES];
     struct tree tree;
     tree_init(&tree, NULL, NULL);
+    tree.slab = slab_new();
     memset(key, 'a', sizeof(key));
     for (uint64_t i = 0; i < COUNT; i++) {
         bytes_put_be64(key + BYTES - 20, i);
@@ -319,8 +321,9 @@ static void test_long_keys_load_into_full_nodes(void **state)
     tree_load_done(&tree);
     assert_true(tree_is_sound(tree.root));
     assert_int_equal(tree_node_live(tree.root), COUNT);
-    assert_true(tree.bytes < COUNT * 100);
+    assert_true(slab_used_bytes(tree.slab) < COUNT * 100);
     tree_done(&tree);
+    slab_free(tree.slab);
 }
 
 static void test_ladder(void **state)
@@ -356,6 +359,30 @@ static void test_ladder(void **state)
     epoch_done(&epoch);
 }
 
+/* Each number in turn grows past what the narrow form of a head can hold. */
+static void test_heads_keep_large_numbers(void **state)
+{
+    struct epoch epoch;
+    epoch_init(&epoch);
+    struct mvcc_index *index = mvcc_index_new(&epoch);
+    for (uint8_t i = 0; i < 4 * 63; i++) {
+        int64_t numbers[4] = {1, 1, 1, 1};
+        numbers[i % 4] = INT64_MAX >> i / 4;
+        struct mvcc_head found;
+        struct mvcc_head head = {.seq = 1,
+                                 .main = numbers[0],
+                                 .create = numbers[1],
+                                 .version = numbers[2],
+                                 .blob_bytes = (uint32_t)numbers[3]};
+        mvcc_index_put(index, bytes_of(&i, 1), &head, 0);
+        assert_true(mvcc_index_find(index, bytes_of(&i, 1), &found));
+        assert_true(found.main == head.main && found.create == head.create &&
+                    found.version == head.version && found.blob_bytes == head.blob_bytes);
+    }
+    mvcc_index_free(index);
+    epoch_done(&epoch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -365,6 +392,7 @@ int main(void)
         cmocka_unit_test(test_huge_keys),
         cmocka_unit_test(test_long_keys_load_into_full_nodes),
         cmocka_unit_test(test_ladder),
+        cmocka_unit_test(test_heads_keep_large_numbers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

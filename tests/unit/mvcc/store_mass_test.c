@@ -255,11 +255,30 @@ static void test_deleted_keys_cost_no_work(void **state)
     twins_free(self);
 }
 
+static void test_huge_keys_are_deleted_one_by_one(void **state)
+{
+    static char huge[5 << 20];
+    struct twins *self = twins_new(1, TAIL_MASS_KEYS, 8);
+    struct rig *rig = &self->mass;
+    both(self, begin);
+    put_keys(self, 0, self->keys, 1);
+    both(self, end);
+    memset(huge, 'h', sizeof(huge) - 1);
+    rig_put(rig, huge, "");
+    assert_int_equal(mvcc_store_mass_count(rig->store, &MVCC_SPAN_ALL), 0);
+    rig_delete(rig, huge, "");
+    MUST_OK(mvcc_store_compact(rig->store, rig_put(rig, "short", "")));
+    rig_sweep_all(rig);
+    assert_int_equal(mvcc_store_mass_count(rig->store, &MVCC_SPAN_ALL), self->keys + 1);
+    twins_free(self);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_both_ways_of_deleting_are_equal),
         cmocka_unit_test(test_deleted_keys_cost_no_work),
+        cmocka_unit_test(test_huge_keys_are_deleted_one_by_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
