@@ -95,6 +95,10 @@ struct raft_config {
      * member that does not know that a removal is committed waits for the removed member's vote.
      * The members that do know need its vote, and do not get it if its log is longer. */
     bool commit_in_votes;
+    /* A follower's request for a read index carries its term (in log_term, which etcd ignores). If
+     * the leader and that follower are a quorum, the leader answers without a round of heartbeats.
+     * The caller must use each answer only for reads that began before it asked. */
+    bool term_in_reads;
     uint64_t seed; /* of the randomized election timeouts; differs between members */
     /* Receives log lines; may be NULL. text is valid during the call. */
     void (*trace)(void *ctx, enum raft_trace_level level, const char *text);

@@ -50,10 +50,32 @@ static void start_round(struct raft *self)
     raft_answer_confirmed_reads(self);
 }
 
+static enum raft_ballot is_sender_or_receiver(const void *ctx, uint64_t id)
+{
+    const struct raft_message *m = ctx;
+    return id == m->from || id == m->to ? RAFT_BALLOT_YES : RAFT_BALLOT_MISSING;
+}
+
+/* A round of heartbeats proves that a quorum was still in our term after the read began, so that no
+ * later leader can have acknowledged a write before the read. A request that names our term proves
+ * the same of its sender, however long it has travelled. It proves nothing for other reads, which
+ * may have begun after it was sent. */
+static bool confirms_itself(const struct raft *self, const struct raft_message *m)
+{
+    return m->log_term == self->term &&
+           raft_joint_vote(&self->tracker.conf, is_sender_or_receiver, m) == RAFT_VOTE_WON;
+}
+
 err raft_recv_read_index(struct raft *self, const struct raft_message *m)
 {
     if (m->entry_count != 1)
         return ERR_MISMATCH;
+    if (m->entries[0].data.len > RAFT_CONTEXT_BYTES_MAX)
+        return ERR_LIMIT;
+    if (raft_may_answer_reads(self) && confirms_itself(self, m)) {
+        answer(self, m->from, self->log.committed, m->entries[0].data);
+        return OK;
+    }
     TRY(raft_read_only_add(&self->reads, m->from, m->entries[0].data, self->log.committed));
     if (raft_may_answer_reads(self))
         start_round(self);
@@ -76,10 +98,13 @@ err raft_forward_read_index(struct raft *self, const struct raft_message *m)
         return ERR_NO_LEADER;
     if (m->entries[0].data.len > RAFT_CONTEXT_BYTES_MAX)
         return ERR_LIMIT;
+    /* Our term says nothing of another member whose request we only pass on. */
+    bool names_term = self->config.term_in_reads && m->from == self->config.id;
     raft_send(self, (struct raft_message){
                         .type = RAFT_MSG_READ_INDEX,
                         .to = self->leader,
                         .from = m->from,
+                        .log_term = names_term ? self->term : 0,
                         .entries = raft_keep_entries(self, m->entries, 1, false),
                         .entry_count = 1,
                     });

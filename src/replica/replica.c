@@ -34,6 +34,7 @@ static err raft_start(struct replica *self, const struct replica_config *config)
         .idle_acks_wait = true,
         .light_probes = true,
         .commit_in_votes = !BUG(votes_without_commit),
+        .term_in_reads = true,
         .seed = config->seed,
         .trace = config->trace ? trace_line : NULL,
         .trace_ctx = self,

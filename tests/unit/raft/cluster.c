@@ -99,6 +99,7 @@ static void start(struct cluster *self, struct member *m)
         .async_storage_writes = self->options.async,
         .group_appends = self->options.group_appends,
         .idle_acks_wait = self->options.idle_acks_wait,
+        .term_in_reads = self->options.term_in_reads,
         .commit_in_votes = self->options.commit_in_votes,
         .step_down_on_removal = self->options.step_down_on_removal,
         .seed = prng_next(&self->prng),

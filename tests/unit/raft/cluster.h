@@ -29,6 +29,7 @@ struct cluster_options {
     bool group_appends;
     bool idle_acks_wait;
     bool commit_in_votes;
+    bool term_in_reads;
     bool step_down_on_removal;
     bool membership_changes;
 };

@@ -15,6 +15,7 @@ static struct cluster_options options_of(uint64_t seed)
         .async = seed & 1,
         .group_appends = seed & 2,
         .idle_acks_wait = seed & 2,
+        .term_in_reads = seed % 3 != 0,
         .commit_in_votes = seed & 64,
         .pre_vote = seed & 4,
         .check_quorum = seed & 8,

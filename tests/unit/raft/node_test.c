@@ -368,6 +368,67 @@ static void reads_wait_for_the_term_and_a_quorum(void **state)
     fixture_done(&f);
 }
 
+static void ask_read_index(struct fixture *self, uint64_t from, uint64_t term)
+{
+    struct raft_entry id = {.data = BYTES_LIT("id")};
+    assert_ok(step(self, (struct raft_message){.type = RAFT_MSG_READ_INDEX,
+                                               .from = from,
+                                               .log_term = term,
+                                               .entries = &id,
+                                               .entry_count = 1}));
+    work(self);
+}
+
+static void a_follower_confirms_only_its_own_read(void **state)
+{
+    static const struct {
+        uint64_t voters, from, term;
+        bool committed, answered;
+    } rows[] = {
+        {3, 2, 2, true, true},   /* leader and follower are a quorum */
+        {3, 2, 2, false, false}, /* the leader does not know the commit index yet */
+        {3, 2, 0, true, false},  /* etcd names no term */
+        {3, 2, 1, true, false},  /* an older term */
+        {3, 2, 3, true, false},  /* a newer term */
+        {3, 9, 2, true, false},  /* not a voter */
+        {4, 2, 2, true, false},  /* two of four are no quorum */
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct fixture f;
+        fixture_init(&f, config_of(), rows[i].voters);
+        elect(&f);
+        for (uint64_t id = 2; rows[i].committed && id <= rows[i].voters; id++)
+            acknowledge(&f, id, FIRST + 1);
+        assert_ok(raft_read_index(f.raft, BYTES_LIT("the leader's")));
+        work(&f);
+        ask_read_index(&f, rows[i].from, rows[i].term);
+        assert_int_equal(sent_of(&f, RAFT_MSG_READ_INDEX_RESP), rows[i].answered);
+        assert_int_equal(f.read_count, 0);
+        if (rows[i].answered) {
+            assert_int_equal(f.sent_count, 1);
+            assert_int_equal(f.sent[0].index, FIRST + 1);
+        }
+        fixture_done(&f);
+    }
+}
+
+static void a_follower_names_its_term_only_in_its_own_reads(void **state)
+{
+    struct raft_config config = config_of();
+    config.term_in_reads = true;
+    struct fixture f;
+    fixture_init(&f, config, 3);
+    assert_ok(step(&f, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 2, .term = 5}));
+    work(&f);
+    assert_ok(raft_read_index(f.raft, BYTES_LIT("id")));
+    work(&f);
+    assert_int_equal(f.sent[0].log_term, 5);
+    ask_read_index(&f, 3, 4);
+    assert_int_equal(f.sent[0].from, 3);
+    assert_int_equal(f.sent[0].log_term, 0);
+    fixture_done(&f);
+}
+
 static void a_single_member_reads_once_its_term_is_committed(void **state)
 {
     struct fixture f;
@@ -722,6 +783,8 @@ int main(void)
         cmocka_unit_test(acknowledgements_of_the_future_are_refused),
         cmocka_unit_test(proposals_have_their_limit),
         cmocka_unit_test(reads_wait_for_the_term_and_a_quorum),
+        cmocka_unit_test(a_follower_confirms_only_its_own_read),
+        cmocka_unit_test(a_follower_names_its_term_only_in_its_own_reads),
         cmocka_unit_test(a_single_member_reads_once_its_term_is_committed),
         cmocka_unit_test(too_many_reads_are_refused),
         cmocka_unit_test(a_follower_echoes_any_context),
