@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "etcdserverpb_internal.pb-c.h"
 #include "front/answer.h"
+#include "front/bounds.h"
 #include "mvcc/store.h"
 #include "state/op_metrics.h"
 #include "state/request.h"
@@ -87,6 +88,38 @@ static void compose_range(struct answer *answer, void *ctx)
     range_tail_put(answer, self->walk);
 }
 
+/* Answers the commonest read, that of one key whose value is small and in memory. Returns
+ * false for any other read, and if the store fails; the general answer then reports the failure. */
+static bool answer_one_key(struct request *request, const struct mvcc_view *view, uint64_t seq,
+                           const struct mvcc_range_options *options,
+                           const struct wire_header *header)
+{
+    if (options->span.kind != MVCC_SPAN_KEY || !page_is_plain(options) || options->keys_only ||
+        options->count_only)
+        return false;
+    struct mvcc_state state;
+    struct mvcc_record record = {0};
+    bool found;
+    if (!err_ok(mvcc_view_find(view, options->span.key, seq, &state, &found, NULL)))
+        return false;
+    uint64_t now_ms = io_loop_now_ms(request->front->config.loop);
+    if (found && (state.blob_bytes > ANSWER_SMALL_BYTES ||
+                  !revlog_is_resident(view->log, state.seq, now_ms) ||
+                  !err_ok(mvcc_view_read(view, state.seq, &record, NULL))))
+        return false;
+    uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX + 1 + VARINT_BYTES_MAX], count[1 + VARINT_BYTES_MAX];
+    uint8_t *head_end = wire_put_header_field(head, header);
+    if (found)
+        head_end = wire_put_prefix(head_end, 2, record.blob.len);
+    const struct bytes parts[] = {
+        bytes_of(head, (size_t)(head_end - head)),
+        record.blob,
+        bytes_of(count, (size_t)(wire_put_varint_field(count, 4, 1) - count)),
+    };
+    request_answer(request, parts, found ? 3 : 1);
+    return true;
+}
+
 static void range_read(struct request *request)
 {
     const Etcdserverpb__RangeRequest *range = (const void *)request->message;
@@ -100,9 +133,11 @@ static void range_read(struct request *request)
     }
     metric_add(&op_ranges, 1);
     struct mvcc_range_options options = kv_range_options(request->front, range);
+    struct wire_header header = request_header(request, view, view->mvcc->revision);
+    if (answer_one_key(request, view->mvcc, seq, &options, &header))
+        return;
     if (seq != view->mvcc->seq)
         recall_page(request, seq, &options);
-    struct wire_header header = request_header(request, view, view->mvcc->revision);
     struct walk_answer *ctx = ARENA_NEW(&request->arena, struct walk_answer);
     ctx->header = header;
     struct answer *answer = answer_new(request);
