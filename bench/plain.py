@@ -23,9 +23,14 @@ ROWS = [
     Row("paced_p99", "Put, three members, 2,000 a second: p99", "ms", ratio=1 / 3),
     Row("paced_p50", "… p50", "ms"),
     Row("single_p50", "Put, three members, one at a time: p50", "ms", ratio=0.6),
-    Row("single_cpu", "… CPU of all three", "µs", ratio=0.4),
-    Row("list_cpu", "10,000 keys × 1 KiB listed: CPU a list", "ms", ratio=1 / 5),
+    Row("single_cpu", "… CPU of all three", "µs", ratio=0.33),
+    Row("follower_rate", "Range at a follower, linearizable, 10 × 10: throughput", "/s", ratio=10,
+        more_is_better=True),
+    Row("follower_cpu", "… CPU of all three", "µs"),
+    Row("follower_tenfold_rate", "… 10 × 100: throughput", "/s"),
+    Row("list_cpu", "10,000 keys × 1 KiB listed: CPU a list", "ms", ratio=0.15),
     Row("list_memory", "… memory above base, 20 at once", "MB", limit=64),
+    Row("long_list_cpu", "100,000 keys × 1 KiB listed: CPU a list", "ms", ratio=0.15),
     Row("million_memory", "1,000,000 keys (64 B, 256 B): memory not backed by files", "MB",
         limit=155),
     Row("million_restart", "… restart to healthy", "s", limit=0.5),
@@ -76,13 +81,32 @@ def group_three(binary: str, bench: Bench, quick: bool) -> Figures:
     return figures
 
 
-def group_list(binary: str, bench: Bench, quick: bool) -> Figures:
-    figures = {}
+def group_follower(binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 3) as cluster:
+        bench.run(cluster.members, kind="put", sequential=True, total=10000, warm_up=0)
+        leading = leader(cluster)
+        follower = next(m for m in cluster.members if m is not leading)
+        load = partial(bench.run, [follower], watch=cluster.members, kind="range", connections=10)
+        report = load(streams=10)
+        return {"follower_rate": report["per_second"], "follower_cpu": report["cpu_us"],
+                "follower_tenfold_rate": load(streams=100)["per_second"]}
+
+
+def list_cpu_ms(binary: str, bench: Bench, keys: int) -> float:
     with Cluster(binary, 1) as cluster:
-        load = partial(bench.run, cluster.members, value_bytes=1024)
-        load(kind="put", sequential=True, total=10000, warm_up=0)
-        lists = {"kind": "list", "list_keys": 10000, "connections": 2, "streams": 1}
-        figures["list_cpu"] = load(**lists)["cpu_us"] / 1e3
+        load = partial(bench.run, cluster.members, value_bytes=1024, key_space=keys)
+        load(kind="put", sequential=True, total=keys, warm_up=0)
+        report = load(kind="list", list_keys=keys, connections=2, streams=1)
+        assert report["answer_bytes"] > keys * 1024, "keys are missing from the list"
+        return report["cpu_us"] / 1e3
+
+
+def group_long_list(binary: str, bench: Bench, quick: bool) -> Figures:
+    return {"long_list_cpu": list_cpu_ms(binary, bench, 100000)}
+
+
+def group_list(binary: str, bench: Bench, quick: bool) -> Figures:
+    figures = {"list_cpu": list_cpu_ms(binary, bench, 10000)}
     with Cluster(binary, 1) as cluster:
         load = partial(bench.run, cluster.members, value_bytes=1024)
         load(kind="put", sequential=True, total=10000, warm_up=0)
@@ -127,5 +151,6 @@ def group_million(binary: str, bench: Bench, quick: bool) -> Figures:
                 "million_cpu": restart_cpu_s}
 
 
-GROUPS: dict[str, Group] = {"one": group_one, "three": group_three, "list": group_list,
+GROUPS: dict[str, Group] = {"one": group_one, "three": group_three, "follower": group_follower,
+                            "list": group_list, "long-list": group_long_list,
                             "idle": group_idle, "million": group_million}

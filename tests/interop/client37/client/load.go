@@ -56,6 +56,20 @@ func busy(s *setting) {
 	fmt.Println("puts and gets:", count)
 }
 
+// puts keeps one Put of 256 bytes outstanding for each of the clients. bench/clients.py reads the count.
+func puts(s *setting) {
+	client := s.dial()
+	defer client.Close()
+	value := string(bytes.Repeat([]byte("v"), 256))
+	count := each(s.clients, time.Duration(s.seconds)*time.Second, func(n, i int) error {
+		ctx, cancel := soon()
+		defer cancel()
+		_, err := client.Put(ctx, fmt.Sprintf("puts/%d/%d", n, i%10), value)
+		return err
+	})
+	fmt.Println("puts:", count)
+}
+
 // atOnce runs n calls at the same moment.
 func atOnce(n int, what string, call func(ctx context.Context, i int) error) {
 	var first atomic.Value

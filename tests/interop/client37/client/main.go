@@ -69,6 +69,7 @@ var parts = map[string]func(*setting){
 	"elections":   elections,
 	"keepalive":   keepalive,
 	"busy":        busy,
+	"puts":        puts,
 	"burst":       burst,
 	"fickle":      fickle,
 	"sizes":       sizes,
