@@ -8,6 +8,8 @@
 
 /* Items shown to the output and not yet taken, at first; no more than fit one slice of output. */
 #define RING_ITEMS 64U
+/* Keys that sending looks at ahead of what it shows. */
+#define RING_FILL_KEYS 256U
 /* Tag and length of a KeyValue. */
 #define FRAME_BYTES_MAX 16
 
@@ -128,22 +130,38 @@ static struct answer_shown *ring_at(struct answer *self, unsigned i)
     return &self->ring[(self->ring_first + i) & (self->ring_cap - 1)];
 }
 
-/* As many as one slice of output can show. */
-static void ring_push(struct answer *self, const struct answer_item *item)
+static void ring_grow(struct answer *self)
 {
-    if (self->ring_count == self->ring_cap) {
-        unsigned cap = self->ring_cap ? self->ring_cap * 2 : RING_ITEMS;
-        struct answer_shown *grown = malloc(cap * sizeof(*grown));
-        CHECK(grown);
-        for (unsigned i = 0; i < self->ring_count; i++)
-            grown[i] = *ring_at(self, i);
-        free(self->ring);
-        self->ring = grown;
-        self->ring_cap = cap;
-        self->ring_first = 0;
+    unsigned cap = self->ring_cap ? self->ring_cap * 2 : RING_ITEMS;
+    struct answer_shown *grown = malloc(cap * sizeof(*grown));
+    CHECK(grown);
+    for (unsigned i = 0; i < self->ring_count; i++)
+        grown[i] = *ring_at(self, i);
+    free(self->ring);
+    self->ring = grown;
+    self->ring_cap = cap;
+    self->ring_first = 0;
+}
+
+/* Adds the next items of the walk that is being shown, possibly none. It takes many at a time,
+ * because the walk has to find its place in the index again after each frame. */
+static err ring_fill(struct answer *self, const struct mvcc_view *view)
+{
+    struct answer_part *part = self->shown.part;
+    uint64_t left = part->walk->items - self->shown.items;
+    unsigned budget = RING_FILL_KEYS;
+    if (self->ring_count == self->ring_cap)
+        ring_grow(self);
+    for (; left > 0 && budget > 0 && self->ring_count < self->ring_cap; left--) {
+        struct answer_shown *next = ring_at(self, self->ring_count);
+        bool found;
+        TRY(answer_next_item(self, part, view, &budget, &next->item, &found));
+        if (!found)
+            break;
+        next->check = (struct mvcc_check){0};
+        self->ring_count++;
     }
-    self->ring_count++;
-    *ring_at(self, self->ring_count - 1) = (struct answer_shown){.item = *item};
+    return OK;
 }
 
 /* Shows on from the next item of the walk; *ret_room false: the slice is full. */
@@ -152,15 +170,9 @@ static err show_walk(struct answer *self, const struct mvcc_view *view, struct r
 {
     struct answer_place *at = &self->shown;
     while (at->items < at->part->walk->items) {
-        while (self->ring_shown == self->ring_count) {
-            /* A sparse walk may look at many keys for its next item: that much must be shown. */
-            unsigned budget = ANSWER_BUDGET;
-            struct answer_item item;
-            bool found;
-            TRY(answer_next_item(self, at->part, view, &budget, &item, &found));
-            if (found)
-                ring_push(self, &item);
-        }
+        /* A sparse walk may look at many keys for its next item: that much must be shown. */
+        while (self->ring_shown == self->ring_count)
+            TRY(ring_fill(self, view));
         struct answer_shown *shown = ring_at(self, self->ring_shown);
         uint64_t took;
         TRY(show_item(self, at->part->walk, view, shown, at->offset, slice, &took));

@@ -111,9 +111,10 @@ static err item_measure_again(struct answer *self, const struct answer_walk *wal
     return OK;
 }
 
-static struct answer_item item_of(const struct mvcc_state *state)
+/* Items are made in place: copying one whose fields were just written stalls the processor. */
+static void item_init(struct answer_item *self, const struct mvcc_state *state)
 {
-    return (struct answer_item){.seq = state->seq, .blob_bytes = state->blob_bytes};
+    *self = (struct answer_item){.seq = state->seq, .blob_bytes = state->blob_bytes};
 }
 
 static bool measuring_reads(const struct answer_walk *walk)
@@ -121,15 +122,15 @@ static bool measuring_reads(const struct answer_walk *walk)
     return walk->is_replaced || walk->options.keys_only;
 }
 
-/* The walk's next item, measured. */
+/* Finds and measures the walk's next item, in self->item. */
 static err walk_next(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
-                     unsigned *budget, struct answer_item *ret_item, enum mvcc_range_step *ret_step)
+                     unsigned *budget, enum mvcc_range_step *ret_step)
 {
     if (!self->item_open) {
         TRY(mvcc_range_run(&self->range, view, budget, ret_step));
         if (*ret_step != MVCC_RANGE_ITEM)
             return OK;
-        self->item = item_of(&self->range.item);
+        item_init(&self->item, &self->range.item);
         self->check = (struct mvcc_check){0};
         self->item_open = true;
         if (cold_note(&self->cold, self->request, view, self->item.seq, self->item.blob_bytes) &&
@@ -142,7 +143,6 @@ static err walk_next(struct answer *self, struct answer_walk *walk, const struct
     TRY(item_measure(self, walk, view, budget, &done));
     *ret_step = done ? MVCC_RANGE_ITEM : MVCC_RANGE_MORE;
     self->item_open = !done;
-    *ret_item = self->item;
     return OK;
 }
 
@@ -220,19 +220,18 @@ err answer_walk_measure(struct answer *self, struct answer_walk *walk, const str
     *ret_done = false;
     while (true) {
         enum mvcc_range_step step = MVCC_RANGE_MORE;
-        struct answer_item item = {0};
         unsigned before = *budget;
-        TRY(walk_next(self, walk, view, budget, &item, &step));
+        TRY(walk_next(self, walk, view, budget, &step));
         self->looked_at += before - *budget;
         if (step == MVCC_RANGE_MORE)
             return OK;
         if (step == MVCC_RANGE_END)
             break;
-        walk_keep(self, walk, &item);
+        walk_keep(self, walk, &self->item);
         self->looked_at = 0;
         walk->items++;
-        walk->bytes += item.len;
-        walk->last_seq = item.seq;
+        walk->bytes += self->item.len;
+        walk->last_seq = self->item.seq;
         if (*budget == 0 || reads_too_long(self, walk))
             return OK;
     }
@@ -283,7 +282,7 @@ static err next_by_seq(struct answer *self, const struct answer_walk *walk,
     struct mvcc_state state;
     memcpy(&seq, walk->seqs.data + self->given * sizeof(seq), sizeof(seq));
     TRY(mvcc_view_state_of(view, seq, &state, &self->range.fault));
-    *ret_item = item_of(&state);
+    item_init(ret_item, &state);
     return item_measure_again(self, walk, view, ret_item);
 }
 
@@ -302,7 +301,7 @@ static err next_by_range(struct answer *self, const struct answer_walk *walk,
         return ERR_CORRUPT; /* fewer than were measured at this seq */
     if (step == MVCC_RANGE_MORE)
         return OK;
-    *ret_item = item_of(&self->range.item);
+    item_init(ret_item, &self->range.item);
     return item_measure_again(self, walk, view, ret_item);
 }
 
