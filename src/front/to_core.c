@@ -182,7 +182,6 @@ bool to_core_take_replies(void *ctx)
 {
     struct front *self = ctx;
     mailbox_awake(&self->to_core.inbox.replies);
-    mailbox_awake(&self->to_core.inbox.batches);
     mailbox_awake(&self->to_core.inbox.blobs);
     struct mailbox_node *next;
     self->stage_begin_ns = clock_mono_ns();
@@ -206,7 +205,6 @@ bool to_core_take_replies(void *ctx)
         free(blob);
     }
     bool quiet = mailbox_sleep(&self->to_core.inbox.replies);
-    quiet = mailbox_sleep(&self->to_core.inbox.batches) && quiet;
     quiet = mailbox_sleep(&self->to_core.inbox.blobs) && quiet;
     return !quiet;
 }
@@ -215,7 +213,8 @@ void to_core_init(struct front *self)
 {
     buf_init(&self->to_core.entries, 0);
     mailbox_init(&self->to_core.inbox.replies, io_loop_wake_fn, self->config.loop);
-    mailbox_init(&self->to_core.inbox.batches, io_loop_wake_fn, self->config.loop);
+    /* An empty batch is not worth a wake-up. The next pass takes it before it reads requests. */
+    mailbox_init(&self->to_core.inbox.batches, NULL, NULL);
     mailbox_init(&self->to_core.inbox.blobs, io_loop_wake_fn, self->config.loop);
 }
 
