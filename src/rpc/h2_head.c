@@ -8,28 +8,23 @@
 
 static enum head_field head_field_of(struct bytes name)
 {
-    static const struct {
-        const char *name;
-        uint8_t len;
-        uint8_t field;
-    } known[] = {
-        {":path", 5, HEAD_PATH},
-        {"token", 5, HEAD_TOKEN},
-        {":method", 7, HEAD_METHOD},
-        {"hasleader", 9, HEAD_HASLEADER},
-        {":authority", 10, HEAD_AUTHORITY},
-        {"user-agent", 10, HEAD_USER_AGENT},
-        {"traceparent", 11, HEAD_TRACEPARENT},
-        {"content-type", 12, HEAD_CONTENT_TYPE},
-        {"grpc-timeout", 12, HEAD_TIMEOUT},
-        {"authorization", 13, HEAD_AUTHORIZATION},
-        {"grpc-encoding", 13, HEAD_ENCODING},
-        {"client-api-version", 18, HEAD_CLIENT_API_VERSION},
-    };
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        if (known[i].len == name.len && memcmp(known[i].name, name.data, name.len) == 0)
-            return (enum head_field)known[i].field;
-    }
+    /* Comparisons with literals are compiled inline. A table would cost a call for each. */
+#define KNOWN(text, field)                  \
+    if (bytes_equal(name, BYTES_LIT(text))) \
+    return field
+    KNOWN(":path", HEAD_PATH);
+    KNOWN("token", HEAD_TOKEN);
+    KNOWN(":method", HEAD_METHOD);
+    KNOWN("hasleader", HEAD_HASLEADER);
+    KNOWN(":authority", HEAD_AUTHORITY);
+    KNOWN("user-agent", HEAD_USER_AGENT);
+    KNOWN("traceparent", HEAD_TRACEPARENT);
+    KNOWN("content-type", HEAD_CONTENT_TYPE);
+    KNOWN("grpc-timeout", HEAD_TIMEOUT);
+    KNOWN("authorization", HEAD_AUTHORIZATION);
+    KNOWN("grpc-encoding", HEAD_ENCODING);
+    KNOWN("client-api-version", HEAD_CLIENT_API_VERSION);
+#undef KNOWN
     return HEAD_OTHER;
 }
 
@@ -93,11 +88,11 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghtt
     if (!call || call->stream.id != frame->hd.stream_id || call->head_too_long ||
         call->head_malformed)
         return 0;
-    struct bytes key = rcbuf_bytes(name);
+    struct bytes key = rcbuf_bytes(name), text = rcbuf_bytes(value);
     enum head_field field = head_field_of(key);
-    if (!judge_field(call, field, key, rcbuf_bytes(value)))
+    if (!judge_field(call, field, key, text))
         return 0;
-    call->head_list_bytes += key.len + rcbuf_bytes(value).len + 32;
+    call->head_list_bytes += key.len + text.len + 32;
     if (call->head_list_bytes > self->conn->pool->limits.header_list_bytes_max) {
         call->head_too_long = true;
         return 0;
@@ -105,7 +100,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghtt
     if (field != HEAD_OTHER && !call->head[field]) {
         nghttp2_rcbuf_incref(value);
         call->head[field] = value;
-        call->stream.head_bytes += rcbuf_bytes(value).len;
+        call->stream.head_bytes += text.len;
     }
     if (self->conn->transport == RPC_TLS_HTTP2)
         call_keep_field(call, name, value);
