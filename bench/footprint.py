@@ -16,8 +16,10 @@ ROWS = [
     Row("secure_held", "… with TLS", "KiB", limit=40),
     Row("plain_accepted", "New connections with one call each", "/s", ratio=3, more_is_better=True),
     Row("plain_accept_cpu", "… CPU each", "µs"),
+    Row("plain_dial_cpu", "… the client's CPU each, on the same cores", "µs"),
     Row("secure_accepted", "… with TLS", "/s", ratio=2, more_is_better=True),
     Row("secure_accept_cpu", "… CPU each", "µs"),
+    Row("secure_dial_cpu", "… the client's CPU each", "µs"),
 ]
 
 CONNECTIONS = 10000
@@ -67,6 +69,7 @@ def group_accept(binary: str, bench: Bench, quick: bool) -> Figures:
             before_s = member.cpu_seconds()
             with crowd("reconnect", seconds=2, **port_flags(member)) as report:
                 figures[port + "_accepted"] = report["connections"] / report["seconds"]
+                figures[port + "_dial_cpu"] = report["own_cpu_us"]
                 figures[port + "_accept_cpu"] = (member.cpu_seconds() - before_s) * 1e6 / report["connections"]
     return figures
 

@@ -69,6 +69,14 @@ void watch_front_wake(struct watch_front *self)
     io_loop_wake(self->front->config.loop);
 }
 
+static void replace_hub(struct watch_front *self)
+{
+    watch_metrics_count(self);
+    watch_hub_free(self->hub);
+    self->hub = new_hub(self);
+    self->counted.events = 0; /* the gauges are taken back by the next count */
+}
+
 /* The hub cannot read changes any more. Ends all streams, so that their clients start again. */
 static void lose_hub(struct watch_front *self, err why)
 {
@@ -78,10 +86,7 @@ static void lose_hub(struct watch_front *self, err why)
         owner->stream = NULL;
         owner->lost(owner, why);
     }
-    watch_metrics_count(self);
-    watch_hub_free(self->hub);
-    self->hub = new_hub(self);
-    self->counted.events = 0; /* the gauges are taken back by the next count */
+    replace_hub(self);
 }
 
 static bool run_hub(struct watch_front *self, const struct mvcc_view *view, uint64_t begin_ns)
@@ -271,12 +276,21 @@ static void watch_front_free(void *state)
     free(self);
 }
 
+/* A hub keeps the memory of the most watchers that it has had. */
+static void free_spares(void *state)
+{
+    struct watch_front *self = state;
+    if (list_empty(&self->owners) && !watch_hub_holds(self->hub))
+        replace_hub(self);
+}
+
 const struct service watch_hub_service = {
     .register_metrics = watch_metrics_init,
     .open = watch_front_new,
     .close = watch_front_free,
     .view_changed = view_changed,
     .leader_wanted = want_views,
+    .free_spares = free_spares,
 };
 
 struct watch_front *watch_front_of(const struct front *front)

@@ -6,6 +6,8 @@
 
 #define SLOT_BITS 6
 #define DUE       WHEEL_LEVELS
+/* The most deadlines of one slot that are searched for the earliest. */
+#define SEARCHED_MAX 4
 
 void wheel_init(struct wheel *self, uint64_t now_ms)
 {
@@ -122,5 +124,14 @@ uint64_t wheel_next_ms(const struct wheel *self)
         return self->now_ms;
     if (!earliest_slot(self, &level, &slot))
         return WHEEL_NEVER;
-    return slot_begin_ms(self, level, slot);
+    /* The slot's beginning would cost an idle loop a second wake-up for each timer. */
+    uint64_t next_ms = WHEEL_NEVER - 1;
+    unsigned seen = 0;
+    LIST_FOREACH (node, &self->slots[level][slot]) {
+        if (++seen > SEARCHED_MAX)
+            return slot_begin_ms(self, level, slot);
+        uint64_t at_ms = LIST_ENTRY(node, struct wheel_deadline, node)->at_ms;
+        next_ms = at_ms < next_ms ? at_ms : next_ms;
+    }
+    return next_ms;
 }

@@ -32,6 +32,7 @@ void client_conn_read(struct client_conn *self)
     err e = io_socket_read(&self->socket, set->read_buffer, sizeof(set->read_buffer), &len);
     if (err_is(e, ERR_AGAIN))
         return;
+    atomic_fetch_add_explicit(&set->read_count, 1, memory_order_relaxed);
     /* Deadlines of the calls just read must count from now. If the process was paused since the
      * pass began they would expire early, and clients would repeat requests that are still being
      * carried out. */
@@ -48,7 +49,6 @@ void client_conn_read(struct client_conn *self)
     }
     count_bytes(self, false, len);
     self->read_bytes += len;
-    set->read_count++;
     rpc_conn_read(self->rpc, bytes_of(set->read_buffer, len), now_ms);
     if (set->read_secret)
         explicit_bzero(set->read_buffer, sizeof(set->read_buffer));

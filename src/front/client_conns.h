@@ -43,8 +43,8 @@ struct client_conns {
     struct list all;
     struct list output;
     struct list sockets_ready;
-    _Atomic unsigned count; /* of all; any thread may read it */
-    uint64_t read_count;    /* successful reads, of all connections */
+    _Atomic unsigned count;      /* of all; any thread may read it */
+    _Atomic uint64_t read_count; /* reads of bytes or of a connection's end; for any thread too */
     bool shutting_down;
     struct large_messages large;
     struct slow_clients slow;

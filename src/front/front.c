@@ -215,6 +215,19 @@ unsigned front_conn_count(const struct front *self)
     return atomic_load(&self->conns.count);
 }
 
+uint64_t front_read_count(const struct front *self)
+{
+    return atomic_load_explicit(&self->conns.read_count, memory_order_relaxed);
+}
+
+void front_free_spares(struct front *self)
+{
+    requests_free_spares(self);
+    to_core_free_spares(self);
+    services_free_spares(self);
+    rpc_pool_free_spares(self->conns.pool);
+}
+
 void front_shutdown(struct front *self)
 {
     client_conns_shutdown(&self->conns);

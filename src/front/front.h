@@ -97,6 +97,10 @@ struct front_inbox *front_inbox(struct front *self);
 void front_accept(struct front *self, int fd, struct tls_session *session, enum front_kind kind);
 /* Connections open, for whoever hands sockets to the emptiest front. Thread: any. */
 unsigned front_conn_count(const struct front *self);
+/* Grows whenever a client sends something or leaves. Thread: any. */
+uint64_t front_read_count(const struct front *self);
+/* Frees the objects and buffers that are kept for reuse. */
+void front_free_spares(struct front *self);
 /* Tells the services of a new view. Thread: the core's. */
 void front_view_changed(struct front *front, const struct replica_view *view);
 /* GOAWAY to all; calls in flight go on. */

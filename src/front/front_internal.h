@@ -16,6 +16,7 @@ const struct method *method_find(struct bytes service, struct bytes name, bool *
 const struct method *method_find_gateway(struct bytes path);
 const struct page *page_find(struct bytes path);
 void services_open(struct front *front);
+void services_free_spares(struct front *front);
 void services_close(struct front *front);
 void services_leader_wanted(struct front *front);
 
@@ -51,6 +52,7 @@ void request_lost(struct request *self);
 void request_source_released(struct request *self);
 uint64_t request_token(const struct request *self);
 struct request *request_of_token(struct front *front, uint64_t token);
+void requests_free_spares(struct front *front);
 /* Frees all requests. */
 void requests_done(struct front *front);
 
@@ -74,6 +76,7 @@ void access_deliver_reply(struct request *request, const struct replica_reply *r
 
 /* ── to_core.c ── */
 void to_core_init(struct front *self);
+void to_core_free_spares(struct front *self);
 void to_core_done(struct front *self);
 /* Sends the batch that is being filled, if there is one. */
 void to_core_flush(struct front *self);

@@ -22,6 +22,7 @@ static void look(void *ctx)
 {
     struct client_conns *set = ctx;
     if (set->read_count == set->heap.read_count) {
+        rpc_pool_free_spares(set->pool);
         (void)malloc_trim(0);
         rpc_pool_forget_freed(set->pool);
     }

@@ -155,17 +155,23 @@ void request_source_released(struct request *self)
         request_free(self);
 }
 
-void requests_done(struct front *front)
+void requests_free_spares(struct front *front)
 {
-    for (uint32_t i = 0; i < front->requests.slot_cap; i++)
-        if (front->requests.slots[i])
-            request_free(front->requests.slots[i]);
     while (front->requests.spare_requests) {
         struct request *request = front->requests.spare_requests;
         front->requests.spare_requests = request->data;
         arena_done(&request->arena);
         free(request);
     }
+    front->requests.spare_request_count = 0;
+}
+
+void requests_done(struct front *front)
+{
+    for (uint32_t i = 0; i < front->requests.slot_cap; i++)
+        if (front->requests.slots[i])
+            request_free(front->requests.slots[i]);
+    requests_free_spares(front);
     free(front->requests.slots);
     free(front->requests.free_slots);
     free(front->requests.generations);

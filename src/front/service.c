@@ -101,6 +101,13 @@ void services_close(struct front *front)
     }
 }
 
+void services_free_spares(struct front *front)
+{
+    for (unsigned i = 0; i < service_count; i++)
+        if (services[i]->free_spares && front->service_states[i])
+            services[i]->free_spares(front->service_states[i]);
+}
+
 void services_leader_wanted(struct front *front)
 {
     for (unsigned i = 0; i < service_count; i++)

@@ -75,6 +75,8 @@ struct service {
     void (*view_changed)(void *state, const struct replica_view *view);
     /* A stream with wants_leader has begun. */
     void (*leader_wanted)(void *state);
+    /* The member is idle: frees memory that is only kept for reuse. */
+    void (*free_spares)(void *state);
 };
 
 /* Adds a service to all fronts of the process. Call it after call_metrics_init and before the first

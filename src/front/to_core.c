@@ -218,14 +218,19 @@ void to_core_init(struct front *self)
     mailbox_init(&self->to_core.inbox.blobs, io_loop_wake_fn, self->config.loop);
 }
 
-void to_core_done(struct front *self)
+void to_core_free_spares(struct front *self)
 {
-    (void)to_core_take_replies(self); /* batches and blobs that the core gave back last */
     while (self->to_core.spare_batches) {
         struct front_batch *next =
             (struct front_batch *)(void *)self->to_core.spare_batches->node.next;
         free(self->to_core.spare_batches);
         self->to_core.spare_batches = next;
     }
+}
+
+void to_core_done(struct front *self)
+{
+    (void)to_core_take_replies(self); /* batches and blobs that the core gave back last */
+    to_core_free_spares(self);
     buf_done(&self->to_core.entries);
 }

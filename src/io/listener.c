@@ -191,6 +191,7 @@ err io_listener_new(struct io_loop *loop, const struct io_listener_config *confi
         socket(config->address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_IO;
+    io_socket_tune(fd);
     err e = fd_bind(fd, config);
     if (!err_ok(e)) {
         (void)close(fd);

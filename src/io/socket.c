@@ -29,8 +29,12 @@
 struct io_poll {
     uv_poll_t handle;
     struct io_socket *socket; /* NULL: closed, the handle is on its way out, or parting */
-    /* io_socket_part */
-    struct io_loop *loop; /* NULL: not parting */
+    struct parting *parting;  /* NULL, except after io_socket_part */
+};
+
+struct parting {
+    struct io_poll *poll;
+    struct io_loop *loop;
     struct list node;
     struct io_timer timer;
     uint64_t until_ms;
@@ -48,7 +52,7 @@ static void mark(struct io_socket *self, unsigned ready)
 }
 
 static void poll_arm(struct io_socket *self);
-static void part_read(struct io_poll *poll);
+static void part_read(struct parting *parting);
 
 /* Only the kernel's events wake the loop, and the owner's turn in this pass may be over. */
 static void mark_buffered(struct io_socket *self)
@@ -166,8 +170,8 @@ static void on_poll(uv_poll_t *handle, int status, int events)
 {
     struct io_poll *poll = handle->data;
     struct io_socket *self = poll->socket;
-    if (poll->loop)
-        part_read(poll);
+    if (poll->parting)
+        part_read(poll->parting);
     if (!self)
         return;
     if (self->connecting) {
@@ -237,7 +241,7 @@ static void on_closed(uv_handle_t *handle)
 }
 
 /* Options that only help: a socket without them still works. */
-static void tcp_tune(int fd)
+void io_socket_tune(int fd)
 {
     int on = 1, keep_s = KEEPALIVE_S, interval_s = KEEPALIVE_INTERVAL_S, probes = KEEPALIVE_PROBES;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
@@ -266,7 +270,6 @@ static err socket_init(struct io_socket *self, struct io_loop *loop, int fd, str
         return ERR_IO;
     }
     self->poll->handle.data = self->poll;
-    tcp_tune(fd);
     return OK;
 }
 
@@ -297,6 +300,7 @@ err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
         return e;
     }
     TRY(socket_init(self, loop, fd, ready));
+    io_socket_tune(fd);
     int r;
     do
         r = connect(fd, (const struct sockaddr *)&to->storage, to->len);
@@ -377,33 +381,34 @@ void io_socket_shutdown(struct io_socket *self)
 
 /* ---- parting ------------------------------------------------------------------------------ */
 
-static void part_end(struct io_poll *poll)
+static void part_end(struct parting *parting)
 {
-    io_loop_timer_stop(poll->loop, &poll->timer);
-    list_remove(&poll->node);
-    (*io_loop_parting_count(poll->loop))--;
-    poll->loop = NULL;
-    poll_close(poll);
-    (void)close(poll->fd);
+    io_loop_timer_stop(parting->loop, &parting->timer);
+    list_remove(&parting->node);
+    (*io_loop_parting_count(parting->loop))--;
+    parting->poll->parting = NULL;
+    poll_close(parting->poll);
+    (void)close(parting->fd);
+    free(parting);
 }
 
-static void part_read(struct io_poll *poll)
+static void part_read(struct parting *parting)
 {
-    ssize_t n = recv(poll->fd, NULL, 1 << 20, MSG_TRUNC); /* TCP drops that many */
-    poll->heard |= n > 0;
+    ssize_t n = recv(parting->fd, NULL, 1 << 20, MSG_TRUNC); /* TCP drops that many */
+    parting->heard |= n > 0;
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
-        part_end(poll);
+        part_end(parting);
 }
 
 static void on_parting_timer(void *ctx)
 {
-    struct io_poll *poll = ctx;
-    if (!poll->heard || io_loop_now_ms(poll->loop) >= poll->until_ms) {
-        part_end(poll);
+    struct parting *parting = ctx;
+    if (!parting->heard || io_loop_now_ms(parting->loop) >= parting->until_ms) {
+        part_end(parting);
         return;
     }
-    poll->heard = false;
-    io_loop_timer_after(poll->loop, &poll->timer, PARTING_IDLE_MS);
+    parting->heard = false;
+    io_loop_timer_after(parting->loop, &parting->timer, PARTING_IDLE_MS);
 }
 
 void io_socket_part(struct io_socket *self)
@@ -418,21 +423,21 @@ void io_socket_part(struct io_socket *self)
         io_socket_close(self);
         return;
     }
-    poll->fd = self->fd;
+    struct parting *parting = poll->parting = malloc(sizeof(*parting));
+    CHECK(parting);
+    *parting = (struct parting){.poll = poll, .loop = loop, .fd = self->fd};
     let_go(self);
-    poll->loop = loop;
-    poll->heard = false;
-    poll->until_ms = io_loop_now_ms(loop) + PARTING_MS;
-    list_push(io_loop_parting(loop), &poll->node);
+    parting->until_ms = io_loop_now_ms(loop) + PARTING_MS;
+    list_push(io_loop_parting(loop), &parting->node);
     (*io_loop_parting_count(loop))++;
-    io_timer_init(&poll->timer, on_parting_timer, poll);
-    io_loop_timer_after(loop, &poll->timer, PARTING_IDLE_MS);
+    io_timer_init(&parting->timer, on_parting_timer, parting);
+    io_loop_timer_after(loop, &parting->timer, PARTING_IDLE_MS);
 }
 
 void io_socket_parting_end(struct io_loop *loop)
 {
     LIST_FOREACH_SAFE (node, after, io_loop_parting(loop))
-        part_end(LIST_ENTRY(node, struct io_poll, node));
+        part_end(LIST_ENTRY(node, struct parting, node));
 }
 
 static err name_of(int r, struct io_address *address, struct io_address *ret_address)

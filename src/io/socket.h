@@ -64,9 +64,12 @@ struct io_socket {
     struct io_timer timer; /* until it is connected; later, whether the peer still answers */
 };
 
-/* Takes the descriptor, which becomes nonblocking. TCP: no delay; an idle peer that is gone is
- * noticed after a minute, and one that was sent something after 20 s; a peer that lives and does
- * not read is left alone. Wants IO_READY_READ. Fails: ERR_IO, the descriptor is closed then. */
+/* Sets TCP's options: no delay, and an idle peer that is gone is noticed after a minute. Sockets
+ * that connect have them already, and accepted ones inherit them from their io_listener. */
+void io_socket_tune(int fd);
+/* Takes the descriptor, which becomes nonblocking. A peer that is gone is noticed 20 s after it was
+ * sent something; a peer that lives and does not read is left alone. Wants IO_READY_READ.
+ * Fails: ERR_IO, the descriptor is closed then. */
 MUST err io_socket_adopt(struct io_socket *self, struct io_loop *loop, int fd, struct list *ready);
 /* Begins to connect; IO_READY_CONNECTED or IO_READY_FAILED follows. deadline_ms 0: none.
  * Errors in `error`: ERR_REFUSED, ERR_UNREACHABLE, ERR_TIMED_OUT, ERR_IO.

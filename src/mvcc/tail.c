@@ -236,12 +236,12 @@ static void release_unreachable(struct tail *self)
     }
 }
 
-static void drop_written(struct tail *self, unsigned steps)
+static void drop_written(struct tail *self, unsigned steps, size_t keep_bytes)
 {
     uint64_t first = atomic_load_explicit(&self->first, memory_order_relaxed);
     uint64_t before = first;
     while (steps-- && first <= self->written &&
-           self->total_bytes - self->first_bytes > self->limits.keep_bytes) {
+           self->total_bytes - self->first_bytes > keep_bytes) {
         const struct chunk *chunk = chunk_at(self, first / CHUNK_RECORDS);
         self->first_bytes += cost_of(&chunk->records[first % CHUNK_RECORDS]);
         first++;
@@ -298,7 +298,7 @@ const struct mvcc_record *tail_append(struct tail *self, const struct mvcc_recor
     self->total_bytes += cost_of(stored);
     PAUSE_HERE("tail publish");
     atomic_store_explicit(&self->last, seq, memory_order_release);
-    drop_written(self, TRIM_STEPS_EACH);
+    drop_written(self, TRIM_STEPS_EACH, self->limits.keep_bytes);
     return stored;
 }
 
@@ -379,7 +379,14 @@ void tail_trim(struct tail *self, uint64_t written_seq)
         self->written = written_seq;
         drop_written_gaps(self);
     }
-    drop_written(self, TRIM_STEPS_MAX);
+    drop_written(self, TRIM_STEPS_MAX, self->limits.keep_bytes);
+}
+
+bool tail_evict(struct tail *self, unsigned count)
+{
+    uint64_t first = tail_first(self);
+    drop_written(self, count, 0);
+    return tail_first(self) > first;
 }
 
 size_t tail_bytes(const struct tail *self)

@@ -58,6 +58,8 @@ uint64_t tail_last(const struct tail *self);
 
 /* All up to written_seq is in the revision log, and the published table shows it. Idempotent. */
 void tail_trim(struct tail *self, uint64_t written_seq);
+/* Drops up to `count` written changes, regardless of keep_bytes. Returns true if it dropped any. */
+bool tail_evict(struct tail *self, unsigned count);
 /* Bytes of the changes that are held: blobs, and a fixed sum for each change. */
 size_t tail_bytes(const struct tail *self);
 /* Bytes of those that are not yet written. */

@@ -115,7 +115,7 @@ static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *spa
     uint32_t class = len > INLINE_BYTES_MAX ? 0 : (uint32_t)((len - 1) / CLASS_STEP_BYTES);
     uint32_t slab = span->kind == MVCC_SPAN_KEY ? class : CLASSES + class;
     uint32_t place = watch_slab_alloc(&self->slabs[slab]);
-    CHECK(place <= PLACE_MASK);
+    CHECK(place <= PLACE_MASK); /* twice WATCHERS_MAX */
     uint32_t number = slab << PLACE_BITS | place;
     struct watch_range *range = watch_ranges_at(self, number);
     range->refs = 1;

@@ -33,7 +33,7 @@ void watch_table_done(struct watch_table *self);
 /* 0: none. */
 uint32_t watch_table_find(const struct watch_table *self, uint64_t hash, watch_table_is *is,
                           const void *ctx, const void *wanted);
-/* The number must not be in the table. */
+/* The number must not be in the table. Only tables of up to 92 million can be stepped through. */
 void watch_table_add(struct watch_table *self, uint32_t number, watch_table_hash *hash,
                      const void *ctx);
 /* The number must be in the table. */

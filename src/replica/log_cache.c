@@ -97,6 +97,13 @@ void log_cache_append(struct log_cache *self, const struct raft_entry *entries, 
         drop_first(self);
 }
 
+bool log_cache_evict(struct log_cache *self, unsigned count)
+{
+    for (; count > 0 && self->count > 1; count--)
+        drop_first(self);
+    return self->count > 1;
+}
+
 err log_cache_init(struct log_cache *self, const struct replica_log *older,
                    const struct replica_start *start, size_t bytes_max)
 {

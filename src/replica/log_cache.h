@@ -37,6 +37,8 @@ MUST err log_cache_init(struct log_cache *self, const struct replica_log *older,
 void log_cache_done(struct log_cache *self);
 /* Durable from now on; replaces what is at and after the first. entries[0].index <= last + 1. */
 void log_cache_append(struct log_cache *self, const struct raft_entry *entries, size_t count);
+/* Drops up to `count` of the oldest entries, but not the newest. Returns true if more can go. */
+bool log_cache_evict(struct log_cache *self, unsigned count);
 /* The oldest entry of the log's newest `bytes`. */
 uint64_t log_cache_first_within(const struct log_cache *self, uint64_t bytes);
 /* raft's table over it. */

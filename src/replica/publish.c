@@ -341,17 +341,22 @@ static void replies_free(struct replica *self, struct replica_replies *r)
     free(r);
 }
 
+void publish_free_spares(struct replica *self)
+{
+    while (self->published.spare_replies) {
+        struct replica_replies *r = self->published.spare_replies;
+        self->published.spare_replies = r->next;
+        replies_free(self, r);
+    }
+}
+
 void publish_free(struct replica *self)
 {
     for (unsigned front = 0; front < self->settings.front_count; front++) {
         if (self->published.open_replies[front])
             replies_free(self, self->published.open_replies[front]);
     }
-    while (self->published.spare_replies) {
-        struct replica_replies *r = self->published.spare_replies;
-        self->published.spare_replies = r->next;
-        replies_free(self, r);
-    }
+    publish_free_spares(self);
     free(self->published.open_replies);
     free(atomic_load_explicit(&self->published.view, memory_order_relaxed));
 }

@@ -46,3 +46,4 @@ void publish_flush(struct replica *self);
 /* Hands out this pass's replies, unless they depend on changes that are not published yet. */
 void publish_hand_out(struct replica *self);
 void publish_free(struct replica *self);
+void publish_free_spares(struct replica *self);

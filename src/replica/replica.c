@@ -193,6 +193,12 @@ void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned s
     self->settings.sweep_rows_max = sweep_rows_max;
 }
 
+bool replica_drop_caches(struct replica *self)
+{
+    publish_free_spares(self);
+    return log_cache_evict(&self->log, RECLAIM_MAX) || tail_evict(self->tail, RECLAIM_MAX);
+}
+
 /* --- events ------------------------------------------------------------------------------ */
 
 static bool has_joint_change(const struct raft_message *message)

@@ -265,6 +265,10 @@ void replica_replies_give_back(struct replica *self, struct replica_replies *rep
 /* The newest published view. Thread: any, inside a guard of config->epoch. */
 const struct replica_view *replica_view_get(const struct replica *self);
 
+/* Drops a slice of the entries and changes that are in memory although the files have them too.
+ * Returns true if there may be more. Call it between passes. */
+bool replica_drop_caches(struct replica *self);
+
 /* Whether the sweep of every compaction has finished. */
 bool replica_is_swept(const struct replica *self);
 

@@ -141,15 +141,13 @@ static bool sniff(struct rpc_conn *self, struct bytes *in)
     size_t n = H2_PREFACE_BYTES - self->sniffed;
     if (n > in->len)
         n = in->len;
-    if (n)
-        memcpy(self->sniff + self->sniffed, in->data, n);
     bool http2 =
-        memcmp(self->sniff, preface, self->sniffed + n) == 0 || self->transport == RPC_TLS_HTTP2;
+        memcmp(in->data, preface + self->sniffed, n) == 0 || self->transport == RPC_TLS_HTTP2;
     if (http2 && self->sniffed + n < H2_PREFACE_BYTES && self->transport != RPC_TLS_HTTP2) {
         self->sniffed += (unsigned)n;
         return false;
     }
-    struct bytes kept = bytes_of(self->sniff, self->sniffed);
+    struct bytes kept = bytes_of(preface, self->sniffed);
     if (http2) {
         self->protocol = CONN_HTTP2;
         h2_server_new(self);

@@ -11,6 +11,7 @@
 
 #include "rpc/conn.h"
 #include "rpc/h2_link.h"
+#include "rpc/h2_memory.h"
 
 enum conn_protocol { CONN_SNIFFING, CONN_HTTP2, CONN_HTTP1 };
 
@@ -33,13 +34,12 @@ struct rpc_conn {
     struct h2_server *h2;
     struct h1_server *h1;
     unsigned open_count;
-    unsigned sniffed;
-    uint8_t sniff[H2_PREFACE_BYTES];
-    bool active;   /* conn_active was said, output not yet found empty */
-    bool busy;     /* inside read, output or wrote: they do not nest */
-    bool closing;  /* reads nothing more; finished when the output is out */
-    bool failed;   /* finished at once */
-    bool shutdown; /* rpc_conn_shutdown was called */
+    unsigned sniffed; /* bytes of HTTP/2's preface that have come */
+    bool active;      /* conn_active was said, output not yet found empty */
+    bool busy;        /* inside read, output or wrote: they do not nest */
+    bool closing;     /* reads nothing more; finished when the output is out */
+    bool failed;      /* finished at once */
+    bool shutdown;    /* rpc_conn_shutdown was called */
     bool read_end;
 };
 
@@ -153,6 +153,9 @@ struct h2_server {
     uint64_t ping_sent_ms; /* ours, without input since; 0: none */
     uint32_t control_tokens;
     uint64_t control_refill_ms;
+    uint64_t stalls_checked_ms, shutdown_ms;
+    struct h2_memory memory;
+    bool trimmed; /* since the last input */
     bool goaway_final;
 };
 

@@ -18,6 +18,8 @@
 #define PING_WITHOUT_CALLS_MIN_MS (2ULL * 3600 * 1000)
 /* How long a client has to learn of our GOAWAY before new streams are ignored. */
 #define SHUTDOWN_NOTICE_MS 1000
+/* A connection without input for this long gives back the pages that it can. */
+#define TRIM_AFTER_MS 5000
 static const uint8_t shutdown_ping[8] = "goaway!";
 
 /* ---- policing --------------------------------------------------------------------------- */
@@ -180,8 +182,7 @@ void h2_server_new(struct rpc_conn *conn)
     self->control_refill_ms = pool_now_ms(pool);
     h2_link_init(&self->link, pool, &conn->out, &link_ops);
     self->link.announce_streams = limits->streams_announced;
-    CHECK(nghttp2_session_server_new3(&self->link.session, pool->server_callbacks, self,
-                                      pool->server_option, &pool->mem) == 0);
+    self->link.session = h2_memory_open(&self->memory, pool, self);
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, FRAME_BYTES_MAX},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)limits->header_list_bytes_max},
@@ -206,6 +207,7 @@ void h2_server_free(struct h2_server *self)
         }
     }
     nghttp2_session_del(self->link.session);
+    h2_memory_done(&self->memory);
     pool_release(self->conn->pool, self);
 }
 
@@ -214,6 +216,7 @@ void h2_server_read(struct h2_server *self, struct bytes in)
     if (in.len == 0 || self->link.failed)
         return;
     self->ping_sent_ms = 0;
+    self->trimmed = false;
     ssize_t n = nghttp2_session_mem_recv(self->link.session, in.data, in.len);
     /* FLOODED, BAD_CLIENT_MAGIC and the like: nghttp2 allows no further use of the session. */
     if (n < 0)
@@ -287,7 +290,8 @@ void h2_server_shutdown(struct h2_server *self)
     if (nghttp2_submit_shutdown_notice(self->link.session) != 0 ||
         nghttp2_submit_ping(self->link.session, NGHTTP2_FLAG_NONE, shutdown_ping) != 0)
         self->link.failed = true;
-    conn_timer_by(self->conn, pool_now_ms(self->conn->pool) + SHUTDOWN_NOTICE_MS);
+    self->shutdown_ms = pool_now_ms(self->conn->pool);
+    conn_timer_by(self->conn, self->shutdown_ms + SHUTDOWN_NOTICE_MS);
 }
 
 bool h2_server_finished(const struct h2_server *self)
@@ -321,7 +325,9 @@ uint64_t h2_server_due_ms(const struct h2_server *self)
     if (conn->open_count > 0 && limits->stall_timeout_ms)
         due_ms = sooner(due_ms, now_ms + limits->stall_timeout_ms / 2 + 1);
     if (conn->shutdown && !self->goaway_final)
-        due_ms = sooner(due_ms, now_ms + SHUTDOWN_NOTICE_MS);
+        due_ms = sooner(due_ms, self->shutdown_ms + SHUTDOWN_NOTICE_MS);
+    if (!self->trimmed)
+        due_ms = sooner(due_ms, conn->last_read_ms + TRIM_AFTER_MS);
     return due_ms;
 }
 
@@ -329,8 +335,9 @@ uint64_t h2_server_due_ms(const struct h2_server *self)
 static void drop_stalled(struct h2_server *self, uint64_t now_ms)
 {
     uint32_t timeout_ms = self->conn->pool->limits.stall_timeout_ms;
-    if (!timeout_ms)
+    if (!timeout_ms || now_ms - self->stalls_checked_ms < timeout_ms / 4)
         return;
+    self->stalls_checked_ms = now_ms;
     LIST_FOREACH_SAFE (node, after, &self->link.streams) {
         struct h2_stream *stream = LIST_ENTRY(node, struct h2_stream, node);
         if (!stream->finishing || stream->outbox.bytes == 0 || stream->closed ||
@@ -360,7 +367,11 @@ void h2_server_tick(struct h2_server *self, uint64_t now_ms)
     }
     if (self->heading && now_ms - self->heading_since_ms >= limits->header_timeout_ms)
         go_away(self, NGHTTP2_ENHANCE_YOUR_CALM, BYTES_LIT("header_timeout"));
-    if (conn->shutdown)
+    if (conn->shutdown && now_ms - self->shutdown_ms >= SHUTDOWN_NOTICE_MS)
         final_goaway(self);
     drop_stalled(self, now_ms);
+    if (!self->trimmed && now_ms - conn->last_read_ms >= TRIM_AFTER_MS) {
+        self->trimmed = true;
+        h2_memory_trim(&self->memory, self->link.session);
+    }
 }

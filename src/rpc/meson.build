@@ -12,12 +12,14 @@ rpc_src = files(
   'h2_client.c',
   'h2_head.c',
   'h2_link.c',
+  'h2_memory.c',
   'h2_server.c',
   'h2_window.c',
   'http_target.c',
   'inbox.c',
   'out.c',
   'outbox.c',
+  'page_runs.c',
   'pool.c',
 )
 rpc_lib = static_library('rpc', rpc_src, dependencies: rpc_deps + [rpc_inc])

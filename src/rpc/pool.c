@@ -1,17 +1,19 @@
 #include "rpc/pool_internal.h"
 
 #include "base/check.h"
+#include "base/err.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Before each block; 16 bytes, so that what follows keeps malloc's alignment. */
+/* Before each block. With malloc's own 8 bytes, a block takes 16 more than its size. */
 struct pool_head {
-    size_t size;
-    uint32_t class; /* POOL_CLASSES: straight from malloc */
-    uint32_t magic;
+    uint64_t size : 40;
+    uint64_t class : 8; /* POOL_CLASSES: straight from malloc */
+    uint64_t magic : 16;
 };
-#define POOL_MAGIC 0x706f6f6cu
+#define POOL_MAGIC      0x706fu
+#define BLOCK_BYTES_MAX ((UINT64_C(1) << 40) - 1)
 
 #if defined(__SANITIZE_ADDRESS__) || defined(CORACLE_DCHECK)
 #define POOL_KEEPS false
@@ -33,18 +35,21 @@ void *rpc_realloc(void *p, size_t n)
     return p;
 }
 
-static unsigned class_of(size_t n)
+/* Rounds *bytes up to the size of its class. POOL_CLASSES: it is too large for any. */
+static unsigned class_of(size_t *bytes)
 {
-    if (n <= 1u << POOL_CLASS_MIN_LOG)
-        return 0;
-    unsigned class = 64 - (unsigned)__builtin_clzll(n - 1) - POOL_CLASS_MIN_LOG;
-    return class < POOL_CLASSES ? class : POOL_CLASSES;
+    size_t last = *bytes ? *bytes - 1 : 0;
+    unsigned step_log = 60 - (unsigned)__builtin_clzll(last | 128); /* 4 for up to 256 bytes */
+    unsigned steps = (unsigned)(last >> step_log);
+    unsigned class = (step_log - 4) * 8 + steps;
+    if (class >= POOL_CLASSES)
+        return POOL_CLASSES;
+    *bytes = (size_t)(steps + 1) << step_log;
+    return class;
 }
 
-void *pool_alloc(struct rpc_pool *self, size_t n)
+static inline void *block_take(struct rpc_pool *self, size_t n, size_t size, unsigned class)
 {
-    unsigned class = class_of(n);
-    size_t size = class < POOL_CLASSES ? (size_t)1 << (class + POOL_CLASS_MIN_LOG) : n;
     self->used_bytes += size;
     if (self->used_bytes > self->most_bytes)
         self->most_bytes = self->used_bytes;
@@ -54,10 +59,24 @@ void *pool_alloc(struct rpc_pool *self, size_t n)
         self->kept_bytes -= size;
         return taken;
     }
+    CHECK(size <= BLOCK_BYTES_MAX);
     /* A block of a class is made whole; in sanitizer builds to the byte. */
     struct pool_head *head = rpc_malloc(sizeof(*head) + (POOL_KEEPS ? size : n));
-    *head = (struct pool_head){.size = size, .class = class, .magic = POOL_MAGIC};
+    *head = (struct pool_head){
+        .size = size & BLOCK_BYTES_MAX, .class = (uint8_t) class, .magic = POOL_MAGIC};
     return head + 1;
+}
+
+void *pool_alloc(struct rpc_pool *self, size_t n)
+{
+    size_t size = n;
+    unsigned class = class_of(&size);
+    return block_take(self, n, size, class);
+}
+
+void *pool_alloc_exact(struct rpc_pool *self, size_t n)
+{
+    return block_take(self, n, n, POOL_CLASSES);
 }
 
 void *pool_calloc(struct rpc_pool *self, size_t n)
@@ -162,25 +181,33 @@ struct rpc_pool *rpc_pool_new(const struct rpc_limits *limits, uint64_t now_ms)
     return self;
 }
 
+void rpc_pool_free_spares(struct rpc_pool *self)
+{
+    for (unsigned i = 0; i < POOL_CLASSES; i++) {
+        for (struct pool_free *block = TAKE(self->free[i]), *next; block; block = next) {
+            next = block->next;
+            free((struct pool_head *)(void *)block - 1);
+        }
+    }
+    self->kept_bytes = 0;
+    page_runs_trim(&self->session_pages);
+    free(TAKE(self->scratch));
+}
+
 void rpc_pool_free(struct rpc_pool *self)
 {
     if (!self)
         return;
     CHECK(self->connection_count == 0);
     CHECK(self->used_bytes == 0);
-    for (unsigned class = 0; class < POOL_CLASSES; class ++) {
-        for (struct pool_free *block = self->free[class], *next; block; block = next) {
-            next = block->next;
-            free((struct pool_head *)(void *)block - 1);
-        }
-    }
+    rpc_pool_free_spares(self);
+    page_runs_done(&self->session_pages);
     nghttp2_option_del(self->server_option);
     nghttp2_option_del(self->client_option);
     nghttp2_session_callbacks_del(self->server_callbacks);
     nghttp2_session_callbacks_del(self->client_callbacks);
     if (self->decompressor)
         libdeflate_free_decompressor(self->decompressor);
-    free(self->scratch);
     free(self);
 }
 

@@ -24,6 +24,8 @@ void rpc_pool_tick(struct rpc_pool *self, uint64_t now_ms);
 uint64_t rpc_pool_next_ms(const struct rpc_pool *self);
 /* Bytes that the pool holds from malloc, in use or kept for reuse. */
 size_t rpc_pool_bytes(const struct rpc_pool *self);
+/* Frees what is kept for reuse. Not between rpc_conn_output and rpc_conn_wrote. */
+void rpc_pool_free_spares(struct rpc_pool *self);
 /* How far the memory in use has fallen below its peak since the last rpc_pool_forget_freed. */
 size_t rpc_pool_freed_bytes(const struct rpc_pool *self);
 void rpc_pool_forget_freed(struct rpc_pool *self);

@@ -1,18 +1,19 @@
 /* The pool as the folder's own files see it: memory by size class, output blocks, the wheel.
- * Size classes: powers of two from 32 bytes to 16 KiB, each block behind a 16-byte head that names
- * its class; freed blocks wait in their class's list until POOL_KEPT_BYTES_MAX, then go back to
- * malloc. Sanitizer and DCHECK builds keep none, so that use after free is seen. */
+ * Size classes: steps of 16 bytes up to 256, then eight steps a doubling up to 16 KiB. Each block
+ * follows a head that names its class, and is aligned to 8 bytes. Freed blocks wait in their
+ * class's list until POOL_KEPT_BYTES_MAX, then go back to malloc. Sanitizer and DCHECK builds keep
+ * none, so that use after free is seen. */
 #pragma once
 
 #include "base/list.h"
 #include "base/wheel.h"
+#include "rpc/page_runs.h"
 #include "rpc/pool.h"
 
 #include <libdeflate.h>
 #include <nghttp2/nghttp2.h>
 
-#define POOL_CLASSES        10
-#define POOL_CLASS_MIN_LOG  5
+#define POOL_CLASSES        64
 #define POOL_KEPT_BYTES_MAX (8u << 20)
 #define POOL_SHOWN_IOVS_MAX 1000
 
@@ -34,7 +35,8 @@ struct rpc_pool {
     size_t arriving_bytes; /* of HTTP/2 calls whose messages are not whole (h2_window.c) */
     size_t unsent_bytes;   /* held in outboxes of HTTP/2 streams */
 
-    nghttp2_mem mem; /* for every HTTP/2 session of the pool */
+    struct page_runs session_pages; /* h2_memory.c */
+    nghttp2_mem mem;                /* for the HTTP/2 sessions of clients */
     nghttp2_option *server_option;
     nghttp2_option *client_option;
     nghttp2_session_callbacks *server_callbacks;
@@ -58,6 +60,8 @@ static inline void pool_set_now(struct rpc_pool *self, uint64_t now_ms)
 void *pool_alloc(struct rpc_pool *self, size_t n);
 void *pool_calloc(struct rpc_pool *self, size_t n);
 void *pool_realloc(struct rpc_pool *self, void *p, size_t n);
+/* For a block that lives long: it is neither rounded up nor kept for reuse. */
+void *pool_alloc_exact(struct rpc_pool *self, size_t n);
 /* NULL is legal. */
 void pool_release(struct rpc_pool *self, void *p);
 #define POOL_NEW(pool, type) ((type *)pool_calloc((pool), sizeof(type)))

@@ -16,6 +16,7 @@
 #include "server/defragment.h"
 #include "server/event_log.h"
 #include "server/fronts.h"
+#include "server/idle.h"
 #include "server/idle_metrics.h"
 #include "server/listeners.h"
 #include "server/member_changes.h"
@@ -78,6 +79,7 @@ struct member_run {
     uint64_t leave_at_ms; /* it was removed from the cluster; 0: it was not */
     struct member_watch watch;
     struct member_changes changes;
+    struct idle idle;
     struct supervisor *supervisor; /* over all lives */
     bool reborn;                   /* restart within the process, from a received snapshot */
 };
@@ -471,6 +473,7 @@ static void end_in_time(struct member_run *self, int result)
 
 static void stop_threads(struct member_run *self)
 {
+    idle_stop(&self->idle);
     fronts_stop(&self->fronts);
     if (self->core)
         core_stop(self->core);
@@ -698,6 +701,7 @@ static void start(struct member_run *self)
     plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->loop);
     core_start(self->core, &core);
     corruption_start(self->corruption);
+    idle_start(&self->idle, self->loop, self->replica, &self->fronts);
     self->started = true;
     if (self->leave_at_ms) /* the removal became known during the start */
         io_loop_timer_at(self->loop, &self->removed_timer, self->leave_at_ms);

@@ -18,6 +18,7 @@ server_src = files(
   'founding.c',
   'fronts.c',
   'import.c',
+  'idle.c',
   'idle_metrics.c',
   'log_replay.c',
   'join.c',

@@ -93,6 +93,8 @@ foreach t : runtime_tests
   test(t[0], debian_python, args: [files(t[1])] + t[2], suite: t[3],
     is_parallel: false, priority: -1, timeout: 180, depends: [etcd_exe, disk_fault])
 endforeach
+test('runtime-idle', debian_python, suite: 'integration', timeout: 180,
+  args: [files('runtime_idle.py'), etcd_exe], depends: [etcd_exe])
 test('watch-million', debian_python, suite: 'long', is_parallel: false, timeout: 1000,
   args: [files('watch_live.py'), etcd_exe, 'million'], depends: [etcd_exe])
 test('snapshot-large', debian_python, suite: 'long', is_parallel: false, timeout: 600,

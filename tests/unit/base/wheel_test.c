@@ -73,7 +73,7 @@ static void the_far_future_is_held_exactly(void **state)
     assert_ptr_equal(wheel_take(&wheel, UINT64_MAX - 1), &far);
 }
 
-/* Sleeping until wheel_next_ms each time reaches any deadline in a handful of wake-ups. */
+/* Sleeping until wheel_next_ms each time reaches a lone deadline in one wake-up. */
 static void few_looks_lead_to_a_deadline(void **state)
 {
     struct wheel wheel;
@@ -90,7 +90,7 @@ static void few_looks_lead_to_a_deadline(void **state)
         looks++;
     }
     assert_int_equal(now_ms, 1000000007 + 86400000);
-    assert_true(looks <= WHEEL_LEVELS);
+    assert_true(looks == 1);
 }
 
 int main(void)

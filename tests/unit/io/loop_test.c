@@ -5,6 +5,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -324,6 +326,27 @@ static struct io_address loopback(void)
     return address;
 }
 
+static int option_of(int fd, int level, int name)
+{
+    int value;
+    assert_int_equal(getsockopt(fd, level, name, &value, &(socklen_t){sizeof(value)}), 0);
+    return value;
+}
+
+static void both_ends_have_tcp_options(void **state)
+{
+    struct ends ends;
+    struct io_address address = loopback();
+    ends_connect(&ends, &address);
+    const int fds[] = {ends.client.fd, ends.server.fd};
+    for (unsigned i = 0; i < 2; i++) {
+        assert_true(option_of(fds[i], IPPROTO_TCP, TCP_NODELAY));
+        assert_true(option_of(fds[i], SOL_SOCKET, SO_KEEPALIVE));
+        assert_int_equal(option_of(fds[i], IPPROTO_TCP, TCP_KEEPIDLE), 30);
+    }
+    ends_close(&ends);
+}
+
 /* More bytes than the kernel holds go through, in order, and then the end. */
 static void bytes_flow_against_back_pressure(struct ends *ends)
 {
@@ -619,6 +642,7 @@ int main(void)
         T(localhost_is_found),
         T(addresses_have_texts),
         T(bytes_flow_over_tcp),
+        T(both_ends_have_tcp_options),
         T(bytes_flow_over_a_unix_socket),
         T(a_dead_unix_path_is_replaced),
         T(a_taken_port_is_said),

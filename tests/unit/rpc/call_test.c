@@ -54,6 +54,32 @@ static void test_unary(void **state)
     assert_int_equal(rpc_conn_unsent_bytes(pair.conn), 0);
 }
 
+/* A quiet connection gives pages back: with no stream, with a few, and with so many that nghttp2
+ * has replaced its table. */
+static void test_calls_survive_quiet_times(void **state)
+{
+    static const unsigned counts[] = {1, 5, 400, 1};
+    static struct reply replies[400];
+    struct rpc_client_call *calls[400];
+    const struct bytes hello = BYTES_LIT("hello");
+    for (size_t round = 0; round < sizeof(counts) / sizeof(counts[0]); round++) {
+        for (unsigned i = 0; i < counts[round]; i++)
+            calls[i] = pair_start(&pair, "/test.Echo/Stream", UINT64_MAX, &replies[i]);
+        pair_run(&pair);
+        pair_pass(&pair, 10000);
+        rpc_pool_free_spares(pair.server_pool);
+        for (unsigned i = 0; i < counts[round]; i++)
+            rpc_client_call_send(calls[i], &hello, 1, true);
+        pair_run(&pair);
+        for (unsigned i = 0; i < counts[round]; i++) {
+            check_reply(&replies[i], GRPC_OK, "");
+            assert_memory_equal(replies[i].message, hello.data, hello.len);
+            reply_done(&replies[i]);
+        }
+        pair_pass(&pair, 10000);
+    }
+}
+
 static void test_byte_at_a_time(void **state)
 {
     pair.step = 1;
@@ -546,6 +572,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_unary, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_calls_survive_quiet_times, setup, teardown),
         cmocka_unit_test_setup_teardown(test_byte_at_a_time, setup, teardown),
         cmocka_unit_test_setup_teardown(test_parts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_status_and_texts, setup, teardown),

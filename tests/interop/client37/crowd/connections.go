@@ -81,5 +81,6 @@ func reconnect() figures {
 			made.Add(1)
 		}
 	})
-	return figures{"connections": float64(made.Load()), "seconds": time.Since(begin).Seconds()}
+	return figures{"connections": float64(made.Load()), "seconds": time.Since(begin).Seconds(),
+		"own_cpu_us": float64(ownCPU().Microseconds() / made.Load())}
 }
