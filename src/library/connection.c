@@ -2,6 +2,7 @@
 #include "library/library_internal.h"
 
 #include "base/check.h"
+#include "io/standard_files.h"
 #include "tls/context.h"
 
 #include <signal.h>
@@ -177,6 +178,7 @@ static enum coracle_status start(struct coracle *self, const struct coracle_opti
     LIBRARY_TRY(copy_options(given, &options));
     self->request_timeout_ms =
         options.request_timeout_ms ? options.request_timeout_ms : REQUEST_TIMEOUT_MS;
+    io_standard_files_ensure();
     err e = io_loop_new(&self->loop);
     if (e.code)
         return library_fail(CORACLE_EXHAUSTED, "cannot make an event loop: %s", err_text(e));

@@ -1,5 +1,6 @@
 /* etcd-bench: puts a load on a cluster of any etcd and says what it took. */
 #include "bench/load.h"
+#include "io/standard_files.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -249,6 +250,7 @@ static void print_text(const struct load_config *config, const struct load_repor
 
 int main(int argc, char **argv)
 {
+    io_standard_files_ensure();
     struct load_config config = {
         .endpoints = {"127.0.0.1:2379"},
         .endpoint_count = 1,

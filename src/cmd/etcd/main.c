@@ -3,6 +3,7 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "etcd/proxy_command.h"
+#include "io/standard_files.h"
 #include "observe/audit_log.h"
 #include "server/config.h"
 #include "server/member.h"
@@ -115,6 +116,7 @@ static int run_member(struct config *config)
 
 int main(int argc, char **argv)
 {
+    io_standard_files_ensure();
     const struct proxy_command *proxy = argc > 1 ? proxy_command_find(argv[1]) : NULL;
     if (proxy)
         return proxy_command_main(

@@ -1,6 +1,7 @@
 /* etcdctl: results on stdout, everything else on stderr. */
 #include "etcdctl/command.h"
 #include "etcdctl/v2.h"
+#include "io/standard_files.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@ static int output_close(int code)
 
 int main(int argc, char **argv)
 {
+    io_standard_files_ensure();
     struct ctl ctl = {0};
     const struct strings args = {(const char *const *)argv + (argc > 0),
                                  (unsigned)(argc > 0 ? argc - 1 : 0)};

@@ -1,5 +1,6 @@
 /* etcdutl: results on stdout, everything else on stderr. */
 #include "etcdutl/etcdutl.h"
+#include "io/standard_files.h"
 
 #include <signal.h>
 
@@ -7,6 +8,7 @@
 
 int main(int argc, char **argv)
 {
+    io_standard_files_ensure();
     struct ctl ctl = {0};
     const struct strings args = {(const char *const *)argv + (argc > 0),
                                  (unsigned)(argc > 0 ? argc - 1 : 0)};
