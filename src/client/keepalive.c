@@ -1,6 +1,7 @@
 #include "client/keepalive.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "client/client_internal.h"
 
 #include <stdlib.h>
@@ -13,12 +14,13 @@ struct stream {
     int endpoint;             /* or CLIENT_ANY_ENDPOINT */
     struct client_call *call; /* NULL: none is open or opening */
     struct arena arena;       /* of the call */
+    uint64_t asked_ms;        /* when its unanswered request was sent; 0 if there is none */
 };
 
 struct client_keepalive {
     struct client *client;
     struct client_keepalive_request request;
-    uint64_t ttl_ms;
+    uint64_t ttl_ms, safe_until_ms;
     bool over; /* lost, or being freed */
     bool freed;
     struct io_timer next;    /* the next request */
@@ -59,6 +61,7 @@ static void renew(void *ctx)
     struct stream *stream = ctx;
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = stream->owner->request.lease;
+    stream->asked_ms = clock_mono_ms();
     client_call_send(stream->call, &request.base);
 }
 
@@ -66,7 +69,7 @@ static void on_next(void *ctx)
 {
     struct client_keepalive *self = ctx;
     for (unsigned i = 0; i < self->stream_count; i++)
-        if (stream_is_open(&self->streams[i]))
+        if (stream_is_open(&self->streams[i]) && !self->streams[i].asked_ms)
             renew(&self->streams[i]);
     io_loop_timer_after(self->client->hub.loop, &self->overdue, self->ttl_ms / 6);
 }
@@ -101,7 +104,9 @@ static void on_response(void *ctx, const ProtobufCMessage *message)
     cancel_streams(self, stream);
     self->ttl_ms = response->ttl > INT64_MAX / 1000 ? INT64_MAX : (uint64_t)response->ttl * 1000;
     io_loop_timer_stop(loop, &self->overdue);
-    io_loop_timer_after(loop, &self->next, self->ttl_ms / 3);
+    io_loop_timer_at(loop, &self->next, stream->asked_ms + self->ttl_ms / 3);
+    self->safe_until_ms = stream->asked_ms + self->ttl_ms;
+    stream->asked_ms = 0;
     io_loop_timer_after(loop, &self->end, self->ttl_ms);
     if (self->request.renewed)
         self->request.renewed(self->request.ctx, response);
@@ -174,6 +179,11 @@ struct client_keepalive *client_keepalive_new(struct client *client,
     io_loop_timer_after(client->hub.loop, &self->end, request->patience_ms);
     stream_open(&self->streams[0], 0);
     return self;
+}
+
+uint64_t client_keepalive_safe_until_ms(const struct client_keepalive *self)
+{
+    return self->safe_until_ms;
 }
 
 void client_keepalive_free(struct client_keepalive *self)

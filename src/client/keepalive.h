@@ -29,5 +29,8 @@ struct client_keepalive_request {
 
 struct client_keepalive *client_keepalive_new(struct client *client,
                                               const struct client_keepalive_request *request);
+/* Inside `renewed`: the earliest time of clock_mono_ms at which the lease can now expire. It counts
+ * from the request, because the answer may have been on its way for long. */
+uint64_t client_keepalive_safe_until_ms(const struct client_keepalive *self);
 /* The lease itself is left alone. NULL is legal. */
 void client_keepalive_free(struct client_keepalive *self);

@@ -7,6 +7,7 @@
  * and calls no code of yours. It aborts if memory runs out. A client does not survive fork().
  *
  * Threads: any number may share a client. Every other object is used by one thread at a time.
+ * Do not cancel a thread while it is inside a call.
  * Ownership: arguments are copied. `ret_` outputs are set on CORACLE_OK only. Functions that close
  * or free accept NULL. Close watches, leases and locks before their client.
  * ABI: within libcoracle.so.1, functions and constants are only added, and structs only grow at
@@ -66,7 +67,8 @@ struct coracle_options {
     int64_t request_timeout_ms; /* for each request with its retries; default 5000 */
 };
 
-/* Connects in the background: a dead cluster or a wrong password shows at the first request. */
+/* Connects in the background: a dead cluster or a wrong password shows at the first request.
+ * If the program has closed stdin, stdout or stderr, /dev/null is opened in its place. */
 enum coracle_status coracle_open(const struct coracle_options *options,
                                  struct coracle **ret_client);
 void coracle_close(struct coracle *client);
@@ -135,7 +137,7 @@ enum coracle_status coracle_lease_open(struct coracle *client, int64_t ttl_s,
                                        struct coracle_lease **ret_lease);
 int64_t coracle_lease_id(const struct coracle_lease *lease);
 /* Sleeps for timeout_ms and returns CORACLE_OK, or returns CORACLE_LEASE_LOST as soon as a renewal
- * is refused or overdue. */
+ * is refused or overdue. The time to live counts from when the last renewal was sent. */
 enum coracle_status coracle_lease_hold(struct coracle_lease *lease, int64_t timeout_ms);
 /* Revokes the lease. If that fails, the lease expires by itself. */
 void coracle_lease_close(struct coracle_lease *lease);

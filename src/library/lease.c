@@ -2,6 +2,7 @@
 #include "library/library_internal.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "client/keepalive.h"
 
 #include <inttypes.h>
@@ -11,7 +12,8 @@ struct coracle_lease {
     struct coracle *client;
     struct client_keepalive_request request;
     struct client_keepalive *keepalive; /* the background thread's */
-    struct monitor monitor;             /* guards `lost` */
+    struct monitor monitor;             /* guards the rest */
+    uint64_t safe_until_ms;
     bool lost;
 };
 
@@ -20,6 +22,14 @@ static void on_lost(void *ctx)
     struct coracle_lease *self = ctx;
     monitor_enter(&self->monitor);
     self->lost = true;
+    monitor_leave(&self->monitor);
+}
+
+static void on_renewed(void *ctx, const Etcdserverpb__LeaseKeepAliveResponse *response)
+{
+    struct coracle_lease *self = ctx;
+    monitor_enter(&self->monitor);
+    self->safe_until_ms = client_keepalive_safe_until_ms(self->keepalive);
     monitor_leave(&self->monitor);
 }
 
@@ -32,7 +42,19 @@ static void start_renewing(void *ctx)
 static void stop_renewing(void *ctx)
 {
     struct coracle_lease *self = ctx;
-    client_keepalive_free(self->keepalive);
+    client_keepalive_free(TAKE(self->keepalive));
+}
+
+/* The grant may have waited for a leader for most of the time to live. The first renewal then
+ * shows whether the lease is alive. */
+static void await_safe_time(struct coracle_lease *self)
+{
+    monitor_enter(&self->monitor);
+    uint64_t granted_until_ms = self->safe_until_ms;
+    bool slow = clock_mono_ms() + self->request.patience_ms / 2 > granted_until_ms;
+    while (slow && !self->lost && self->safe_until_ms == granted_until_ms)
+        monitor_wait(&self->monitor, UINT64_MAX);
+    monitor_leave(&self->monitor);
 }
 
 enum coracle_status coracle_lease_open(struct coracle *client, int64_t ttl_s,
@@ -44,6 +66,7 @@ enum coracle_status coracle_lease_open(struct coracle *client, int64_t ttl_s,
     arena_init(&arena, LIBRARY_ARENA_BYTES);
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = ttl_s;
+    uint64_t asked_ms = clock_mono_ms();
     const void *answer;
     LIBRARY_TRY(library_call(client, &client_lease_grant, &request.base, &arena, &answer));
     const Etcdserverpb__LeaseGrantResponse *response = answer;
@@ -51,10 +74,15 @@ enum coracle_status coracle_lease_open(struct coracle *client, int64_t ttl_s,
     struct coracle_lease *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->client = client;
-    self->request = (struct client_keepalive_request){
-        .lease = response->id, .patience_ms = (uint64_t)ttl_s * 1000, .lost = on_lost, .ctx = self};
+    self->safe_until_ms = asked_ms + (uint64_t)ttl_s * 1000;
+    self->request = (struct client_keepalive_request){.lease = response->id,
+                                                      .patience_ms = (uint64_t)ttl_s * 1000,
+                                                      .renewed = on_renewed,
+                                                      .lost = on_lost,
+                                                      .ctx = self};
     monitor_init(&self->monitor);
     library_run(client, start_renewing, self);
+    await_safe_time(self);
     *ret_lease = self;
     return CORACLE_OK;
 }
@@ -64,16 +92,29 @@ int64_t coracle_lease_id(const struct coracle_lease *lease)
     return lease->request.lease;
 }
 
+/* Inside the monitor. The caller reads the clock itself: after the process was paused, it may run
+ * before the background thread has noticed anything. */
+static bool lasts_until(struct coracle_lease *self, uint64_t deadline_ms)
+{
+    for (;;) {
+        uint64_t now_ms = clock_mono_ms();
+        self->lost |= now_ms >= self->safe_until_ms;
+        if (self->lost || now_ms >= deadline_ms)
+            return !self->lost;
+        monitor_wait(&self->monitor,
+                     deadline_ms < self->safe_until_ms ? deadline_ms : self->safe_until_ms);
+    }
+}
+
 enum coracle_status coracle_lease_hold(struct coracle_lease *lease, int64_t timeout_ms)
 {
-    uint64_t deadline_ms = monitor_deadline(timeout_ms);
     monitor_enter(&lease->monitor);
-    while (!lease->lost && monitor_wait(&lease->monitor, deadline_ms)) {
-    }
-    bool lost = lease->lost;
+    bool held = lasts_until(lease, monitor_deadline(timeout_ms));
     monitor_leave(&lease->monitor);
-    if (!lost)
+    if (held)
         return CORACLE_OK;
+    /* A lease that was reported as lost must end, even if a late renewal has succeeded. */
+    library_run(lease->client, stop_renewing, lease);
     return library_fail(CORACLE_LEASE_LOST, "lease %" PRIx64 " has expired or was revoked",
                         coracle_lease_id(lease));
 }

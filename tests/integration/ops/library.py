@@ -9,6 +9,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -67,8 +68,18 @@ class Example(contextlib.AbstractContextManager):
         self.process.wait()
 
 
+def check_calls(member):
+    with Example({}, "./library_calls", member.client) as calls:
+        state = os.waitid(os.P_PID, calls.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        assert state.si_code == os.CLD_STOPPED, calls.output()
+        wait_for(lambda: member.metric("coracle_leases") == 0, "the paused program's lease has expired", 90)
+        calls.process.send_signal(signal.SIGCONT)
+        assert calls.process.wait(90) == 0, calls.output()
+
+
 def check_lock(env):
     assert sorted(run("sh", "-c", "./lock & ./lock & ./lock & wait", env=env).stdout.split()) == ["1", "2", "3"]
+    assert run("sh", "-c", "unset ETCDCTL_PASSWORD; ETCDCTL_USER=root:secret ./lock <&- 2>&-", env=env).stdout == "4\n"
     assert "authentication failed" in run("./lock", env=env | {"ETCDCTL_PASSWORD": "wrong"}, status=1).stderr
 
 
@@ -127,7 +138,7 @@ def main():
     install(prefix)
     check_abi(prefix)
     with Cluster(ETCD) as single:
-        run("./library_calls", single.endpoints())
+        check_calls(single.members[0])
         check_manual(single.members[0])
     tls = {"ETCDCTL_ENDPOINTS": ",".join(map(add_tls_listener, cluster.members)),
            "ETCDCTL_CACERT": f"{cluster.dir}/ca.crt", "ETCDCTL_DIAL_TIMEOUT": "30s", "ETCDCTL_COMMAND_TIMEOUT": "60s"}

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <coracle.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -132,6 +133,16 @@ static void *take_turns(void *unused)
     return unused;
 }
 
+/* library.py lets the program go on once the lease has expired. */
+static void check_paused_holder(void)
+{
+    struct coracle_lease *lease;
+    OK(coracle_lease_open(client, 2, &lease));
+    raise(SIGSTOP);
+    EXPECT(CORACLE_LEASE_LOST, coracle_lease_hold(lease, 0));
+    coracle_lease_close(lease);
+}
+
 int main(int argc, char **argv)
 {
     assert(argc == 2);
@@ -147,6 +158,7 @@ int main(int argc, char **argv)
         assert(pthread_create(&threads[i], NULL, take_turns, NULL) == 0);
     for (int i = 0; i < 4; i++)
         pthread_join(threads[i], NULL);
+    check_paused_holder();
     coracle_close(client);
     return 0;
 }
