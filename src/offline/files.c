@@ -119,6 +119,8 @@ err offline_empty_dir(int parent, const char *name, unsigned depth)
     TRY(e);
     e = io_list(&io_fs_real, dir, &names);
     for (size_t i = 0; err_ok(e) && i < names.count; i++) {
+        if (strcmp(names.names[i].text, OFFLINE_LOST_AND_FOUND) == 0)
+            continue;
         e = io_unlink(&io_fs_real, dir, names.names[i].text);
         if (e.code && depth > 0)
             e = offline_remove_tree(dir, names.names[i].text, depth - 1);

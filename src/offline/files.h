@@ -17,8 +17,10 @@ __attribute__((noreturn)) void offline_disk_failed(void *ctx, const char *what, 
                                                    err e);
 /* A directory with all its parents. *ret_made: the directory itself was not there before. */
 MUST err offline_make_dirs(const char *path, struct arena *arena, bool *ret_made);
+/* Lies at the root of every ext4 volume. */
+#define OFFLINE_LOST_AND_FOUND "lost+found"
 /* A directory and all that is in it, so many levels deep; absent is fine. */
 MUST err offline_remove_tree(int parent, const char *name, unsigned depth);
-/* The same, but the directory itself stays: it may be a mount's. */
+/* The same, but the directory and its lost+found stay: it may be a mount point. */
 MUST err offline_empty_dir(int parent, const char *name, unsigned depth);
 MUST err offline_sync_dir(const char *path);

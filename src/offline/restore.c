@@ -92,7 +92,7 @@ static bool wal_is_left_over(struct restoring *self)
            storage_log_is_unused(&self->log, &self->log_bootstrap);
 }
 
-/* A directory that is not there, or is empty but for what `passed` names. */
+/* A directory that is not there, or is empty except for `passed` and lost+found. */
 static err check_empty(struct restoring *self, const char *path, const char *what,
                        const char *passed)
 {
@@ -105,7 +105,10 @@ static err check_empty(struct restoring *self, const char *path, const char *wha
         e = io_list(offline_fs(), dir, &names);
         io_close(offline_fs(), dir);
     }
-    bool empty = names.count == 0 || (names.count == 1 && strcmp(names.names[0].text, passed) == 0);
+    bool empty = true;
+    for (size_t i = 0; i < names.count; i++)
+        empty &= strcmp(names.names[i].text, passed) == 0 ||
+                 strcmp(names.names[i].text, OFFLINE_LOST_AND_FOUND) == 0;
     if (err_ok(e) && empty)
         return OK;
     *self->ret_reason =

@@ -137,6 +137,8 @@ def backups(host):
     assert "etcd-backup.timer" in host.sh("systemctl list-timers --all --no-pager")
     host.sh("systemctl start etcd-backup.service")
     assert re.fullmatch(r"etcd-snapshot-\d{8}-[^/\s]+\.db\n", host.sh("ls /backups"))
+    host.sh("echo BACKUP_DIR=/var/tmp/backups >>/etc/etcd/backup.conf && systemctl start etcd-backup.service && "
+            "ls /var/tmp/backups/*.db")
 
 
 def upgrade(host):

@@ -2,10 +2,12 @@
 """etcd-backup with frozen members, damaged snapshots and lost data; the owner of a restore."""
 import os
 import signal
+import subprocess
 import time
 from pathlib import Path
 
-from ops_common import BIN, ENVIRONMENT, ETCD, ROOT, Cluster, add_tls_listener, can_unshare, ctl, enable_auth, run
+from ops_common import (BIN, ENVIRONMENT, ETCD, ROOT, Cluster, add_tls_listener, can_unshare, ctl, enable_auth,
+                        free_ports, run)
 
 
 class Backups:
@@ -77,6 +79,37 @@ def check_emptied_cluster(backups):
     assert good in backups.files().values() and len(backups.files()) == 2
 
 
+def check_snapshot_from_the_future(backups, path):
+    """It must neither silence the alert about old backups, nor leave today's snapshot unprotected."""
+    future = path.rename(path.with_name("etcd-snapshot-29990101.db"))
+    os.utime(future, (0, time.time() + 10**7))
+    backups.run(BACKUP_KEEP="0")
+    assert backups.metric("last_success_timestamp_seconds") == int(path.stat().st_mtime)
+    assert "wrong clock" in backups.run("--check", status=1)
+    with Cluster(ETCD) as empty:
+        assert "went back" in backups.run(ETCDCTL_ENDPOINTS=empty.endpoints())
+
+
+def check_restore_to_new_volumes(snapshot, work):
+    """With closed standard files, as some schedulers start their jobs."""
+    data, wal = work / "data-volume", work / "wal-volume"
+    for volume in data, wal:
+        (volume / "lost+found").mkdir(parents=True)
+    closed = ["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh"]
+    run(*closed, "etcdutl", "snapshot", "restore", snapshot, "--data-dir", data, "--wal-dir", wal)
+    assert (data / "lost+found").exists() and (wal / "lost+found").exists()
+    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+    with subprocess.Popen([*closed, ETCD, "--data-dir", data, "--wal-dir", wal, "--listen-peer-urls", peer,
+                           "--listen-client-urls", client, "--advertise-client-urls", client], env=ENVIRONMENT) as member:
+        try:
+            get = ["etcdctl", "--endpoints", client, "--dial-timeout=60s", "--command-timeout=60s", "get", "key"]
+            assert run(*get).stdout == "key\nprecious\n"
+            run(*closed, *get)
+        finally:
+            member.terminate()
+    assert member.returncode != -signal.SIGABRT
+
+
 def check_wrong_settings(backups):
     good = backups.config.read_bytes()
     for line, message in (("BACKUP_TIMEOUT=0", "duration"), ("BACKUP_KEEP=all", "number"),
@@ -124,10 +157,12 @@ def main():
         check_failures_keep_the_last(backups, member)
         check_check(backups, path)
         check_emptied_cluster(backups)
+        check_snapshot_from_the_future(backups, path)
         check_wrong_settings(backups)
         snapshot = backups.work / "two/missing folders/one.db"
         ctl(member, "snapshot", "save", snapshot)
         run("etcdutl", "snapshot", "status", snapshot)
+        check_restore_to_new_volumes(snapshot, backups.work)
         if can_unshare("-m"):
             check_restored_owner(snapshot, backups.work)
         check_tls_and_user(backups, member, https)
