@@ -45,9 +45,11 @@ groups:
         annotations:
           summary: "Member {{ $labels.To }} is {{ $value }} entries behind."
 
+      # A client that gives up waiting for a lock or an election is no failure of the server.
       - alert: EtcdRequestsFailing
         expr: |
           sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type="unary",
+            grpc_method!~"Lock|Campaign",
             grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|DataLoss"}[5m]))
           / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type="unary"}[5m])) > 0.05
         for: 5m

@@ -76,6 +76,17 @@ function latency(reports, ...query) {
   };
 }
 
+const probes = new Map(); // by member ID
+
+// The mean of the newest probes. A mean since the member's start would hide a link that became slow.
+function roundTripOf(id, histogram) {
+  const now = {seconds: histogram.sum, count: sum(histogram.buckets)};
+  const before = probes.get(id)?.count <= now.count ? probes.get(id) : {seconds: 0, count: 0};
+  now.mean = now.count > before.count ? (now.seconds - before.seconds) / (now.count - before.count) : before.mean;
+  probes.set(id, now);
+  return now.mean;
+}
+
 function membersOf(report) {
   const members = report.members.map(member => {
     const common = {...member, name: member.name || member.id, started: member.name !== ""};
@@ -92,7 +103,7 @@ function membersOf(report) {
       reachable,
       version: version ? [1e6, 1e3, 1].map(unit => Math.floor(version / unit) % 1000).join(".") : UNKNOWN,
       lag: reachable && lag >= 0 ? lag : NaN,
-      roundTrip: reachable && trips ? trips.sum / sum(trips.buckets) : NaN,
+      roundTrip: reachable && trips ? roundTripOf(member.id, trips) : NaN,
       clock: Math.abs(value(report, "coracle_peer_clock_offset_seconds", to)),
     };
   });
@@ -208,6 +219,7 @@ function addPoints(before, after) {
   // Counters begin at zero after a restart, and a load balancer may switch members.
   const life = report => `${report.member_id} ${value(report, "process_start_time_seconds")}`;
   const comparable = before && life(before) === life(after);
+  if (!comparable) probes.clear();
   for (const chart of charts) {
     const point = comparable ? chart.measure([before, after]) : {value: NaN, note: "measuring"};
     chart.points = [...chart.points.filter(p => at - p.at <= CHART_MS), {at, ...point}];
