@@ -6,7 +6,7 @@
 # left alone, so that a second run needs neither root nor a network.
 set -eu
 
-build_packages="gcc libc6-dev meson ninja-build pkg-config
+build_packages="gcc libc6-dev meson ninja-build pkg-config dpkg-dev
     libnghttp2-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler libssl-dev
     libjson-c-dev libyaml-dev libc-ares-dev libisal-dev libdeflate-dev libcrypt-dev"
 test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev
@@ -16,7 +16,7 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
 static_packages="nasm make ca-certificates"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
-long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish"
+long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap"
 
 wanted=$build_packages
 case "${1:-}" in

@@ -51,6 +51,8 @@ deb_depends() {
     else
         mkdir -p "$work/debian"
         : >"$work/debian/control"
-        (cd "$work" && dpkg-shlibdeps -O --ignore-missing-info "$@" 2>/dev/null) | sed 's/^shlibs:Depends=//'
+        found=$(cd "$work" && dpkg-shlibdeps -O --ignore-missing-info "$@" 2>"$work/errors") ||
+            fail "cannot find the package's dependencies: $(cat "$work/errors")"
+        echo "${found#shlibs:Depends=}"
     fi
 }

@@ -35,7 +35,7 @@ Section: net
 Priority: optional
 Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: $depends
-Recommends: systemd
+Recommends: systemd, curl
 Provides: etcd, etcd-server, etcd-client
 Conflicts: etcd-server (>= 3.4.30), etcd-client (>= 3.4.30)
 Replaces: etcd, etcd-server, etcd-client

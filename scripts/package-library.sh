@@ -84,6 +84,7 @@ install_shared "$work/libcoracle1/usr/$lib"
 install_development "$work/libcoracle-dev" /usr "$lib"
 echo "activate-noawait ldconfig" >"$work/libcoracle1/DEBIAN/triggers"
 echo "libcoracle 1 libcoracle1 (>= $version)" >"$work/libcoracle1/DEBIAN/shlibs"
-make_deb libcoracle1 libs "shared library" "Depends: $(deb_depends "$work/libcoracle1/usr/$lib/libcoracle.so.1")"
+depends=$(deb_depends "$work/libcoracle1/usr/$lib/libcoracle.so.1")
+make_deb libcoracle1 libs "shared library" "Depends: $depends"
 make_deb libcoracle-dev libdevel "development files" "Depends: libcoracle1 (= $version)
 Recommends: pkg-config, libdeflate-dev, libnghttp2-dev, libprotobuf-c-dev, libssl-dev, libuv1-dev"

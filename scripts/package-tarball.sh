@@ -12,6 +12,7 @@ build=${2:-}
 scripts/package-stage.sh "$build" "$work/tree"
 arch=$(uname -m)
 [ "$arch" = x86_64 ] && arch=amd64
+[ "$arch" = aarch64 ] && arch=arm64
 name=etcd-v$version-linux-$arch
 # Programs lie at the top, as in etcd's own tarballs: `tar -xf` into a folder of the PATH works.
 mkdir "$work/$name"
