@@ -1,4 +1,4 @@
-"""Hosts for the article's test: each has its own root file system (an overlay of this machine's,
+"""Hosts for the article's test: each has its own root file system (an overlay,
 thrown away at the end), its own network namespace with an address on a common bridge, its own host
 name, and systemd as its first process. Commands run in a host as an operator types them, in a shell.
 
@@ -25,12 +25,13 @@ COMMAND_TIMEOUT_S = 60
 ROOT_SCRIPT = r"""
 set -eu
 mount --make-rprivate /
-mount -t tmpfs -o size=2g,mode=755 tmpfs "$1"
+mount -t tmpfs -o size=6g,mode=755 tmpfs "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
+mount -t overlay overlay -o "lowerdir=$HOST_SYSTEM,upperdir=$1/upper,workdir=$1/work" "$1/root"
 cd "$1/root"
 mount -t tmpfs -o mode=755 tmpfs run
 mount -t tmpfs tmpfs tmp
+[ -z "$HOST_SHARED" ] || mount --mkdir --bind "$HOST_SHARED" ".$HOST_SHARED"
 ip link set lo up
 hostname "$2"
 """
@@ -98,9 +99,11 @@ def need(*tools):
 
 class Network:
     """The bridge that all hosts hang on, in a namespace of its own; as a context manager it takes
-    them with it."""
+    them with it. Hosts start from the files below `system`, and share the folder `shared` with this
+    machine."""
 
-    def __init__(self, systemd=True):
+    def __init__(self, systemd=True, system="/", shared=""):
+        self.environment = os.environ | {"HOST_SYSTEM": system, "HOST_SHARED": shared}
         if os.geteuid() != 0:
             skip("not root: no network namespaces")
         need("ip", "nsenter", "unshare")
@@ -156,7 +159,7 @@ class Host:
     def _hold(self, words):
         """Starts what keeps the host; None, or why there is none."""
         self.holder = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                       stderr=subprocess.PIPE, text=True)
+                                       stderr=subprocess.PIPE, text=True, env=self.network.environment)
         if self.holder.stdout.readline() == "ready\n":
             return None
         error = self.holder.stderr.read()

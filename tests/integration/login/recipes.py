@@ -4,22 +4,16 @@
     recipes.py ETCD ETCDCTL ETCDUTL
 """
 import os
-import re
 import subprocess
 import sys
 import tempfile
 
-from common import CHEAP_PASSWORDS, TESTS, WAIT_S, Etcdctl, environment, equal
+from common import CHEAP_PASSWORDS, WAIT_S, Etcdctl, environment, equal
 from cluster import Cluster
+from manual.ledger import own_commands
 
 KUBERNETES = "kube-apiserver-etcd-client"
 DENIED = "Error: etcdserver: permission denied"
-
-
-def commands():
-    with open(os.path.join(os.path.dirname(TESTS), "docs", "security.md")) as page:
-        section = page.read().split("\n## Users and roles\n")[1].split("\n## ")[0]
-    return "".join(re.findall(r"```sh\n(.*?)```", section, re.S))
 
 
 def certificate(name):
@@ -56,7 +50,7 @@ def main():
             variables = environment(PATH=os.path.dirname(etcdctl) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=url,
                                     ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s", ROOT_PASSWORD="r",
                                     ANN_PASSWORD="a", VIEWER_PASSWORD="v", **certificate("app"))
-            subprocess.run(["sh", "-euc", commands()], env=variables, check=True, timeout=4 * WAIT_S)
+            subprocess.run(["sh", "-euc", "".join(own_commands())], env=variables, check=True, timeout=4 * WAIT_S)
             subprocess.run([etcdutl, "snapshot", "status", "backup.db"], check=True)
             try_users(Etcdctl(etcdctl, url))
             try_certificates_at_v2(etcdctl, url)

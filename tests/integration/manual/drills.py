@@ -5,18 +5,11 @@
 import shutil
 import sys
 
-from reader import blocks, copy, enter, installed
+from ledger import blocks, check_all_ran
+from reader import copy, enter, installed
 
 SHIFT = "/usr/lib/clock_shift.so"
 LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/member"
-
-
-def hand_out(reader):
-    pack, unpack = blocks("production.md", "Hand them out")
-    reader.run(pack)
-    for host in reader.members:
-        copy(reader.hosts["admin"], "/root/%s.tar" % host.name, host)
-    reader.run(unpack)
 
 
 def lost_member(reader):
@@ -45,9 +38,9 @@ def full_disk(reader):
 def expired_certificate(reader):
     """A member refuses a file that has expired, so these expire 20 seconds after they are made."""
     enter(reader.hosts["admin"], "LD_PRELOAD=%s CLOCK_SHIFT_S=%d etcdutl cert renew pki --days 1" % (SHIFT, 20 - 86400))
-    hand_out(reader)
+    reader.hand_out_certificates()
     reader.follow("drills.md", "An expired certificate")
-    hand_out(reader)
+    reader.hand_out_certificates()
     reader.hosts["etcd2"].sh("systemctl restart etcd")  # new connections between members work too
 
 
@@ -91,9 +84,7 @@ def main(build, shift):
         for host in reader.hosts.values():
             shutil.copy(shift, host.outside(SHIFT))
         reader.hosts["etcd3"].sh("mount -t tmpfs -o size=600m,mode=700,uid=etcd,gid=etcd disk /var/lib/etcd")
-        reader.follow("production.md", "Make certificates")
-        hand_out(reader)
-        reader.follow("production.md", "Configure", "Start", "Check", "Add users", "Turn on backups")
+        reader.set_up_production()
         written = ""
         for number, drill in enumerate([lost_member, lost_majority, full_disk, expired_certificate, wrong_clock,
                                         lost_password, deleted_key]):
@@ -106,3 +97,4 @@ def main(build, shift):
 
 if __name__ == "__main__":
     main(*sys.argv[1:])
+    check_all_ran()

@@ -3,11 +3,13 @@
     guides.py BUILD
 """
 import contextlib
+import os
 import shutil
 import sys
 import tempfile
 
-from reader import blocks, copy, enter, installed, package
+from ledger import blocks, check_all_ran, ran
+from reader import copy, enter, installed, need, package
 
 CONF = "/etc/etcd/etcd.conf"
 
@@ -65,6 +67,7 @@ def serving(host, commands):
     host.write("/root/example", "cd $(mktemp -d)\n" + commands)
     host.sh("systemd-run --collect --unit example bash -e /root/example")
     yield
+    ran(commands)
     host.sh("systemctl stop example")
 
 
@@ -75,13 +78,15 @@ def servers(host):
         enter(host, "grep 'ready to serve' /var/log/etcd/etcd.log", repeat=True)
     with serving(host, "export ETCD_ENABLE_PPROF=true\n" + blocks("profiles-and-traces.md", "Traces")[0][0]):
         enter(host, "etcdctl put a b", repeat=True)
-        enter(host, blocks("profiles-and-traces.md", "Profiles")[0][0].splitlines()[-1] + " --fail")
+        enter(host, "PATH=$PATH:" + os.path.dirname(shutil.which("go")))
+        shown = enter(host, *blocks("profiles-and-traces.md", "Profiles")[0])
+        assert "Type: cpu" in shown and "goroutine profile" in shown, shown
     (size, _), (start, _) = blocks("discovery.md", "Through another cluster")
     enter(host, "TOKEN=example\n" + size, "OK\n")
     host.sh("ip addr add 10.0.0.2 dev lo; ip addr add 10.0.0.3 dev lo")
     three = "".join(start.replace("name a", "name " + name).replace("10.0.0.1", "10.0.0.%d" % number).strip() + " &\n"
                     for number, name in enumerate("abc", 1))
-    for proxy in blocks("proxies.md")[0][0].splitlines():
+    for proxy, _ in blocks("proxies.md"):
         with serving(host, "TOKEN=example\n" + three + proxy):
             enter(host, "etcdctl --endpoints 127.0.0.1:23790 put a b", "OK\n", repeat=True)
 
@@ -94,7 +99,9 @@ def lost_password(reader):
 
 
 def main(build):
+    need("go")
     with installed(build, etcd4="192.168.0.14") as reader:
+        reader.hosts["etcd3"].sh("mount -t tmpfs -o mode=700,uid=etcd disk /var/lib/etcd; mkdir /var/lib/etcd/lost+found")
         for page in "cluster.md", "etcdctl.md", "leases.md", "v2.md", "troubleshooting.md":
             reader.follow(page)
         reader.follow("monitoring.md", "Health checks")
@@ -104,9 +111,12 @@ def main(build):
         servers(reader.hosts["etcd4"])
         backups(reader)
         upgrade(reader, build)
+        reader.follow("mixed-clusters.md", "Down to 3.6 and up again")
+        enter(reader.members[0], "curl -s 127.0.0.1:2379/version", '…"etcdcluster":"3.6.0"…', repeat=True)
         quota(reader)
         lost_password(reader)
 
 
 if __name__ == "__main__":
     main(*sys.argv[1:])
+    check_all_ran()

@@ -7,9 +7,7 @@ import re
 import subprocess
 import sys
 
-from reader import ROOT, blocks
-
-PAGES = [ROOT / name for name in ("README.md", "CONTRIBUTING.md", "ARCHITECTURE.md")] + sorted(ROOT.glob("docs/*.md"))
+from ledger import PAGES, ROOT, blocks, mismatches
 
 
 def prose(page):
@@ -59,4 +57,4 @@ def translation():
 
 
 if __name__ == "__main__":
-    sys.exit("\n".join([*links(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation()]) or 0)
+    sys.exit("\n".join([*links(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(), *mismatches()]) or 0)

@@ -15,7 +15,8 @@ import sys
 import tempfile
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
+from ledger import ROOT, blocks, ran
+
 sys.path.insert(0, str(ROOT / "tests/integration/article"))
 import hosts as namespaces  # noqa: E402
 from hosts import Network, need, skip  # noqa: E402
@@ -23,18 +24,8 @@ from hosts import Network, need, skip  # noqa: E402
 MEMBERS = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
 DEADLINE_S = 90
 namespaces.COMMAND_TIMEOUT_S = 300  # apt on four hosts of a busy machine
-# Variables last from one block to the next, as in an operator's shell.
-SHELL = 'cd; set -ae; . ./.variables; eval "$1"; export -p >.variables'
-
-
-def blocks(page, heading=None):
-    """(commands, output) of a page, or of the text from a heading to the next one."""
-    text = (ROOT / "docs" / page).read_text()
-    if heading:
-        text = text.split("## %s\n" % heading)[1].split("\n##")[0]
-    found = re.findall(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", text, re.S | re.M)
-    assert found, "no commands in %s, %s" % (page, heading)
-    return found
+# Variables and the working directory last from one block to the next, as in an operator's shell.
+SHELL = 'cd; set -ae; . ./.variables; cd "$PWD"; eval "$1"; export -p >~/.variables'
 
 
 def enter(host, commands, output="", repeat=False):
@@ -44,6 +35,7 @@ def enter(host, commands, output="", repeat=False):
     while True:
         code, out, error = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\"" % SHELL)
         if code == 0 and (not output or re.fullmatch(pattern, out)):
+            ran(commands)
             return out
         assert repeat and time.monotonic() < deadline, "%s\n%s:\n%s\nexpected:\n%sexit code %d:\n%s%s" % (
             host.log()[-2000:], host.name, commands, output, code, out, error)
@@ -58,6 +50,14 @@ def package(build, folder, version):
     subprocess.run([ROOT / "scripts/package-deb.sh", folder, pathlib.Path(build).resolve(), version], check=True,
                    env=os.environ | {"DPKG_DEB_COMPRESSOR_LEVEL": "1"})
     return next(pathlib.Path(folder).glob("coracle_%s_*.deb" % version))
+
+
+def new_host(network, name, address):
+    host = network.host(name, address)
+    if not host.systemd:
+        skip("systemd cannot be a host's first process here")
+    host.write("/root/.variables", "NAME=%s IP=%s ROOT_PASSWORD=first ETCDCTL_COMMAND_TIMEOUT=20s" % (name, address))
+    return host
 
 
 class Reader:
@@ -79,21 +79,29 @@ class Reader:
             for block in blocks(page, heading):
                 self.run(block, hosts)
 
+    def hand_out_certificates(self):
+        pack, unpack = blocks("production.md", "Hand them out")
+        self.run(pack)
+        for host in self.members:
+            copy(self.hosts["admin"], "/root/%s.tar" % host.name, host)
+        self.run(unpack)
+
+    def set_up_production(self):
+        self.follow("production.md", "Make certificates")
+        self.hand_out_certificates()
+        self.follow("production.md", "Configure", "Start", "Check", "Add users", "Turn on backups")
+
 
 @contextlib.contextmanager
 def installed(build, **others):
     """A reader with three hosts for members and some other hosts. All have the package installed."""
     need("apt", "dpkg-deb", "curl")
     with tempfile.TemporaryDirectory(prefix="coracle-manual-") as work, Network() as network:
-        reader = Reader({name: network.host(name, address) for name, address in (MEMBERS | others).items()})
-        if not network.systemd:
-            skip("systemd cannot be a host's first process here")
+        reader = Reader({name: new_host(network, name, address) for name, address in (MEMBERS | others).items()})
         deb = package(build, work, "1.0")
         for host in network.hosts:
             host.sh("rm -rf /var/lib/apt/lists/* /var/lib/man-db/auto-update")  # both only slow apt down
             host.purge_debian_etcd()
             shutil.copy(deb, host.outside("/root"))
-            host.write("/root/.variables", "NAME=%s IP=%s ROOT_PASSWORD=first ETCDCTL_COMMAND_TIMEOUT=20s" % (
-                host.name, host.address))
         reader.follow("install.md", "The Debian package", hosts=network.hosts)
         yield reader

@@ -2,7 +2,7 @@
 """The cross-built arm64 packages under QEMU: a member leads native ones, and each architecture
 starts from the other's data directory.
 
-    arm64.py BUILD [ARM64_BUILD]
+    arm64.py BUILD
 """
 import platform
 import sys
@@ -10,12 +10,13 @@ import tempfile
 from pathlib import Path
 
 from ops_common import ETCD, ROOT, Cluster, add_tls_listener, ctl, id_of, leader_of, need, run, skip, wait_for
+from manual.ledger import own_commands
 
 
 def unpack(work):
     """Makes the packages, and for each program a script that runs it emulated."""
-    for script in ("package-deb.sh", "package-library.sh"):
-        run(ROOT / "scripts" / script, work, *sys.argv[2:], env={"CORACLE_ARCH": "arm64"}, timeout=1800)
+    for command in "".join(own_commands()).splitlines():
+        run("sh", "-c", command + ' "$0"', work, cwd=ROOT, timeout=1800)  # into `work` instead of dist/
     for name in ("coracle", "libcoracle1", "libcoracle-dev"):
         deb = next(work.glob(f"{name}_*_arm64.deb"))
         assert name.endswith("-dev") or "libuv1" in run("dpkg-deb", "-f", deb, "Depends").stdout

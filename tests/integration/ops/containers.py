@@ -18,6 +18,7 @@ import threading
 from pathlib import Path
 
 from ops_common import ROOT, can_unshare, http_get, need, run, skip, wait_for
+from manual.ledger import blocks
 
 try:
     import yaml
@@ -162,7 +163,7 @@ class StatefulSet:
         assert self.container["image"] == image.name
         self.security = template["spec"]["securityContext"]
         self.secret = image.volume("secret")
-        commands = re.search(r"```sh\n(etcdutl cert.*?)```", (ROOT / "docs/containers.md").read_text(), re.S)[1]
+        commands = "".join(commands for commands, _ in blocks("containers.md", "Kubernetes"))
         echoed = run("bash", "-ec", 'kubectl() { echo kubectl "$@"; }\n' + commands, cwd=image.work).stdout
         for name in re.findall(r"--from-file=(\S+)", echoed):
             copy = shutil.copy(image.work / name, self.secret)

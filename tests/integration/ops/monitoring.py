@@ -4,7 +4,6 @@ alert, and promtool (if installed) accepts all queries. alerts.py makes the aler
 import json
 import re
 import shutil
-import textwrap
 from pathlib import Path
 
 from ops_common import ETCD, ROOT, Cluster, add_tls_listener, ctl, http_get, id_of, run, wait_for
@@ -30,7 +29,7 @@ def check_with_promtool(work):
     queries = [{"record": f"panel:{n}", "expr": query} for n, query in enumerate(dashboard_queries())]
     (work / "queries.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": queries}]}))
     run("promtool", "check", "rules", RULES, work / "queries.yml")
-    example = textwrap.dedent(re.search(r"```yaml\n(.*?)```", MANUAL, re.S)[1])
+    example = re.search(r"<<END\n(.*?)END", MANUAL, re.S)[1]
     (work / "prometheus.yml").write_text(example.replace("/usr/share/coracle", str(ROOT / "packaging")))
     run("promtool", "check", "config", work / "prometheus.yml")
 

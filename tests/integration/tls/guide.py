@@ -2,23 +2,21 @@
 
 The three hosts are three addresses of one machine, so the members must dial from their own address."""
 import os
-import pathlib
-import re
 
 import pki
 from rig import ETCD, has, main, run
 
 from cluster import skip
+from manual.ledger import own_commands
 
 APART = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"]
-GUIDE = pathlib.Path(__file__).resolve().parents[3] / "docs/security.md"
 
 
 def commands():
     if run(*APART, "true").returncode:
         skip("no namespaces here")
     script = 'cd "$0"; ip link set lo up; for i in 1 2 3; do ip address add 10.0.0.$i dev lo; done\n'
-    for block in re.findall(r"```sh\n(.*?)```", GUIDE.read_text().split("## TLS settings")[0], re.S):
+    for block in own_commands():
         each = block.startswith("# for each member")
         # On one machine the next cp would rewrite files that a starting member reads.
         script += "for i in 1 2 3; do NAME=m$i IP=10.0.0.$i\n%s%s; done\n" % (

@@ -1,0 +1,31 @@
+#!/bin/sh
+# Prints the path of a minimal Debian 12, which debootstrap installs at the first call. Test hosts
+# reach no outside network, so its apt reads a folder of packages that are downloaded here.
+set -eu
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+debian=$root/.deps/debian
+mirror=/srv/mirror
+eval "$(sed -n '/^build_packages=/,/^long_packages=/p' "$root/scripts/deps.sh")"
+offered="$build_packages $static_packages ccache busybox curl etcd-server etcd-client apt-utils gnupg prometheus
+    prometheus-node-exporter buildah podman podman-compose aardvark-dns netavark iptables"
+
+inside() {
+    chroot "$debian" sh -ec "mkdir -p $mirror/partial; cd $mirror; $1" >&2
+}
+
+if [ ! -e "$debian/etc/apt/debian.list" ]; then
+    debootstrap --variant=minbase --include=systemd,dbus,iproute2 bookworm "$debian" >&2
+    sed 'p; s/^deb /deb-src /' "$debian/etc/apt/sources.list" >"$debian/etc/apt/debian.list"
+fi
+if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered" ]; then
+    apt="apt-get -qq -o Dir::Etc::SourceList=debian.list -o Dir::Cache::Archives=$mirror -o APT::Sandbox::User=root"
+    inside "$apt update
+        $apt install --download-only --no-install-recommends $(echo $offered)
+        $apt download node-llhttp
+        $apt source --download-only libisal"
+    (cd "$debian$mirror" && apt-ftparchive packages . >Packages && apt-ftparchive sources . >Sources)
+    echo "deb [trusted=yes] copy:$mirror ./" >"$debian/etc/apt/sources.list"
+    inside "apt-get -qq update"
+    echo "$offered" >"$debian$mirror/offered"
+fi
+echo "$debian"
