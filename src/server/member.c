@@ -14,6 +14,7 @@
 #include "server/core.h"
 #include "server/corruption.h"
 #include "server/defragment.h"
+#include "server/ending.h"
 #include "server/event_log.h"
 #include "server/fronts.h"
 #include "server/idle.h"
@@ -30,7 +31,6 @@
 
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #define STOP_TIMEOUT_MS 500
@@ -409,8 +409,7 @@ static void signal_arrived(void *ctx, int number)
         return;
     }
     if (self->stopping) {
-        (void)signal(number, SIG_DFL); /* a second signal ends the process at once */
-        (void)raise(number);
+        ending_by_signal(number); /* a second signal ends the process at once */
         return;
     }
     self->signal_number = number;
@@ -435,20 +434,6 @@ static void removed_timer_fired(void *ctx)
     begin_stop(self);
 }
 
-/* The rest of the shutdown waits for the disk, which may never answer. A timer or a further signal
- * then ends the process with the status that it would have had. The log holds everything that was
- * acknowledged. */
-static volatile sig_atomic_t end_result;
-
-static void end_now(int number)
-{
-    (void)number;
-    if (end_result <= 0)
-        _exit(end_result ? 1 : 0);
-    (void)signal(end_result, SIG_DFL);
-    (void)raise(end_result);
-}
-
 static uint64_t stop_extra_ms(const struct member_run *self)
 {
     uint64_t keys = mvcc_root_count(replica_view_get(self->replica)->mvcc->root, &MVCC_SPAN_ALL);
@@ -456,19 +441,15 @@ static uint64_t stop_extra_ms(const struct member_run *self)
     return ms < STOP_EXTRA_MS_MAX ? ms : STOP_EXTRA_MS_MAX;
 }
 
+/* The rest of the shutdown waits for the disk, which may never answer. */
 static void end_in_time(struct member_run *self, int result)
 {
-    (void)signal(SIGTERM, SIG_DFL);
-    (void)signal(SIGINT, SIG_DFL);
+    ending_on_signals();
     if (self->reborn) /* nobody waits for the end */
         return;
     uint64_t extra_ms = stop_extra_ms(self);
     storage_store_extend_stop(self->boot.store.storage, extra_ms);
-    long limit_ms = STOP_TIMEOUT_MS + (long)extra_ms;
-    const struct itimerval limit = {.it_value = {limit_ms / 1000, limit_ms % 1000 * 1000}};
-    end_result = result;
-    (void)signal(SIGALRM, end_now);
-    (void)setitimer(ITIMER_REAL, &limit, NULL);
+    ending_after(STOP_TIMEOUT_MS + (unsigned)extra_ms, result);
 }
 
 static void stop_threads(struct member_run *self)
@@ -732,6 +713,7 @@ static int live(const struct config *config, struct supervisor *supervisor, stru
     epoch_init(&self->epoch);
     arena_init(&self->reasons, 256);
     const char *reason = "";
+    ending_on_signals();
     err e = set_up(self, &reason);
     if (err_ok(e))
         e = listeners_start(&self->listeners, tls->sides, &reason);

@@ -13,6 +13,7 @@ server_src = files(
   'corruption.c',
   'defragment.c',
   'discover.c',
+  'ending.c',
   'event_log.c',
   'force_new.c',
   'founding.c',

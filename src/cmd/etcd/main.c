@@ -6,11 +6,11 @@
 #include "io/standard_files.h"
 #include "observe/audit_log.h"
 #include "server/config.h"
+#include "server/ending.h"
 #include "server/member.h"
 #include "server/service_checks.h"
 #include "version.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -146,9 +146,7 @@ int main(int argc, char **argv)
             /* As etcd: a clean stop, then the signal takes its course, so that the shell sees it.
              */
             config_done(&config);
-            (void)signal(result, SIG_DFL);
-            if (getpid() != 1)
-                (void)raise(result);
+            ending_by_signal(result);
             return 0;
         }
     }

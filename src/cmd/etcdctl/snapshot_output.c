@@ -24,6 +24,8 @@ static void on_end(int number)
 {
     if (named_scratch)
         (void)unlink(named_scratch);
+    if (getpid() == 1) /* in a container: the kernel would drop the signal */
+        _exit(128 + number);
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }

@@ -126,7 +126,8 @@ class Container:
 
     def stop(self):
         os.kill(int(run("pgrep", "-P", self.process.pid).stdout), signal.SIGTERM)
-        assert self.process.wait(30) == 0
+        wait_for(lambda: self.process.poll() is not None, lambda: self.log.read_text()[-3000:], 90)
+        assert self.process.returncode == 0
 
 
 def check_defaults(image):
@@ -135,6 +136,14 @@ def check_defaults(image):
     alone.exec("etcdctl", "snapshot", "save", "saved.db")
     alone.exec("etcdutl", "snapshot", "restore", "saved.db", "--data-dir", "restored")
     alone.stop()
+
+
+def check_stop_during_start(image):
+    """Nothing listens in this container, so the discovery never ends."""
+    env = {"ETCD_DISCOVERY_ENDPOINTS": "127.0.0.1:9", "ETCD_DISCOVERY_TOKEN": "token"}
+    waiting = Container(image, "waiting", env, [(image.volume("waiting"), "/var/lib/etcd")])
+    waiting.wait(lambda: "retry connecting" in waiting.log.read_text())
+    waiting.stop()
 
 
 def check_compose(image):
@@ -213,7 +222,7 @@ def main():
     if os.getpid() == 1:  # inside the namespaces; all containers end with this process
         make_network()
         image = Image(Path(sys.argv[2]))
-        for check in (check_defaults, check_compose, check_kubernetes):
+        for check in (check_defaults, check_stop_during_start, check_compose, check_kubernetes):
             check(image)
         return
     need("buildah", "nasm", "ip", "nsenter", "pgrep")

@@ -1,0 +1,13 @@
+/* Ends the process without a clean shutdown. The log holds everything that was acknowledged.
+ *
+ * The kernel drops a signal for process 1 if it has no handler, even one that the process raises
+ * itself. A member in a container is process 1, so it exits with 0 where others end by a signal. */
+#pragma once
+
+/* Ends the process by this signal. A signal handler may call it. */
+void ending_by_signal(int number);
+/* From now on SIGTERM and SIGINT end the process at once. For times when no loop handles them. */
+void ending_on_signals(void);
+/* Ends the process after this time: by the signal `result`, with 0 if that is 0, or with 1 if it is
+ * negative. */
+void ending_after(unsigned limit_ms, int result);
