@@ -123,6 +123,7 @@ def moving(reader):
 
 def containers(reader):
     host = reader.hosts["builder"]
+    host.sh("mount --mkdir -t tmpfs disk /var/lib/containers")  # Podman cannot store images on an overlay
     reader.follow("containers.md", "Build the image", "Compose", hosts=[host])
     enter(host, "etcdctl --endpoints 127.0.0.1:22379 put key value", "OK\n", repeat=True)
     enter(host, "podman healthcheck run container_etcd1_1", repeat=True)

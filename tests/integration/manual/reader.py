@@ -56,6 +56,8 @@ def new_host(network, name, address):
     host = network.host(name, address)
     if not host.systemd:
         skip("systemd cannot be a host's first process here")
+    host.sh("rm -f /etc/resolv.conf; echo nameserver 127.0.0.1 >/etc/resolv.conf; "
+            "echo 127.0.0.1 localhost >/etc/hosts")
     host.write("/root/.variables", "NAME=%s IP=%s ROOT_PASSWORD=first ETCDCTL_COMMAND_TIMEOUT=20s" % (name, address))
     return host
 

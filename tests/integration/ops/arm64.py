@@ -5,7 +5,6 @@ starts from the other's data directory.
     arm64.py BUILD
 """
 import platform
-import sys
 import tempfile
 from pathlib import Path
 
