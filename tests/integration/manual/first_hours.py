@@ -123,14 +123,9 @@ def moving(reader):
 
 def containers(reader):
     host = reader.hosts["builder"]
-    host.sh("mount --mkdir -t tmpfs disk /var/lib/containers")  # Podman cannot store images on an overlay
-    reader.follow("containers.md", "Build the image", "Compose", hosts=[host])
-    enter(host, "etcdctl --endpoints 127.0.0.1:22379 put key value", "OK\n", repeat=True)
-    enter(host, "podman healthcheck run container_etcd1_1", repeat=True)
-    enter(host, "podman stop --all >&2; podman ps --all --format '{{.ExitCode}}'", "0\n0\n0\n")
-    enter(host, "podman start --all")
-    enter(host, "etcdctl --endpoints 127.0.0.1:32379 get key", "key\nvalue\n", repeat=True)
+    enter(host, *blocks("containers.md", "Build the image")[0])
     enter(host, *blocks("containers.md", "Kubernetes")[0])
+    enter(host, "apt install -y python3-yaml; python3 tests/integration/ops/containers.py build-static")
 
 
 def main():

@@ -7,7 +7,7 @@ debian=$root/.deps/debian
 mirror=/srv/mirror
 eval "$(sed -n '/^build_packages=/,/^long_packages=/p' "$root/scripts/deps.sh")"
 offered="$build_packages $static_packages ccache busybox curl etcd-server etcd-client apt-utils gnupg prometheus
-    prometheus-node-exporter buildah podman podman-compose aardvark-dns netavark iptables"
+    prometheus-node-exporter buildah python3-yaml"
 
 inside() {
     chroot "$debian" sh -ec "mkdir -p $mirror/partial; cd $mirror; $1" >&2

@@ -125,7 +125,7 @@ class Container:
         self.wait(lambda: http_get(url, 20)[0] == status)
 
     def stop(self):
-        os.kill(int(run("pgrep", "-P", self.process.pid).stdout), signal.SIGTERM)
+        os.kill(int(Path("/proc/{0}/task/{0}/children".format(self.process.pid)).read_text()), signal.SIGTERM)
         wait_for(lambda: self.process.poll() is not None, lambda: self.log.read_text()[-3000:], 90)
         assert self.process.returncode == 0
 
@@ -225,7 +225,7 @@ def main():
         for check in (check_defaults, check_stop_during_start, check_compose, check_kubernetes):
             check(image)
         return
-    need("buildah", "nasm", "ip", "nsenter", "pgrep")
+    need("buildah", "nasm", "ip", "nsenter")
     if not can_unshare("-mnpf"):
         skip("no namespaces here")
     with tempfile.TemporaryDirectory(prefix="coracle-image-") as work:
