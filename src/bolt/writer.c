@@ -248,9 +248,10 @@ static err leaf_flush(struct bolt_writer *self)
 static err leaf_add(struct bolt_leaf *leaf, struct bytes key, struct bytes value, bool measures)
 {
     struct leaf_item item = {(uint32_t)key.len, (uint32_t)value.len};
-    TRY(buf_append(&leaf->items, bytes_of(&item, sizeof(item))));
-    if (!measures || leaf->count == 0)
+    if (!measures || leaf->count == 0) {
+        TRY(buf_append(&leaf->items, bytes_of(&item, sizeof(item))));
         TRY(buf_append(&leaf->data, key));
+    }
     if (!measures)
         TRY(buf_append(&leaf->data, value));
     leaf->count++;

@@ -36,8 +36,8 @@ struct bolt_extent {
 
 /* A leaf that fills: keys and values as they will lie, and their lengths beside them. */
 struct bolt_leaf {
-    struct buf data; /* when measuring only the first key */
-    struct buf items;
+    struct buf data;  /* when measuring only the first key, */
+    struct buf items; /* and its item */
     uint32_t count;
     size_t bytes; /* of the page */
 };

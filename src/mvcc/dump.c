@@ -112,18 +112,16 @@ err mvcc_dump_next(struct mvcc_dump *self, unsigned *budget, struct revlog_row *
                    enum mvcc_dump_step *ret_step)
 {
     while (self->entered && *budget > 0) {
-        struct revlog_row row;
         bool found;
-        TRY(revlog_rows_next(&self->rows, &row, &found, &self->fault));
+        TRY(revlog_rows_next(&self->rows, ret_row, &found, &self->fault));
         if (!found) {
             self->next = self->seq + 1;
             self->entered = false;
             break;
         }
         --*budget;
-        self->next = row.seq + 1;
-        if (dump_has(self, &row)) {
-            *ret_row = row;
+        self->next = ret_row->seq + 1;
+        if (dump_has(self, ret_row)) {
             *ret_step = MVCC_DUMP_ROW;
             return OK;
         }

@@ -40,6 +40,7 @@ MUST err mvcc_dump_scan(struct mvcc_dump *self, const struct mvcc_view *view, un
 void mvcc_dump_rewind(struct mvcc_dump *self);
 /* At the start of each slice, under its guard. */
 void mvcc_dump_enter(struct mvcc_dump *self, const struct mvcc_view *view);
-/* The next row, in order of revision. MORE: the budget is used up. */
+/* The next row, in order of revision. MORE: the budget is used up. *ret_row is scratch
+ * unless the step is ROW. */
 MUST err mvcc_dump_next(struct mvcc_dump *self, unsigned *budget, struct revlog_row *ret_row,
                         enum mvcc_dump_step *ret_step);

@@ -153,7 +153,7 @@ err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlog_ahe
                       struct mvcc_record *ret_record, struct revlog_fault *fault)
 {
     const struct tail *tail = tail_of(self);
-    if (tail && tail_find(tail, seq))
+    if (tail && seq >= tail_first(tail))
         return revlog_read(self, seq, ret_record, fault);
     const struct segment *segment;
     uint32_t row;

@@ -194,7 +194,7 @@ static err sweep_tombstone(struct mvcc_store *self, uint64_t seq, struct revlog_
     struct mvcc_record record;
     struct bytes key;
     struct mvcc_head head;
-    TRY(revlog_read(self->log, seq, &record, fault));
+    TRY(revlog_read_ahead(self->log, seq, &self->mark_ahead, &record, fault));
     TRY(mvcc_record_key(&record, &key));
     if (mvcc_index_find(self->index, key, &head) && head.seq == seq)
         mvcc_index_remove(self->index, key);

@@ -78,6 +78,7 @@ struct mvcc_store {
     struct store_compaction next;       /* waits for it; revision -2: none */
     struct store_grace *grace;
     struct mvcc_hash hash;
+    struct revlog_ahead mark_ahead;
     uint64_t mark_next;   /* the first row that is not yet looked at */
     uint64_t swept_count; /* changes that compactions have let go since the store was opened */
     uint64_t mark_first;  /* where this sweep began; in IDLE, where the next one begins */

@@ -238,7 +238,8 @@ static err match_change(struct watch_hub *hub, struct watch_chunk *self,
 {
     struct mvcc_record record;
     struct bytes key;
-    TRY(mvcc_view_read(view, self->changes[self->at_change].row.seq, &record, NULL));
+    TRY(revlog_read_ahead(view->log, self->changes[self->at_change].row.seq, &self->read_ahead,
+                          &record, NULL));
     TRY(mvcc_record_key(&record, &key));
     if (!self->key_matched) {
         uint32_t number = watch_ranges_key(&hub->ranges, key);

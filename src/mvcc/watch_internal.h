@@ -128,6 +128,7 @@ struct watch_chunk {
     int64_t long_revision;   /* the chunk's only revision, if it is read in rounds; else 0 */
     bool reads_on;           /* another round follows this one's matching */
     uint32_t kept_count; /* matched changes that refs name; they lie at the front of `changes` */
+    struct revlog_ahead read_ahead;
     uint32_t at_change;  /* matching */
     uint32_t at_range;   /* the interval matched last, counted; 0: none */
     bool key_matched;    /* the change's own key has been looked up */
