@@ -2,11 +2,13 @@
 
 #include "base/check.h"
 #include "base/pause.h"
+#include "io/background.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 
-#define THREADS_MAX 64
+#define THREADS_MAX     64
+#define BACKGROUND_NICE 5
 
 struct io_workers {
     pthread_mutex_t lock;
@@ -57,7 +59,13 @@ static void *worker_main(void *ctx)
     return NULL;
 }
 
-err io_workers_new(unsigned threads, struct io_workers **ret_workers)
+static void *background_main(void *ctx)
+{
+    io_background_enter(BACKGROUND_NICE);
+    return worker_main(ctx);
+}
+
+static err workers_new(unsigned threads, void *(*run)(void *), struct io_workers **ret_workers)
 {
     CHECK(threads >= 1 && threads <= THREADS_MAX);
     struct io_workers *self = calloc(1, sizeof(*self));
@@ -66,7 +74,7 @@ err io_workers_new(unsigned threads, struct io_workers **ret_workers)
     pthread_cond_init(&self->posted, NULL);
     self->end = &self->first;
     for (unsigned i = 0; i < threads; i++) {
-        if (pthread_create(&self->threads[i], NULL, worker_main, self)) {
+        if (pthread_create(&self->threads[i], NULL, run, self)) {
             io_workers_free(self);
             return ERR_LIMIT;
         }
@@ -74,6 +82,16 @@ err io_workers_new(unsigned threads, struct io_workers **ret_workers)
     }
     *ret_workers = self;
     return OK;
+}
+
+err io_workers_new(unsigned threads, struct io_workers **ret_workers)
+{
+    return workers_new(threads, worker_main, ret_workers);
+}
+
+err io_workers_new_background(unsigned threads, struct io_workers **ret_workers)
+{
+    return workers_new(threads, background_main, ret_workers);
 }
 
 void io_workers_free(struct io_workers *self)

@@ -20,6 +20,8 @@ struct io_job {
 
 /* Fails: ERR_LIMIT if the system gives no thread. */
 MUST err io_workers_new(unsigned threads, struct io_workers **ret_workers);
+/* The same with threads that let others go first (background.h). */
+MUST err io_workers_new_background(unsigned threads, struct io_workers **ret_workers);
 /* Finishes what was posted, then joins. The loops of its jobs must still exist. NULL is fine. */
 void io_workers_free(struct io_workers *self);
 void io_workers_post(struct io_workers *self, struct io_job *job);

@@ -57,7 +57,7 @@ struct member_run {
     struct epoch_slot *slot; /* of loop 0 */
     struct io_loop *loop;
     struct io_workers *workers;
-    struct io_workers *bulk; /* for what takes long: states that are sent and received */
+    struct io_workers *bulk; /* for what takes long: snapshots for members and clients */
     struct request_ids ids;
     struct boot boot;
     struct auth_settings auth;
@@ -593,7 +593,7 @@ static err make_fronts(struct member_run *self)
                                          .pins = mvcc_store_pins(self->boot.store.mvcc),
                                          .core = core_inbox(self->core),
                                          .ids = &self->ids,
-                                         .workers = self->workers,
+                                         .workers = self->bulk,
                                          .cluster_id = self->boot.cluster_id,
                                          .member_id = self->boot.member_id,
                                          .seed = seed_new()};
@@ -613,7 +613,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(member_tls_open(self->tls, self->config, ret_reason));
     *ret_reason = "out of descriptors or threads";
     TRY(io_workers_new(2, &self->workers));
-    TRY(io_workers_new(2, &self->bulk));
+    TRY(io_workers_new_background(2, &self->bulk));
     self->dialer = self->tls->dialer;
     if (self->dialer.tls)
         TRY(io_workers_new(1, &self->dialer.handshakes));

@@ -3,13 +3,13 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "io/background.h"
 #include "storage/store_internal.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <time.h>
 
 #define STOP_CHECKPOINT_MS 300
@@ -354,7 +354,7 @@ static bool work(struct storage_store *self)
 static void *run(void *arg)
 {
     struct storage_store *self = arg;
-    (void)!setpriority(PRIO_PROCESS, 0, STORE_NICE); /* Linux: of this thread */
+    io_background_enter(STORE_NICE);
     for (;;) {
         bool stopping = atomic_load(&self->stop);
         bool any = storage_store_begin(self);

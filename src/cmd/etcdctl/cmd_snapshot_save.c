@@ -9,6 +9,7 @@
 #include "base/size.h"
 #include "etcdctl/tool_log.h"
 #include "etcdserverpb.pb-c.h"
+#include "io/background.h"
 
 #include <unistd.h>
 
@@ -123,7 +124,7 @@ int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strin
                         ctl->options.endpoints.items[0]);
     struct saving saving = {.ctl = ctl, .path = args.items[0]};
     /* A backup is nobody's hurry: on a member's host the member comes first. */
-    (void)!nice(YIELDING_NICE);
+    io_background_enter(YIELDING_NICE);
     err e = snapshot_output_open(&saving.output, saving.path, &ctl->arena);
     if (e.code)
         return ctl_fail(CTL_INTERRUPTED, "could not open %s: %s", saving.path,
