@@ -16,7 +16,7 @@ enum {
     FAST_START_MS = 5000,
     SNAPSHOT_ENTRIES = 10000,
     KEPT_ENTRIES = 5000,
-    KEPT_PART_FULL = 8, /* of the bytes kept: a segment's size */
+    KEPT_PART_FULL = 32, /* of the bytes kept: a segment's size */
     FRAMES_MAX = 16,
     SWEEP_ROWS = 1000,
     RECLAIM_MAX = 1024,

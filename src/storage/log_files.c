@@ -142,8 +142,8 @@ err log_files_grow(struct storage_log *self, uint64_t bytes)
     return OK;
 }
 
-/* Gives the spare, or a merely allocated file if no spare is ready. Waiting for a worker to zero 64
- * MB would delay a commit. */
+/* Gives the spare, or a merely allocated file if no spare is ready. Waiting for a worker to zero a
+ * file would delay a commit. */
 static err fresh_file(struct storage_log *self, char ret_name[WAL_NAME_BYTES], int *ret_file)
 {
     const struct io_fs *fs = self->config.fs;

@@ -214,8 +214,9 @@ bool store_preload(struct storage_store *self)
 {
     if (!self->preload.seq || self->preload.bytes >= PRELOAD_BYTES_MAX)
         return false;
+    CHECK(self->segment_count > 0);
     unsigned at = self->segment_count - 1;
-    while (self->segments[at]->name.first > self->preload.seq)
+    while (at > 0 && self->segments[at]->name.first > self->preload.seq)
         at--;
     const struct segment *segment = self->segments[at];
     struct bytes used = bytes_of(segment->map.data, atomic_load(&segment->end));
