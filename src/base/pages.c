@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define GROUP_PAGES  32
@@ -20,6 +22,7 @@ struct pages_memo {
 };
 
 static unsigned page_shift;
+static bool has_mincore;
 
 __attribute__((constructor)) static void page_shift_find(void)
 {
@@ -34,6 +37,28 @@ static size_t group_bytes(void)
 static uintptr_t page_start(const uint8_t *address)
 {
     return (uintptr_t)address >> page_shift << page_shift;
+}
+
+static bool mincore_works(void)
+{
+    uint8_t state = 0;
+    return mincore((void *)page_start(&state), 1, &state) == 0;
+}
+
+/* systemd's usual filter, @system-service, lacks mincore, and by default kills its caller. */
+void pages_probe(void)
+{
+    if (prctl(PR_GET_SECCOMP) <= 0) {
+        has_mincore = mincore_works();
+        return;
+    }
+    pid_t child = fork();
+    if (child == 0) {
+        (void)prctl(PR_SET_DUMPABLE, 0L);
+        _exit(mincore_works() ? 0 : 1);
+    }
+    int status;
+    has_mincore = child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
 
 /* One bit for each of the first GROUP_PAGES pages of `rest`. Pages after its end count as
@@ -64,7 +89,7 @@ struct pages_memo *pages_memo_new(size_t map_bytes)
 bool pages_are_resident(struct pages_memo *memo, struct bytes map, struct bytes part,
                         uint64_t now_ms)
 {
-    if (!part.len)
+    if (!part.len || !has_mincore)
         return true;
     size_t offset = (size_t)(part.data - map.data);
     size_t last = (offset + part.len - 1) >> page_shift;
@@ -104,7 +129,7 @@ void pages_touch(struct bytes part)
 
 size_t pages_read_ahead(struct bytes rest)
 {
-    if (group_look(rest) != ALL_RESIDENT)
+    if (!has_mincore || group_look(rest) != ALL_RESIDENT)
         pages_request(pages_part(rest, 0, AHEAD_GROUPS * group_bytes()));
     return pages_part(rest, 0, group_bytes()).len;
 }

@@ -1,11 +1,15 @@
 /* The pages of mapped files: finds out whether they are in memory, and brings them in.
  *
  * All of this is advice. A wrong answer costs a page fault or a needless request, and never changes
- * what is read. If the kernel refuses mincore, all pages count as resident.
+ * what is read. Without mincore, all pages count as resident and are always read ahead.
  * Thread: any. */
 #pragma once
 
 #include "base/bytes.h"
+
+/* Finds out whether mincore may be used; it is not before this call. Call it once, early: under a
+ * seccomp filter it forks. */
+void pages_probe(void);
 
 /* As much of [offset, offset + len) as lies within the mapping. */
 static inline struct bytes pages_part(struct bytes map, uint64_t offset, uint64_t len)

@@ -5,6 +5,7 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/pages.h"
 #include "base/prng.h"
 #include "base/seed.h"
 #include "io/worker.h"
@@ -749,6 +750,7 @@ int member_run(const struct config *config)
     struct member_tls tls = {0};
     (void)signal(SIGPIPE, SIG_IGN);
     listeners_raise_limit();
+    pages_probe();
     member_services_register(config);
     register_metrics();
     supervisor_init(&supervisor, clock_mono_ms());

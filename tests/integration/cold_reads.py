@@ -6,11 +6,13 @@
 import glob
 import mmap
 import os
+import platform
 import random
 import signal
 import sys
 
 from cluster import Cluster, leave, wait_for
+from old_kernel import ALLOW, CALL_AT, EQUAL, KILL, LOAD, RETURN, install
 from runtime_load import Stubs, rpc
 
 KEYS = 150  # under each prefix: more than one fetch takes
@@ -18,6 +20,7 @@ VALUE_BYTES = 12000
 PAGES = KEYS * VALUE_BYTES // mmap.PAGESIZE
 SMALL_KEYS = 12000  # enough for a start on two threads
 TIMEOUT_S = 60
+MINCORE = {"x86_64": 27, "aarch64": 232}.get(platform.machine())
 
 
 def key_of(prefix, number):
@@ -91,6 +94,18 @@ def evict(member):
             os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def without_mincore(member):
+    """A hardened systemd unit kills a process that calls it."""
+    if not MINCORE or not install(
+            [(LOAD, 0, 0, CALL_AT), (EQUAL, 0, 1, MINCORE), (RETURN, 0, 0, KILL), (RETURN, 0, 0, ALLOW)]):
+        print("no filter of system calls here")
+        return
+    member.start().wait_healthy()
+    evict(member)
+    key = key_of(b"last", 0)
+    assert Stubs(member).get(key, timeout=TIMEOUT_S, wait=True).kvs[0].value == value_of(key)
+
+
 def main():
     with Cluster(sys.argv[1], flags=["--max-txn-ops=20000", "--max-request-bytes=8000000"]) as cluster:
         member = cluster.members[0]
@@ -102,6 +117,7 @@ def main():
         wait_for(lambda: store_files(member, "*.checkpoint"), "a checkpoint, so that no value is replayed", TIMEOUT_S)
         member.stop()
         member.environment["CORACLE_FRONTS"] = os.environ.get("CORACLE_FRONTS", "0")
+        install([(RETURN, 0, 0, ALLOW)])  # as in a container: a filter that permits mincore
         member.start().wait_healthy()
         stubs = Stubs(member)
         stubs.get(b"none", timeout=TIMEOUT_S, wait=True)
@@ -118,6 +134,7 @@ def main():
         calls[0].result(TIMEOUT_S)
         member.stop()
         assert member.process.returncode == -signal.SIGTERM, member.log_tail()
+        without_mincore(member)
 
 
 if __name__ == "__main__":

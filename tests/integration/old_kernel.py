@@ -43,7 +43,16 @@ def filter_of(machine):
                   (LOAD, 0, 0, argument), (EQUAL, 0, 1, value),
                   (RETURN, 0, 0, ERROR | errno.EINVAL)]
     lines.append((RETURN, 0, 0, ALLOW))
-    return b"".join(struct.pack("=HBBI", *line) for line in lines)
+    return lines
+
+
+def install(lines):
+    """Puts this thread and its later children under a filter. Returns whether that worked."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in lines))
+    program = struct.pack("HxxxxxxP", len(lines), ctypes.addressof(code))
+    return not (libc.prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) or
+                libc.prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, ctypes.c_char_p(program), 0, 0))
 
 
 def become_old():
@@ -52,10 +61,7 @@ def become_old():
     if machine not in MACHINES:
         skip("no list of calls for " + machine)
     libc = ctypes.CDLL(None, use_errno=True)
-    code = ctypes.create_string_buffer(filter_of(machine))
-    program = struct.pack("HxxxxxxP", (len(code) - 1) // 8, ctypes.addressof(code))
-    if libc.prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) or \
-            libc.prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, ctypes.c_char_p(program), 0, 0):
+    if not install(filter_of(machine)):
         skip("no filters of system calls here: " + os.strerror(ctypes.get_errno()))
     # The filter is there, or nothing is tested.
     number = MACHINES[machine][4]
