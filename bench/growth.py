@@ -97,8 +97,9 @@ def group_growth(group: str, binary: str, bench: Bench, quick: bool) -> Figures:
         figures["page"] = page_cpu_ms(member, loaded, keys)
         figures["memory"] = memory_kib(member) / MEGABYTE_KIB
         figures.update(delete_all(member, bench, keys))
-        compact(member)
-        figures["left"] = memory_kib(member) / MEGABYTE_KIB
+        if keys <= SIZES["growth"]:  # a compaction is paced, and takes minutes for ten million keys
+            compact(member)
+            figures["left"] = memory_kib(member) / MEGABYTE_KIB
     return {group + "_" + key: value for key, value in figures.items()}
 
 

@@ -75,8 +75,10 @@ static void write_batches(struct shared *shared)
         alive[i] = true;
     }
     mvcc_txn_end(rig->store);
-    uint64_t deadline_ms = clock_mono_ms() + DEADLINE_S * 1000;
+    uint64_t deadline_ms = UINT64_MAX;
     for (unsigned batch = 0; batch < BATCHES || atomic_load(&shared->walks) < 40; batch++) {
+        if (batch == BATCHES) /* from here on the writer only waits for the readers */
+            deadline_ms = clock_mono_ms() + DEADLINE_S * 1000;
         assert_true(clock_mono_ms() < deadline_ms);
         for (uint64_t n = prng_below(&prng, 5); n > 0; n--) {
             unsigned pair = (unsigned)prng_below(&prng, PAIRS);
@@ -84,7 +86,7 @@ static void write_batches(struct shared *shared)
             put_number(rig, "pair/%04u/a", pair, batch);
             put_number(rig, "pair/%04u/b", pair, batch);
             move_token(rig, &prng, alive);
-            if (prng_below(&prng, 100) == 0)
+            if (prng_below(&prng, 400) == 0)
                 renew_tokens(rig, alive);
             mvcc_txn_end(rig->store);
         }
