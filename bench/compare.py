@@ -45,7 +45,8 @@ MODULES = [
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}
-ONCE = {"million", "snapshot", "growth", "growth_large", "disk", "keys3m", "keys30m", "store40g"}  # minutes long
+ONCE = {"million", "snapshot", "growth", "growth_large", "disk", "keys3m", "keys30m", "store40g",
+        "held_tls", "replay", "replay_10m", "watches_10m"}  # minutes long
 
 
 def fdatasync_us(directory: str) -> float:

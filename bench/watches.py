@@ -71,7 +71,7 @@ def group_watches(millions: int, binary: str, bench: Bench, quick: bool) -> Figu
     with Cluster(binary, 1) as cluster:
         puts = partial(bench.run, cluster.members, kind="put", rate=2000, key_space=watchers, connections=9,
                        warm_up=0)
-        without = puts()
+        without = puts(warm_up=2)  # a new member is still preparing its log
         before_kib = memory_kib(cluster.members[0])
         report = puts(watchers=watchers)
         return {"watches_memory_%d" % millions: (report["anon_kib_before"] - before_kib) * 1024 / watchers,

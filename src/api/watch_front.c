@@ -280,7 +280,7 @@ static void watch_front_free(void *state)
 static void free_spares(void *state)
 {
     struct watch_front *self = state;
-    if (list_empty(&self->owners) && !watch_hub_holds(self->hub))
+    if (list_empty(&self->owners))
         replace_hub(self);
 }
 
