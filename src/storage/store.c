@@ -363,9 +363,8 @@ static void *run(void *arg)
             break;
         if (stopping)
             continue;
-        /* Writers must not outrun checkpoints, or the replay after a crash has no bound. */
-        while (store_checkpoint_lags(self))
-            (void)store_checkpoint_work(self);
+        store_checkpoint_keep_up(self);
+        storage_store_finish(self);
         /* A slice after each write, so that steady load starves neither spares nor cleaning; none
          * while more waits to be written. */
         bool behind = store_wants_write(self);

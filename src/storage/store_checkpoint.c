@@ -35,6 +35,9 @@
 /* Replaying changes of this part of the keys takes about as long as writing all keys. */
 #define STOP_PART      32
 #define STOP_BYTES_MIN ((uint64_t)1 << 20) /* less new log is replayed in no time */
+/* After this many times the least distance, a checkpoint no longer waits for an idle moment. */
+#define URGENT_DISTANCES    8
+#define URGENT_CLEAN_SLICES 8
 
 void store_checkpoint_name(uint64_t seq, char out[STORE_FILE_NAME_BYTES])
 {
@@ -49,31 +52,27 @@ static uint64_t changes_since(const struct storage_store *self, uint64_t seq)
     return self->written_seq > seq ? self->written_seq - seq : 0;
 }
 
+static uint64_t least_bytes(const struct storage_store *self)
+{
+    return self->config.checkpoint_bytes ? self->config.checkpoint_bytes : CHECKPOINT_BYTES_MIN;
+}
+
 /* The distance between checkpoints grows with the index, so that their cost for each change stays
  * the same, and a replay takes about as long as loading the checkpoint. */
 static bool is_due(const struct storage_store *self)
 {
-    uint64_t least =
-        self->config.checkpoint_bytes ? self->config.checkpoint_bytes : CHECKPOINT_BYTES_MIN;
     uint64_t many = self->checkpoint_items / DUE_PART;
     /* A long sweep counts too: it may have emptied the index, and its deletions wait to be cleaned.
      */
     bool is_old = changes_since(self, self->checkpoint_seqs[0]) > many ||
                   self->floor > self->checkpoint_floor + many ||
                   self->log_bytes > self->checkpoint_size * DUE_SIZES;
-    return self->checkpoint.wanted || (self->log_bytes > least && is_old);
+    return self->checkpoint.wanted || (self->log_bytes > least_bytes(self) && is_old);
 }
 
 static uint64_t items_written(const struct store_checkpoint *checkpoint)
 {
     return checkpoint->writer.head_count + checkpoint->writer.entry_count;
-}
-
-bool store_checkpoint_lags(const struct storage_store *self)
-{
-    const struct store_checkpoint *checkpoint = &self->checkpoint;
-    return checkpoint->step == CHECKPOINT_FILL &&
-           items_written(checkpoint) < changes_since(self, checkpoint->info.seq) * DUE_PART;
 }
 
 bool store_checkpoint_saves_time(const struct storage_store *self)
@@ -210,4 +209,25 @@ bool store_checkpoint_work(struct storage_store *self)
         return true;
     }
     return false;
+}
+
+/* Whether the checkpoint in progress would not be filled before the next one is due. */
+static bool fill_lags(const struct storage_store *self, bool is_urgent)
+{
+    const struct store_checkpoint *checkpoint = &self->checkpoint;
+    return items_written(checkpoint) < changes_since(self, checkpoint->info.seq) * DUE_PART ||
+           (is_urgent && checkpoint->offset < self->log_bytes / DUE_SIZES);
+}
+
+void store_checkpoint_keep_up(struct storage_store *self)
+{
+    bool is_urgent = self->log_bytes / URGENT_DISTANCES > least_bytes(self);
+    while (self->checkpoint.step == CHECKPOINT_FILL && fill_lags(self, is_urgent))
+        fill(self);
+    if (!is_urgent || self->checkpoint.step == CHECKPOINT_FILL || store_checkpoint_work(self))
+        return;
+    /* Rule 3: a cleaning that gets no idle moment either would block checkpoints for ever. */
+    if (store_wants_write(self) && is_due(self))
+        for (unsigned i = 0; i < URGENT_CLEAN_SLICES && marks_move(self); i++)
+            (void)store_clean_work(self);
 }

@@ -253,8 +253,9 @@ MUST err store_sealed_open(struct storage_store *self, const struct segment_name
 
 /* store_checkpoint.c */
 bool store_checkpoint_work(struct storage_store *self);
-/* Whether the checkpoint in progress would not be finished before the next one is due. */
-bool store_checkpoint_lags(const struct storage_store *self);
+/* Does the work on checkpoints that cannot wait for an idle moment. If writers could outrun
+ * checkpoints, the replay at the next start would have no bound. */
+void store_checkpoint_keep_up(struct storage_store *self);
 /* Whether writing a checkpoint now is quicker than replaying the new changes at the next start. */
 bool store_checkpoint_saves_time(const struct storage_store *self);
 void store_checkpoint_abandon(struct storage_store *self);

@@ -280,8 +280,9 @@ static err find_last(struct opening *self, size_t *ret_count, struct last *ret_l
     struct found *found = &self->found;
     for (size_t count = found->chosen_count; count > 0; count--) {
         struct last last = {0};
-        err e = last_read(self, &found->chosen[count - 1], &last);
-        if (err_ok(e) && last.scan.frame.seq + 1 >= found->chosen[count - 1].first) {
+        struct segment_name name = found->chosen[count - 1];
+        err e = last_read(self, &name, &last);
+        if (err_ok(e) && last.scan.frame.seq + 1 >= name.first) {
             *ret_count = count;
             *ret_last = last;
             return OK;

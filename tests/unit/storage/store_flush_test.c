@@ -283,6 +283,37 @@ static void a_large_index_is_written_rarely_and_at_the_stop(void **state)
     free(fixture);
 }
 
+static _Atomic int began_behind = -1;
+
+static bool noting_begin(void *ctx, struct epoch_slot *slot, struct checkpoint_info *ret_info)
+{
+    struct fixture *fixture = ctx;
+    if (began_behind < 0)
+        began_behind = storage_store_activity(fixture->store).wants_write;
+    return source_begin(ctx, slot, ret_info);
+}
+
+static void a_checkpoint_begins_without_an_idle_moment(void **state)
+{
+    struct fixture *fixture = malloc(sizeof(*fixture));
+    fixture_init(fixture, 1 << 22);
+    fixture->source.begin = noting_begin;
+    fixture->config.source = &fixture->source;
+    fixture->config.checkpoint_bytes = 1 << 18;
+    fixture_open(fixture);
+    for (int i = 0; i < 150; i++)
+        fixture_change(fixture, 100000);
+    struct mvcc_frame frame = fixture_frame(fixture);
+    storage_store_flush(fixture->store, &frame);
+    assert_true(err_ok(storage_store_start(fixture->store)));
+    for (int ms = 0; began_behind < 0 && ms < 60000; ms++)
+        usleep(1000);
+    storage_store_stop(fixture->store);
+    assert_int_equal(began_behind, true);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 static void directories_are_found_by_index(void **state)
 {
     char parent[] = "/tmp/store-dirs-XXXXXX";
@@ -327,6 +358,7 @@ int main(void)
         cmocka_unit_test(another_store_is_refused),
         cmocka_unit_test(the_thread_writes_and_stops),
         cmocka_unit_test(a_large_index_is_written_rarely_and_at_the_stop),
+        cmocka_unit_test(a_checkpoint_begins_without_an_idle_moment),
         cmocka_unit_test(directories_are_found_by_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
