@@ -10,7 +10,7 @@ import time
 from measure import Bench, Cluster, Figures, Group, Member, Row, healthy_since, memory_kib
 
 ROWS = [
-    Row("disk_size", "1,000,000 Puts of new keys (64 B, 256 B): data directory", "MB", ratio=0.6),
+    Row("disk_size", "1,000,000 keys (64 B, 256 B): data directory", "MB", ratio=0.6),
     Row("disk_store", "… without the write-ahead log", "MB"),
     Row("snapshot_cpu_1", "Snapshot of 1,000,000 keys (64 B, 32 B): the member's CPU", "s", limit=0.8),
     Row("snapshot_cpu_10", "… of 10,000,000", "s", limit=8),
@@ -29,6 +29,7 @@ ROWS = [
 
 MILLION = 1000000
 FILL_KEYS = 125  # in each request of etcd-bench --kind=fill
+SINGLE_PUTS = 40000
 QUOTA = ["--quota-backend-bytes", str(60 << 30)]
 PURGE_S = 30  # etcd removes old log files this often
 LARGE_VALUE_BYTES = 32 << 10
@@ -38,6 +39,13 @@ def fill(member: Member, bench: Bench, first: int, end: int, value_bytes: int) -
     """Puts the keys with the numbers from first to before end."""
     bench.run([member], kind="fill", first_key=first, key_space=end, total=(end - first) // FILL_KEYS,
               key_bytes=64, value_bytes=value_bytes, connections=1, streams=8, warm_up=0)
+
+
+def fill_and_release_log(member: Member, bench: Bench, keys: int) -> None:
+    """Both servers keep a number of log entries, whatever their size. So the last keys come as single Puts."""
+    fill(member, bench, 0, keys - SINGLE_PUTS, 256)
+    bench.run([member], kind="put", sequential=True, first_key=keys - SINGLE_PUTS, total=SINGLE_PUTS,
+              key_space=keys, key_bytes=64, warm_up=0)
 
 
 def save_snapshot(member: Member, bench: Bench, path: str) -> None:
@@ -61,11 +69,10 @@ def allocated_mb(directory: str) -> float:
 
 
 def group_disk(binary: str, bench: Bench, quick: bool) -> Figures:
-    """Single Puts, because both servers keep a number of log entries, whatever their size."""
     with Cluster(binary, 1) as cluster:
         member = cluster.members[0]
         log = os.path.join(member.dir, "member", "wal")
-        bench.run([member], kind="put", sequential=True, total=MILLION, key_space=MILLION, key_bytes=64, warm_up=0)
+        fill_and_release_log(member, bench, MILLION)
         settle(member)
         end = time.monotonic() + PURGE_S
         while sum(name.endswith(".wal") for name in os.listdir(log)) > 5 and time.monotonic() < end:

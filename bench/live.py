@@ -7,7 +7,7 @@ import time
 import urllib.request
 from typing import Any, Callable
 
-from large import fill, save_snapshot, settle
+from large import fill_and_release_log, save_snapshot, settle
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, wait_for
 from cluster import free_ports
 
@@ -174,12 +174,6 @@ def group_compaction(binary: str, bench: Bench, quick: bool) -> Figures:
         moved, longest, _, sync_ms = beside_writes(member, bench, keys, compact)
         return {"compaction_time": sum(took), "compaction_moved": moved,
                 "compaction_longest": longest, "compaction_sync": sync_ms}
-
-
-def fill_and_release_log(member: Member, bench: Bench, keys: int) -> None:
-    """The small entries at the end make the member release the large ones now, and not while it is measured."""
-    fill(member, bench, 0, keys, LARGE["value_bytes"])
-    bench.run([member], kind="put", total=20000, key_space=keys, warm_up=0, **LARGE)
 
 
 def group_snapshot(binary: str, bench: Bench, quick: bool) -> Figures:
