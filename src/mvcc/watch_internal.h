@@ -65,7 +65,8 @@ struct watch_stream {
     int64_t future; /* no watcher waits for a revision above this one */
     struct watch_numbers waiting;
     struct watch_numbers unserved; /* waiting too, and first: the stream was full at their turn */
-    uint32_t entered; /* watchers that have stopped waiting since the stream last became ready */
+    uint32_t entered;    /* watchers that have stopped waiting since the stream last became ready */
+    bool hindmost_first; /* which walk goes first when the stream next has room */
     /* While in hub.kept: changes after kept_seq are kept for this stream despite compactions. */
     uint64_t kept_since_ms;
     uint64_t kept_seq;

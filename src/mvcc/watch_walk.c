@@ -111,6 +111,14 @@ static bool ends_batch(uint32_t entered)
     return entered >= FIRST_BATCH && (entered & (entered - 1)) == 0;
 }
 
+/* One large response can fill a stream, so only the walk that goes first may be served. If that
+ * were always the hindmost, new events would wait for the whole history of another watcher. */
+static void alternate_first_walk(struct watch_walks *self, struct watch_stream *stream)
+{
+    self->hindmost = stream->hindmost_first;
+    stream->hindmost_first = !stream->hindmost_first;
+}
+
 static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
 {
     while (*budget > 0 && !list_empty(&hub->ready) && free_walk(&hub->walks)) {
@@ -120,6 +128,8 @@ static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *
             list_remove(&stream->ready_node);
             continue;
         }
+        if (stream->entered == 0 && stream->unserved.count > 0)
+            alternate_first_walk(&hub->walks, stream);
         uint32_t number =
             watch_numbers_pop(stream->unserved.count ? &stream->unserved : &stream->waiting);
         stream->crowded &= watch_stream_has_waiting(stream);

@@ -484,6 +484,43 @@ static void test_watchers_of_a_full_stream_take_turns(void **state)
     tear_down(&rig, &log);
 }
 
+/* Each response fills the stream. Watchers that read a long history and one that gets only new
+ * events all advance. */
+static void test_history_and_new_events_share_a_full_stream(void **state)
+{
+    enum { REVISIONS = 16, TURNS = 8 };
+    static const struct watch_ops narrow_ops = {.deliver = deliver_narrow};
+    struct rig rig;
+    rig_init(&rig, 1 << 20);
+    for (unsigned i = 0; i < REVISIONS; i++)
+        put_many(&rig, 600);
+    rig_publish(&rig);
+    for (unsigned variant = 0; variant < 6; variant++) {
+        int64_t revisions[3] = {0};
+        struct narrow client = {.revisions = revisions};
+        const struct watch_hub_config config = {.seed = 3, .ops = &narrow_ops};
+        struct log log = {.rig = &rig, .hub = watch_hub_new(&config)};
+        log.stream = watch_stream_new(log.hub, &client);
+        int64_t live = watch_all(&log, 0, 0), behind = watch_all(&log, 1, 0);
+        if (variant % 2)
+            watch_all(&log, 1, 0);
+        client.room = variant / 2;
+        run(&log);
+        int64_t before = revisions[behind];
+        for (unsigned turn = 0; turn < TURNS; turn++) {
+            rig_put(&rig, "a", "1");
+            rig_publish(&rig);
+            client.room = 1;
+            watch_stream_ready(log.hub, log.stream);
+            run(&log);
+        }
+        assert_true(revisions[live] > mvcc_store_view(rig.store)->revision - TURNS / 2);
+        assert_true(revisions[behind] > before);
+        watch_hub_free(log.hub);
+    }
+    rig_done(&rig);
+}
+
 /* Enough to split the tables many times, with keys and intervals of every size class. */
 static void test_ranges_of_all_lengths(void **state)
 {
@@ -565,6 +602,7 @@ int main(void)
         cmocka_unit_test(test_many_behind),
         cmocka_unit_test(test_freed_inside),
         cmocka_unit_test(test_watchers_of_a_full_stream_take_turns),
+        cmocka_unit_test(test_history_and_new_events_share_a_full_stream),
         cmocka_unit_test(test_ranges_of_all_lengths),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_another_store)};
