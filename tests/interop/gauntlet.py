@@ -91,24 +91,25 @@ class Load:
             time.sleep(self.args.seconds * 0.6)
             self.programs["vanished"].kill()
 
-    def request(self, path, message, timeout_s):
+    def request(self, path, message, timeout_s, member=None):
         """A connection on which the answer will come."""
         self.json.calls += 1
-        connection = http.client.HTTPConnection(self.random.choice(self.cluster.members).client,
-                                                timeout=timeout_s)
+        member = member or self.random.choice(self.cluster.members)
+        connection = http.client.HTTPConnection(member.client, timeout=timeout_s)
         connection.request("POST", "/v3/" + path, json.dumps(message))
         return connection
 
-    def call(self, path, message, timeout_s):
-        with contextlib.closing(self.request(path, message, timeout_s)) as connection:
+    def call(self, path, message, timeout_s, member=None):
+        with contextlib.closing(self.request(path, message, timeout_s, member)) as connection:
             answer = connection.getresponse()
             body = answer.read().decode()
             assert answer.status == 200, body
             return json.loads(body)
 
-    def has_waiter(self, name):
+    def has_waiter(self, name, member):
+        """Asks the waiter's own member: if a call ends before that member has written its key, the key stays."""
         contenders = {"key": text(name + b"/"), "range_end": text(name + b"0"), "count_only": True}
-        return self.call("kv/range", contenders, LOCK_WAIT_S)["count"] == "2"
+        return self.call("kv/range", contenders, LOCK_WAIT_S, member)["count"] == "2"
 
     def locks(self):
         """JSON clients wait for a lock or an election and hang up; the next one must not wait for
@@ -122,8 +123,9 @@ class Load:
                 ("election/campaign", "election/resign", "leader"))
             leases = [self.call("lease/grant", {"TTL": 60}, LOCK_WAIT_S)["ID"] for _ in range(3)]
             held = self.call(take, {"name": text(name), "lease": leases[0]}, LOCK_WAIT_S)[answer_key]
-            leaves = self.request(take, {"name": text(name), "lease": leases[1]}, LOCK_WAIT_S)
-            wait_for(functools.partial(self.has_waiter, name), "a second contender", LOCK_WAIT_S)
+            member = self.random.choice(self.cluster.members)
+            leaves = self.request(take, {"name": text(name), "lease": leases[1]}, LOCK_WAIT_S, member)
+            wait_for(functools.partial(self.has_waiter, name, member), "a second contender", LOCK_WAIT_S)
             leaves.close()
             self.call(give, {answer_key: held}, LOCK_WAIT_S)
             try:
