@@ -181,7 +181,7 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
 {
     size_t count = walk->items;
     bool picked = walk_is_picked(walk);
-    if (!picked && self->looked_at > GAP_KEYS)
+    if (!picked && (self->looked_at > GAP_KEYS || self->range.has_jumped))
         keep_gap(self, walk);
     if (count >= KEPT_MAX) {
         for (size_t i = 0; picked && walk->kept && i < count; i++)
@@ -229,6 +229,7 @@ err answer_walk_measure(struct answer *self, struct answer_walk *walk, const str
             break;
         walk_keep(self, walk, &self->item);
         self->looked_at = 0;
+        self->range.has_jumped = false;
         walk->items++;
         walk->bytes += self->item.len;
         walk->last_seq = self->item.seq;

@@ -14,6 +14,8 @@
 #include "base/check.h"
 #include "mvcc/range_sort.h"
 
+#include <stdlib.h>
+
 enum range_phase { RANGE_START, RANGE_WALK, RANGE_ROWS, RANGE_SORT, RANGE_GIVE, RANGE_ENDED };
 enum range_counting { COUNT_KNOWN, COUNT_WALKED, COUNT_HINTED, COUNT_ROWS };
 
@@ -21,6 +23,8 @@ enum range_counting { COUNT_KNOWN, COUNT_WALKED, COUNT_HINTED, COUNT_ROWS };
 #define RANGE_BACK_COST 4
 /* So many bytes of a record that is read count as one key. */
 #define RANGE_READ_BYTES 4096
+/* A run of dead keys is long if it fills more leaves than this. */
+#define RANGE_JUMP_LEAVES 8
 
 static bool range_has_filters(const struct mvcc_range_options *options)
 {
@@ -106,6 +110,19 @@ static void range_step(struct mvcc_range *self)
         mvcc_cursor_prev(&self->at);
     else
         mvcc_cursor_next(&self->at);
+}
+
+/* Dead keys stay until a compaction, perhaps millions in a row. */
+static void range_skip_dead(struct mvcc_range *self)
+{
+    struct mvcc_cursor *at = &self->at;
+    int above = at->depth - 1;
+    const struct tree_node *parent = above >= 0 ? at->path[above] : NULL;
+    int slot = parent ? at->slot[above] : 0;
+    mvcc_cursor_skip_dead(at, self->descend);
+    if (parent && (at->depth != above + 1 || at->path[above] != parent ||
+                   abs(at->slot[above] - slot) > RANGE_JUMP_LEAVES))
+        self->has_jumped = true;
 }
 
 /* Back to the remembered key, in a newer root where it may be gone. */
@@ -253,9 +270,8 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
             return OK;
         }
         range_step(self);
-        /* Dead keys stay until a compaction, perhaps millions in a row. */
         if (!found && self->seq == view->seq)
-            mvcc_cursor_skip_dead(&self->at, self->descend);
+            range_skip_dead(self);
     }
     return OK;
 }

@@ -69,6 +69,9 @@ struct mvcc_range {
                              * needed it, or it cost nothing */
     uint64_t count;         /* at the end */
     bool more;              /* at the end: keys remained beyond the limit */
+    /* Set when the walk jumps over a long run of dead keys, at no cost to the budget. A walk at the
+     * same seq in a later view has to look at each of them. The caller may clear it. */
+    bool has_jumped;
     struct revlog_fault fault;
 
     /* inside */

@@ -240,6 +240,7 @@ static void test_deleted_keys_cost_no_work(void **state)
     struct mvcc_range_options options = {.span = MVCC_SPAN_ALL};
     mvcc_range_init(&range, &options, mvcc_store_seq(self->mass.store));
     assert_int_equal(next_item(&range, &self->mass, 10), loaded);
+    assert_true(range.has_jumped);
     mvcc_range_done(&range);
 
     /* A page of the old revision, 100 keys after the one that this member saw last. */
