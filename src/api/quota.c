@@ -23,6 +23,11 @@ bool quota_admits(struct request *request, int64_t cost)
 {
     struct front *front = request->front;
     const struct replica_view *view = front_view(front);
+    /* Apply would refuse it too, but its entry would use up the log's last room. */
+    if (view->disk_full && cost > 0 && is_raised(view)) {
+        request_fail(request, ERR_NO_SPACE);
+        return false;
+    }
     if (cost == 0 || front->config.quota_bytes <= 0 ||
         view->size_in_use_bytes + view->unwritten_bytes + cost < front->config.quota_bytes)
         return true;

@@ -51,7 +51,11 @@ bool cleaning_pick(const struct segment_table *table, const struct cleaning_limi
                 segment->name.last - table->segments[first]->name.first > SEGMENT_SPAN_MAX)
                 break;
             struct use use = use_of(segment, limits);
-            if (!use.due && !use.small)
+            if (use.due && limits->oldest_only) {
+                *ret_plan = (struct cleaning_plan){i, 1, use.waste};
+                return true;
+            }
+            if (!use.due && (!use.small || limits->oldest_only))
                 break;
             if (i > first && useful + use.useful > limits->segment_bytes)
                 break;

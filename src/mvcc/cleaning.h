@@ -29,6 +29,9 @@ struct cleaning_limits {
     uint64_t small_bytes;               /* a fuller segment is not rewritten just to merge it */
     uint64_t drop_up_to[SEGMENT_KINDS]; /* by kind: dead records with a greater seq stay */
     unsigned dead_percent; /* share at which a segment is due: 50, or 5 to defragment */
+    /* For a full disk: pick only the oldest segment that is due. That needs the least room, because
+     * it has the fewest older dead bits to save, and deletions that must stay are the newest. */
+    bool oldest_only;
 };
 
 struct cleaning_plan {

@@ -231,6 +231,9 @@ void cluster_alarm_applied(struct replica *self, uint64_t request_id)
         if (is && alarms->items[i].type == ALARM_NOSPACE)
             named[count++] = id;
     }
+    /* The disk may be full again at once, and writers can use up its reserve within a second. */
+    if (count == 0 && self->cluster.disk_alarm_count > 0)
+        self->cluster.alarm_retry_ms = 0;
     memcpy(self->cluster.disk_alarms, named, count * sizeof(named[0]));
     self->cluster.disk_alarm_count = count;
 }

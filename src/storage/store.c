@@ -253,8 +253,10 @@ bool storage_store_begin(struct storage_store *self)
 /* Seals what is written, so that cleaning may take all of it. */
 static void defragment(struct storage_store *self)
 {
-    /* If there is no room to seal the open segment, the others are cleaned all the same. */
-    if (self->is_open && self->writer.rows > 0)
+    /* If there is no room to seal the open segment, the others are cleaned all the same. They may
+     * need the last spare for that. */
+    bool is_last_spare = self->disk_full && self->spare_count == 1;
+    if (self->is_open && self->writer.rows > 0 && !is_last_spare)
         (void)store_roll(self, 0, &self->frame).code;
     self->want_defragment = false;
     self->clean.defragment = true;
@@ -289,6 +291,8 @@ void storage_store_finish(struct storage_store *self)
 
 bool storage_store_work(struct storage_store *self)
 {
+    if (self->clean.borrows && store_clean_work(self))
+        return true;
     if (store_room_return(self) || store_spare_make(self))
         return true;
     if (store_checkpoint_work(self))

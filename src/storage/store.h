@@ -27,7 +27,7 @@
  *
  * Failure. A failed write or sync ends the process through `fatal`. A full disk is no failure:
  * status.disk_full says that no spare could be made. Flushes continue in the reserve, and wait when
- * that is used up.
+ * that is used up. Sealing and cleaning take the room of a spare if they find no other.
  *
  * The simulator calls storage_store_begin, _finish and _work itself instead of starting the thread.
  *

@@ -8,8 +8,6 @@
 #define DEAD_PERCENT            50
 #define DEAD_PERCENT_DEFRAGMENT 5
 #define CARRY_BYTES_A_ROW       4 /* 65,536 rows a slice */
-/* A full disk has no room for a whole segment, so segments are merged up to a part of one. */
-#define FULL_DISK_PARTS 16
 
 /* The segments that may be cleaned: closed by a frame, durable, and never the one that a start
  * would append to. */
@@ -72,10 +70,23 @@ static void stop(struct storage_store *self)
 {
     ahead_close(self);
     self->clean.step = CLEAN_IDLE;
-    self->clean.due = false;
+    self->clean.due = self->clean.borrows = false;
     if (self->clean.defragment)
         store_reply(self)->status.cleaned = true;
     self->clean.defragment = false;
+}
+
+/* Cleaning needs room before it frees any. It begins again in the room of a spare, if one is left.
+ */
+static void no_room(struct storage_store *self)
+{
+    if (!store_spare_remove(self)) {
+        stop(self);
+        return;
+    }
+    ahead_close(self);
+    self->clean.step = CLEAN_IDLE;
+    self->clean.borrows = true;
 }
 
 static bool start(struct storage_store *self)
@@ -88,15 +99,15 @@ static bool start(struct storage_store *self)
         stop(self);
         return asked;
     }
-    unsigned parts = self->disk_full ? FULL_DISK_PARTS : 1;
     struct cleaning_limits limits = {
-        .segment_bytes = store_segment_bytes(self) / parts,
-        .small_bytes = store_small_bytes(self) / parts,
+        .segment_bytes = store_segment_bytes(self),
+        .small_bytes = store_small_bytes(self),
         .drop_up_to = {[MVCC_PUT] = self->floor,
                        [MVCC_TOMBSTONE] = deletion_limit(self, self->floor),
                        [MVCC_BUCKET_PUT] = bucket_floor(self),
                        [MVCC_BUCKET_DELETE] = deletion_limit(self, bucket_floor(self))},
         .dead_percent = clean->defragment ? DEAD_PERCENT_DEFRAGMENT : DEAD_PERCENT,
+        .oldest_only = self->disk_full,
     };
     struct segment_table *table = table_of(self);
     bool found = cleaning_pick(table, &limits, &clean->plan);
@@ -135,7 +146,7 @@ static void save_dead(struct storage_store *self)
         char name[SEGMENT_NAME_BYTES];
         segment_name_print(&older->name, ".dead", name);
         if (!err_ok(store_file_make(self, name, buf_bytes(&bits)))) {
-            stop(self);
+            no_room(self);
             return;
         }
         files->saved_floor = self->floor;
@@ -236,6 +247,7 @@ static err output_publish(struct storage_store *self)
     clean->came_count = 0;
     memset(clean->came, 0, sizeof(clean->came));
     clean->carry_row = 0;
+    clean->borrows = false;
     clean->step = CLEAN_CARRY;
     store_publish(self, name.first, name.last, result);
     return OK;
@@ -301,7 +313,7 @@ static void copy(struct storage_store *self)
     struct store_clean *clean = &self->clean;
     if (!clean->writer.segment) {
         if (!err_ok(output_begin(self)))
-            stop(self);
+            no_room(self);
         return;
     }
     err e = read_ahead(self);
@@ -317,7 +329,7 @@ static void copy(struct storage_store *self)
         e = output_publish(self);
     if (!err_ok(e)) {
         output_discard(self);
-        stop(self);
+        no_room(self);
     }
 }
 

@@ -82,6 +82,7 @@ struct store_clean {
     bool due;        /* something changed since nothing was found */
     bool defragment; /* until nothing is found: 5 % is enough */
     bool blocked;    /* damaged bytes were found; left for the operator */
+    bool borrows;    /* a spare was removed to make room for the next result */
     unsigned next;   /* CLEAN_SAVE_DEAD: index of the older segment */
     struct cleaning_plan plan;
     struct cleaning_run run;
@@ -247,6 +248,8 @@ void store_frame_again(struct storage_store *self);
 MUST err store_roll(struct storage_store *self, size_t room, const struct mvcc_frame *frame);
 /* Makes a spare where one is missing. False: none is, or none can be made now. */
 bool store_spare_make(struct storage_store *self);
+/* Removes a spare, so that other files can use its room. Returns false if there is none. */
+bool store_spare_remove(struct storage_store *self);
 /* A sealed segment over the files of this name. Fails: ERR_CORRUPT, ERR_MISMATCH, ERR_NOT_FOUND. */
 MUST err store_sealed_open(struct storage_store *self, const struct segment_name *name,
                            struct segment_dead *dead, struct segment **ret_segment);

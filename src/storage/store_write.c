@@ -8,6 +8,13 @@
 #include <stdlib.h>
 
 #define RETRY_NS (UINT64_C(200) * 1000 * 1000)
+/* Once the spares are used up, segments are this part of their size, to leave room for cleaning. */
+#define LAST_ROOM_PART 4
+
+static uint64_t whole_blocks(uint64_t bytes)
+{
+    return (bytes + 4095) & ~UINT64_C(4095);
+}
 
 static void spare_name(uint32_t number, char out[STORE_FILE_NAME_BYTES])
 {
@@ -34,6 +41,40 @@ bool store_spare_make(struct storage_store *self)
     if (self->spare_count == STORE_SPARES)
         self->disk_full = false;
     return true;
+}
+
+bool store_spare_remove(struct storage_store *self)
+{
+    if (!self->spare_count)
+        return false;
+    char name[STORE_FILE_NAME_BYTES];
+    spare_name(self->spares[0].number, name);
+    self->spares[0] = self->spares[--self->spare_count];
+    store_file_unlink(self, name);
+    store_rooms_drop(self);
+    self->disk_full = true;
+    return true;
+}
+
+/* Frees about this much of the spare that is used next. Another program may be filling the disk,
+ * and would take whatever is freed beyond that. Returns false if there is no spare. */
+static bool spare_shrink(struct storage_store *self, uint64_t bytes)
+{
+    struct store_spare *spare = &self->spares[0];
+    bytes = whole_blocks(bytes);
+    if (!self->spare_count || spare->bytes <= bytes)
+        return store_spare_remove(self);
+    char name[STORE_FILE_NAME_BYTES];
+    spare_name(spare->number, name);
+    int file;
+    err e = io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, &file);
+    if (store_check(self, e, "open", name))
+        return false;
+    spare->bytes -= bytes;
+    e = io_truncate(self->fs, file, spare->bytes);
+    io_close(self->fs, file);
+    store_rooms_drop(self);
+    return !store_check(self, e, "truncate", name) || store_spare_remove(self);
 }
 
 /* Gives a file under a .tmp name: a spare that holds need_bytes, or else a new one of `bytes`. A
@@ -118,8 +159,10 @@ static err open_next(struct storage_store *self, size_t room, const struct mvcc_
     }
     uint64_t need = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(frame) + room;
     uint64_t bytes = store_segment_bytes(self);
+    if (self->disk_full)
+        bytes = whole_blocks(bytes / LAST_ROOM_PART);
     if (bytes < need)
-        bytes = (need + 4095) & ~UINT64_C(4095);
+        bytes = whole_blocks(need);
     char tmp[STORE_FILE_NAME_BYTES], seg[SEGMENT_NAME_BYTES];
     segment_name_print(&name, ".seg", seg);
     struct io_bulk bulk = {0};
@@ -193,7 +236,9 @@ static err seal(struct storage_store *self)
     struct buf rows AUTO(buf_done);
     buf_init(&rows, 0);
     segment_row_file_encode(open, &name, &rows);
-    TRY(store_file_make(self, row, buf_bytes(&rows)));
+    while (!err_ok(store_file_make(self, row, buf_bytes(&rows))))
+        if (!spare_shrink(self, rows.len))
+            return ERR_DISK_FULL;
     /* Give back the unused allocation. The old mapping still covers it, but no reader goes
      * there. */
     err e = io_truncate(self->fs, self->open_file.file, self->writer.out_offset);

@@ -119,6 +119,13 @@ def fill(cluster, faults, part, text):
     wait_for(refused, "writes are refused", 60)
     assert refusals[-1][1] == "etcdserver: mvcc: database space exceeded", refusals
     assert full.alive() and second.alive()
+    near = Stubs(second)
+
+    def refused_without_entry():
+        before = near.status(10).raftIndex
+        seen = code_of(lambda: near.put(b"fill", b"", timeout=10))
+        return seen == refusals[-1] and near.status(10).raftIndex == before
+    wait_for(refused_without_entry, "refused writes take no room in the log")
     assert "ALARM NOSPACE" in http_get("http://%s/health" % third.client)[1]
     assert code_of(lambda: other.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"none"),
                                                 timeout=10)) is None

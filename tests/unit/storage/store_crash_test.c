@@ -256,6 +256,85 @@ static void dies_at_every_call_of_a_later_life(void **state)
     die_at_every_call(4);
 }
 
+static struct {
+    const char *dir;
+    uint64_t bytes;
+} volume;
+
+static uint64_t volume_used_bytes(void)
+{
+    uint64_t sum = 0;
+    struct stat about;
+    DIR *dir = opendir(volume.dir);
+    for (struct dirent *entry; (entry = readdir(dir));)
+        if (fstatat(dirfd(dir), entry->d_name, &about, 0) == 0 && S_ISREG(about.st_mode))
+            sum += (uint64_t)about.st_size;
+    closedir(dir);
+    return sum;
+}
+
+static err volume_check(int file, uint64_t end)
+{
+    struct stat about;
+    assert_int_equal(fstat(file, &about), 0);
+    return volume_used_bytes() - (uint64_t)about.st_size + end > volume.bytes ? ERR_DISK_FULL : OK;
+}
+
+static err volume_write(void *ctx, int file, struct iovec *iov, size_t count, uint64_t offset)
+{
+    uint64_t end = offset;
+    for (size_t i = 0; i < count; i++)
+        end += iov[i].iov_len;
+    TRY(volume_check(file, end));
+    return die_write(ctx, file, iov, count, offset);
+}
+
+static err volume_allocate(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len)
+{
+    TRY(volume_check(file, offset + len));
+    return die_allocate(ctx, file, flags, offset, len);
+}
+
+/* Not one byte is free. A segment's worth of changes still fits, and a compaction makes room. */
+static void a_disk_without_any_room_is_cleaned(void **state)
+{
+    shared = calloc(1, sizeof(*shared));
+    struct fixture *fixture = malloc(sizeof(*fixture));
+    for (unsigned late_changes = 0; late_changes <= 1000; late_changes += 200) {
+        fixture_init(fixture, 128 << 10);
+        fs_init();
+        fs.write = volume_write;
+        fs.allocate = volume_allocate;
+        volume.dir = fixture->dir;
+        volume.bytes = UINT64_MAX;
+        fixture->config.fs = &fs;
+        fixture->config.now_ns = fast_clock;
+        fixture_open(fixture);
+        fixture_changes(fixture, 5000);
+        fixture_flush(fixture);
+        fixture_run(fixture, true);
+
+        volume.bytes = volume_used_bytes();
+        fixture_changes(fixture, late_changes);
+        storage_store_sync(fixture->store);
+        fixture_flush(fixture);
+        assert_int_equal(fixture->status.synced_seq, fixture->model.seq);
+        fixture_sweep(fixture, fixture->model.seq);
+        for (unsigned retries = 0; retries < 10; retries++)
+            fixture_run(fixture, true);
+        assert_false(fixture->status.disk_full);
+        assert_true(volume_used_bytes() < volume.bytes / 3 * 2);
+
+        fixture_close(fixture);
+        fixture_open(fixture);
+        fixture_assert_log(fixture, fixture->model.seq);
+        fixture_assert_rebuild(fixture);
+        fixture_done(fixture);
+    }
+    free(fixture);
+    free(shared);
+}
+
 /* No room from some call on, and room again later: nothing is lost, it is said, and all that waited
  * is written. */
 static void a_full_disk_is_no_failure(void **state)
@@ -445,6 +524,7 @@ int main(void)
         cmocka_unit_test(dies_at_every_call_of_a_first_life),
         cmocka_unit_test(dies_at_every_call_of_a_later_life),
         cmocka_unit_test(a_full_disk_is_no_failure),
+        cmocka_unit_test(a_disk_without_any_room_is_cleaned),
         cmocka_unit_test(flipped_bits_in_files_are_seen),
         cmocka_unit_test(a_lost_file_is_refused),
     };
