@@ -224,9 +224,12 @@ bool storage_log_is_unused(const struct storage_log_config *config,
     if (!err_ok(bootstrap_plan(&plan, bootstrap)) ||
         !err_ok(io_open(config->fs, IO_CWD, config->dir, IO_READ | IO_DIRECTORY, 0, &dir)))
         return false;
-    bool unused = err_ok(io_list(config->fs, dir, &names)) && names.count <= 1;
-    if (unused && names.count == 1 && strcmp(names.names[0].text, LOG_NEXT_NAME) != 0)
-        unused = holds_only(config->fs, dir, names.names[0].text, &plan);
+    bool unused = err_ok(io_list(config->fs, dir, &names));
+    for (size_t i = 0; unused && i < names.count; i++) {
+        const char *name = names.names[i].text;
+        unused = strcmp(name, LOG_NEXT_NAME) == 0 || strcmp(name, "lost+found") == 0 ||
+                 holds_only(config->fs, dir, name, &plan);
+    }
     io_close(config->fs, dir);
     return unused;
 }

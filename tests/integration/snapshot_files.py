@@ -146,6 +146,7 @@ def check_killed_restores(snapshot, folder):
         mark.write(wal)
     run(*command, fails=True)
     assert os.listdir(wal), "the other member's log stays"
+    os.mkdir(wal + "/lost+found")  # as on a volume of its own
     run(*command, "--initial-cluster-token", "another")
 
 
