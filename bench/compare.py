@@ -45,8 +45,9 @@ MODULES = [
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}
-ONCE = {"million", "snapshot", "growth", "growth_large", "disk", "keys3m", "keys30m", "store40g",
-        "held_tls", "replay", "replay_10m", "watches_10m"}  # minutes long
+# These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
+LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
+ONCE = LARGE | {"million", "snapshot", "growth", "disk", "keys3m", "held_tls", "replay"}  # minutes long
 
 
 def fdatasync_us(directory: str) -> float:
@@ -109,7 +110,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--quick", action="store_true", help="short loads, one round")
     parser.add_argument("--rounds", type=int)
-    parser.add_argument("--groups", default=",".join(GROUPS))
+    parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in LARGE),
+                        help="of: " + ", ".join(GROUPS))
     parser.add_argument("--ours", default=os.path.join(ROOT, "build", "src", "cmd", "etcd"))
     parser.add_argument("--other", default="/usr/bin/etcd", help="empty: ours alone")
     parser.add_argument("--bench", default=os.path.join(
@@ -117,6 +119,8 @@ def main() -> None:
     parser.add_argument("--ctl", default=os.path.join(ROOT, "build", "src", "cmd", "etcdctl"))
     parser.add_argument("--raw", help="writes every round's figures here, as JSON")
     args = parser.parse_args()
+    for name in set(args.groups.split(",")) - GROUPS.keys():
+        parser.error("there is no group " + name)
     rounds = args.rounds or (1 if args.quick else 3)
     bench = Bench(args.bench, args.ctl, args.quick)
     binaries = {"ours": args.ours}
@@ -140,7 +144,7 @@ def main() -> None:
               first_line([args.other, "--version"]) if args.other else "none", rounds,
               bench.seconds, statistics.median(bench.own_cpu_us or [0])))
     if args.quick:
-        print("Short (--quick): a tenth of the keys in million and snapshot, a fifth in compaction, "
+        print("Short (--quick): a tenth of the keys in million, snapshot and growth, a fifth in compaction, "
               "3,000 leases.\n")
     table(results)
     for failure in failures:
