@@ -266,7 +266,7 @@ static void ready_timer_fired(void *ctx)
 {
     struct member_run *self = ctx;
     core_view_changed(self);
-    if (!self->watch.ready)
+    if (!self->watch.ready || supervisor_waits(self->supervisor))
         io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
     metrics_order(); /* now, so that the first scrape need not do it */
 }

@@ -160,13 +160,21 @@ void supervisor_ready(struct supervisor *self)
         tell_ready(self);
 }
 
+bool supervisor_waits(const struct supervisor *self)
+{
+    return self->fd >= 0 && !self->ready;
+}
+
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
                      uint64_t now_ms)
 {
     if (self->fd < 0)
         return;
-    bool patient = now_ms - self->begin_ms < SUPERVISOR_PATIENCE_MS;
-    if (!self->ready && (serving || !patient))
+    if (serving && !self->serving_since_ms)
+        self->serving_since_ms = now_ms;
+    bool due = serving ? view->leader_id || now_ms - self->serving_since_ms >= SUPERVISOR_LEADER_MS
+                       : now_ms - self->begin_ms >= SUPERVISOR_PATIENCE_MS;
+    if (!self->ready && due)
         tell_ready(self);
     char status[SUPERVISOR_STATUS_MAX];
     supervisor_describe(view, serving, status);

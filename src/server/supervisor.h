@@ -5,7 +5,7 @@
  *   EXTEND_TIMEOUT_USEC=…  the start goes on: a large data directory is read or taken over. Without
  *                this the manager ends such a start after 90 s, and begins it anew for ever. It is
  *                sent only while the process works, so that one that hangs is still ended
- *   READY=1      the member serves; or it has waited for the other members long enough that
+ *   READY=1      the member serves and knows a leader; or it has waited long enough that
  *                whoever starts the hosts one after the other shall go on to the next
  *   STATUS=…     one line for people, sent where it changes
  *   STOPPING=1   a signal has asked for the end
@@ -22,7 +22,10 @@
 /* A start that waits for others is reported as ready after this, so that `systemctl start` comes
  * back on the first host of a cluster. */
 #define SUPERVISOR_PATIENCE_MS 20000
-#define SUPERVISOR_STATUS_MAX  256
+/* A restarted member serves before it has found the leader. READY waits this long for one, because
+ * a rolling restart stops the next member as soon as `systemctl restart` returns. */
+#define SUPERVISOR_LEADER_MS  3000
+#define SUPERVISOR_STATUS_MAX 256
 /* So long the manager waits for the next word, which comes each SUPERVISOR_EXTEND_MS. */
 #define SUPERVISOR_EXTEND    "EXTEND_TIMEOUT_USEC=60000000"
 #define SUPERVISOR_EXTEND_MS 10000
@@ -32,6 +35,7 @@ struct supervisor {
     struct sockaddr_un address;
     socklen_t address_len;
     uint64_t begin_ms;
+    uint64_t serving_since_ms; /* 0: not yet */
     bool ready;
     char status[SUPERVISOR_STATUS_MAX]; /* as last told */
 
@@ -51,6 +55,8 @@ void supervisor_done(struct supervisor *self);
 /* What the view says of the member; serving: clients are served. */
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
                      uint64_t now_ms);
+/* Whether READY is still to be said. Time alone may make it due. */
+bool supervisor_waits(const struct supervisor *self);
 /* For a proxy, which has no view: it serves. */
 void supervisor_ready(struct supervisor *self);
 void supervisor_stopping(struct supervisor *self);

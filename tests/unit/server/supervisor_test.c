@@ -102,6 +102,24 @@ static void test_ready_though_alone(void **state)
     tear_down(&at);
 }
 
+static void test_a_restart_waits_for_the_leader(void **state)
+{
+    for (int comes = 0; comes <= 1; comes++) {
+        struct manager at;
+        set_up(&at);
+        uint64_t loaded_ms = 1000 + 2 * SUPERVISOR_PATIENCE_MS; /* a large store */
+        supervisor_view(&at.supervisor, &at.view, true, loaded_ms);
+        assert_true(supervisor_waits(&at.supervisor));
+        assert_true(recv(at.fd, (char[64]){0}, 64, 0) > 0); /* its status */
+        assert_heard(&at, NULL);
+        at.view.leader_id = comes ? at.members->members[1].id : 0;
+        supervisor_view(&at.supervisor, &at.view, true,
+                        loaded_ms + (comes ? 1 : SUPERVISOR_LEADER_MS));
+        assert_heard(&at, "READY=1");
+        tear_down(&at);
+    }
+}
+
 /* A start that reads much is given time; one that hangs is not. */
 static void test_a_start_that_works_is_extended(void **state)
 {
@@ -128,6 +146,7 @@ static void test_ready_is_told_until_it_is_taken(void **state)
     while (sendto(at.supervisor.fd, "x", 1, 0, (struct sockaddr *)&at.supervisor.address,
                   at.supervisor.address_len) == 1)
         ;
+    at.view.leader_id = at.view.member_id;
     supervisor_view(&at.supervisor, &at.view, true, 1001);
     char text[512];
     bool heard = false;
@@ -162,6 +181,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ready_when_it_serves),
         cmocka_unit_test(test_ready_though_alone),
+        cmocka_unit_test(test_a_restart_waits_for_the_leader),
         cmocka_unit_test(test_a_start_that_works_is_extended),
         cmocka_unit_test(test_ready_is_told_until_it_is_taken),
         cmocka_unit_test(test_nobody_to_tell),
