@@ -12,14 +12,16 @@ ROWS = [
     Row("users_put_extra", "… more than without authentication", "%", limit=5),
     Row("users_range_cpu", "… CPU a Range", "µs", ratio=1 / 4),
     Row("users_range_extra", "… more than without authentication", "%", limit=5),
-    Row("logins_rate", "logins at bcrypt cost 10", "/s", ratio=1, more_is_better=True),
-    Row("logins_p99", "… a thousand at once: p99 of another client", "µs"),
-    Row("logins_p99_extra", "… more than without them", "%", limit=10),
+    Row("logins_rate", "Logins at bcrypt cost 10", "/s", ratio=1, more_is_better=True),
+    Row("logins_range", "… a thousand at once: p99 of a client that reads", "µs"),
+    Row("logins_range_extra", "… more than without them", "%", limit=10),
+    Row("logins_mixed", "… p99 of a client that reads and writes", "µs"),
+    Row("logins_mixed_extra", "… more than without them", "%", limit=10),
 ]
 
 USERS = 100
 ROLES = 10
-TURNS = 3
+TURNS = 5
 
 
 def post(member: Member, path: str, **message: object) -> None:
@@ -68,12 +70,12 @@ def group_users(binary: str, bench: Bench, quick: bool) -> Figures:
     return figures
 
 
-def group_logins(binary: str, bench: Bench, quick: bool) -> Figures:
+def beside_logins(binary: str, bench: Bench, kind: str) -> Figures:
     with Cluster(binary, 1) as cluster:
         members = cluster.members
         other, flooding = enable(members[0], 2)
         rate = bench.run(members, kind="login", users=flooding, connections=8, streams=1)["per_second"]
-        steady = {"kind": "mixed", "users": other, "connections": 1, "streams": 100, "rate": 2000}
+        steady = {"kind": kind, "users": other, "connections": 1, "streams": 100, "rate": 2000}
         alone = bench.run(members, **steady)["p99_us"]
         load = bench.begin(members, **steady)
         flood = bench.begin(members, kind="login", users=flooding, connections=100, streams=10, duration=600)
@@ -87,8 +89,12 @@ def group_logins(binary: str, bench: Bench, quick: bool) -> Figures:
         figures = {"logins_rate": rate}
         if load.process.returncode == 0:  # otherwise requests have timed out, and there is no p99
             beside = bench.wait(load)["p99_us"]
-            figures.update(logins_p99=beside, logins_p99_extra=100 * (beside / alone - 1))
+            figures |= {"logins_" + kind: beside, "logins_%s_extra" % kind: 100 * (beside / alone - 1)}
         return figures
+
+
+def group_logins(binary: str, bench: Bench, quick: bool) -> Figures:
+    return beside_logins(binary, bench, "range") | beside_logins(binary, bench, "mixed")
 
 
 GROUPS: dict[str, Group] = {"users": group_users, "logins": group_logins}
