@@ -132,6 +132,7 @@ def main() -> None:
         for turn in range(1 if group in ONCE else rounds):
             for side, binary in binaries.items():
                 print("%s, round %d: %s" % (group, turn + 1, side), file=sys.stderr)
+                os.sync()  # or the disk is still busy with the files that the last group has deleted
                 try:
                     results[side].append(GROUPS[group](binary, bench, args.quick))
                 except AssertionError as e:

@@ -87,8 +87,8 @@ def beside_logins(binary: str, bench: Bench, kind: str) -> Figures:
             flood.process.communicate()
             members[0].kill()  # etcd would finish the thousand logins first
         figures = {"logins_rate": rate}
-        if load.process.returncode == 0:  # otherwise requests have timed out, and there is no p99
-            beside = bench.wait(load)["p99_us"]
+        # There is no p99 if requests have timed out, or none was answered.
+        if load.process.returncode == 0 and (beside := bench.wait(load)["p99_us"]):
             figures |= {"logins_" + kind: beside, "logins_%s_extra" % kind: 100 * (beside / alone - 1)}
         return figures
 
