@@ -111,6 +111,18 @@ class Load:
         contenders = {"key": text(name + b"/"), "range_end": text(name + b"0"), "count_only": True}
         return self.call("kv/range", contenders, LOCK_WAIT_S, member)["count"] == "2"
 
+    def waits_and_leaves(self, take, name, lease):
+        """Whether the key of a waiter that hangs up is removed while the lock is still held."""
+        member = self.random.choice(self.cluster.members)
+        with contextlib.closing(self.request(take, {"name": text(name), "lease": lease}, LOCK_WAIT_S, member)):
+            wait_for(functools.partial(self.has_waiter, name, member), "a second contender", LOCK_WAIT_S)
+        try:
+            wait_for(lambda: not self.has_waiter(name, member), "its key is gone", LOCK_WAIT_S)
+        except AssertionError:
+            self.call("lease/revoke", {"ID": lease}, LOCK_WAIT_S)
+            return False
+        return True
+
     def locks(self):
         """JSON clients wait for a lock or an election and hang up; the next one must not wait for
         them."""
@@ -121,17 +133,16 @@ class Load:
             take, give, answer_key = (
                 ("lock/lock", "lock/unlock", "key") if rounds % 2 else
                 ("election/campaign", "election/resign", "leader"))
-            leases = [self.call("lease/grant", {"TTL": 60}, LOCK_WAIT_S)["ID"] for _ in range(3)]
+            leases = [self.call("lease/grant", {"TTL": 60}, LOCK_WAIT_S)["ID"] for _ in range(4)]
             held = self.call(take, {"name": text(name), "lease": leases[0]}, LOCK_WAIT_S)[answer_key]
-            member = self.random.choice(self.cluster.members)
-            leaves = self.request(take, {"name": text(name), "lease": leases[1]}, LOCK_WAIT_S, member)
-            wait_for(functools.partial(self.has_waiter, name, member), "a second contender", LOCK_WAIT_S)
-            leaves.close()
+            # Two tries: the waiter's thread may see the hang-up before it hears that the key is written.
+            if not any(self.waits_and_leaves(take, name, lease) for lease in leases[1:3]):
+                self.json.find("a lock held for a client that has left", take)
             self.call(give, {answer_key: held}, LOCK_WAIT_S)
             try:
-                self.call(take, {"name": text(name), "lease": leases[2]}, LOCK_WAIT_S)
+                self.call(take, {"name": text(name), "lease": leases[3]}, LOCK_WAIT_S)
             except OSError:
-                self.json.find("a lock held for a client that has left", take)
+                self.json.find("a free lock is not given", take)
 
     def wait(self):
         for thread in self.threads:
