@@ -6,13 +6,13 @@ import urllib.request
 from functools import partial
 from typing import Any
 
+from large import FILL_KEYS
 from live import BIG_QUOTA, PACE
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib
 
 SIZES = {"growth": 1_000_000, "growth_large": 10_000_000}
 KEY_BYTES = 64
 PAGE_KEYS = 500
-FILL_KEYS = 125  # puts in one request of etcd-bench --kind=fill
 EVERYTHING = {"key": "AA==", "range_end": "AA=="}
 
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "mvcc/index_slab.h"
+#include "mvcc/key_prefix.h"
 
 #include <stdlib.h>
 
@@ -147,10 +148,7 @@ bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_wor
 
 struct bytes tree_separator(struct bytes left, struct bytes right)
 {
-    size_t n = 0;
-    while (n < left.len && left.data[n] == right.data[n])
-        n++;
-    return (struct bytes){right.data, n + 1};
+    return bytes_of(right.data, key_shared_bytes(left, right) + 1);
 }
 
 /* ── Making a node ──────────────────────────────────────────────────────────────────────────── */

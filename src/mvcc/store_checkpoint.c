@@ -78,12 +78,8 @@ static bool source_begin(void *ctx, struct epoch_slot *slot, struct checkpoint_i
 static void source_remember(struct mvcc_checkpoint_source *self, const struct mvcc_cursor *cursor,
                             size_t skip)
 {
-    size_t bytes = mvcc_cursor_key_bytes(cursor);
-    buf_clear(&self->key);
-    err e = buf_reserve(&self->key, bytes + 1);
-    CHECK(err_ok(e) && skip <= bytes);
-    mvcc_cursor_key(cursor, self->key.data);
-    self->key.len = bytes;
+    struct bytes key = mvcc_cursor_copy_key(cursor, &self->key);
+    CHECK(skip <= key.len);
     buf_consume(&self->key, skip);
     self->passed = true;
 }

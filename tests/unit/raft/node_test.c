@@ -1,4 +1,5 @@
-/* One raft and what it is told: honest answers, hostile messages, limits, questions. */
+/* One raft and what it is told: honest answers, hostile messages, limits, questions.
+ * It is one long file because its short cases share one fixture. */
 #include "t.h"
 
 #include "raft/memory_storage.h"
