@@ -59,6 +59,13 @@ static inline const uint8_t *bytes_end(struct bytes self)
 }
 
 /* Fixed-width integers as they lie in files and frames. */
+static inline uint32_t bytes_get_be32(const uint8_t *p)
+{
+    uint32_t v;
+    memcpy(&v, p, 4);
+    return __builtin_bswap32(v);
+}
+
 static inline uint64_t bytes_get_be64(const uint8_t *p)
 {
     uint64_t v;

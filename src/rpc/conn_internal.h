@@ -12,6 +12,7 @@
 #include "rpc/conn.h"
 #include "rpc/h2_link.h"
 #include "rpc/h2_memory.h"
+#include "rpc/h2_strays.h"
 
 enum conn_protocol { CONN_SNIFFING, CONN_HTTP2, CONN_HTTP1 };
 
@@ -155,6 +156,7 @@ struct h2_server {
     uint64_t control_refill_ms;
     uint64_t stalls_checked_ms, shutdown_ms;
     struct h2_memory memory;
+    struct h2_strays strays;
     bool trimmed; /* since the last input */
     bool goaway_final;
 };

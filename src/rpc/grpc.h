@@ -44,7 +44,7 @@ static inline void grpc_prefix_put(uint8_t out[GRPC_PREFIX_BYTES], uint32_t len)
 
 static inline uint32_t grpc_prefix_length(const uint8_t in[GRPC_PREFIX_BYTES])
 {
-    return (uint32_t)in[1] << 24 | (uint32_t)in[2] << 16 | (uint32_t)in[3] << 8 | in[4];
+    return bytes_get_be32(in + 1);
 }
 
 /* grpc-timeout: 1 to 8 digits and one of H M S m u n. Rounded up to milliseconds, so that only

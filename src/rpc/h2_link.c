@@ -41,7 +41,7 @@ static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
     struct h2_stream *stream = source->ptr;
     struct h2_link *link = user_data;
     CHECK(frame->data.padlen == 0);
-    memcpy(out_reserve(link->out, 9), framehd, 9);
+    memcpy(out_reserve(link->out, H2_FRAME_HEAD_BYTES), framehd, H2_FRAME_HEAD_BYTES);
     size_t held = outbox_held(&stream->outbox);
     outbox_frame(&stream->outbox, link->out, length);
     h2_link_count_unsent(link, held, outbox_held(&stream->outbox));
@@ -92,7 +92,6 @@ void h2_link_callbacks(nghttp2_session_callbacks *callbacks)
 
 /* ---- output ----------------------------------------------------------------------------- */
 
-#define FRAME_HEAD_BYTES    9
 #define FRAME_TYPE_AT       3
 #define SETTINGS_ENTRY_SIZE 6
 
@@ -102,9 +101,9 @@ void h2_link_callbacks(nghttp2_session_callbacks *callbacks)
 static void put_first_settings(struct h2_link *self, struct bytes frame)
 {
     uint32_t n = self->announce_streams;
-    size_t len = frame.len - FRAME_HEAD_BYTES + SETTINGS_ENTRY_SIZE;
-    CHECK(frame.len >= FRAME_HEAD_BYTES && frame.data[FRAME_TYPE_AT] == NGHTTP2_SETTINGS);
-    uint8_t head[FRAME_HEAD_BYTES];
+    size_t len = frame.len - H2_FRAME_HEAD_BYTES + SETTINGS_ENTRY_SIZE;
+    CHECK(frame.len >= H2_FRAME_HEAD_BYTES && frame.data[FRAME_TYPE_AT] == NGHTTP2_SETTINGS);
+    uint8_t head[H2_FRAME_HEAD_BYTES];
     memcpy(head, frame.data, sizeof(head));
     head[0] = (uint8_t)(len >> 16);
     head[1] = (uint8_t)(len >> 8);
@@ -117,7 +116,7 @@ static void put_first_settings(struct h2_link *self, struct bytes frame)
                                                 (uint8_t)n};
     out_put(self->out, bytes_of(head, sizeof(head)));
     out_put(self->out, bytes_of(entry, sizeof(entry)));
-    out_put(self->out, bytes_skip(frame, FRAME_HEAD_BYTES));
+    out_put(self->out, bytes_skip(frame, H2_FRAME_HEAD_BYTES));
 }
 
 void h2_link_pump(struct h2_link *self)

@@ -11,6 +11,8 @@
 #include "rpc/inbox.h"
 #include "rpc/outbox.h"
 
+#define H2_FRAME_HEAD_BYTES 9
+
 struct h2_stream;
 
 struct h2_link_ops {

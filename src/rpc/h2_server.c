@@ -188,6 +188,7 @@ void h2_server_new(struct rpc_conn *conn)
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)limits->header_list_bytes_max},
     };
     h2_window_init(&self->link, settings, 2, (uint32_t)limits->window_bytes);
+    h2_strays_init(&self->strays);
     list_init(&self->held);
 }
 
@@ -217,10 +218,12 @@ void h2_server_read(struct h2_server *self, struct bytes in)
         return;
     self->ping_sent_ms = 0;
     self->trimmed = false;
-    ssize_t n = nghttp2_session_mem_recv(self->link.session, in.data, in.len);
-    /* FLOODED, BAD_CLIENT_MAGIC and the like: nghttp2 allows no further use of the session. */
-    if (n < 0)
-        self->conn->failed = self->link.failed = true;
+    while (in.len > 0 && !self->link.failed) {
+        struct bytes run = h2_strays_pass(&self->strays, &in);
+        /* FLOODED, BAD_CLIENT_MAGIC and the like: nghttp2 allows no further use of the session. */
+        if (run.len > 0 && nghttp2_session_mem_recv(self->link.session, run.data, run.len) < 0)
+            self->conn->failed = self->link.failed = true;
+    }
 }
 
 bool h2_server_wants_read(const struct h2_server *self)

@@ -14,6 +14,7 @@ rpc_src = files(
   'h2_link.c',
   'h2_memory.c',
   'h2_server.c',
+  'h2_strays.c',
   'h2_window.c',
   'http_target.c',
   'inbox.c',

@@ -164,6 +164,29 @@ static void test_client_gives_up(void **state)
     assert_int_equal(rpc_conn_open_count(pair.conn), 1);
 }
 
+/* gRPC's C core resets calls whose headers it never sent. The body looks like such a frame. */
+static void test_frames_of_unopened_streams(void **state)
+{
+    const struct bytes text = BYTES_LIT("\0\0\4\3\0\0\1\0\1\0\0\0\10");
+    for (uint32_t piece = 1, id = 1; piece < 150; piece++, id += 6) {
+        raw_page(&raw, END_HEADERS, id, "POST", "/echo", BYTES_NONE);
+        raw_u32_frame(&raw, RST_STREAM, id + 2, 8);
+        raw_frame(&raw, DATA, 0, id, text);
+        raw_u32_frame(&raw, WINDOW_UPDATE, id + 4, 5);
+        raw_u32_frame(&raw, RST_STREAM, id + 4, 8);
+        raw_frame(&raw, DATA, END_STREAM, id, BYTES_NONE);
+        for (struct bytes in = buf_bytes(&raw.to); in.len > 0;) {
+            size_t n = in.len < piece ? in.len : piece;
+            rpc_conn_read(pair.conn, bytes_of(in.data, n), pair.now_ms);
+            in = bytes_skip(in, n);
+        }
+        buf_clear(&raw.to);
+        raw_take(&raw, &pair);
+        expect(id, ":status: 200\ncontent-type: application/octet-stream\ncontent-length: 13\n");
+        assert_true(bytes_equal(buf_bytes(&body), text));
+    }
+}
+
 static void test_grpc_beside_pages(void **state)
 {
     raw_request(&raw, END_HEADERS, 1, "/etcdserverpb.KV/Range", BYTES_NONE);
@@ -177,9 +200,13 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_pages),           TEST(test_bodies),
-        TEST(test_paused_body),     TEST(test_source_within_windows),
-        TEST(test_client_gives_up), TEST(test_grpc_beside_pages),
+        TEST(test_pages),
+        TEST(test_bodies),
+        TEST(test_paused_body),
+        TEST(test_source_within_windows),
+        TEST(test_client_gives_up),
+        TEST(test_frames_of_unopened_streams),
+        TEST(test_grpc_beside_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
