@@ -32,6 +32,15 @@ static err fact_revision(struct bytes value, int64_t *ret_revision, struct bolt_
     return OK;
 }
 
+static err fact_version(struct bytes value, struct bytes *ret_text, struct bolt_fault *fault)
+{
+    struct cluster_version version;
+    if (value.len > 0 && cluster_version_parse(value, &version).code)
+        return refuse(fault, "a storage version of an unknown form");
+    *ret_text = value;
+    return OK;
+}
+
 static err fact_read(struct snapshot_facts *facts, struct bytes key, struct bytes value,
                      struct bolt_fault *fault)
 {
@@ -43,10 +52,10 @@ static err fact_read(struct snapshot_facts *facts, struct bytes key, struct byte
         return fact_revision(value, &facts->scheduled, fault);
     if (bytes_equal(key, BYTES_LIT("finishedCompactRev")))
         return fact_revision(value, &facts->finished, fault);
+    if (bytes_equal(key, BYTES_LIT("storageVersion")))
+        return fact_version(value, &facts->version, fault);
     if (bytes_equal(key, BYTES_LIT("confState")))
         facts->conf_state = value;
-    else if (bytes_equal(key, BYTES_LIT("storageVersion")))
-        facts->version = value;
     return OK;
 }
 

@@ -159,6 +159,18 @@ def check_damaged_files(etcd, utl, path, directory, files):
     assert refused > 0 and restored > 0
 
 
+def check_damaged_version(utl, path, directory):
+    """`snapshot status` prints the storage version, which must not bring a file's bytes to a terminal."""
+    with open(path, "rb") as f:
+        data = f.read()
+    assert b"storageVersion3." in data
+    damaged = os.path.join(directory, "version.db")
+    with open(damaged, "wb") as f:
+        f.write(data.replace(b"storageVersion3.", b"storageVersion\x1b\xff"))
+    done = run(utl, "snapshot", "status", damaged)
+    assert done.returncode == 1 and not done.stdout, done
+
+
 def starts(etcd, data):
     """It serves, or says what of the contents it cannot take (a member's JSON, say)."""
     with Cluster(etcd) as probe:
@@ -185,6 +197,7 @@ def main():
         kills = option("--kills", 40)
         saved = check_killed_saves(ctl, utl, member, cluster.dir, kills)
         check_killed_restores(etcd, utl, saved, cluster.dir, kills)
+        check_damaged_version(utl, saved, cluster.dir)
         check_damaged_files(etcd, utl, small, cluster.dir, option("--files", 200))
     print("ok")
 
