@@ -93,10 +93,10 @@ class Disks:
         self.victim = cluster.members[2]
 
     def back(self):
-        """Started again, if it has ended, until it stays."""
+        """Started again, if it has ended, until it stays and has noticed that there is room."""
         if not self.victim.alive():
             self.victim.start()
-        return self.victim.healthy()
+        return self.victim.healthy() and not self.victim.metric("coracle_disk_full")
 
     def same(self, what):
         wait_for(self.back, lambda: "%s is back after %s; %s" % (
@@ -135,7 +135,7 @@ def run_kind(args, kind):
         cluster.stop()
         return "not permitted"
     try:
-        with cluster:
+        with cluster, cluster.logs_on_failure():
             history = History(cluster.members, args.seed, value_bytes=30000).start()
             wait_for(lambda: history.acknowledged() > 20, "writes")
             disks = Disks(cluster, history, disk)
