@@ -30,6 +30,7 @@ passed=0
 failed=0
 skipped=0
 failures=""
+last_words="" # of failed tests, repeated at the end because pipelines cut long logs
 started=$(date +%s)
 
 stage() {
@@ -46,7 +47,7 @@ fail() {
 finish() {
     echo
     if [ "$failed" -gt 0 ]; then
-        echo "failed:$failures"
+        printf '%s\n\nfailed:%s\n' "$last_words" "$failures"
     fi
     echo "took $(($(date +%s) - started)) s"
     echo "$passed passed, $failed failed, $skipped skipped"
@@ -63,10 +64,12 @@ add_up() { # build folder
     fi
     passed=$((passed + $(jq -r .result "$log" | grep -cE '^(OK|EXPECTEDFAIL)$')))
     skipped=$((skipped + $(jq -r .result "$log" | grep -cE '^(SKIP|IGNORED)$')))
-    for name in $(jq -r 'select(.result | test("^(OK|EXPECTEDFAIL|SKIP|IGNORED)$") | not)
-            | "\(.name | gsub(" "; ""))(\(.result))"' "$log"); do
+    has_failed='select(.result | test("^(OK|EXPECTEDFAIL|SKIP|IGNORED)$") | not)'
+    for name in $(jq -r "$has_failed"' | "\(.name | gsub(" "; ""))(\(.result))"' "$log"); do
         fail "$1: $name"
     done
+    last_words="$last_words$(jq -r "$has_failed"' | "\n--- \(.name)",
+        ((.stdout + .stderr) | split("\n") | .[-12:][] | .[:200])' "$log")"
 }
 
 configure() { # build folder, meson options...
