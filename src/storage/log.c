@@ -282,6 +282,7 @@ static bool pieces_write(struct storage_log *self, const struct wal_plan_point *
 {
     size_t count;
     uint64_t bytes = self->plan.bytes;
+    wal_plan_fill_page(&self->plan, self->file_bytes);
     struct iovec *pieces = wal_plan_pieces(&self->plan, &count);
     uint64_t from_ns = log_now_ns(self);
     err e = io_write(self->config.fs, self->held[self->held_count - 1].file, pieces, count,

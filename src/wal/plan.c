@@ -11,7 +11,9 @@
 /* Data below this is copied behind its head: an iovec and its page reference cost more. */
 #define COPY_BYTES_MAX 2048u
 
-static const uint8_t zeros[8];
+#define PAGE_BYTES 4096u
+
+static const uint8_t zeros[PAGE_BYTES];
 
 void wal_plan_init(struct wal_plan *self, struct bytes metadata)
 {
@@ -193,6 +195,14 @@ err wal_plan_snapshot(struct wal_plan *self, const struct wal_snapshot *snapshot
     }
     put_record(self, WAL_SNAPSHOT, bytes_of(head, (size_t)(p - head)), snapshot->conf_state);
     return OK;
+}
+
+void wal_plan_fill_page(struct wal_plan *self, uint64_t file_bytes)
+{
+    uint64_t end = self->offset + self->bytes;
+    uint64_t page = end - end % PAGE_BYTES, page_end = page + PAGE_BYTES;
+    if (page >= self->offset && page < end && page_end <= file_bytes)
+        *piece_add(self) = (struct iovec){(void *)(uintptr_t)zeros, page_end - end};
 }
 
 struct iovec *wal_plan_pieces(struct wal_plan *self, size_t *ret_count)

@@ -66,6 +66,10 @@ MUST err wal_plan_entry(struct wal_plan *self, const struct raft_entry *entry,
 void wal_plan_state(struct wal_plan *self, const struct raft_hard_state *state);
 /* Fails: ERR_LIMIT. */
 MUST err wal_plan_snapshot(struct wal_plan *self, const struct wal_snapshot *snapshot);
+/* If the plan ends in a page that it is the first to touch, adds zeros up to that page's end. They
+ * do not count in `bytes`, and no record may follow them. If the page has left the cache, the
+ * kernel would otherwise read it from the disk while the commit waits. */
+void wal_plan_fill_page(struct wal_plan *self, uint64_t file_bytes);
 /* The pieces in order; the array lives until the next call, and a write may use it as scratch. */
 struct iovec *wal_plan_pieces(struct wal_plan *self, size_t *ret_count);
 void wal_plan_written(struct wal_plan *self, bool synced);

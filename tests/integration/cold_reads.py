@@ -3,9 +3,11 @@
 
     cold_reads.py ETCD
 """
+import contextlib
 import glob
 import mmap
 import os
+import pathlib
 import platform
 import random
 import signal
@@ -87,11 +89,32 @@ def store_files(member, pattern):
     return glob.glob(member.dir + "/member/store/*/" + pattern)
 
 
+def evict_file(path):
+    with contextlib.suppress(FileNotFoundError), open(path) as f:
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def evict(member):
     """The kernel drops the pages that the member has not read since its start."""
     for path in store_files(member, "*.seg"):
-        with open(path) as f:
-            os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        evict_file(path)
+
+
+def log_bytes_read(member):
+    for task in pathlib.Path("/proc/%d/task" % member.process.pid).iterdir():
+        if (task / "comm").read_text() == "log\n" and (task / "io").exists():
+            return int((task / "io").read_text().split("read_bytes:")[1].split()[0])
+    return 0
+
+
+def appends_to_cold_log(member, stubs):
+    """A commit does not wait for the kernel to read the zeros that it overwrites."""
+    for path in glob.glob(member.dir + "/member/wal/*"):
+        evict_file(path)
+    before = log_bytes_read(member)
+    for _ in range(KEYS):
+        stubs.put(b"appended", bytes(4096), timeout=TIMEOUT_S)
+    assert log_bytes_read(member) - before < KEYS * 4096 / 2 or mmap.PAGESIZE > 4096
 
 
 def without_mincore(member):
@@ -115,6 +138,7 @@ def main():
             put_all(stubs, [(key_of(prefix, i), value_of(key_of(prefix, i))) for i in range(KEYS)])
         stubs.put(b"filler", bytes(5000000), timeout=TIMEOUT_S)
         wait_for(lambda: store_files(member, "*.checkpoint"), "a checkpoint, so that no value is replayed", TIMEOUT_S)
+        appends_to_cold_log(member, stubs)
         member.stop()
         member.environment["CORACLE_FRONTS"] = os.environ.get("CORACLE_FRONTS", "0")
         install([(RETURN, 0, 0, ALLOW)])  # as in a container: a filter that permits mincore
