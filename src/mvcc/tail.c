@@ -58,6 +58,7 @@ struct tail {
     struct slab *newest_slab;
     _Atomic(struct gap *) gaps; /* oldest first */
     unsigned gap_count;
+    atomic_bool is_filling; /* a quarter of what makes it full */
     uint8_t *reserved;
     uint64_t written;
     uint64_t total_bytes;   /* cost of all changes ever appended, */
@@ -325,6 +326,9 @@ void tail_append_deletion(struct tail *self, const struct mass_deletion *deletio
 
 void tail_shed(struct tail *self)
 {
+    bool is_filling =
+        tail_unwritten_bytes(self) >= self->limits.max_bytes / 4 || self->gap_count >= GAPS_MAX / 4;
+    atomic_store_explicit(&self->is_filling, is_filling, memory_order_relaxed);
     for (struct gap *gap = atomic_load(&self->gaps); gap; gap = atomic_load(&gap->next))
         tombstones_shed(gap->tombstones, self->epoch);
 }
@@ -341,6 +345,11 @@ const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq)
     /* NULL if the trim overtook this reader: the revision log has it by then. */
     const struct gap *gap = gap_at(self, seq);
     return gap ? tombstones_find(gap->tombstones, seq) : NULL;
+}
+
+bool tail_can_wait(const struct tail *self, uint64_t seq)
+{
+    return gap_at(self, seq) && !atomic_load_explicit(&self->is_filling, memory_order_relaxed);
 }
 
 uint64_t tail_first(const struct tail *self)

@@ -7,8 +7,8 @@
  * A mass deletion only reserves its seqs. Its tombstones are computed when they are asked for
  * (tombstones.h), count as no bytes, and leave the tail as soon as they are written.
  *
- * Thread: append, shed, trim, full: the core. find, first, last: any thread under a guard of the
- * epoch, the store thread too. Owns: copies of the blobs. */
+ * Thread: append, shed, trim, full: the core. find, can_wait, first, last: any thread under a guard
+ * of the epoch, the store thread too. Owns: copies of the blobs. */
 #pragma once
 
 #include "base/epoch.h"
@@ -52,6 +52,9 @@ void tail_shed(struct tail *self);
 
 /* NULL where seq was trimmed (then the revision log has it) or is not there yet. */
 const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq);
+/* Whether seq belongs to a mass deletion behind which little had queued at the last tail_shed. No
+ * writer is then about to wait for its tombstones. */
+bool tail_can_wait(const struct tail *self, uint64_t seq);
 /* The oldest seq in the tail, or last + 1 if it is empty. It only grows. */
 uint64_t tail_first(const struct tail *self);
 uint64_t tail_last(const struct tail *self);

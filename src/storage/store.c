@@ -355,12 +355,25 @@ static bool work(struct storage_store *self)
     return true;
 }
 
+/* A mass deletion is gigabytes of tombstones. At full speed they exhaust what a virtual disk
+ * allows, and the disk then throttles the log as well. */
+static void rest_if_unhurried(struct storage_store *self, uint64_t from_ns)
+{
+    if (!self->is_unhurried)
+        return;
+    self->is_unhurried = false;
+    uint64_t rest_ns = clock_mono_ns() - from_ns;
+    const struct timespec rest = {.tv_nsec = (long)(rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX)};
+    (void)nanosleep(&rest, NULL);
+}
+
 static void *run(void *arg)
 {
     struct storage_store *self = arg;
     io_background_enter(STORE_NICE);
     for (;;) {
         bool stopping = atomic_load(&self->stop);
+        uint64_t from_ns = clock_mono_ns();
         bool any = storage_store_begin(self);
         storage_store_finish(self);
         if (stopping && !any)
@@ -369,6 +382,7 @@ static void *run(void *arg)
             continue;
         store_checkpoint_keep_up(self);
         storage_store_finish(self);
+        rest_if_unhurried(self, from_ns);
         /* A slice after each write, so that steady load starves neither spares nor cleaning; none
          * while more waits to be written. */
         bool behind = store_wants_write(self);

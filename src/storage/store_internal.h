@@ -139,6 +139,7 @@ struct storage_store {
     struct mvcc_frame want; /* ConfState owned */
     uint64_t want_seq;      /* records to write, with or without a frame */
     bool want_sync;
+    bool is_unhurried; /* the thread's last slice was of tombstones that no writer waits for */
     bool want_defragment;
     uint64_t floor, bucket_floor;
 

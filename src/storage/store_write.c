@@ -324,6 +324,7 @@ static void plan_records(struct storage_store *self, size_t *ret_room)
             break;
         }
     }
+    self->is_unhurried = self->started && tail_can_wait(self->tail, self->writer.next_seq);
     epoch_leave(self->slot);
 }
 
@@ -364,6 +365,8 @@ static err write_some(struct storage_store *self)
             TRY(write_frame(self));
         if (self->unsynced_bytes >= STORE_UNSYNCED_BYTES)
             store_sync_now(self);
+        if (self->is_unhurried)
+            break;
     }
     return OK;
 }

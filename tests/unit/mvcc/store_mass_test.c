@@ -256,6 +256,29 @@ static void test_deleted_keys_cost_no_work(void **state)
     twins_free(self);
 }
 
+static void test_tombstones_wait_only_while_little_is_behind_them(void **state)
+{
+    struct twins *self = twins_new(1, 100, 8);
+    struct tail *tail = self->mass.tail;
+    both(self, begin);
+    put_keys(self, 0, self->keys, 1);
+    uint64_t last_put = tail_last(tail);
+    delete_span(self, span_of(self, 0, self->keys));
+    both(self, end);
+    assert_false(tail_can_wait(tail, last_put));
+    assert_true(tail_can_wait(tail, last_put + 1));
+    while (tail_can_wait(tail, last_put + 1)) {
+        both(self, begin);
+        put_keys(self, 0, self->keys, 1);
+        delete_span(self, span_of(self, 0, self->keys));
+        both(self, end);
+        tail_shed(tail);
+        assert_false(tail_is_full(tail));
+    }
+    both(self, rig_publish);
+    twins_free(self);
+}
+
 static void test_huge_keys_are_deleted_one_by_one(void **state)
 {
     static char huge[5 << 20];
@@ -279,6 +302,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_both_ways_of_deleting_are_equal),
         cmocka_unit_test(test_deleted_keys_cost_no_work),
+        cmocka_unit_test(test_tombstones_wait_only_while_little_is_behind_them),
         cmocka_unit_test(test_huge_keys_are_deleted_one_by_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
