@@ -102,8 +102,10 @@ void checkpoint_writer_head(struct checkpoint_writer *self, const struct checkpo
     CHECK(!self->entry_count && head->rung_count <= CHECKPOINT_RUNGS_MAX);
     struct buf *block = block_for(self, CHECKPOINT_HEAD);
     struct bytes last = buf_bytes(&self->last_key);
-    CHECK(!self->head_count || bytes_compare(last, head->key) < 0);
-    size_t shared = block->len ? key_shared_bytes(last, head->key) : 0;
+    size_t shared = key_shared_bytes(last, head->key);
+    CHECK(!self->head_count || key_ascends(last, head->key, shared));
+    if (!block->len)
+        shared = 0;
     struct bytes rest = bytes_skip(head->key, shared);
     CHECK(err_ok(buf_reserve(block, rest.len + (size_t)HEAD_VARINTS * VARINT_BYTES_MAX)));
     uint8_t *at = varint_put(block->data + block->len, shared);
@@ -125,8 +127,8 @@ void checkpoint_writer_head(struct checkpoint_writer *self, const struct checkpo
         put_varint(block, head->rungs[i] - before);
         before = head->rungs[i];
     }
-    buf_clear(&self->last_key);
-    put(&self->last_key, head->key);
+    self->last_key.len = shared;
+    put(&self->last_key, rest);
     self->head_count++;
     if (head->seq > self->greatest_seq)
         self->greatest_seq = head->seq;

@@ -99,7 +99,7 @@ void tree_load(struct tree *self, struct bytes key, uint64_t word)
     if (leaf) {
         struct bytes last = bytes_skip(buf_bytes(&leaf->keys), leaf->offsets[leaf->count - 1]);
         size_t shared = key_shared_bytes(last, key);
-        CHECK(shared < key.len && (shared == last.len || last.data[shared] < key.data[shared]));
+        CHECK(key_ascends(last, key, shared));
         separator = bytes_of(key.data, shared + 1);
     }
     struct tree_entry entry = {key, word, 0};

@@ -180,15 +180,6 @@ void tree_node_free(struct tree *self, struct tree_node *node)
         free(node);
 }
 
-static size_t tree_common_bytes(struct bytes a, struct bytes b)
-{
-    size_t n = a.len < b.len ? a.len : b.len;
-    size_t i = 0;
-    while (i < n && a.data[i] == b.data[i])
-        i++;
-    return i;
-}
-
 struct tree_node *tree_build(struct tree *self, unsigned level, const struct tree_entry *entries,
                              unsigned count)
 {
@@ -197,7 +188,7 @@ struct tree_node *tree_build(struct tree *self, unsigned level, const struct tre
     size_t prefix = 0;
     size_t heap = 0;
     if (count > first) {
-        prefix = tree_common_bytes(entries[first].key, entries[count - 1].key);
+        prefix = key_shared_bytes(entries[first].key, entries[count - 1].key);
         heap = prefix;
     }
     for (unsigned i = first; i < count; i++) {

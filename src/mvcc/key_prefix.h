@@ -16,3 +16,9 @@ static inline size_t key_shared_bytes(struct bytes a, struct bytes b)
         at++;
     return at;
 }
+
+/* Whether b is above a, given key_shared_bytes of the two. */
+static inline bool key_ascends(struct bytes a, struct bytes b, size_t shared)
+{
+    return shared < b.len && (shared == a.len || a.data[shared] < b.data[shared]);
+}
