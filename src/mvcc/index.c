@@ -93,7 +93,7 @@ struct mvcc_index *mvcc_index_new(struct epoch *epoch)
     tree_init(&self->tree, index_drop_node, self);
     self->tree.kill_word = index_kill_word;
     self->slab = self->tree.slab = slab_new();
-    slab_use_huge_pages(self->slab, true);
+    slab_set_loading(self->slab, true);
     retire_init(&self->retired, epoch, index_drop, index_closed, self);
     return self;
 }
@@ -418,7 +418,7 @@ const struct tree_node *mvcc_index_root(const struct mvcc_index *self)
 const struct tree_node *mvcc_index_publish(struct mvcc_index *self)
 {
     if (self->tree.root) /* loading is over: from now on clients would wait for the kernel */
-        slab_use_huge_pages(self->slab, false);
+        slab_set_loading(self->slab, false);
     tree_seal(&self->tree);
     retire_seal(&self->retired);
     return self->tree.root;

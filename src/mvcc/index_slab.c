@@ -1,7 +1,9 @@
 #include "mvcc/index_slab.h"
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/list.h"
+#include "mvcc/index_region.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,8 +20,7 @@
 #define SLAB_PLAIN 0
 #endif
 
-#define CHUNK_BYTES  ((size_t)64 << 10)
-#define REGION_BYTES (32 * CHUNK_BYTES)
+#define CHUNK_BYTES (INDEX_REGION_BYTES / 32)
 /* Sizes go up in steps of 8 bytes to SMALL_BYTES, and from there in steps of SMALL_BYTES. */
 #define SMALL_BYTES      64
 #define OBJECT_BYTES_MAX 8192
@@ -27,7 +28,7 @@
 /* Empty chunks that are kept, because each batch takes copies of nodes and soon frees as many. */
 #define SPARES_MAX 16
 /* Below this size the unused rest of a huge page would be a large share of the slab. */
-#define HUGE_FROM_BYTES (8 * REGION_BYTES)
+#define HUGE_FROM_BYTES (8 * INDEX_REGION_BYTES)
 
 struct region {
     struct list node; /* in slab.regions while it has unused chunks */
@@ -51,7 +52,8 @@ struct slab {
     struct list regions;
     struct chunk *spares[SPARES_MAX];
     unsigned spare_count;
-    bool huge_pages;
+    bool is_loading;
+    struct index_region_supply *supply; /* while a large slab is loading */
     uint64_t used_bytes;
 };
 
@@ -60,17 +62,12 @@ struct slab {
 static void region_add(struct slab *self)
 {
     struct region *region = calloc(1, sizeof(*region));
-    uint8_t *map =
-        mmap(NULL, 2 * REGION_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    CHECK(region && map != MAP_FAILED);
-    /* Keep the highest aligned part. It usually adjoins the last region, and the mappings merge. */
-    size_t after = (uintptr_t)map % REGION_BYTES;
-    region->base = map + REGION_BYTES - after;
-    (void)munmap(map, REGION_BYTES - after);
-    if (after)
-        (void)munmap(region->base + REGION_BYTES, after);
-    region->is_huge = self->huge_pages && self->used_bytes >= HUGE_FROM_BYTES;
-    (void)madvise(region->base, REGION_BYTES, region->is_huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+    CHECK(region);
+    region->is_huge = self->is_loading && self->used_bytes >= HUGE_FROM_BYTES;
+    if (region->is_huge && !self->supply)
+        self->supply = index_region_supply_new();
+    region->base = region->is_huge && self->supply ? index_region_supply_take(self->supply)
+                                                   : index_region_map(region->is_huge);
     list_push(&self->regions, &region->node);
 }
 
@@ -93,15 +90,15 @@ static void chunk_free(struct slab *self, struct chunk *chunk)
     struct region *region = chunk->region;
     if (region->used == UINT32_MAX)
         list_push(&self->regions, &region->node);
-    region->used &= ~(UINT32_C(1) << (uintptr_t)chunk % REGION_BYTES / CHUNK_BYTES);
+    region->used &= ~(UINT32_C(1) << (uintptr_t)chunk % INDEX_REGION_BYTES / CHUNK_BYTES);
     if (region->used == 0) {
-        (void)munmap(region->base, REGION_BYTES);
+        (void)munmap(region->base, INDEX_REGION_BYTES);
         list_remove(&region->node);
         free(region);
         return;
     }
     if (region->is_huge) /* else the kernel would fill the hole again */
-        (void)madvise(region->base, REGION_BYTES, MADV_NOHUGEPAGE);
+        (void)madvise(region->base, INDEX_REGION_BYTES, MADV_NOHUGEPAGE);
     region->is_huge = false;
     (void)madvise(chunk, CHUNK_BYTES, MADV_DONTNEED);
 }
@@ -126,6 +123,7 @@ struct slab *slab_new(void)
 void slab_free(struct slab *self)
 {
     CHECK(self->used_bytes == 0);
+    index_region_supply_free(self->supply);
     while (self->spare_count)
         chunk_free(self, self->spares[--self->spare_count]);
     free(self);
@@ -201,7 +199,9 @@ uint64_t slab_used_bytes(const struct slab *self)
     return self->used_bytes;
 }
 
-void slab_use_huge_pages(struct slab *self, bool on)
+void slab_set_loading(struct slab *self, bool on)
 {
-    self->huge_pages = on;
+    self->is_loading = on;
+    if (!on)
+        index_region_supply_free(TAKE(self->supply));
 }

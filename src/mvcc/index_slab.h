@@ -25,6 +25,6 @@ void *slab_take(struct slab *self, size_t bytes);
 void slab_give(struct slab *self, void *object, size_t bytes);
 /* Of the objects that are taken. */
 uint64_t slab_used_bytes(const struct slab *self);
-/* While this is on, a large slab asks for huge pages. They are faster to fill and to read, but the
- * kernel may need milliseconds to find one. */
-void slab_use_huge_pages(struct slab *self, bool on);
+/* While this is on, a large slab takes huge pages that a second thread prepares. They are faster to
+ * fill and to read, but the kernel may need milliseconds to find one. */
+void slab_set_loading(struct slab *self, bool on);

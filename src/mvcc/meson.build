@@ -12,6 +12,7 @@ mvcc_src = files(
   'index.c',
   'index_cursor.c',
   'index_load.c',
+  'index_region.c',
   'index_retire.c',
   'index_slab.c',
   'index_tree.c',

@@ -2,6 +2,7 @@
 foreach name : [
   'hash_base_test',
   'index_memory_test',
+  'index_slab_test',
   'index_tree_test',
   'revlog_checkpoint_test',
   'revlog_read_test',
@@ -17,7 +18,7 @@ foreach name : [
   'watch_threads_test',
 ]
   exe = executable('mvcc_' + name, name + '.c', dependencies: [mvcc_dep, cmocka_dep])
-  threaded = name in ['store_threads_test', 'tail_test', 'watch_threads_test']
+  threaded = name in ['index_slab_test', 'store_threads_test', 'tail_test', 'watch_threads_test']
   test('mvcc_' + name, exe, suite: threaded ? ['unit', 'threads'] : ['unit'])
   if name == 'watch_model_test'
     test('mvcc_watch_model_long', exe, args: ['1000', '40', '20000'], suite: 'long', timeout: 600)
