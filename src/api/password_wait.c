@@ -7,12 +7,19 @@ static void cancel(struct request_wait *base)
     password_job_cancel(LIST_ENTRY(base, struct password_wait, base)->job);
 }
 
+static void note_revision(struct front *front)
+{
+    password_pool_note_revision(front->config.identity.passwords,
+                                front_view(front)->mvcc->revision);
+}
+
 static void done(void *ctx, err result, const struct password_hash *hash)
 {
     struct password_wait *self = ctx;
     struct front *front = self->request->front;
     self->request->wait = NULL;
     front_guard_enter(front);
+    note_revision(front);
     self->then(self, result, hash);
     front_guard_leave(front);
 }
@@ -25,6 +32,7 @@ static struct password_request begin(struct password_wait *self, struct request 
     if (request->conn && err_ok(io_socket_peer(&request->conn->base.socket, &remote)))
         io_address_text(&remote, address);
     CHECK(!request->wait);
+    note_revision(request->front);
     *self = (struct password_wait){.base = {cancel}, .request = request, .then = then};
     request->wait = &self->base;
     return (struct password_request){

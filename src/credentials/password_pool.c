@@ -13,12 +13,15 @@
 #include "base/clock.h"
 #include "base/crc.h"
 #include "credentials/fair_queue.h"
+#include "io/background.h"
 
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdlib.h>
 
 #define WORKERS_MAX   64
+#define NICE_MOST     39   /* reaches the lowest priority from any other */
+#define WRITTEN_MS    1000 /* rule 7 holds for this long after a write */
 #define NS_PER_S      1000000000U
 #define HELP_NS       UINT64_C(10000000) /* the dispatcher begins no further job after this */
 #define REST_FACTOR   4                  /* it rests this many times as long as it has worked */
@@ -58,6 +61,8 @@ struct worker {
 struct password_pool {
     atomic_uint references; /* the owner and each worker */
     atomic_bool stopping;
+    _Atomic int64_t revision; /* as last told */
+    _Atomic uint64_t written_until_ms;
     sem_t wake; /* of the dispatcher */
     pthread_mutex_t lock;
     struct fair_queue queue; /* under the lock */
@@ -144,8 +149,8 @@ static void *worker_main(void *ctx)
 {
     struct worker *self = ctx;
     (void)pthread_setname_np(pthread_self(), "bcrypt");
-    /* If a sandbox forbids this, the worker runs at normal priority. */
-    (void)pthread_setschedparam(pthread_self(), SCHED_IDLE, &(struct sched_param){0});
+    /* Not SCHED_IDLE: the kernel then takes this core for idle, and wakes other threads on it. */
+    io_background_enter(NICE_MOST);
     for (;;) {
         if (sem_wait(&self->wake) != 0)
             continue;
@@ -162,10 +167,12 @@ static void *worker_main(void *ctx)
 /* A worker without work, started if necessary. NULL if there is none. */
 static struct worker *free_worker(struct password_pool *self)
 {
-    for (unsigned i = 0; i < self->worker_count; i++)
+    bool spares_core = self->workers_max > 1 && clock_mono_ms() < self->written_until_ms;
+    unsigned allowed = self->workers_max - spares_core;
+    for (unsigned i = 0; i < self->worker_count && i < allowed; i++)
         if (!self->workers[i].busy && !self->workers[i].job)
             return &self->workers[i];
-    if (self->worker_count == self->workers_max)
+    if (self->worker_count >= allowed)
         return NULL;
     struct worker *worker = &self->workers[self->worker_count];
     pthread_t thread;
@@ -330,6 +337,13 @@ void password_pool_free(struct password_pool *self)
     for (unsigned i = 0; i < self->worker_count; i++)
         sem_post(&self->workers[i].wake);
     pool_unref(self);
+}
+
+void password_pool_note_revision(struct password_pool *self, int64_t revision)
+{
+    int64_t before = atomic_exchange(&self->revision, revision);
+    if (before != 0 && before != revision)
+        self->written_until_ms = clock_mono_ms() + WRITTEN_MS;
 }
 
 uint64_t password_pool_caller(const char *address, struct bytes user)

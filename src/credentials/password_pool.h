@@ -1,6 +1,6 @@
 /* Threads that hash and check passwords, so that a flood of logins does not slow other requests.
  *
- *  1. The workers have the lowest priority: they run only on a core that has nothing else to do.
+ *  1. The workers have the lowest priority: they hardly run on a core that has other work.
  *  2. If no core is ever idle, the pool takes up to a fifth of one core at normal priority.
  *     Without this, nobody could log in to a busy member.
  *  3. Callers take turns. A caller with a thousand waiting jobs delays another caller by one job.
@@ -8,6 +8,8 @@
  *     loses its newest job.
  *  5. Threads start when they are first needed. A member without users has none.
  *  6. The pool copies each password, and wipes its copies when the work is done.
+ *  7. While keys are being written, one core is left free. A write wakes several threads in turn,
+ *     and without an idle core each may wait for the scheduler's next tick, whatever its priority.
  *
  * Thread: one pool serves all loops. A job is posted, cancelled and reported on its own loop.
  * Owns: its threads and jobs. */
@@ -39,6 +41,9 @@ struct password_pool *password_pool_new(unsigned workers_max, unsigned jobs_max)
 /* Jobs that are left end with ERR_STOPPED, so their loops must still run their tasks. NULL is
  * fine. */
 void password_pool_free(struct password_pool *self);
+
+/* Tells the store's revision, for rule 7. Call it whenever a job is posted or reported. */
+void password_pool_note_revision(struct password_pool *self, int64_t revision);
 
 /* The identity under which a caller takes its turns: the host of `address` (HOST:PORT; the port is
  * ignored, because new connections cost nothing) and the name of a user that exists. */
