@@ -54,6 +54,18 @@ static bool is_connection_specific(struct bytes name)
            bytes_equal(name, BYTES_LIT("upgrade"));
 }
 
+/* Passes over printable ASCII eight bytes at a time, where nghttp2 would look up each byte. */
+static bool is_valid_value(struct bytes value)
+{
+    const uint64_t ones = UINT64_MAX / 0xff;
+    for (; value.len >= 8; value = bytes_skip(value, 8)) {
+        uint64_t word = bytes_get_le64(value.data);
+        if (((word - ones * ' ') | (word + ones)) & ones * 0x80)
+            break;
+    }
+    return nghttp2_check_header_value(value.data, value.len);
+}
+
 /* Checks a field by RFC 9113 (8.2, 8.3), with two exceptions: blanks around values are allowed, and
  * :authority may be any text, because etcdctl 3.4 sends "http://host:port". Returns false if the
  * field is to be ignored or makes the head malformed. */
@@ -61,7 +73,7 @@ static bool judge_field(struct rpc_call *call, enum head_field field, struct byt
                         struct bytes value)
 {
     bool pseudo = name.len > 0 && name.data[0] == ':';
-    bool valid = nghttp2_check_header_value(value.data, value.len);
+    bool valid = is_valid_value(value);
     if (pseudo) {
         bool known = field != HEAD_OTHER || bytes_equal(name, BYTES_LIT(":scheme"));
         call->head_malformed |= !known || !valid || call->head_regular ||
@@ -71,13 +83,14 @@ static bool judge_field(struct rpc_call *call, enum head_field field, struct byt
     call->head_regular = true;
     if (field != HEAD_OTHER) /* a name from our own table needs no check */
         return valid;
-    for (size_t i = 0; i < name.len; i++)
+    bool is_token = nghttp2_check_header_name(name.data, name.len); /* false for capitals too */
+    for (size_t i = 0; !is_token && i < name.len; i++)
         call->head_malformed |= name.data[i] >= 'A' && name.data[i] <= 'Z';
     call->head_malformed |= is_connection_specific(name);
     if (bytes_equal(name, BYTES_LIT("te")))
         call->head_malformed |=
             value.len != 8 || strncasecmp((const char *)value.data, "trailers", 8) != 0;
-    return !call->head_malformed && valid && nghttp2_check_header_name(name.data, name.len);
+    return !call->head_malformed && valid && is_token;
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghttp2_rcbuf *name,

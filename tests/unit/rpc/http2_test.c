@@ -75,6 +75,24 @@ static void test_pages(void **state)
     assert_int_equal(pages.complete, 5);
 }
 
+/* Every byte, at every place of a value that is checked in words. */
+static void test_fields_with_control_characters_are_dropped(void **state)
+{
+    for (uint32_t i = 0; i < 256 * 19; i++) {
+        uint8_t space[64], text[19], byte = (uint8_t)i;
+        struct raw_seen seen;
+        memset(text, '~', sizeof(text));
+        text[i / 256] = byte;
+        raw_page(&raw, END_HEADERS | END_STREAM, 2 * i + 1, "PUT", "/what",
+                 raw_field(space, "x-test", bytes_of(text, sizeof(text))));
+        raw_u32_frame(&raw, WINDOW_UPDATE, 0, 100);
+        raw_feed(&raw, &pair, true);
+        assert_true(raw_next(&raw, DATA, &seen));
+        bool is_control = (byte < ' ' && byte != '\t') || byte == 0x7f;
+        assert_int_equal(!memchr(seen.payload.data, '~', seen.payload.len), is_control);
+    }
+}
+
 static void test_bodies(void **state)
 {
     raw_page(&raw, END_HEADERS, 1, "POST", "/echo", BYTES_NONE);
@@ -201,6 +219,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_pages),
+        TEST(test_fields_with_control_characters_are_dropped),
         TEST(test_bodies),
         TEST(test_paused_body),
         TEST(test_source_within_windows),
