@@ -47,7 +47,8 @@ ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}
 # These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
-ONCE = LARGE | {"million", "snapshot", "growth", "disk", "keys3m", "held_tls", "replay"}  # minutes long
+# These take minutes, or repeat their measurements themselves.
+ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "growth", "disk", "keys3m", "held_tls", "replay"}
 
 
 def fdatasync_us(directory: str) -> float:

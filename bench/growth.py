@@ -1,14 +1,11 @@
 """Work whose cost must not grow with the store: Puts, pages of an old revision, a mass deletion."""
 import base64
-import json
 import time
-import urllib.request
 from functools import partial
-from typing import Any
 
 from large import FILL_KEYS
 from live import BIG_QUOTA, PACE
-from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib, post
 
 SIZES = {"growth": 1_000_000, "growth_large": 10_000_000}
 KEY_BYTES = 64
@@ -32,23 +29,14 @@ def rows_of(group: str, keys: int) -> list[Row]:
 ROWS = [row for group, keys in SIZES.items() for row in rows_of(group, keys)]
 
 
-def call(member: Member, method: str, **request: Any) -> Any:
-    url = "http://%s/v3/kv/%s" % (member.client, method)
-    try:
-        with urllib.request.urlopen(url, json.dumps(request).encode(), 300) as response:
-            return json.load(response)
-    except OSError as e:
-        raise AssertionError("%s: %s" % (method, e)) from e
-
-
 def revision_of(member: Member) -> int:
-    return int(call(member, "range", key="AA==")["header"]["revision"])
+    return int(post(member, "kv/range", key="AA==")["header"]["revision"])
 
 
 def page_cpu_ms(member: Member, revision: int, keys: int) -> float:
     """Lists as Kubernetes does, for a second. The first page has to count, and is not measured."""
     def page(request: dict[str, str], left: int) -> dict[str, str]:
-        answer = call(member, "range", **request, limit=PAGE_KEYS, revision=revision)
+        answer = post(member, "kv/range", **request, limit=PAGE_KEYS, revision=revision)
         assert int(answer["count"]) == left, "a page has the wrong count"
         return dict(request, key=base64.b64encode(base64.b64decode(answer["kvs"][-1]["key"]) + b"\0").decode())
 
@@ -61,15 +49,15 @@ def page_cpu_ms(member: Member, revision: int, keys: int) -> float:
 
 
 def delete_all(member: Member, bench: Bench, keys: int) -> Figures:
-    """Puts go into the deleted range. They go on for a second per million keys, while the tombstones are written."""
+    """Puts go into the deleted range. They go on for two seconds per million keys, while the tombstones are written."""
     load = bench.begin([member], kind="put", rate=2000, key_space=keys,
                        key_bytes=KEY_BYTES, warm_up=0.3, duration=300, **PACE)
     try:
         time.sleep(0.6)
         begin = time.monotonic()
-        assert int(call(member, "deleterange", **EVERYTHING)["deleted"]) == keys
+        assert int(post(member, "kv/deleterange", **EVERYTHING)["deleted"]) == keys
         delete_s = time.monotonic() - begin
-        time.sleep(1 + keys / 1e6)
+        time.sleep(1 + 2 * keys / 1e6)
     finally:
         report = bench.end(load)
     return {"delete": delete_s * 1e3, "wait": report["max_us"] / 1e3, "peak": report["anon_kib_peak"] / MEGABYTE_KIB}
@@ -77,7 +65,7 @@ def delete_all(member: Member, bench: Bench, keys: int) -> Figures:
 
 def compact(member: Member) -> None:
     """Waits by a metric, because a physical compaction of this size outlasts the request's timeout."""
-    call(member, "compaction", revision=revision_of(member))
+    post(member, "kv/compaction", revision=revision_of(member))
     deadline = time.monotonic() + 600
     while not member.metric("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"):
         assert time.monotonic() < deadline, "the compaction does not end"

@@ -1,14 +1,16 @@
 """What goes on beside reads and writes: leases, compaction, snapshots, a new member. Each group starts a
 member of its own and gives back its figures, which compare.py puts into its table."""
-import json
 import os
 import re
+import shutil
+import statistics
+import tempfile
 import time
-import urllib.request
-from typing import Any, Callable
+from functools import partial
+from typing import Callable
 
-from large import fill_and_release_log, save_snapshot, settle
-from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, wait_for
+from large import fill, fill_and_release_log, save_snapshot, settle
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, post, wait_for
 from cluster import free_ports
 
 ROWS = [
@@ -19,24 +21,32 @@ ROWS = [
     Row("expiry_moved", "… the same / before", "×", limit=1.2),
     Row("expiry_longest", "… the longest of them", "ms", limit=50),
     Row("compaction_time", "500,000 changes compacted to 100,000 in ten pieces: time", "s"),
-    Row("compaction_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
+    Row("compaction_p99", "… p99 of 2,000 Puts a second meanwhile", "ms"),
+    Row("compaction_moved", "… the same / before", "×", limit=1.2),
     Row("compaction_longest", "… the longest of them", "ms", limit=50),
     Row("compaction_sync", "… the slowest sync of the log meanwhile, at most", "ms"),
     Row("snapshot_time", "Snapshot of 1,000,000 keys (64 B, 256 B): time", "s"),
     Row("snapshot_size", "… its size", "MB"),
     Row("snapshot_memory", "… the member's memory grows by", "MB", limit=64),
-    Row("snapshot_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
+    Row("snapshot_p99", "… p99 of 2,000 Puts a second meanwhile", "ms"),
+    Row("snapshot_moved", "… the same / before", "×", limit=1.2),
     Row("snapshot_longest", "… the longest of them", "ms", limit=50),
     Row("snapshot_sync", "… the slowest sync of the log meanwhile, at most", "ms"),
+    Row("snapshot_apart_moved", "… p99 / before, if it is not saved to the member's disk", "×", limit=1.2),
     Row("join_time", "A learner receives 1,000,000 keys (64 B, 256 B): time", "s"),
-    Row("join_moved", "… p99 of 2,000 Puts a second meanwhile / before", "×", limit=1.2),
+    Row("join_p99", "… p99 of 2,000 Puts a second meanwhile", "ms"),
+    Row("join_moved", "… the same / before", "×", limit=1.2),
     Row("join_longest", "… the longest of them", "ms", limit=50),
+    Row("join_apart_moved", "… p99 / before, if the learner does not use the leader's disk", "×", limit=1.2),
 ]
 
 PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
 LARGE = {"key_bytes": 64, "value_bytes": 256}
 PUTS_A_SECOND = 2000
 COMPACTIONS = 10
+TURNS = 3
+ALONE_S = 2
+MEMORY_DIR = "/dev/shm"
 BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
 
 
@@ -50,6 +60,15 @@ class Observing:
 
     def __exit__(self, *error: object) -> None:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+
+
+def over_turns(name: str, quick: bool, turn: Callable[[], Figures]) -> Figures:
+    """Medians, because one stall of a virtual disk decides a turn's p99. Peaks are those of all turns."""
+    turns = [turn() for _ in range(1 if quick else TURNS)]
+    figures = {key: statistics.median(t[key] for t in turns) for key in turns[0]}
+    figures |= {key: max(t[key] for t in turns) for key in figures.keys() & {"longest", "sync", "memory"}}
+    figures["moved"] = figures["p99"] / figures["alone"]
+    return {name + "_" + key: value for key, value in figures.items()}
 
 
 # ── Leases ───────────────────────────────────────────────────────────────────────────────────
@@ -71,15 +90,16 @@ def group_lease(binary: str, bench: Bench, quick: bool) -> Figures:
         figures["grant_rate"] = report["per_second"]
         figures["grant_cpu"] = report["cpu_us"]
     with Cluster(binary, 1) as cluster:
-        figures.update(mass_expiry(cluster.members[0], bench, 3000 if quick else 10000))
-    return figures
+        expiry = partial(mass_expiry, cluster.members[0], bench, 3000 if quick else 10000)
+        return figures | over_turns("expiry", quick, expiry)
 
 
-def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 5) -> Figures:
+def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 3) -> Figures:
     """All are due within the time that granting took; Puts go on meanwhile, and are measured from
     the first one's end to the last one's. It is looked at rarely, so as not to measure the looking.
     """
-    alone = bench.run([member], kind="put", rate=PUTS_A_SECOND, **PACE)
+    os.sync()
+    alone = bench.run([member], kind="put", rate=PUTS_A_SECOND, duration=ALONE_S, **PACE)
     begin = time.monotonic()
     bench.run([member], kind="grant", total=count, lease_ttl=ttl_s, warm_up=0)
     granted = time.monotonic()
@@ -93,8 +113,8 @@ def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 5) -> Fig
             time.sleep(0.1)
         over = time.monotonic()
     report = bench.end(load)
-    return {"expiry_late": over - granted - ttl_s, "expiry_p99": report["p99_us"] / 1e3,
-            "expiry_moved": report["p99_us"] / alone["p99_us"], "expiry_longest": report["max_us"] / 1e3}
+    return {"late": over - granted - ttl_s, "p99": report["p99_us"] / 1e3,
+            "alone": alone["p99_us"] / 1e3, "longest": report["max_us"] / 1e3}
 
 
 # ── Compaction and snapshots, and what writers notice ────────────────────────────────────────
@@ -121,31 +141,22 @@ def slowest_bucket_ms(before: dict[float, float], after: dict[float, float]) -> 
     return slowest * 1e3
 
 
-def beside_writes(member: Member, bench: Bench, key_space: int,
-                  work: Callable[[float], None]) -> tuple[float, float, float, float]:
-    """Puts at a steady rate, alone and then while work(end) runs, where end is when it may have
-    taken as long: (p99 meanwhile / p99 alone, the longest meanwhile in ms, memory grown in MB, the
-    slowest sync's bucket in ms)."""
-    options = dict(PACE, kind="put", rate=PUTS_A_SECOND, key_space=key_space, sample_ms=10, **LARGE)
+def beside_writes(member: Member, bench: Bench, key_space: int, work: Callable[[], float]) -> Figures:
+    """Puts at a steady rate, alone and then while work() runs, which returns the seconds that it took."""
+    options = dict(PACE, kind="put", rate=PUTS_A_SECOND, key_space=key_space, sample_ms=10, warm_up=0.3, **LARGE)
+    os.sync()
     settle(member)
-    alone = bench.run([member], **options)
+    alone = bench.run([member], duration=ALONE_S, **options)
     syncs = sync_counts(member)
     puts = member.metric("etcd_mvcc_put_total")
-    load = bench.begin([member], warm_up=1, duration=300, **options)
+    load = bench.begin([member], duration=300, **options)
     wait_for(lambda: member.metric("etcd_mvcc_put_total") > puts, "writes have begun")
-    time.sleep(1)
-    work(time.monotonic() + bench.seconds)
+    time.sleep(0.3)
+    took_s = work()
     report = bench.end(load)
-    return (report["p99_us"] / alone["p99_us"], report["max_us"] / 1e3,
-            (report["anon_kib_peak"] - report["anon_kib_before"]) / MEGABYTE_KIB,
-            slowest_bucket_ms(syncs, sync_counts(member)))
-
-
-def post(member: Member, path: str, body: object, timeout_s: float = 120) -> Any:
-    request = urllib.request.Request("http://%s%s" % (member.client, path),
-                                     json.dumps(body).encode())
-    with urllib.request.urlopen(request, timeout=timeout_s) as answer:
-        return json.load(answer)
+    return {"time": took_s, "alone": alone["p99_us"] / 1e3, "p99": report["p99_us"] / 1e3,
+            "longest": report["max_us"] / 1e3, "sync": slowest_bucket_ms(syncs, sync_counts(member)),
+            "memory": (report["anon_kib_peak"] - report["anon_kib_before"]) / MEGABYTE_KIB}
 
 
 def revision(member: Member) -> int:
@@ -156,76 +167,85 @@ def group_compaction(binary: str, bench: Bench, quick: bool) -> Figures:
     keys, versions = (20000, 5) if quick else (100000, 5)
     with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
         member = cluster.members[0]
-        bench.run([member], kind="put", sequential=True, total=keys * versions, key_space=keys,
-                  warm_up=0, **LARGE)
-        took: list[float] = []
 
-        def compact(end: float) -> None:
+        def compact(first: int, last: int) -> float:
             """In pieces, spread over the time; what is cleaned behind them counts too."""
-            first, last = 1, revision(member)
+            took_s, end = 0.0, time.monotonic() + bench.seconds
             with Observing():
                 for piece in range(COMPACTIONS):
                     begin = time.monotonic()
                     upto = first + (last - first) * (piece + 1) // COMPACTIONS
-                    post(member, "/v3/kv/compaction", {"revision": upto, "physical": True})
-                    took.append(time.monotonic() - begin)
-                    pause_s = (end - time.monotonic()) / (COMPACTIONS - piece)
-                    time.sleep(max(0, pause_s))
-        moved, longest, _, sync_ms = beside_writes(member, bench, keys, compact)
-        return {"compaction_time": sum(took), "compaction_moved": moved,
-                "compaction_longest": longest, "compaction_sync": sync_ms}
+                    post(member, "kv/compaction", revision=upto, physical=True)
+                    took_s += time.monotonic() - begin
+                    time.sleep(max(0, (end - time.monotonic()) / (COMPACTIONS - piece)))
+            return took_s
+
+        def turn() -> Figures:
+            first = revision(member)
+            for _ in range(versions):
+                fill(member, bench, 0, keys, LARGE["value_bytes"])
+            return beside_writes(member, bench, keys, partial(compact, first, revision(member)))
+
+        return over_turns("compaction", quick, turn)
 
 
-def group_snapshot(binary: str, bench: Bench, quick: bool) -> Figures:
+def to_both_places(name: str, receive: Callable[[Cluster, Bench, int, str], Figures],
+                   binary: str, bench: Bench, quick: bool) -> Figures:
+    """The receiver writes to the member's disk, and then to memory, which stands for another disk. It shares
+    the member's processors in both cases."""
     keys = 100000 if quick else 1000000
     with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
-        member = cluster.members[0]
-        fill_and_release_log(member, bench, keys)
-        path = os.path.join(cluster.dir, "large.db")
-        took: list[float] = []
-
-        def save(end: float) -> None:
-            while not took or time.monotonic() < end:
-                begin = time.monotonic()
-                save_snapshot(member, bench, path)
-                took.append(time.monotonic() - begin)
-        moved, longest, grown, sync_ms = beside_writes(member, bench, keys, save)
-        return {"snapshot_time": min(took), "snapshot_size": os.path.getsize(path) / 1e6,
-                "snapshot_memory": grown, "snapshot_moved": moved, "snapshot_longest": longest,
-                "snapshot_sync": sync_ms}
-
-
-def group_join(binary: str, bench: Bench, quick: bool) -> Figures:
-    """The learner shares processors and disk with the leader, which it would not in production."""
-    keys = 100000 if quick else 1000000
-    with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
-        member = cluster.members[0]
-        fill_and_release_log(member, bench, keys)
-        learner = Member(cluster, "learner", binary, *free_ports(2))
-        cluster.members.append(learner)
+        fill_and_release_log(cluster.members[0], bench, keys)
         cluster.flags.append("--initial-cluster-state=existing")
-        filled = revision(member)
-        took: list[float] = []
+        figures = over_turns(name, quick, partial(receive, cluster, bench, keys, cluster.dir))
+        if os.path.isdir(MEMORY_DIR) and shutil.disk_usage(MEMORY_DIR).free > 2e9:
+            with tempfile.TemporaryDirectory(dir=MEMORY_DIR) as folder:
+                figures |= over_turns(name + "_apart", quick, partial(receive, cluster, bench, keys, folder))
+        return figures
 
-        def has_arrived() -> bool:
-            try:
-                return int(post(learner, "/v3/maintenance/status", {}, 5)["header"]["revision"]) >= filled
-            except OSError:
-                return False
 
-        def join(end: float) -> None:
-            begin = time.monotonic()
-            post(member, "/v3/cluster/member/add", {"peerURLs": [learner.peer_url], "isLearner": True})
-            learner.start()
-            with Observing():
-                while not has_arrived():
-                    assert learner.alive() and time.monotonic() < begin + 200, learner.log_tail()
-                    time.sleep(0.1)
-            took.append(time.monotonic() - begin)
-        moved, longest, _, _ = beside_writes(member, bench, keys, join)
-        return {"join_time": took[0], "join_moved": moved, "join_longest": longest}
+def receive_snapshot(cluster: Cluster, bench: Bench, keys: int, folder: str) -> Figures:
+    member, path = cluster.members[0], os.path.join(folder, "large.db")
+
+    def save() -> float:
+        begin = time.monotonic()
+        save_snapshot(member, bench, path)
+        return time.monotonic() - begin
+
+    return beside_writes(member, bench, keys, save) | {"size": os.path.getsize(path) / 1e6}
+
+
+def receive_as_learner(cluster: Cluster, bench: Bench, keys: int, folder: str) -> Figures:
+    member = cluster.members[0]
+    learner = Member(cluster, "learner", member.binary, *free_ports(2))
+    learner.dir = os.path.join(folder, "learner.data")
+    cluster.members.append(learner)
+    filled = revision(member)
+
+    def header() -> dict[str, str]:
+        try:
+            return dict(post(learner, "maintenance/status")["header"])
+        except AssertionError:
+            return {}
+
+    def join() -> float:
+        begin = time.monotonic()
+        post(member, "cluster/member/add", peerURLs=[learner.peer_url], isLearner=True)
+        learner.start()
+        with Observing():
+            while int(header().get("revision", 0)) < filled:
+                assert learner.alive() and time.monotonic() < begin + 200, learner.log_tail()
+                time.sleep(0.1)
+        return time.monotonic() - begin
+
+    figures = beside_writes(member, bench, keys, join)
+    learner_id = wait_for(header, "the learner's id")["member_id"]
+    cluster.members.pop().kill()
+    post(member, "cluster/member/remove", ID=learner_id)
+    shutil.rmtree(learner.dir)
+    return figures
 
 
 GROUPS: dict[str, Group] = {"lease": group_lease, "compaction": group_compaction,
-                            "snapshot": group_snapshot,
-                            "join": group_join}
+                            "snapshot": partial(to_both_places, "snapshot", receive_snapshot),
+                            "join": partial(to_both_places, "join", receive_as_learner)}

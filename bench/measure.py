@@ -1,4 +1,5 @@
 """What every group of measurements uses: rows of the table, the load generator, looks at a member."""
+import base64
 import json
 import os
 import re
@@ -7,6 +8,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.request
 from dataclasses import dataclass
 from typing import Any, Callable
 
@@ -114,6 +116,16 @@ def healthy_since(member: Member, begin: float, timeout_s: float = 120) -> float
         except OSError:
             pass
         time.sleep(0.002)
+
+
+def post(member: Member, path: str, **message: object) -> Any:
+    """A call through the JSON gateway."""
+    body = json.dumps(message, default=lambda data: base64.b64encode(data).decode())
+    try:
+        with urllib.request.urlopen("http://%s/v3/%s" % (member.client, path), body.encode(), 300) as answer:
+            return json.load(answer)
+    except OSError as e:
+        raise AssertionError("%s: %s" % (path, e)) from e
 
 
 def memory_kib(member: Member) -> int:

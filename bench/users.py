@@ -1,11 +1,8 @@
 """Authentication: what a token adds to a request, and what logins do to other clients."""
-import base64
-import json
 import statistics
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from measure import Bench, Cluster, Figures, Group, Member, Row
+from measure import Bench, Cluster, Figures, Group, Member, Row, post
 
 ROWS = [
     Row("users_put_cpu", "100 users of 10 roles each: CPU a Put", "µs", ratio=1 / 4),
@@ -24,28 +21,23 @@ ROLES = 10
 TURNS = 5
 
 
-def post(member: Member, path: str, **message: object) -> None:
-    body = json.dumps(message, default=lambda data: base64.b64encode(data).decode())
-    urllib.request.urlopen("http://%s/v3/auth/%s" % (member.client, path), body.encode(), 60).close()
-
-
 def enable(member: Member, users: int) -> list[str]:
     """Each role permits a tenth of the load generator's keys. Returns NAME:PASSWORD of the users."""
     roles = ["role%d" % i for i in range(ROLES)]
     for i, role in enumerate(roles):
-        post(member, "role/add", name=role)
-        post(member, "role/grant", name=role,
+        post(member, "auth/role/add", name=role)
+        post(member, "auth/role/grant", name=role,
              perm={"permType": "READWRITE", "key": b"k%015d" % (i * 1000), "range_end": b"k%015d" % (i * 1000 + 1000)})
     names = ["user%d" % i for i in range(users)]
 
     def add(name: str) -> None:
-        post(member, "user/add", name=name, password=name)
+        post(member, "auth/user/add", name=name, password=name)
         for role in ["root"] if name == "root" else roles:
-            post(member, "user/grant", user=name, role=role)
+            post(member, "auth/user/grant", user=name, role=role)
 
     with ThreadPoolExecutor(16) as pool:
         list(pool.map(add, names + ["root"]))
-    post(member, "enable")
+    post(member, "auth/enable")
     return ["%s:%s" % (name, name) for name in names]
 
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #define PAGE_TEXT_BYTES_MAX 4096
@@ -23,18 +24,15 @@ static err read_page(pid_t pid, const char *name, char text[PAGE_TEXT_BYTES_MAX]
     return OK;
 }
 
-/* proc(5): utime and stime are fields 14 and 15; the second, a name, may hold anything. */
-static double cpu_of(const char *stat)
+/* Not from /proc, which counts in steps of 10 ms. */
+static err add_cpu(pid_t pid, double *sum_s)
 {
-    const char *at = strrchr(stat, ')');
-    for (unsigned field = 2; at && field < 14; field++)
-        at = strchr(at + 1, ' ');
-    if (!at)
-        return 0;
-    char *rest;
-    unsigned long long user = strtoull(at, &rest, 10);
-    unsigned long long system = strtoull(rest, NULL, 10);
-    return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
+    clockid_t clock;
+    struct timespec time;
+    if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &time) != 0)
+        return ERR_NOT_FOUND;
+    *sum_s += (double)time.tv_sec + (double)time.tv_nsec / 1e9;
+    return OK;
 }
 
 static uint64_t kib_of(const char *status, const char *name)
@@ -48,8 +46,7 @@ err procs_read(const pid_t *pids, unsigned count, struct procs_usage *ret_usage)
     struct procs_usage sum = {0};
     char text[PAGE_TEXT_BYTES_MAX];
     for (unsigned i = 0; i < count; i++) {
-        TRY(read_page(pids[i], "stat", text));
-        sum.cpu_s += cpu_of(text);
+        TRY(add_cpu(pids[i], &sum.cpu_s));
         TRY(read_page(pids[i], "status", text));
         sum.anon_kib += kib_of(text, "RssAnon:") + kib_of(text, "RssShmem:");
         sum.file_kib += kib_of(text, "RssFile:");
