@@ -162,6 +162,8 @@ static void finish(struct rpc_call *self, enum grpc_status status, struct bytes 
     end_local(self);
     if (!self->response_started)
         finish_trailers_only(self, BYTES_LIT("200"), false);
+    else if (self->stream.outbox.bytes == 0)
+        call_submit_trailers(&self->stream); /* nghttp2 asks for DATA only if the window is open */
     else
         h2_stream_resume(&self->stream);
     conn_touch(self->conn);

@@ -73,8 +73,13 @@ static void fill_up(struct h2_stream *self)
 
 void h2_stream_consumed(struct h2_stream *self, size_t n)
 {
+    const struct h2_window *window = &self->link->window;
     self->consumed_bytes += n;
-    if (self->consumed_bytes >= self->link->window.stream_bytes / 2 && !shut(self))
+    if (shut(self))
+        return;
+    /* Narrowing can close a window although the stream has consumed little. */
+    if (self->consumed_bytes >= window->stream_bytes / 2 ||
+        (window->narrow && open_bytes(self) < NARROW_WINDOW_BYTES / 2))
         fill_up(self);
 }
 

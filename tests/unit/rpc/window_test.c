@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "pair.h"
+#include "raw.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -157,13 +157,70 @@ static void test_narrow_under_streams(void **state)
     }
 }
 
+/* The status needs no window. A client need not open one after the last message. */
+static void test_status_through_closed_window(void **state)
+{
+    enum { INITIAL_WINDOW_SIZE = 4 };
+    const struct bytes message = BYTES_LIT("\0\0\0\0\2hi");
+    struct raw raw;
+    struct raw_seen seen;
+    raw_init(&raw);
+    raw_preface(&raw, INITIAL_WINDOW_SIZE, (uint32_t)message.len);
+    raw_request(&raw, END_HEADERS, 1, "/test.Echo/Stream", BYTES_NONE);
+    raw_frame(&raw, DATA, 0, 1, message);
+    raw_feed(&raw, &pair, true);
+    assert_true(raw_next(&raw, DATA, &seen));
+    raw_frame(&raw, DATA, END_STREAM, 1, BYTES_NONE);
+    raw_feed(&raw, &pair, true);
+    assert_true(raw_next(&raw, HEADERS, &seen));
+    assert_string_equal(seen.fields, "grpc-status: 0\ngrpc-message: \n");
+    assert_int_equal(rpc_conn_open_count(pair.conn), 0);
+    raw_done(&raw);
+}
+
+/* The windows shrink below what a stream has used, in the middle of a small message. After that
+ * message the client must be able to send the next one. */
+static void test_narrow_within_small_message(void **state)
+{
+    enum { NARROW_BYTES = 1024, FIRST_BYTES = 5 + 0x1000, SECOND_BYTES = 5 + 2 };
+    static const uint8_t first[FIRST_BYTES] = {0, 0, 0, 0x10, 0};
+    static const uint8_t unfinished[16384] = {0, 0, 0, 0x80, 0};
+    limits.arriving_bytes_max = 512 << 10;
+    again();
+    pair.refuse_reserve = true; /* keeps the windows narrow */
+    struct raw raw;
+    raw_init(&raw);
+    raw_preface(&raw, 0, 0);
+    raw_request(&raw, END_HEADERS, 1, "/test.Echo/Stream", BYTES_NONE);
+    raw_feed(&raw, &pair, true);
+    raw_frame(&raw, SETTINGS, ACK, 0, BYTES_NONE);
+    for (uint32_t id = 3; id < 15; id += 2) {
+        raw_request(&raw, END_HEADERS, id, "/test.Echo/Unary", BYTES_NONE);
+        raw_frame(&raw, DATA, 0, id, bytes_of(unfinished, sizeof(unfinished)));
+    }
+    raw_feed(&raw, &pair, true);
+    raw_frame(&raw, DATA, 0, 1, bytes_of(first, sizeof(first)));
+    raw_frame(&raw, DATA, 0, 1, BYTES_LIT("\0\0\0\0\2"));
+    raw_feed(&raw, &pair, true);
+    raw_frame(&raw, SETTINGS, ACK, 0, BYTES_NONE);
+    raw_feed(&raw, &pair, true);
+    raw_frame(&raw, DATA, 0, 1, BYTES_LIT("hi"));
+    raw_feed(&raw, &pair, true);
+    assert_int_equal(pair.messages, 2);
+    int64_t window = NARROW_BYTES - FIRST_BYTES - SECOND_BYTES;
+    for (struct raw_seen seen; raw_next(&raw, WINDOW_UPDATE, &seen);)
+        window += seen.stream == 1 ? raw_u32(&seen, 0) : 0;
+    assert_in_range(window, 1, NARROW_BYTES);
+    raw_done(&raw);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_sizes_after_each_other),
-        TEST(test_many_at_once),
-        TEST(test_narrow_under_streams),
+        TEST(test_sizes_after_each_other),      TEST(test_many_at_once),
+        TEST(test_narrow_under_streams),        TEST(test_status_through_closed_window),
+        TEST(test_narrow_within_small_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
