@@ -198,7 +198,9 @@ class Calls:
 
     def restore(self, path, what):
         with Restored(self.tools, path) as cluster:
+            self.history.rest()  # the backup may hold a change whose writer has no answer yet
             self.history.check(cluster.members[0].client, "the backup of " + what)
+            self.history.resume()
 
     def settle(self, blow):
         done = self.history.acknowledged()

@@ -14,7 +14,7 @@ import os
 import shutil
 import subprocess
 
-from cluster import Cluster, leave, skip, wait_for
+from cluster import Cluster, http_get, leave, skip, wait_for
 from fault_history import History
 from fault_kills import hashes
 
@@ -96,7 +96,11 @@ class Disks:
         """Started again, if it has ended, until it stays and has noticed that there is room."""
         if not self.victim.alive():
             self.victim.start()
-        return self.victim.healthy() and not self.victim.metric("coracle_disk_full")
+        return self.victim.healthy() and self.has_room()
+
+    def has_room(self):
+        """False also if the member does not answer, as while it restarts from a snapshot."""
+        return "coracle_disk_full 0" in http_get("http://%s/metrics" % self.victim.client)[1].splitlines()
 
     def same(self, what):
         wait_for(self.back, lambda: "%s is back after %s; %s" % (
@@ -104,7 +108,7 @@ class Disks:
         done = self.history.acknowledged()
         wait_for(lambda: self.history.acknowledged() > done + 10, "writes go on after " + what, 60)
         self.history.rest()
-        wait_for(lambda: hashes(self.cluster.members), "equal hashes after " + what, 60)
+        wait_for(lambda: hashes(self.cluster.members) and self.has_room(), "equal hashes and room after " + what, 60)
         for member in self.cluster.members:
             self.history.check(member.client, member.name)
         self.history.resume()

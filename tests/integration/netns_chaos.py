@@ -102,11 +102,11 @@ class Chaos:
         shutil.rmtree(held)
         victim.start()
         victim.wait_healthy()
-        with open(os.path.join(victim.dir, "filler"), "wb") as filler:
+        # Without a buffer, because close() would fail on a last block that is left in it.
+        with open(os.path.join(victim.dir, "filler"), "wb", buffering=0) as filler:
             try:
                 while True:
                     filler.write(b"x" * (1 << 20))
-                    filler.flush()
             except OSError:
                 pass
         time.sleep(2.0)

@@ -73,17 +73,21 @@ def store_dirs(member):
     return sorted(os.listdir(os.path.join(member.dir, "member", "store")))
 
 
+def size_of(path):
+    """0 if the file is not there: a running member removes files at any moment."""
+    try:
+        return os.path.getsize(path)
+    except FileNotFoundError:
+        return 0
+
+
 def wal_bytes(member):
     wal = os.path.join(member.dir, "member", "wal")
-    return sum(os.path.getsize(os.path.join(wal, name)) for name in os.listdir(wal)
-               if name.endswith(".wal"))
+    return sum(size_of(os.path.join(wal, name)) for name in os.listdir(wal) if name.endswith(".wal"))
 
 
 def received_bytes(member):
-    try:
-        return os.path.getsize(os.path.join(member.dir, "member", "store", "received.tmp"))
-    except OSError:
-        return 0
+    return size_of(os.path.join(member.dir, "member", "store", "received.tmp"))
 
 
 def log_lines(member, text):

@@ -15,7 +15,7 @@ import subprocess
 import sys
 import time
 
-from cluster import Cluster, free_ports
+from cluster import Cluster, free_ports, wait_for
 
 
 def option(name, default):
@@ -44,6 +44,18 @@ def kill_at(args, seconds):
         process.kill()
         process.wait()
     return process.returncode == -signal.SIGKILL
+
+
+def kill_half_way(args, data):
+    """Kills a restore once it has begun to write. Returns False, and clears up, if it had finished by then."""
+    with subprocess.Popen(args, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        while process.poll() is None and not os.path.exists(data + "/member.restoring"):
+            pass
+        process.kill()
+    if os.listdir(data) == ["member"]:
+        shutil.rmtree(data)
+        return False
+    return True
 
 
 def fill(ctl, member, keys):
@@ -93,7 +105,10 @@ def check_killed_restores(etcd, utl, path, directory, kills):
     whole_s = seconds_of(command)
     shutil.rmtree(data)
     for i in range(kills):
-        kill_at(command, whole_s * i / kills)
+        if i == 0:  # if the disk stalled while whole_s was measured, all timed kills come too late
+            wait_for(lambda: kill_half_way(command, data), "a restore is killed half-way", 60)
+        else:
+            kill_at(command, whole_s * i / kills)
         names = os.listdir(data) if os.path.exists(data) else []
         assert names in ([], ["member"], ["member.restoring"]), names
         if names == ["member.restoring"]:

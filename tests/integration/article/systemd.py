@@ -107,7 +107,7 @@ def mistakes(host):
            ETCD_ADVERTISE_CLIENT_URLS="http://192.168.0.99:2379")
     code, _, error = host.try_sh("systemctl start etcd")
     assert code and "failed" in error, error
-    assert "192.168.0.99:2379" in host.log(), "the log names what is wrong"
+    wait_for(lambda: "192.168.0.99:2379" in host.log(), "the log names what is wrong")
     host.sh("systemctl stop etcd; systemctl reset-failed etcd; true")
     host.write(CONF, original)
 
