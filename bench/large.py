@@ -4,6 +4,7 @@ The groups `keys30m` and `store40g` need 7 and 45 GB of disk, and take minutes. 
 depend on the other server, so run them with `--other ''`."""
 import os
 import shutil
+import statistics
 import subprocess
 import time
 
@@ -27,6 +28,7 @@ ROWS = [
     Row("large_range", "… of a Range of any key", "×", limit=1.2),
 ]
 
+TURNS = 7
 MILLION = 1000000
 FILL_KEYS = 125  # in each request of etcd-bench --kind=fill
 SINGLE_PUTS = 40000
@@ -116,12 +118,17 @@ def many_keys(binary: str, bench: Bench, millions: int) -> Figures:
 
 
 def p99s_ms(member: Member, bench: Bench, keys: int) -> tuple[float, float]:
-    """Of small Puts, and of Ranges that run beside them."""
+    """Of small Puts, and of Ranges that run beside them: the medians of several turns."""
+    def turn(seed: int) -> tuple[float, float]:
+        """With the same seed, a turn would read only what the previous one has brought into the cache."""
+        pace = {"rate": 1000, "connections": 4, "streams": 25, "duration": 3, "warm_up": 0.3, "seed": seed}
+        puts = bench.begin([member], kind="put", **pace)
+        ranges = bench.run([member], kind="range", key_space=keys, key_bytes=64, **pace)
+        return bench.wait(puts)["p99_us"] / 1e3, ranges["p99_us"] / 1e3
+
     settle(member)
-    pace = {"rate": 1000, "connections": 4, "streams": 25, "duration": 2 * bench.seconds}
-    puts = bench.begin([member], kind="put", **pace)
-    ranges = bench.run([member], kind="range", key_space=keys, key_bytes=64, **pace)
-    return bench.wait(puts)["p99_us"] / 1e3, ranges["p99_us"] / 1e3
+    turns = [turn(seed) for seed in range(1, TURNS + 1)]
+    return statistics.median(put for put, _ in turns), statistics.median(read for _, read in turns)
 
 
 def group_store40g(binary: str, bench: Bench, quick: bool) -> Figures:

@@ -23,6 +23,9 @@ struct pages_memo {
 
 static unsigned page_shift;
 static bool has_mincore;
+/* When a look last missed a page that had been resident. The kernel evicts many pages at a time, so
+ * no older look is trusted, in any mapping. */
+static _Atomic uint64_t evicted_ms;
 
 __attribute__((constructor)) static void page_shift_find(void)
 {
@@ -86,6 +89,14 @@ struct pages_memo *pages_memo_new(size_t map_bytes)
     return self;
 }
 
+static bool is_trusted(uint64_t known, uint64_t now_ms)
+{
+    /* The age is negative if another thread has read its clock later than this one. */
+    int32_t age_ms = (int32_t)(now_ms - (known >> 32));
+    return age_ms > -MEMO_MS && age_ms < MEMO_MS &&
+           now_ms - age_ms >= atomic_load_explicit(&evicted_ms, memory_order_relaxed);
+}
+
 bool pages_are_resident(struct pages_memo *memo, struct bytes map, struct bytes part,
                         uint64_t now_ms)
 {
@@ -98,13 +109,13 @@ bool pages_are_resident(struct pages_memo *memo, struct bytes map, struct bytes 
         size_t group = page / GROUP_PAGES;
         uint32_t bit = UINT32_C(1) << page % GROUP_PAGES;
         uint64_t known = atomic_load_explicit(&memo->groups[group], memory_order_relaxed);
-        /* The age is negative if another thread has read its clock later than this one. */
-        int32_t age_ms = (int32_t)(now_ms - (known >> 32));
-        if ((known & bit) && age_ms > -MEMO_MS && age_ms < MEMO_MS)
+        if ((known & bit) && is_trusted(known, now_ms))
             continue;
-        known = now_ms << 32 | group_look(bytes_skip(map, group * group_bytes()));
-        atomic_store_explicit(&memo->groups[group], known, memory_order_relaxed);
-        if (!(known & bit))
+        uint32_t bits = group_look(bytes_skip(map, group * group_bytes()));
+        if ((uint32_t)known & ~bits)
+            atomic_store_explicit(&evicted_ms, now_ms, memory_order_relaxed);
+        atomic_store_explicit(&memo->groups[group], now_ms << 32 | bits, memory_order_relaxed);
+        if (!(bits & bit))
             return false;
     }
     return true;

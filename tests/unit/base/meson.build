@@ -1,6 +1,7 @@
 # unit tests of src/base; suite threads: also run under the thread sanitizer
 foreach name, suites : {
     'containers': ['unit'],
+    'pages': ['unit'],
     'values': ['unit'],
     'wheel': ['unit'],
     'metrics': ['unit'],
