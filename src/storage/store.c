@@ -422,9 +422,11 @@ err storage_store_complete(struct storage_store *self)
 err storage_store_start(struct storage_store *self)
 {
     CHECK(self->tail != NULL && !self->started);
-    if (pthread_create(&self->thread, NULL, run, self) != 0)
+    self->started = true; /* first, because the thread reads it */
+    if (pthread_create(&self->thread, NULL, run, self) != 0) {
+        self->started = false;
         return ERR_LIMIT;
-    self->started = true;
+    }
     (void)pthread_setname_np(self->thread, "store");
     return OK;
 }
