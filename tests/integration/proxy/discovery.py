@@ -4,7 +4,7 @@ import json
 
 from proxies import Writers, get, log_of, must_ctl, put, run_cases, wait_log
 
-from cluster import Cluster
+from cluster import Cluster, wait_for
 from watching import Side
 
 ROOT = b"/_etcd/registry/secret/"
@@ -28,6 +28,12 @@ def by_service(etcd, endpoints, count, *flags):
 
 def members_of(etcd, member):
     return json.loads(must_ctl(etcd, "--endpoints", member.client, "member", "list", "-w", "json"))["members"]
+
+
+def published_members(etcd, member):
+    """A new member is healthy a moment before it has published its name and client URLs."""
+    wait_for(lambda: all(m.get("clientURLs") for m in members_of(etcd, member)), "all members are published")
+    return members_of(etcd, member)
 
 
 def assert_refused(cluster, text):

@@ -11,7 +11,7 @@ import sys
 import tempfile
 import threading
 
-from discovery import assert_refused, members_of, seekers
+from discovery import assert_refused, published_members, seekers
 from proxies import Proxy, ctl, must_ctl, run_cases, wait_log
 from secure import CA, Cert, Server, pair
 
@@ -80,7 +80,7 @@ def members(etcd):
     zone.clear()
     zone["_etcd-server-blue._tcp.etcd.test"] = good + [(0, 0, 1, t) for t in ("gone.etcd.test", "host,x=y", ".")]
     with cluster:
-        found = {m["name"]: m["peerURLs"] for m in members_of(etcd, cluster.members[2])}
+        found = {m["name"]: m["peerURLs"] for m in published_members(etcd, cluster.members[2])}
         assert found == {m.name: ["http://%s:%d" % (r[3], r[2])] for m, r in zip(cluster.members, good)}, found
         zone.clear()
         cluster.members[0].kill()
