@@ -8,7 +8,8 @@ cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wvla', '-Wmissing-prototypes',
   '-Wswitch-enum', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
-  '-fno-omit-frame-pointer', '-fno-strict-aliasing'), language: 'c')
+  '-fno-omit-frame-pointer', '-fno-strict-aliasing', '-fno-semantic-interposition', '-fno-plt'),
+  language: 'c')
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 if get_option('bugs')
   add_project_arguments('-DCORACLE_BUGS', language: 'c')
@@ -24,6 +25,15 @@ if get_option('fuzz')
   add_project_arguments(fuzz_flags, '-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=undefined',
     '-DCORACLE_DCHECK', language: 'c')
   add_project_link_arguments(fuzz_flags, language: 'c')
+endif
+
+# Only the server is optimised at link time, which would take too long for every test program. The
+# objects therefore hold both machine code and gcc's intermediate form.
+lto_link_args = []
+if get_option('lto') and cc.get_id() == 'gcc' and get_option('optimization') in ['2', '3']
+  add_project_arguments('-flto', '-ffat-lto-objects', language: 'c')
+  add_project_link_arguments('-fno-lto', language: 'c')
+  lto_link_args = ['-flto', '-flto=auto'] # only the first undoes -fno-lto
 endif
 
 threads_dep = dependency('threads')

@@ -101,7 +101,9 @@ etcd_exe = executable('etcd', files(
   'etcd/main.c',
   'etcd/proxy_command.c',
 ), dependencies: etcd_deps,
-  link_args: '-Wl,--wrap=malloc,--wrap=calloc,--wrap=aligned_alloc,--wrap=realloc,--wrap=free',
+  c_args: '-fno-lto', # allocator.c needs its callers' addresses, so it must not be inlined
+  link_args: [lto_link_args,
+    '-Wl,--wrap=malloc,--wrap=calloc,--wrap=aligned_alloc,--wrap=realloc,--wrap=free'],
   include_directories: include_directories('.'), install: true)
 
 # The load generator, but for its main, so that its tests can link it.
