@@ -342,6 +342,11 @@ static void checkpoint_at_stop(struct storage_store *self)
     store_checkpoint_abandon(self);
 }
 
+static uint64_t rest_ns_after(uint64_t worked_ns)
+{
+    return worked_ns < REST_NS_MAX ? worked_ns : REST_NS_MAX;
+}
+
 /* Does a slice of background work, then rests for as long as it took. That leaves half of the
  * disk's time and of a core to others. */
 static bool work(struct storage_store *self)
@@ -350,8 +355,8 @@ static bool work(struct storage_store *self)
     if (from_ns < self->rest_to_ns || !(storage_store_work(self) || store_preload(self)))
         return false;
     storage_store_finish(self);
-    uint64_t now_ns = clock_mono_ns(), rest_ns = now_ns - from_ns;
-    self->rest_to_ns = now_ns + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
+    uint64_t now_ns = clock_mono_ns();
+    self->rest_to_ns = now_ns + rest_ns_after(now_ns - from_ns);
     return true;
 }
 
@@ -362,8 +367,7 @@ static void rest_if_unhurried(struct storage_store *self, uint64_t from_ns)
     if (!self->is_unhurried)
         return;
     self->is_unhurried = false;
-    uint64_t rest_ns = clock_mono_ns() - from_ns;
-    const struct timespec rest = {.tv_nsec = (long)(rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX)};
+    const struct timespec rest = {.tv_nsec = (long)rest_ns_after(clock_mono_ns() - from_ns)};
     (void)nanosleep(&rest, NULL);
 }
 
