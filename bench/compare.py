@@ -48,7 +48,8 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 # These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
-ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "growth", "disk", "keys3m", "held_tls", "replay"}
+ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
+                "watches", "users"}
 
 
 def fdatasync_us(directory: str) -> float:

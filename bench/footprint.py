@@ -1,5 +1,4 @@
 """What idle members and connections cost, and how fast connections are accepted."""
-import glob
 import os
 import time
 from functools import partial
@@ -26,22 +25,13 @@ CONNECTIONS = 10000
 IDLE_S = 8  # what "idle" means here, not a wait for something
 
 
-def exact_cpu_seconds(member: Member) -> float:
-    """The scheduler's count. That of Member.cpu_seconds moves in steps of 10 ms."""
-    total_ns = 0
-    for path in glob.glob("/proc/%d/task/*/schedstat" % member.process.pid):
-        with open(path) as f:
-            total_ns += int(f.read().split()[0])
-    return total_ns / 1e9
-
-
 def group_rested(binary: str, bench: Bench, quick: bool) -> Figures:
     with Cluster(binary, 3) as cluster:
         bench.run(cluster.members, kind="put", connections=51, total=30000, warm_up=0)
         time.sleep(IDLE_S)
-        before = {m: exact_cpu_seconds(m) for m in cluster.members}
+        before = {m: m.cpu_seconds() for m in cluster.members}
         time.sleep(bench.seconds)
-        percents = [(exact_cpu_seconds(m) - before[m]) * 100 / bench.seconds for m in cluster.members]
+        percents = [(m.cpu_seconds() - before[m]) * 100 / bench.seconds for m in cluster.members]
         return {"rested_memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB,
                 "rested_cpu_most": max(percents), "rested_cpu_least": min(percents)}
 

@@ -4,7 +4,7 @@ import time
 from functools import partial
 
 from large import FILL_KEYS
-from live import BIG_QUOTA, PACE
+from live import BIG_QUOTA, PACE, revision_of
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib, post
 
 SIZES = {"growth": 1_000_000, "growth_large": 10_000_000}
@@ -27,10 +27,6 @@ def rows_of(group: str, keys: int) -> list[Row]:
 
 
 ROWS = [row for group, keys in SIZES.items() for row in rows_of(group, keys)]
-
-
-def revision_of(member: Member) -> int:
-    return int(post(member, "kv/range", key="AA==")["header"]["revision"])
 
 
 def page_cpu_ms(member: Member, revision: int, keys: int) -> float:

@@ -44,8 +44,8 @@ PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
 LARGE = {"key_bytes": 64, "value_bytes": 256}
 PUTS_A_SECOND = 2000
 COMPACTIONS = 10
-TURNS = 3
-ALONE_S = 2
+TURNS = 5
+ALONE_S = 3
 MEMORY_DIR = "/dev/shm"
 BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
 
@@ -63,10 +63,12 @@ class Observing:
 
 
 def over_turns(name: str, quick: bool, turn: Callable[[], Figures]) -> Figures:
-    """Medians, because one stall of a virtual disk decides a turn's p99. Peaks are those of all turns."""
+    """One stall of a virtual machine decides a turn's p99, and stalls only ever add. So each p99 is that of the
+    calmest turn, with the work and without it. Peaks are those of all turns, and the rest are medians."""
     turns = [turn() for _ in range(1 if quick else TURNS)]
     figures = {key: statistics.median(t[key] for t in turns) for key in turns[0]}
     figures |= {key: max(t[key] for t in turns) for key in figures.keys() & {"longest", "sync", "memory"}}
+    figures |= {key: min(t[key] for t in turns) for key in ("p99", "alone")}
     figures["moved"] = figures["p99"] / figures["alone"]
     return {name + "_" + key: value for key, value in figures.items()}
 
@@ -159,7 +161,7 @@ def beside_writes(member: Member, bench: Bench, key_space: int, work: Callable[[
             "memory": (report["anon_kib_peak"] - report["anon_kib_before"]) / MEGABYTE_KIB}
 
 
-def revision(member: Member) -> int:
+def revision_of(member: Member) -> int:
     return int(member.metric("etcd_debugging_mvcc_current_revision"))
 
 
@@ -181,10 +183,10 @@ def group_compaction(binary: str, bench: Bench, quick: bool) -> Figures:
             return took_s
 
         def turn() -> Figures:
-            first = revision(member)
+            first = revision_of(member)
             for _ in range(versions):
                 fill(member, bench, 0, keys, LARGE["value_bytes"])
-            return beside_writes(member, bench, keys, partial(compact, first, revision(member)))
+            return beside_writes(member, bench, keys, partial(compact, first, revision_of(member)))
 
         return over_turns("compaction", quick, turn)
 
@@ -220,7 +222,7 @@ def receive_as_learner(cluster: Cluster, bench: Bench, keys: int, folder: str) -
     learner = Member(cluster, "learner", member.binary, *free_ports(2))
     learner.dir = os.path.join(folder, "learner.data")
     cluster.members.append(learner)
-    filled = revision(member)
+    filled = revision_of(member)
 
     def header() -> dict[str, str]:
         try:

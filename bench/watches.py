@@ -27,6 +27,7 @@ ROWS = [
 ]
 
 WATCHERS = 10000
+TURNS = 3
 
 
 def group_watch(binary: str, bench: Bench, quick: bool) -> Figures:
@@ -68,14 +69,19 @@ def group_replay(millions: int, binary: str, bench: Bench, quick: bool) -> Figur
 
 def group_watches(millions: int, binary: str, bench: Bench, quick: bool) -> Figures:
     watchers = millions * 1000000
-    with Cluster(binary, 1) as cluster:
-        puts = partial(bench.run, cluster.members, kind="put", rate=2000, key_space=watchers, connections=9,
-                       warm_up=0)
-        without = puts(warm_up=2)  # a new member is still preparing its log
-        before_kib = memory_kib(cluster.members[0])
-        report = puts(watchers=watchers)
-        return {"watches_memory_%d" % millions: (report["anon_kib_before"] - before_kib) * 1024 / watchers,
-                "watches_moved_%d" % millions: report["p99_us"] / without["p99_us"]}
+
+    def turn() -> tuple[float, float, float]:
+        with Cluster(binary, 1) as cluster:
+            puts = partial(bench.run, cluster.members, kind="put", rate=2000, key_space=watchers, connections=9,
+                           warm_up=0)
+            without = puts(warm_up=2)  # a new member is still preparing its log
+            before_kib = memory_kib(cluster.members[0])
+            report = puts(watchers=watchers)
+            return report["anon_kib_before"] - before_kib, report["p99_us"], without["p99_us"]
+
+    grown_kib, beside, alone = zip(*(turn() for _ in range(1 if quick else TURNS)), strict=True)
+    return {"watches_memory_%d" % millions: max(grown_kib) * 1024 / watchers,
+            "watches_moved_%d" % millions: min(beside) / min(alone)}  # see live.over_turns
 
 
 GROUPS: dict[str, Group] = {"watch": group_watch, "watch_go": group_go_client,

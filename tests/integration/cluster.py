@@ -5,6 +5,7 @@ for conditions with deadlines, and ends every process that it started. Nothing i
 """
 import atexit
 import contextlib
+import ctypes
 import fcntl
 import json
 import os
@@ -204,9 +205,9 @@ class Member:
         raise AssertionError("no metric " + name)
 
     def cpu_seconds(self):
-        with open("/proc/%d/stat" % self.process.pid) as f:
-            fields = f.read().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        clock = ctypes.c_int()
+        assert ctypes.CDLL(None).clock_getcpuclockid(self.process.pid, ctypes.byref(clock)) == 0, "it has ended"
+        return time.clock_gettime(clock.value)
 
 
 class Cluster:
