@@ -59,11 +59,32 @@ static void deadline_fire(struct pool_timer *timer)
     end_and_reset(self, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
 }
 
+/* True if nothing of the call has been sent. nghttp2 opens a stream when it sends the headers. */
+static bool is_queued(const struct rpc_client_call *self)
+{
+    return !self->stream.closed &&
+           !nghttp2_session_find_stream(self->stream.link->session, self->stream.id);
+}
+
+/* After GOAWAY, calls above the server's limit of streams can never be sent. nghttp2 would keep
+ * them until an open call ends. */
+static void refuse_queued(struct rpc_client *client)
+{
+    LIST_FOREACH (node, &client->link.streams) {
+        struct rpc_client_call *call = LIST_ENTRY(node, struct rpc_client_call, stream.node);
+        if (call->over || !is_queued(call))
+            continue;
+        call->unprocessed = true;
+        end(call, GRPC_UNAVAILABLE, "the connection is draining");
+    }
+}
+
 /* Derives the call's status from the way its stream closed. */
 static void end_by_close(struct rpc_client_call *self)
 {
     uint32_t error = self->stream.close_error;
     if (self->client->failed) {
+        self->unprocessed |= is_queued(self);
         end(self, GRPC_UNAVAILABLE, "error reading from server: EOF");
     } else if (self->has_status) {
         end(self, (enum grpc_status)self->status, NULL);
@@ -195,7 +216,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     }
 }
 
-/* A request that never left: above the server's limit when GOAWAY came, or the like. */
+/* A request that never left, for example because the session is closing. */
 static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *frame, int error,
                              void *user_data)
 {
@@ -296,7 +317,7 @@ static void call_deliver(struct rpc_client_call *self)
     }
     if (self->content_ok)
         deliver_messages(self);
-    else
+    else if (self->head_whole)
         stream->discard = true;
     if (stream->tell_writable && !self->over && self->handler->writable) {
         stream->tell_writable = false;
@@ -331,6 +352,7 @@ static void tell_news(struct rpc_client *self)
     }
     if (self->going_away && !self->told_going_away) {
         self->told_going_away = true;
+        refuse_queued(self);
         if (self->handler->going_away)
             self->handler->going_away(self->ctx, self);
     }

@@ -514,6 +514,57 @@ static void test_limited_streams(void **state)
     reply_done(&reply);
 }
 
+static void start_above_limit(struct reply *sent, struct reply *queued)
+{
+    pair_done(&pair);
+    struct rpc_limits limits = rpc_limits_default();
+    limits.streams_announced = 1;
+    pair_init(&pair, &limits, RPC_PLAIN, RPC_CLIENT_HTTP2);
+    pair_run(&pair);
+    pair_start(&pair, "/test.Echo/Hold", UINT64_MAX, sent);
+    pair_start(&pair, "/test.Echo/Hold", UINT64_MAX, queued);
+    pair_run(&pair);
+    assert_false(queued->closed);
+}
+
+static void test_goaway_ends_queued_calls(void **state)
+{
+    static struct reply sent, queued;
+    start_above_limit(&sent, &queued);
+    rpc_conn_shutdown(pair.conn);
+    pair_run(&pair);
+    assert_true(queued.closed && queued.unprocessed);
+    assert_int_equal(queued.status, GRPC_UNAVAILABLE);
+    rpc_call_finish(pair.held[0], GRPC_OK, BYTES_NONE);
+    pair_run(&pair);
+    check_reply(&sent, GRPC_OK, "");
+    assert_int_equal(pair.begun, 1);
+    assert_true(rpc_client_finished(pair.client));
+}
+
+static void test_queued_calls_of_a_cut_connection_are_unprocessed(void **state)
+{
+    static struct reply sent, queued;
+    start_above_limit(&sent, &queued);
+    rpc_client_read_end(pair.client, pair.now_ms);
+    assert_true(sent.closed && !sent.unprocessed);
+    assert_true(queued.closed && queued.unprocessed);
+}
+
+static void test_client_resumes_before_the_answer(void **state)
+{
+    static struct reply reply;
+    const struct bytes message = BYTES_LIT("hello");
+    struct rpc_client_call *call = pair_start(&pair, "/test.Echo/Stream", UINT64_MAX, &reply);
+    rpc_client_call_pause(call);
+    rpc_client_call_resume(call);
+    rpc_client_call_send(call, &message, 1, true);
+    pair_run(&pair);
+    check_reply(&reply, GRPC_OK, "");
+    assert_int_equal(reply.messages, 1);
+    reply_done(&reply);
+}
+
 static void test_keepalive(void **state)
 {
     pair_done(&pair);
@@ -590,6 +641,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_connection_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shutdown, setup, teardown),
         cmocka_unit_test_setup_teardown(test_limited_streams, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_goaway_ends_queued_calls, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_queued_calls_of_a_cut_connection_are_unprocessed,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_client_resumes_before_the_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_keepalive, setup, teardown),
         cmocka_unit_test_setup_teardown(test_silent_server, setup, teardown),
     };
