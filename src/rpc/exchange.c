@@ -342,9 +342,12 @@ static void h2_response_begin(struct http_exchange *self, unsigned status,
                        (unsigned long long)self->length);
         fields[n++] = h2_nv_bytes(BYTES_LIT("content-length"), bytes_str(length_digits), 0);
     }
+    /* Without a body the headers end the stream, because nghttp2 sends even an empty DATA frame
+     * only if the window is open. */
+    self->stream.ended = self->no_body || self->length == 0;
     nghttp2_data_provider provider = h2_stream_provider(&self->stream);
     if (nghttp2_submit_response(self->stream.link->session, self->stream.id, fields, n,
-                                &provider) == NGHTTP2_ERR_NOMEM)
+                                self->stream.ended ? NULL : &provider) == NGHTTP2_ERR_NOMEM)
         self->stream.link->failed = true;
     pool_release(pool, names);
     pool_release(pool, fields);

@@ -1,11 +1,12 @@
 #include "rpc/h2_memory.h"
 
 #include "base/check.h"
+#include "rpc/h2_link.h"
 
 #include <string.h>
 
 #define TABLE_BYTES PAGE_BYTES
-#define FRAME_BYTES (9 + 1 + 16384) /* head, length of the padding, payload */
+#define FRAME_BYTES (H2_FRAME_HEAD_BYTES + 1 + 16384) /* head, length of the padding, payload */
 _Static_assert(TABLE_BYTES + FRAME_BYTES <= PAGE_RUN_BYTES, "both fit into one run");
 
 static void *mem_malloc(size_t n, void *ctx)

@@ -75,6 +75,18 @@ static void test_pages(void **state)
     assert_int_equal(pages.complete, 5);
 }
 
+static void test_pages_without_body_need_no_window(void **state)
+{
+    raw_frame(&raw, SETTINGS, 0, 0, BYTES_LIT("\0\4\0\0\0\0")); /* INITIAL_WINDOW_SIZE 0 */
+    raw_page(&raw, END_HEADERS | END_STREAM, 1, "HEAD", "/hello", BYTES_NONE);
+    expect(1, ":status: 200\ncontent-type: text/plain\ncontent-length: 6\n");
+    raw_page(&raw, END_HEADERS | END_STREAM, 3, "GET", "/none", BYTES_NONE);
+    expect(3, ":status: 204\n");
+    raw_page(&raw, END_HEADERS | END_STREAM, 5, "GET", "/list?0", BYTES_NONE);
+    expect(5, ":status: 200\ncontent-length: 0\n");
+    assert_int_equal(pages.complete, 3);
+}
+
 /* Every byte, at every place of a value that is checked in words. */
 static void test_fields_with_control_characters_are_dropped(void **state)
 {
@@ -219,6 +231,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_pages),
+        TEST(test_pages_without_body_need_no_window),
         TEST(test_fields_with_control_characters_are_dropped),
         TEST(test_bodies),
         TEST(test_paused_body),
