@@ -224,10 +224,18 @@ struct client_call *client_call_start(struct client *self, const struct client_r
     return call;
 }
 
+/* Events of other calls can run between a stream's end and its `done`, and may still use it. */
+static bool stream_has_ended(const struct client_call *self)
+{
+    CHECK(self->request.opened && self->attempts > 0);
+    return !self->rpc;
+}
+
 void client_call_send(struct client_call *self, const ProtobufCMessage *message)
 {
+    if (stream_has_ended(self))
+        return;
     struct buf AUTO(buf_done) out;
-    CHECK(self->rpc && self->request.opened);
     buf_init(&out, 0); /* the server refuses a message that is too long */
     CHECK(err_ok(wire_encode(message, &out)));
     struct bytes bytes = buf_bytes(&out);
@@ -236,13 +244,15 @@ void client_call_send(struct client_call *self, const ProtobufCMessage *message)
 
 void client_call_pause(struct client_call *self)
 {
-    CHECK(self->rpc && self->request.opened);
+    if (stream_has_ended(self))
+        return;
     rpc_client_call_pause(self->rpc);
 }
 
 void client_call_resume(struct client_call *self)
 {
-    CHECK(self->rpc && self->request.opened);
+    if (stream_has_ended(self))
+        return;
     rpc_client_call_resume(self->rpc);
     hub_touch(&self->client->hub);
 }

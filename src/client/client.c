@@ -136,9 +136,23 @@ bool client_is_refused(const struct client *self, int endpoint)
     return self->fail_if_refused;
 }
 
+static bool carries_only_streams(struct client *self, const struct endpoint_conn *conn)
+{
+    LIST_FOREACH (node, &self->sent) {
+        const struct client_call *call = LIST_ENTRY(node, struct client_call, node);
+        if (&self->conns[call->endpoint] == conn && !call->request.opened)
+            return false;
+    }
+    return true;
+}
+
 /* Connects an idle endpoint that need not be left alone. False: it is not one. */
 static bool dial(struct client *self, struct endpoint_conn *conn, uint64_t now_ms)
 {
+    /* After GOAWAY, watches and keepalives could occupy the endpoint's only connection for ever.
+     * They resume on the next one. */
+    if (conn->state == ENDPOINT_CONN_LEAVING && carries_only_streams(self, conn))
+        endpoint_conn_disconnect(conn);
     if (conn->state != ENDPOINT_CONN_IDLE || conn->bad)
         return false;
     if (now_ms < conn->not_before_ms) {

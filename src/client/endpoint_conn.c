@@ -72,7 +72,7 @@ static void lookup_leave(struct endpoint_conn *self)
     self->lookup = NULL;
 }
 
-static void disconnect(struct endpoint_conn *self)
+void endpoint_conn_disconnect(struct endpoint_conn *self)
 {
     lookup_leave(self);
     self->state = ENDPOINT_CONN_IDLE;
@@ -93,7 +93,7 @@ static void fail(struct endpoint_conn *self, err e)
         self->backoff_ms = BACKOFF_MS_MAX;
     self->not_before_ms =
         io_loop_now_ms(self->hub->loop) + (was_up ? AFTER_UP_MS : self->backoff_ms);
-    disconnect(self);
+    endpoint_conn_disconnect(self);
 }
 
 /* ---- rpc's events ----------------------------------------------------------------------- */
@@ -318,7 +318,7 @@ void endpoint_conn_flush(struct endpoint_conn *self)
     }
     if (rpc_client_finished(self->rpc)) {
         if (self->state == ENDPOINT_CONN_LEAVING)
-            disconnect(self);
+            endpoint_conn_disconnect(self);
         else
             fail(self, ERR_CLOSED);
     }
@@ -341,7 +341,7 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
 
 void endpoint_conn_done(struct endpoint_conn *self)
 {
-    disconnect(self);
+    endpoint_conn_disconnect(self);
     list_remove(&self->hub_node);
     endpoint_done(&self->endpoint);
 }

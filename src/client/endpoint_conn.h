@@ -70,6 +70,8 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
                         bool bad);
 /* Open calls end Unavailable, fetches with ERR_CLOSED. Not from an event of rpc. */
 void endpoint_conn_done(struct endpoint_conn *self);
+/* Goes back to IDLE. Calls and fetches end as with endpoint_conn_done. */
+void endpoint_conn_disconnect(struct endpoint_conn *self);
 /* IDLE only. */
 void endpoint_conn_connect(struct endpoint_conn *self);
 /* Gives an attempt up whose time is over. In the service. */

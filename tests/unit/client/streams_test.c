@@ -27,7 +27,10 @@ static struct {
     unsigned events;        /* told after each create, of revisions from its start on */
     bool cut_after_events;
     bool refuse;
-    struct rpc_call *call;
+    struct rpc_call *call;    /* of the last create */
+    struct server_conn *conn; /* likewise */
+    struct rpc_call *put;     /* the test answers it */
+    unsigned puts;
 } s;
 
 /* ---- the servers ------------------------------------------------------------------------ */
@@ -71,6 +74,7 @@ static void on_create(struct server_conn *conn, struct rpc_call *call,
     int64_t id = s.creates++;
     Etcdserverpb__WatchResponse response = response_of(&header, id);
     s.start_revision = create->start_revision;
+    s.conn = conn;
     s.call = call;
     response.created = true;
     if (s.refuse) {
@@ -113,10 +117,18 @@ static void on_keep_alive(struct rpc_call *call)
     answer(call, &response.base);
 }
 
+static void on_put(struct rpc_call *call)
+{
+    s.put = call;
+    s.puts++;
+}
+
 static void on_stream(struct server_conn *conn, struct rpc_call *call, struct bytes message)
 {
     if (bytes_equal(rpc_call_method(call), BYTES_LIT("Watch")))
         on_watch(conn, call, message);
+    else if (bytes_equal(rpc_call_method(call), BYTES_LIT("Put")))
+        on_put(call);
     else
         on_keep_alive(call);
 }
@@ -328,6 +340,67 @@ static void a_paused_stream_tells_nothing(void **state)
     run_until(&t.count, 1);
 }
 
+/* Sends a Put to the server that has the watch. */
+static void start_put(void (*done)(void *ctx, const struct client_result *result))
+{
+    const Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    const struct client_request request = {.method = &client_kv_put,
+                                           .message = &put.base,
+                                           .timeout_ms = CLIENT_NO_TIMEOUT,
+                                           .endpoint = (int)(s.conn->server - f.servers),
+                                           .arena = &f.arena,
+                                           .done = done};
+    (void)client_call_start(f.client, &request);
+}
+
+static void answer_put(void)
+{
+    const struct bytes empty = BYTES_NONE;
+    rpc_call_answer(s.put, &empty, 1);
+}
+
+/* A proxy that reloads says GOAWAY, and serves the open streams for as long as they last. */
+static void a_watch_does_not_keep_calls_from_a_new_connection(void **state)
+{
+    const struct client_watch_request request = request_of(5);
+    (void)client_watch_start(f.stream, &request);
+    run_until(&t.created, 1);
+    start_put(on_ended);
+    run_until(&s.puts, 1);
+    rpc_conn_shutdown(s.conn->rpc);
+    send_event(s.call, 0, 9);
+    run_until(&t.count, 1);
+    start_put(NULL);
+    send_event(s.call, 0, 10);
+    run_until(&t.count, 2);
+    answer_put(); /* the write under way is not cut off */
+    run_until(&s.puts, 2);
+    assert_int_equal(t.ended, 1);
+    assert_int_equal(t.status, GRPC_OK);
+    run_until(&s.creates, 2);
+    assert_int_equal(s.start_revision, 11);
+}
+
+static void use_stream(void *ctx, const struct client_result *result)
+{
+    const struct client_watch_request request = request_of(5);
+    client_watch_stream_pause(f.stream);
+    client_watch_stream_resume(f.stream);
+    (void)client_watch_start(f.stream, &request);
+}
+
+static void a_stream_may_be_used_until_its_end_is_told(void **state)
+{
+    const struct client_watch_request request = request_of(5);
+    (void)client_watch_start(f.stream, &request);
+    run_until(&t.created, 1);
+    start_put(use_stream);
+    run_until(&s.puts, 1);
+    answer_put();
+    rpc_call_finish(s.call, GRPC_UNAVAILABLE, BYTES_LIT("going"));
+    run_until(&t.created, 2);
+}
+
 static struct client_keepalive *keep(void)
 {
     const struct client_keepalive_request request = {
@@ -381,6 +454,8 @@ int main(void)
         TEST(cancelled_watches_say_nothing),
         TEST(events_of_nobody_are_dropped),
         TEST(a_paused_stream_tells_nothing),
+        TEST(a_watch_does_not_keep_calls_from_a_new_connection),
+        TEST(a_stream_may_be_used_until_its_end_is_told),
         TEST(a_lease_is_renewed_over_a_dead_member),
         TEST(a_lease_that_is_gone_is_lost),
         TEST(a_lease_is_lost_where_nobody_answers_in_its_time),
