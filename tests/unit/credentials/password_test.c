@@ -1,9 +1,12 @@
 /* bcrypt, the queue in which callers take turns, and the pool of threads. */
+#include "base/clock.h"
 #include "credentials/fair_queue.h"
 #include "credentials/password_pool.h"
 
+#include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -84,15 +87,21 @@ static void post_jobs(struct password_pool *pool, struct io_loop *loop, struct o
     }
 }
 
+static void wait_for_jobs(struct io_loop *loop, const struct outcome *outcomes)
+{
+    for (unsigned i = 0; i < JOBS; i++)
+        while (i % KINDS != CANCELLED && outcomes[i].reports == 0)
+            io_loop_run_once(loop, 1000);
+}
+
 static void run_pool(unsigned jobs_max, bool wait, struct outcome *outcomes)
 {
     struct io_loop *loop = NULL;
     assert_true(err_ok(io_loop_new(&loop)));
     struct password_pool *pool = password_pool_new(2, jobs_max);
     post_jobs(pool, loop, outcomes);
-    for (unsigned i = 0; wait && i < JOBS; i++)
-        while (i % KINDS != CANCELLED && outcomes[i].reports == 0)
-            io_loop_run_once(loop, 1000);
+    if (wait)
+        wait_for_jobs(loop, outcomes);
     password_pool_free(pool);
     io_loop_run_tasks(loop);
     io_loop_free(loop);
@@ -124,11 +133,49 @@ static void a_full_or_stopped_pool_lets_nobody_in(void **state)
     }
 }
 
+static unsigned worker_threads(void)
+{
+    glob_t files;
+    unsigned count = 0;
+    assert_int_equal(glob("/proc/self/task/*/comm", 0, NULL, &files), 0);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        char name[32];
+        FILE *file = fopen(files.gl_pathv[i], "re");
+        assert_non_null(file);
+        count += fgets(name, sizeof(name), file) && strcmp(name, "bcrypt\n") == 0;
+        (void)fclose(file);
+    }
+    globfree(&files);
+    return count;
+}
+
+/* Must run before the other tests of the pool, because their workers may outlive them. */
+static void the_last_worker_rests_for_a_second_after_a_write(void **state)
+{
+    struct io_loop *loop = NULL;
+    assert_true(err_ok(io_loop_new(&loop)));
+    struct password_pool *pool = password_pool_new(2, JOBS);
+    uint64_t written_ms = clock_mono_ms();
+    password_pool_note_revision(pool, 1);
+    do {
+        struct outcome outcomes[JOBS] = {0};
+        password_pool_note_revision(pool, 2);
+        post_jobs(pool, loop, outcomes);
+        wait_for_jobs(loop, outcomes);
+        assert_true(err_ok(outcomes[RIGHT].result));
+    } while (worker_threads() < 2);
+    assert_true(clock_mono_ms() - written_ms >= 1000); /* load can only make it longer */
+    password_pool_free(pool);
+    io_loop_run_tasks(loop);
+    io_loop_free(loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(passwords_match_their_hashes_only),
         cmocka_unit_test(a_greedy_caller_waits_and_loses_first),
+        cmocka_unit_test(the_last_worker_rests_for_a_second_after_a_write),
         cmocka_unit_test(each_job_gets_its_own_result),
         cmocka_unit_test(a_full_or_stopped_pool_lets_nobody_in),
     };
