@@ -17,6 +17,8 @@ enum { CHECK_COUNT = 4 };
 static const char *const check_names[CHECK_COUNT] = {"data_corruption", "serializable_read",
                                                      "linearizable_read", "non_learner"};
 
+static const char not_started[] = "the member has not published its name and client URLs yet";
+
 struct health {
     bool is_health; /* /health: JSON of its own */
     bool wanted[CHECK_COUNT];
@@ -91,6 +93,19 @@ static bool excluded(const struct health *self, const char *name)
     return false;
 }
 
+/* etcd answers no check before it has published its name and client URLs, and scripts that add
+ * members rely on that. While the cluster's version is undecided a member may be unable to publish
+ * (request_form_of), so then it is enough that it serves calls. */
+static bool has_started(struct front *front)
+{
+    const struct cluster_version undecided = {3, 0};
+    const struct replica_view *view = front_view(front);
+    if (cluster_version_compare(view->version, undecided) > 0)
+        return view->is_published;
+    return front->admission.ready ||
+           replica_view_is_ready(view, io_loop_now_ms(front->config.loop));
+}
+
 static void respond(struct request *request, unsigned status, const char *type, struct buf *body)
 {
     struct http_header headers[] = {{BYTES_LIT("Content-Type"), bytes_str(type)},
@@ -116,11 +131,18 @@ static void health_answer(struct request *request, const char *reason)
     respond(request, good ? 200 : 503, "text/plain; charset=utf-8", &body);
 }
 
+static void health_pass_if_started(struct request *request)
+{
+    health_answer(request, has_started(request->front) ? "" : not_started);
+}
+
 static void health_after_barrier(struct request *request, const struct replica_reply *reply)
 {
     err e = reply->result.error;
-    health_answer(request,
-                  e.code ? arena_printf(&request->arena, "RANGE ERROR:%s", err_text(e)) : "");
+    if (e.code)
+        health_answer(request, arena_printf(&request->arena, "RANGE ERROR:%s", err_text(e)));
+    else
+        health_pass_if_started(request);
 }
 
 static void health_run(struct request *request, const struct health *self)
@@ -139,8 +161,10 @@ static void health_run(struct request *request, const struct health *self)
     }
     if (view->auth_standing.serves_nobody)
         health_answer(request, err_text(ERR_AUTH_STATE_INCOMPLETE));
-    else if (self->serializable || view->is_learner)
+    else if (self->serializable)
         health_answer(request, "");
+    else if (view->is_learner)
+        health_pass_if_started(request);
     else if (view->leader_id == 0)
         health_answer(request, "RAFT NO LEADER");
     else
@@ -149,7 +173,8 @@ static void health_run(struct request *request, const struct health *self)
 
 /* ── /livez, /readyz ────────────────────────────────────────────────────────────────────────── */
 
-static const char *check_failure(const struct replica_view *view, enum check_kind kind, err barrier)
+static const char *check_failure(const struct replica_view *view, enum check_kind kind,
+                                 const char *read_failure)
 {
     switch (kind) {
     case CHECK_DATA_CORRUPTION:
@@ -164,7 +189,7 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
             return err_text(ERR_AUTH_STATE_INCOMPLETE);
         if (view->disk_stalled)
             return "the disk of the write-ahead log stalls";
-        return barrier.code ? err_text(barrier) : NULL;
+        return read_failure;
     case CHECK_LEARNER:
         return view->is_learner ? "not supported for learner" : NULL;
     }
@@ -174,6 +199,9 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
 static void checks_answer(struct request *request, const struct health *self, err barrier)
 {
     const struct replica_view *view = front_view(request->front);
+    const char *read_failure = has_started(request->front) ? NULL : not_started;
+    if (barrier.code)
+        read_failure = err_text(barrier);
     struct buf body;
     buf_init(&body, 8192);
     err e = OK;
@@ -181,13 +209,13 @@ static void checks_answer(struct request *request, const struct health *self, er
     for (int k = 0; k < CHECK_COUNT; k++) {
         if (!self->wanted[k])
             continue;
-        bool passed = !check_failure(view, (enum check_kind)k, barrier);
+        bool passed = !check_failure(view, (enum check_kind)k, read_failure);
         count_check(self, (enum check_kind)k, passed);
         good &= passed;
     }
     for (int k = 0; k < CHECK_COUNT && (self->verbose || !good); k++) {
         const char *failure =
-            self->wanted[k] ? check_failure(view, (enum check_kind)k, barrier) : NULL;
+            self->wanted[k] ? check_failure(view, (enum check_kind)k, read_failure) : NULL;
         if (!self->wanted[k] || !err_ok(e))
             continue;
         e = failure ? buf_printf(&body, "[-]%s failed: %s\n", check_names[k], failure)

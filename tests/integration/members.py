@@ -515,6 +515,21 @@ def mixed(base, joiner):
         return len(load.acknowledged)
 
 
+def healthy_means_started(etcd):
+    """A new member that has passed a health check is listed with its name, even if it dies at once."""
+    with Cluster(etcd) as cluster:
+        first = cluster.members[0]
+        for name, page in (("a", "/health"), ("b", "/readyz?exclude=non_learner")):
+            member = new_member(cluster, name, etcd)
+            add(cluster, first, member, "--learner")
+            member.start()
+            url = "http://" + member.client + page
+            wait_for(lambda: any(http_get(url)[0] == 200 for _ in range(500)), page + " passes")
+            member.kill()
+            wait_for(lambda: ids(first)[member.peer_url][1] == member.name, "listed as started after " + page, 10)
+            remove(cluster, first, member)
+
+
 def debians_cluster(etcd):
     """Ours join a cluster of Debian's etcd 3.4 and take it over."""
     print("%d writes" % mixed(debian_etcd(), etcd))
@@ -522,7 +537,7 @@ def debians_cluster(etcd):
 
 PARTS = [grow_and_shrink, replace_dead, learners, removed_while_down, leader_goes, urls_change,
          alone_by_force, joins_refused, killed_while_joining, joins_by_snapshot,
-         debians_cluster, churn]
+         healthy_means_started, debians_cluster, churn]
 
 
 def main():

@@ -31,7 +31,7 @@ def members_of(etcd, member):
 
 
 def published_members(etcd, member):
-    """A new member is healthy a moment before it has published its name and client URLs."""
+    """The member that is asked may not have applied what the others have published."""
     wait_for(lambda: all(m.get("clientURLs") for m in members_of(etcd, member)), "all members are published")
     return members_of(etcd, member)
 
