@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Values that are not in the page cache are answered correctly, and the loop does not wait for them.
 
-    cold_reads.py ETCD
+    cold_reads.py ETCD [log]
 """
 import contextlib
 import glob
@@ -100,21 +100,30 @@ def evict(member):
         evict_file(path)
 
 
-def log_bytes_read(member):
-    for task in pathlib.Path("/proc/%d/task" % member.process.pid).iterdir():
-        if (task / "comm").read_text() == "log\n" and (task / "io").exists():
-            return int((task / "io").read_text().split("read_bytes:")[1].split()[0])
-    return 0
-
-
-def appends_to_cold_log(member, stubs):
+def appends_to_cold_log(etcd):
     """A commit does not wait for the kernel to read the zeros that it overwrites."""
-    for path in glob.glob(member.dir + "/member/wal/*"):
-        evict_file(path)
-    before = log_bytes_read(member)
-    for _ in range(KEYS):
-        stubs.put(b"appended", bytes(4096), timeout=TIMEOUT_S)
-    assert log_bytes_read(member) - before < KEYS * 4096 / 2 or mmap.PAGESIZE > 4096
+    if mmap.PAGESIZE > 4096 or not os.path.exists("/proc/thread-self/io"):
+        print("skipped: pages of 4 KiB and the kernel's counts of I/O are needed")
+        return 77
+    with Cluster(etcd) as cluster:
+        member = cluster.members[0]
+        stubs = Stubs(member)
+        for _ in range(20):  # only the later segments are written ahead
+            stubs.put(b"filler", bytes(1000000), timeout=TIMEOUT_S)
+        tasks = [task for task in pathlib.Path("/proc/%d/task" % member.process.pid).iterdir()
+                 if (task / "comm").read_text() == "log\n"]
+        assert tasks, "no thread of the log"
+
+        def bytes_read():
+            return sum(int((task / "io").read_text().split("read_bytes:")[1].split()[0]) for task in tasks)
+
+        for path in glob.glob(member.dir + "/member/wal/*"):
+            evict_file(path)
+        before = bytes_read()
+        for _ in range(KEYS):
+            stubs.put(b"appended", bytes(4096), timeout=TIMEOUT_S)
+        assert bytes_read() - before < KEYS * 4096 / 2
+    return 0
 
 
 def without_mincore(member):
@@ -138,7 +147,6 @@ def main():
             put_all(stubs, [(key_of(prefix, i), value_of(key_of(prefix, i))) for i in range(KEYS)])
         stubs.put(b"filler", bytes(5000000), timeout=TIMEOUT_S)
         wait_for(lambda: store_files(member, "*.checkpoint"), "a checkpoint, so that no value is replayed", TIMEOUT_S)
-        appends_to_cold_log(member, stubs)
         member.stop()
         member.environment["CORACLE_FRONTS"] = os.environ.get("CORACLE_FRONTS", "0")
         install([(RETURN, 0, 0, ALLOW)])  # as in a container: a filter that permits mincore
@@ -162,4 +170,4 @@ def main():
 
 
 if __name__ == "__main__":
-    leave(main())
+    leave(appends_to_cold_log(sys.argv[1]) if sys.argv[2:] == ["log"] else main())

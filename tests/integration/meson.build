@@ -135,6 +135,8 @@ test('pauses', debian_python, args: [files('pauses.py'), etcd_exe, disk_fault, e
   suite: 'integration', timeout: 240)
 test('cold-reads', debian_python, args: [files('cold_reads.py'), etcd_exe], suite: 'integration',
   timeout: 240, depends: [etcd_exe])
+test('cold-log', debian_python, args: [files('cold_reads.py'), etcd_exe, 'log'], suite: 'integration',
+  timeout: 120)
 test('fault-recovery', debian_python, args: [files('fault_recovery.py'), etcd_exe, disk_fault] + fault_tools,
   suite: 'integration', timeout: 240, depends: [etcd_exe, disk_fault] + fault_tools)
 foreach t : [['fault-disk-ext4', ['--only', 'ext4'], 'integration', 180], ['fault-disks', [], 'long', 600]]
