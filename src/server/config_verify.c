@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "tls/protocol.h"
+#include "wire/utf8.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -231,12 +232,28 @@ static err verify_discovery(const struct config *self, const char **ret_reason)
     return OK;
 }
 
+/* Names and URLs enter the log as JSON and protobuf strings. A member that cannot read its own
+ * entry back would never elect a leader. */
+static err verify_published_texts(const struct config *self, const char **ret_reason)
+{
+    bool valid = utf8_valid(bytes_str(self->name)) && utf8_valid(bytes_str(self->initial_cluster));
+    for (size_t i = 0; i < self->advertise_peer_urls.count; i++)
+        valid &= utf8_valid(bytes_str(self->advertise_peer_urls.items[i].text));
+    for (size_t i = 0; i < self->advertise_client_urls.count; i++)
+        valid &= utf8_valid(bytes_str(self->advertise_client_urls.items[i].text));
+    if (!valid)
+        return refuse(ret_reason,
+                      "--name, --initial-cluster and the advertised URLs must be valid UTF-8");
+    return OK;
+}
+
 err config_verify(struct config *self, const char **ret_reason)
 {
     TRY(verify_discovery(self, ret_reason));
     TRY(config_read_log(self, ret_reason));
     TRY(config_verify_tracing(self, ret_reason));
     TRY(verify_urls(self, ret_reason));
+    TRY(verify_published_texts(self, ret_reason));
     TRY(verify_choices(self, ret_reason));
     if (self->is_set[CONFIG_listen_client_urls] && !self->is_set[CONFIG_advertise_client_urls])
         return refuse(ret_reason,

@@ -109,9 +109,12 @@ static void test_refusals(void **state)
     static char *const b8[] = {"--snapshot-count", "-1", NULL};
     static char *const b9[] = {"--cluster-version-max", "3.8", NULL};
     static char *const c1[] = {"--cluster-version-max", "latest", NULL};
+    static char *const c2[] = {"--name", "z\xfcrich", NULL};
     static const struct refusal rows[] = {
         {b9, CONFIG_REFUSED, "--cluster-version-max must be 3.0 to 3.7"},
         {c1, CONFIG_REFUSED, "--cluster-version-max must be 3.0 to 3.7"},
+        {c2, CONFIG_REFUSED,
+         "--name, --initial-cluster and the advertised URLs must be valid UTF-8"},
         {a1, CONFIG_USAGE, "flag provided but not defined: -nonsense"},
         {a2, CONFIG_USAGE, "flag needs an argument: -name"},
         {a3, CONFIG_USAGE,
