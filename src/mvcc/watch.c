@@ -531,7 +531,11 @@ bool watch_hub_run(struct watch_hub *self, const struct mvcc_view *view, uint64_
 {
     bool more = false;
     self->now_ms = now_ms;
+    /* Half of the budget at most: freeing a million watchers takes a second. */
+    unsigned reserved = *budget / 2;
+    *budget -= reserved;
     reap(self, budget);
+    *budget += reserved;
     if (self->started && self->log != view->log && !self->fault.code)
         self->fault = ERR_AGAIN;
     if (self->fault.code)

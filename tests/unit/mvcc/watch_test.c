@@ -437,6 +437,37 @@ static void test_freed_inside(void **state)
     tear_down(&rig, &log);
 }
 
+/* Other streams get new and old events while the watchers of a closed stream are being freed. */
+static void test_a_closed_stream_delays_no_other(void **state)
+{
+    enum { WATCHERS = 20000 };
+    struct rig rig;
+    struct log log;
+    struct watch_counts counts;
+    set_up(&rig, &log);
+    int64_t old = rig_put(&rig, "a", "1");
+    rig_publish(&rig);
+    struct watch_stream *closed = watch_stream_new(log.hub, NULL);
+    for (unsigned i = 0; i < WATCHERS; i++) {
+        struct watch_spec spec = {.key = bytes_str(i % 1000 ? "other" : "a")};
+        int64_t id;
+        MUST_OK(watch_create(log.hub, closed, &spec, mvcc_store_view(rig.store), &id));
+    }
+    watch_all(&log, 0, 0);
+    watch_all(&log, old, 0);
+    watch_stream_free(log.hub, closed);
+    rig_put(&rig, "a", "2");
+    rig_publish(&rig);
+    steps_until(&log, 3);
+    watch_hub_counts(log.hub, &counts);
+    assert_true(counts.watchers > WATCHERS / 2);
+    run(&log);
+    watch_hub_counts(log.hub, &counts);
+    assert_int_equal(counts.watchers, 2);
+    assert_int_equal(log.events, 3);
+    tear_down(&rig, &log);
+}
+
 /* A stream that takes a few responses each time that it becomes ready. */
 struct narrow {
     unsigned room;
@@ -601,6 +632,7 @@ int main(void)
         cmocka_unit_test(test_long_history),
         cmocka_unit_test(test_many_behind),
         cmocka_unit_test(test_freed_inside),
+        cmocka_unit_test(test_a_closed_stream_delays_no_other),
         cmocka_unit_test(test_watchers_of_a_full_stream_take_turns),
         cmocka_unit_test(test_history_and_new_events_share_a_full_stream),
         cmocka_unit_test(test_ranges_of_all_lengths),
