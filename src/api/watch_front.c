@@ -104,17 +104,21 @@ static bool run_hub(struct watch_front *self, const struct mvcc_view *view, uint
     return more;
 }
 
-static bool run_busy(struct watch_front *self, uint64_t begin_ns)
+/* Streams take turns, in a slice of their own: the hub may use all of its slices for minutes. */
+static bool run_busy(struct watch_front *self)
 {
-    while (!list_empty(&self->busy)) {
-        if (front_slice_over(self->front, begin_ns))
-            return true;
-        struct watch_owner *owner = LIST_ENTRY(self->busy.next, struct watch_owner, busy_node);
+    if (list_empty(&self->busy))
+        return false;
+    uint64_t begin_ns = clock_mono_ns();
+    do {
+        struct list *node = list_pop(&self->busy);
+        struct watch_owner *owner = LIST_ENTRY(node, struct watch_owner, busy_node);
         unsigned budget = RUN_BUDGET;
+        list_push(&self->busy, node);
         if (owner->work(owner, &budget))
-            list_remove(&owner->busy_node);
-    }
-    return false;
+            list_remove(node);
+    } while (!list_empty(&self->busy) && !front_slice_over(self->front, begin_ns));
+    return true; /* the work may have made a stream ready for the hub */
 }
 
 /* Ends the streams that require a leader. Other streams continue with local data. */
@@ -214,7 +218,7 @@ static bool run(void *ctx)
             lose_hub(self, watch_hub_fault(self->hub));
     }
     uint64_t stale_ms = end_stale(self, view);
-    more = run_busy(self, begin_ns) || more;
+    more = run_busy(self) || more;
     watch_metrics_count(self);
     arm(self, view->leader_id ? stale_ms : watch_leader(self, view));
     front_guard_leave(front);

@@ -10,7 +10,7 @@ import threading
 import time
 
 from cluster import Cluster, leave, wait_for
-from watching import COMPACT, DELETE_RANGE, PUT, Side, Stream, cancel, create, field, number_of
+from watching import COMPACT, DELETE_RANGE, NO_PUT, PUT, TXN, Side, Stream, cancel, create, field, number_of
 
 PREFIX = (b"k/", b"k0")
 # What libraries of Java, Node, Rust and .NET take in one message, unless told otherwise.
@@ -144,14 +144,41 @@ def physical(cluster, side):
     return "%.2f s" % max(took)
 
 
-CASES = [fragments, sizes, headers, stalled, physical]
+def independent(cluster, side):
+    """Fragments and timed progress arrive while another stream reads a long history. That stream's
+    ranges all match every change, which is a minute's work, and its filters keep it from filling up."""
+    member = cluster.members[0]
+    ranges = 4000
+    puts = b"".join(field(2, field(2, field(1, b"h/%d" % i))) for i in range(10000))
+    for _ in range(10):
+        side.must(TXN, puts)
+    for i in range(3):
+        put(side, b"k/%d" % i, b"v" * 1000000)
+    history, stream = Stream(side), Stream(side)  # one connection, so one thread serves both
+    for i in range(ranges):
+        history.send(create(b"h/", b"i%d" % i, start=1, filters=[NO_PUT]))
+    wait_for(lambda: len(history.responses) == ranges, "the watches are created", 120)
+    stream.create(*PREFIX, prev_kv=True, fragment=True, progress=True)
+    last = delete(side, *PREFIX)
+    stream.wait_events(0, 3)
+    assert any(r.fragment for r in stream.responses)
+    wait_for(lambda: any(r.header == last and not r.events for r in stream.responses), "progress")
+    behind = member.metric("etcd_debugging_mvcc_slow_watcher_total")
+    assert behind > 0
+    history.close()
+    stream.close()
+    return "%d watchers still behind" % behind
+
+
+CASES = [fragments, sizes, headers, stalled, physical, independent]
+FLAGS = {independent: ["--max-txn-ops=10000", "--watch-progress-notify-interval=100ms"]}
 
 
 def main():
     ours, wanted = sys.argv[1], sys.argv[2:]
     for case in CASES:
         if not wanted or case.__name__ in wanted:
-            with Cluster(ours) as cluster:
+            with Cluster(ours, flags=FLAGS.get(case, ())) as cluster:
                 print("%s: %s" % (case.__name__, case(cluster, Side(cluster.members[0].client))))
     return 0
 
