@@ -82,7 +82,10 @@ static size_t part_limit(const struct watch_client *self)
 
 static bool goes_in_parts(const struct watch_client *self, const struct watch_delivery *delivery)
 {
-    return (delivery->flags & WATCH_FRAGMENT) && delivery->count > 1 && self->request->call &&
+    if (!self->request->call)
+        return delivery->count > 1 && delivery->bytes > WATCH_EVENTS_BYTES_MAX &&
+               delivery->bytes <= GATEWAY_ANSWER_BYTES_MAX;
+    return (delivery->flags & WATCH_FRAGMENT) && delivery->count > 1 &&
            delivery->bytes >= part_limit(self);
 }
 
@@ -233,12 +236,15 @@ static void parts_done(struct watch_client *self)
 static bool client_work(struct watch_owner *owner, unsigned *budget)
 {
     struct watch_client *self = LIST_ENTRY(owner, struct watch_client, owner);
-    if (!self->owner.stream || self->request->state != REQUEST_OPEN)
+    if (!self->owner.stream || self->request->state != REQUEST_OPEN) {
+        watch_parts_free(TAKE(self->parts), self->request->front); /* others may wait for it */
         return true;
+    }
     if (self->parts) {
         bool waits, done;
         err e = watch_parts_run(self->parts, self->request, budget, &waits, &done);
         if (e.code) {
+            watch_parts_free(TAKE(self->parts), self->request->front);
             call_metrics_stream_failed(self->request->method, true);
             request_fail(self->request, ERR_UNHEALTHY);
         } else if (done) {

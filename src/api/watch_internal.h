@@ -33,6 +33,7 @@ struct watch_front {
     struct watch_hub *hub;
     struct list owners;
     struct list busy; /* clients with work in slices: parts of a response, timed progress */
+    const struct watch_parts *json_writer; /* whose line of JSON is being built, or NULL */
     struct io_stage stage;
     struct io_timer timer;
     struct prng prng;
@@ -88,7 +89,7 @@ size_t watch_head_put(const struct request *request, const struct watch_head *he
 /* Sends a delivery that carries no bytes. */
 void watch_send_large(struct request *request, const struct watch_delivery *delivery);
 /* Begins one that is larger than a client takes in one message: parts below limit bytes of events,
- * or of one event. */
+ * or of one event. At the gateway the response is only built in parts, and sent whole. */
 struct watch_parts *watch_parts_new(struct request *request, const struct watch_delivery *delivery,
                                     size_t limit);
 /* Queues the next parts. *ret_waits: the client must read first. *ret_done: all parts are queued.

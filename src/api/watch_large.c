@@ -211,6 +211,7 @@ struct watch_parts {
     size_t bytes;              /* of it; 0: none yet */
     size_t left;               /* of all events, this part's included */
     size_t limit;
+    struct buf line; /* at the gateway: the JSON so far */
     uint8_t span[];
 };
 
@@ -226,6 +227,7 @@ struct watch_parts *watch_parts_new(struct request *request, const struct watch_
     keep_span(&self->ahead, self->span);
     self->left = delivery->bytes;
     self->limit = limit;
+    buf_init(&self->line, 0);
     self->keep = watch_keep_from(watch_front_of(request->front)->hub, delivery);
     return self;
 }
@@ -234,6 +236,9 @@ void watch_parts_free(struct watch_parts *self, struct front *front)
 {
     if (!self)
         return;
+    if (watch_front_of(front)->json_writer == self)
+        watch_front_of(front)->json_writer = NULL;
+    buf_done(&self->line);
     let_go(front, self->keep);
     free(self);
 }
@@ -263,6 +268,70 @@ static bool part_add(struct watch_parts *self, const struct watch_event *event)
     return true;
 }
 
+/* Appends the next events, for one slice of work. */
+static err gather(struct watch_reader *reader, const struct mvcc_view *view, unsigned *budget,
+                  struct buf *out)
+{
+    size_t enough = out->len + WATCH_EVENTS_BYTES_MAX;
+    while (*budget > 0 && out->len < enough && reader->next <= reader->last) {
+        struct watch_event event;
+        bool found;
+        TRY(watch_reader_next(reader, view, budget, &event, &found));
+        if (!found)
+            continue;
+        TRY(buf_reserve(out, watch_event_size(&event, event.kv.len, event.before.len)));
+        uint8_t *at = out->data + out->len;
+        out->len += (size_t)(watch_event_put(&event, at) - at);
+    }
+    return OK;
+}
+
+/* Adds events to the line, and leaves their list open: {"result":{"header":{…},"events":[{…},{…} */
+static err json_add(struct watch_parts *self, struct request *request, struct bytes events)
+{
+    bool first = self->line.len == 0;
+    uint8_t head[WATCH_HEAD_BYTES_MAX];
+    struct bytes message[] = {
+        bytes_of(head, first ? watch_head_put(request, &self->head, head) : 0), events};
+    size_t skip = first ? 0 : strlen("{\"events\":[");
+    TRY(buf_append(&self->line, bytes_str(first ? "{\"result\":" : ",")));
+    struct buf text;
+    buf_init(&text, 0);
+    err e = request_write_json(request, message, 2, &text);
+    if (err_ok(e))
+        e = buf_append(&self->line, bytes_of(text.data + skip, text.len - skip - strlen("]}")));
+    buf_done(&text);
+    return e;
+}
+
+/* The line is sent whole, because a client may parse each HTTP chunk by itself. A front builds one
+ * line at a time, because no limit on unread output counts it yet. */
+static err json_run(struct watch_parts *self, struct request *request, unsigned *budget,
+                    bool *ret_done)
+{
+    struct watch_front *watch = watch_front_of(request->front);
+    if (watch->json_writer && watch->json_writer != self)
+        return OK;
+    watch->json_writer = self;
+    struct buf events;
+    buf_init(&events, 0);
+    err e = gather(&self->ahead, front_view(request->front)->mvcc, budget, &events);
+    if (err_ok(e) && events.len)
+        e = json_add(self, request, buf_bytes(&events));
+    self->left -= events.len;
+    buf_done(&events);
+    if (e.code || self->ahead.next <= self->ahead.last)
+        return e;
+    if (self->left)
+        return ERR_NOT_FOUND; /* fewer than were measured */
+    TRY(buf_append(&self->line, BYTES_LIT("]}}\n")));
+    call_metrics_message(request->method, true);
+    if (request->exchange)
+        http_response_body(request->exchange, buf_bytes(&self->line));
+    *ret_done = true;
+    return OK;
+}
+
 err watch_parts_run(struct watch_parts *self, struct request *request, unsigned *budget,
                     bool *ret_waits, bool *ret_done)
 {
@@ -270,6 +339,8 @@ err watch_parts_run(struct watch_parts *self, struct request *request, unsigned 
     const struct mvcc_view *view = front_view(front)->mvcc;
     *ret_waits = *ret_done = false;
     watch_keep_touch(self->keep, io_loop_now_ms(front->config.loop));
+    if (!request->call)
+        return json_run(self, request, budget, ret_done);
     while (*budget > 0 && !*ret_waits && !*ret_done) {
         struct watch_reader before = self->ahead;
         struct watch_event event;
@@ -295,31 +366,18 @@ err watch_parts_run(struct watch_parts *self, struct request *request, unsigned 
 }
 
 /* The gateway writes whole messages. */
-static err gather(const struct watch_delivery *delivery, const struct mvcc_view *view,
-                  struct buf *out)
-{
-    struct watch_reader reader = delivery->reader;
-    while (reader.next <= reader.last) {
-        unsigned budget = READ_BUDGET;
-        struct watch_event event;
-        bool found;
-        TRY(watch_reader_next(&reader, view, &budget, &event, &found));
-        if (!found)
-            continue;
-        TRY(buf_reserve(out, watch_event_size(&event, event.kv.len, event.before.len)));
-        uint8_t *at = out->data + out->len;
-        out->len += (size_t)(watch_event_put(&event, at) - at);
-    }
-    return OK;
-}
-
 static void send_gathered(struct request *request, const struct watch_delivery *delivery)
 {
     uint8_t bytes[WATCH_HEAD_BYTES_MAX];
     struct watch_head head = {.revision = delivery->revision, .watch_id = delivery->watch_id};
     struct buf events;
-    buf_init(&events, GATEWAY_ANSWER_BYTES_MAX);
-    err e = gather(delivery, front_view(request->front)->mvcc, &events);
+    struct watch_reader reader = delivery->reader;
+    buf_init(&events, 0);
+    err e = delivery->bytes > GATEWAY_ANSWER_BYTES_MAX ? ERR_LIMIT : OK;
+    while (err_ok(e) && reader.next <= reader.last) {
+        unsigned budget = READ_BUDGET;
+        e = gather(&reader, front_view(request->front)->mvcc, &budget, &events);
+    }
     struct bytes parts[] = {bytes_of(bytes, watch_head_put(request, &head, bytes)),
                             buf_bytes(&events)};
     if (e.code)

@@ -62,9 +62,6 @@ void requests_done(struct front *front);
 void request_time_out(struct request *self);
 /* Like request_answer, but the bytes are made when the socket takes them. For gRPC calls only. */
 void request_answer_source(struct request *self, const struct rpc_data_source *source);
-/* Appends an encoded response as the gateway's JSON. Fails: ERR_LIMIT of out. */
-MUST err request_write_json(struct request *self, const struct bytes *parts, unsigned part_count,
-                            struct buf *out);
 /* Begin, end and abort a JSON answer whose pieces are sent with http_response_body. */
 void request_begin_json(struct request *self, uint64_t length);
 void request_end_json(struct request *self);

@@ -109,6 +109,9 @@ void request_answer(struct request *self, const struct bytes *parts, unsigned pa
 void request_answer_message(struct request *self, const ProtobufCMessage *message);
 /* Sends one message of a stream. An exchange gets a line of JSON: {"result":…}. */
 void request_send(struct request *self, const struct bytes *parts, unsigned part_count);
+/* Appends an encoded response as the gateway's JSON. Fails: ERR_LIMIT of out. */
+MUST err request_write_json(struct request *self, const struct bytes *parts, unsigned part_count,
+                            struct buf *out);
 /* Ends a stream without an error. */
 void request_finish(struct request *self);
 /* False if too much output waits for the client. Once the client has read it, the request's job is

@@ -5,9 +5,12 @@ a compaction takes nothing from a client that was only slow for a moment.
 
     watch_promises.py OURS [CASE...]
 """
+import base64
+import json
 import sys
 import threading
 import time
+import urllib.request
 
 from cluster import Cluster, leave, wait_for
 from watching import COMPACT, DELETE_RANGE, NO_PUT, PUT, TXN, Side, Stream, cancel, create, field, number_of
@@ -170,8 +173,32 @@ def independent(cluster, side):
     return "%d watchers still behind" % behind
 
 
-CASES = [fragments, sizes, headers, stalled, physical, independent]
-FLAGS = {independent: ["--max-txn-ops=10000", "--watch-progress-notify-interval=100ms"]}
+def gateway(cluster, side):
+    """A mass deletion reaches each client of the gateway as one line, also if another client leaves
+    meanwhile."""
+    member = cluster.members[0]
+    keys = [b"k/%06d" % i for i in range(50000)]
+    for first in range(0, len(keys), 10000):
+        side.must(TXN, b"".join(field(2, field(2, field(1, key))) for key in keys[first:first + 10000]))
+    body = b'{"create_request":{"key":"ay8=","range_end":"azA=","watch_id":7,"prev_kv":true}}'
+    answers = [urllib.request.urlopen("http://%s/v3/watch" % member.client, body, 60) for _ in range(3)]
+    assert all(json.loads(answer.readline())["result"]["created"] for answer in answers)
+    deleted = delete(side, *PREFIX)
+    wait_for(lambda: member.metric("etcd_debugging_mvcc_events_total") > 0, "the first response has begun")
+    answers.pop(0).close()
+    last = put(side, b"k/", b"")
+    for answer in answers:
+        result = json.loads(answer.readline())["result"]
+        assert (result["watch_id"], int(result["header"]["revision"])) == ("7", deleted)
+        assert [base64.b64decode(event["prev_kv"]["key"]) for event in result["events"]] == keys
+        assert int(json.loads(answer.readline())["result"]["header"]["revision"]) == last
+        answer.close()
+    return "%d events" % len(keys)
+
+
+CASES = [fragments, sizes, headers, stalled, physical, independent, gateway]
+FLAGS = {independent: ["--max-txn-ops=10000", "--watch-progress-notify-interval=100ms"],
+         gateway: ["--max-txn-ops=10000"]}
 
 
 def main():
