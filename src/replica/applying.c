@@ -301,8 +301,10 @@ void applying_sweep(struct replica *self)
         self->failure = e;
         return;
     }
-    if (budget < self->settings.sweep_rows_max || mvcc_store_seq(store) != seq)
+    if (budget < self->settings.sweep_rows_max || mvcc_store_seq(store) != seq) {
         self->published.stale = true;
+        proposals_sweep_advanced(self);
+    }
     if (mvcc_store_is_swept(store)) {
         self->published.stale |= !replica_view_get(self)->is_swept;
         proposals_sweep_done(self);

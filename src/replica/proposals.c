@@ -301,6 +301,7 @@ void proposals_answer(struct replica *self, struct pending *p, const struct stat
 {
     self->proposals.committed_count++;
     if (p->until_swept && err_ok(result->error) && !mvcc_store_is_swept(state_store(self->state))) {
+        p->compact_revision = mvcc_store_compact_revision(state_store(self->state));
         p->swept = *result;
         p->swept.op.children = NULL;
         p->swept.op.child_count = 0;
@@ -313,6 +314,16 @@ void proposals_answer(struct replica *self, struct pending *p, const struct stat
     if (p->is_promotion)
         members_promoted(self, result->error);
     pending_free(self, p);
+}
+
+void proposals_sweep_advanced(struct replica *self)
+{
+    if (list_empty(&self->proposals.sweeping))
+        return;
+    struct pending *p = LIST_ENTRY(self->proposals.sweeping.prev, struct pending, by_age);
+    /* Only for the newest compaction: ever newer ones could keep the sweep going for ever. */
+    if (p->compact_revision == mvcc_store_compact_revision(state_store(self->state)))
+        p->start_ms = self->now_ms;
 }
 
 void proposals_sweep_done(struct replica *self)

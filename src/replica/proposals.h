@@ -18,6 +18,7 @@ struct pending {
     uint64_t start_ms;
     bool sent;
     bool until_swept;
+    int64_t compact_revision;  /* while it waits for the sweep */
     struct state_result swept; /* the answer that waits for the sweep; it has no children */
     struct bytes data;         /* the entry, or the context of a conf change */
     struct raft_blob *blob;
@@ -71,3 +72,5 @@ void proposals_change_members(struct replica *self, uint64_t token,
 void proposals_fail_all(struct replica *self, err error);
 void proposals_drop_first(struct replica *self);
 void proposals_sweep_done(struct replica *self);
+/* Restarts the timeout of a physical compaction, because a long sweep outlasts it. */
+void proposals_sweep_advanced(struct replica *self);

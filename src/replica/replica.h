@@ -154,8 +154,8 @@ struct replica_proposal {
     uint64_t request_id; /* header.ID inside data; what the entry is known by */
     struct bytes data;   /* canonical InternalRaftRequest, inside blob */
     struct raft_blob *blob;
-    bool until_swept; /* a physical compaction: answered once it has finished, or after the
-                       * time below */
+    bool until_swept; /* a physical compaction: answered once it has finished, or has stood
+                       * still for the time below */
 };
 /* Takes its own references. Each is answered by one REPLY_RESULT, at once with
  * ERR_REQUEST_TOO_MANY_REQUESTS (backlog) or ERR_STOPPED. Without a leader it waits here and
