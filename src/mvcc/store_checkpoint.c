@@ -18,6 +18,10 @@ static err load_heads(struct mvcc_store *self, struct checkpoint_reader *reader)
             return OK;
         if (item.key.len == 0 || item.key.len > MVCC_KEY_BYTES_MAX || item.version < 0)
             return ERR_CORRUPT;
+        /* A sweep finds dead keys by their tombstones. It has missed this one, which came from a
+         * checkpoint after its tombstone was cleaned away. */
+        if (item.version == 0 && item.seq <= reader->info.floor)
+            continue;
         struct mvcc_head head = {
             .seq = item.seq,
             .main = item.main,

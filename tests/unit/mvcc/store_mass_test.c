@@ -297,6 +297,43 @@ static void test_huge_keys_are_deleted_one_by_one(void **state)
     twins_free(self);
 }
 
+static void checkpoint_write(struct rig *rig, struct checkpoint_writer *writer)
+{
+    struct mvcc_checkpoint_source source;
+    struct checkpoint_info info;
+    rig_publish(rig);
+    mvcc_checkpoint_source_init(&source, rig->store, &rig->epoch);
+    assert_true(source.source.begin(&source, rig->slot, &info));
+    checkpoint_writer_init(writer, rig_owner, &info);
+    assert_false(source.source.fill(&source, rig->slot, writer, 100));
+    checkpoint_writer_end(writer);
+    mvcc_checkpoint_source_done(&source);
+}
+
+static void test_a_dead_key_without_its_tombstone_does_not_stay(void **state)
+{
+    struct rig rig;
+    rig_init(&rig, 65536);
+    rig_put(&rig, "dead", "");
+    rig_delete(&rig, "dead", "");
+    rig_put(&rig, "later", "");
+    for (int start = 0; start < 2; start++) {
+        struct checkpoint_writer writer;
+        checkpoint_write(&rig, &writer);
+        MUST_OK(mvcc_store_compact(rig.store, rig_put(&rig, "live", "")));
+        rig_sweep_all(&rig);
+        assert_true(revlog_memory_seal(rig.memory));
+        assert_true(revlog_memory_clean(rig.memory));
+        rig_reopen_from(&rig, buf_bytes(&writer.out));
+        rig_sweep_all(&rig);
+        checkpoint_writer_done(&writer);
+    }
+    struct mvcc_head head;
+    assert_true(mvcc_store_find(rig.store, BYTES_LIT("live"), &head));
+    assert_false(mvcc_root_find(mvcc_store_view(rig.store)->root, BYTES_LIT("dead"), &head));
+    rig_done(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +341,7 @@ int main(void)
         cmocka_unit_test(test_deleted_keys_cost_no_work),
         cmocka_unit_test(test_tombstones_wait_only_while_little_is_behind_them),
         cmocka_unit_test(test_huge_keys_are_deleted_one_by_one),
+        cmocka_unit_test(test_a_dead_key_without_its_tombstone_does_not_stay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
