@@ -32,6 +32,8 @@
 #define DUE_PART 8
 /* or take this many times its bytes. */
 #define DUE_SIZES 4
+/* A swept change counts as so much new log towards the least distance. */
+#define SWEPT_CHANGE_BYTES 128
 /* Replaying changes of this part of the keys takes about as long as writing all keys. */
 #define STOP_PART      32
 #define STOP_BYTES_MIN ((uint64_t)1 << 20) /* less new log is replayed in no time */
@@ -62,12 +64,18 @@ static uint64_t least_bytes(const struct storage_store *self)
 static bool is_due(const struct storage_store *self)
 {
     uint64_t many = self->checkpoint_items / DUE_PART;
-    /* A long sweep counts too: it may have emptied the index, and its deletions wait to be cleaned.
-     */
     bool is_old = changes_since(self, self->checkpoint_seqs[0]) > many ||
-                  self->floor > self->checkpoint_floor + many ||
                   self->log_bytes > self->checkpoint_size * DUE_SIZES;
     return self->checkpoint.wanted || (self->log_bytes > least_bytes(self) && is_old);
+}
+
+/* A long sweep makes a checkpoint due even if little is written. It may have emptied the index,
+ * each start would repeat it, and its deletions wait to be cleaned. */
+static bool is_long_sweep(const struct storage_store *self, uint64_t floor)
+{
+    uint64_t swept = floor > self->checkpoint_floor ? floor - self->checkpoint_floor : 0;
+    return swept > self->checkpoint_items / DUE_PART &&
+           swept > least_bytes(self) / SWEPT_CHANGE_BYTES && !self->disk_full;
 }
 
 static uint64_t items_written(const struct store_checkpoint *checkpoint)
@@ -108,9 +116,14 @@ static bool begin(struct storage_store *self)
 {
     struct store_checkpoint *checkpoint = &self->checkpoint;
     struct checkpoint_info info;
-    if (!self->source || marks_move(self) || !is_due(self) || store_now_ns(self) < self->retry_ns ||
+    if (!self->source || marks_move(self) || !(is_due(self) || is_long_sweep(self, self->floor)) ||
+        store_now_ns(self) < self->retry_ns ||
         !self->source->begin(self->source->ctx, self->slot, &info))
         return false;
+    /* The source's floor may be far lower: deletions at the compacted revision are not swept. */
+    if (!is_due(self) && !is_long_sweep(self, info.floor))
+        return false;
+    self->checkpoint_floor = info.floor;
     if (info.seq == self->checkpoint_seqs[0] || info.seq == 0) {
         checkpoint->wanted = false;
         self->log_bytes = 0;
@@ -176,7 +189,6 @@ static void publish(struct storage_store *self)
     self->checkpoint_seqs[1] = self->checkpoint_seqs[0];
     self->checkpoint_seqs[0] = checkpoint->info.seq;
     self->checkpoint_size = checkpoint->offset;
-    self->checkpoint_floor = checkpoint->info.floor;
     self->checkpoint_items = items_written(checkpoint);
     self->clean.due = true; /* deletions that it reflects may go */
     end(self);

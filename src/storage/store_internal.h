@@ -158,7 +158,7 @@ struct storage_store {
     uint64_t log_bytes;          /* written since the last checkpoint */
     uint64_t checkpoint_size;    /* of the last one */
     uint64_t checkpoint_items;   /* its heads and entries */
-    uint64_t checkpoint_floor;   /* and its floor */
+    uint64_t checkpoint_floor;   /* of the last one that was loaded or begun */
     uint64_t checkpoint_seqs[2]; /* kept ones, newest first; 0: none */
     struct store_checkpoint checkpoint;
     struct store_clean clean;

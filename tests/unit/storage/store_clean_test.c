@@ -376,6 +376,34 @@ static void cleaning_comes_to_rest(void **state)
     free(fixture);
 }
 
+static uint64_t checkpoint_after(struct fixture *fixture, unsigned changes)
+{
+    while (changes--)
+        fixture_change(fixture, 0);
+    sync_now(fixture);
+    fixture_run(fixture, true);
+    return storage_store_activity(fixture->store).checkpoint_seq;
+}
+
+static void a_long_sweep_frees_deletions_in_a_quiet_store(void **state)
+{
+    struct fixture *fixture = malloc(sizeof(*fixture));
+    fixture_init(fixture, 16384);
+    fixture->config.source = &fixture->source;
+    fixture->config.checkpoint_bytes = 65536;
+    fixture_open(fixture);
+    assert_int_equal(checkpoint_after(fixture, 4000), 4000);
+    storage_store_swept(fixture->store, 4000); /* as if all were at the compacted revision */
+    assert_int_equal(checkpoint_after(fixture, 1), 4000);
+    fixture_sweep(fixture, 4000);
+    storage_store_defragment(fixture->store);
+    assert_int_equal(checkpoint_after(fixture, 1), 4002);
+    assert_true(fixture_assert_log(fixture, 4002) >= 4000 - MODEL_KEYS);
+    assert_int_equal(checkpoint_after(fixture, 1), 4002);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 static void defragment_seals_and_cleans(void **state)
 {
     struct fixture *fixture = fixture_new(1 << 20);
@@ -568,6 +596,7 @@ int main(void)
         cmocka_unit_test(deletions_are_never_undone),
         cmocka_unit_test(what_cleaning_dropped_is_still_superseded),
         cmocka_unit_test(cleaning_comes_to_rest),
+        cmocka_unit_test(a_long_sweep_frees_deletions_in_a_quiet_store),
         cmocka_unit_test(defragment_seals_and_cleans),
         cmocka_unit_test(damaged_rows_are_made_anew),
         cmocka_unit_test(what_a_segment_has_lost_is_told),
