@@ -164,7 +164,6 @@ static err checkpoint_read(struct opening *self)
                 store->reader_map = (void *)(uintptr_t)map.data;
                 store->reader_map_bytes = map.len;
                 store->checkpoint_size = map.len;
-                store->checkpoint_floor = store->reader.info.floor;
                 store->checkpoint_items = store->reader.head_count + store->reader.entry_count;
                 store->checkpoint_seqs[0] = self->found.checkpoints[i];
                 if (i + 1 < self->found.checkpoint_count)
