@@ -22,7 +22,8 @@ def rows_of(group: str, keys: int) -> list[Row]:
         Row(group + "_delete", "… all deleted in one request: time", "ms"),
         Row(group + "_wait", "… the longest of 2,000 Puts a second meanwhile", "ms", limit=50),
         Row(group + "_peak", "… memory meanwhile, at most", "MB"),
-        Row(group + "_left", "… memory after a compaction", "MB"),
+        Row(group + "_sweep", "… their compaction: time", "s"),
+        Row(group + "_left", "… memory after it", "MB"),
     ]
 
 
@@ -60,7 +61,7 @@ def delete_all(member: Member, bench: Bench, keys: int) -> Figures:
 
 
 def compact(member: Member) -> None:
-    """Waits by a metric, because a physical compaction of this size outlasts the request's timeout."""
+    """Waits by a metric, because a physical compaction may end with the request's timeout."""
     post(member, "kv/compaction", revision=revision_of(member))
     deadline = time.monotonic() + 600
     while not member.metric("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"):
@@ -81,9 +82,10 @@ def group_growth(group: str, binary: str, bench: Bench, quick: bool) -> Figures:
         figures["page"] = page_cpu_ms(member, loaded, keys)
         figures["memory"] = memory_kib(member) / MEGABYTE_KIB
         figures.update(delete_all(member, bench, keys))
-        if keys <= SIZES["growth"]:  # a compaction is paced, and takes minutes for ten million keys
-            compact(member)
-            figures["left"] = memory_kib(member) / MEGABYTE_KIB
+        begin = time.monotonic()
+        compact(member)
+        figures["sweep"] = time.monotonic() - begin
+        figures["left"] = memory_kib(member) / MEGABYTE_KIB
     return {group + "_" + key: value for key, value in figures.items()}
 
 

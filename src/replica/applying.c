@@ -229,7 +229,9 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
         return false;
     }
     normal_entry_finish(self, entry);
-    return true;
+    /* Views, answers and sweeps need a pass that ends between two entries. With a queue of
+     * transactions, the budget would hardly ever run out there. */
+    return self->applying.entry_passes == 0;
 }
 
 static bool may_apply(const struct replica *self)
@@ -277,6 +279,16 @@ static void note_compaction(struct replica *self)
     self->sweep.compaction_begin_ms = 0;
 }
 
+/* A slice is small, so that clients hardly notice it. It grows with the changes since the last one,
+ * because fast writers would otherwise outrun their compactions and fill the quota. */
+static unsigned rows_to_sweep(const struct replica *self, uint64_t changes)
+{
+    unsigned most = self->settings.sweep_rows * SWEEP_HASTE_MAX;
+    uint64_t rows = self->settings.sweep_rows + changes * SWEEP_ROWS_A_CHANGE;
+    bool is_quiet = self->now_ms >= self->sweep.busy_ms + SWEEP_QUIET_MS;
+    return is_quiet || rows > most ? most : (unsigned)rows;
+}
+
 void applying_sweep(struct replica *self)
 {
     struct mvcc_store *store = state_store(self->state);
@@ -287,21 +299,26 @@ void applying_sweep(struct replica *self)
     }
     if (state_is_busy(self->state))
         return;
-    self->sweep.more |= mvcc_store_compact_buckets(store, self->settings.sweep_rows_max * 4ULL);
-    if (!self->sweep.more || self->sweep.slice_ms == self->now_ms)
+    self->sweep.more |= mvcc_store_compact_buckets(store, self->settings.sweep_rows * 4ULL);
+    if (self->sweep.slice_ms == self->now_ms)
+        return;
+    uint64_t seq = mvcc_store_seq(store), changes = seq - self->sweep.slice_seq;
+    self->sweep.slice_seq = seq;
+    if (changes)
+        self->sweep.busy_ms = self->now_ms;
+    if (!self->sweep.more)
         return;
     self->sweep.slice_ms = self->now_ms;
-    unsigned budget = self->settings.sweep_rows_max;
-    uint64_t seq = mvcc_store_seq(store);
+    unsigned rows = rows_to_sweep(self, changes), budget = rows;
     uint64_t begin_ns = clock_now_ns(self);
     err e = mvcc_store_sweep(store, &budget, &self->sweep.more, NULL);
-    if (self->settings.clock_ns && budget < self->settings.sweep_rows_max)
+    if (self->settings.clock_ns && budget < rows)
         observe_ms(&sweep_ms, clock_now_ns(self) - begin_ns);
     if (!err_ok(e)) {
         self->failure = e;
         return;
     }
-    if (budget < self->settings.sweep_rows_max || mvcc_store_seq(store) != seq) {
+    if (budget < rows || mvcc_store_seq(store) != seq) {
         self->published.stale = true;
         proposals_sweep_advanced(self);
     }

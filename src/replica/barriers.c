@@ -43,7 +43,7 @@ static void collect(struct replica *self, uint64_t token)
 
 void replica_read(struct replica *self, const uint64_t *tokens, size_t count, uint64_t now_ms)
 {
-    self->now_ms = now_ms;
+    self->now_ms = self->sweep.busy_ms = now_ms;
     for (size_t i = 0; i < count; i++) {
         if (self->stopping || cluster_stands_back(self)) {
             publish_error(self, tokens[i], REPLY_READ, ERR_STOPPED);

@@ -63,7 +63,7 @@ static void take_config(struct replica *self, const struct replica_config *confi
     self->settings.heartbeat_ms = config->heartbeat_ms;
     self->settings.election_ticks = config->election_ticks;
     self->settings.apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
-    self->settings.sweep_rows_max = SWEEP_ROWS;
+    self->settings.sweep_rows = SWEEP_ROWS;
     self->settings.revoke_has_priority = config->revoke_has_priority;
     self->settings.backlog_max = config->backlog_max ? config->backlog_max : 5000;
     self->settings.front_count = config->front_count;
@@ -187,10 +187,10 @@ void replica_free(struct replica *self)
     free(self);
 }
 
-void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows_max)
+void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows)
 {
     self->settings.apply_ops_max = apply_ops_max;
-    self->settings.sweep_rows_max = sweep_rows_max;
+    self->settings.sweep_rows = sweep_rows;
 }
 
 bool replica_drop_caches(struct replica *self)

@@ -298,4 +298,4 @@ bool replica_progress_get(const struct replica *self, uint64_t id, uint64_t *ret
 
 /* Changes how many operations a pass applies, and how many rows a slice of a sweep takes. The
  * simulator uses it to interrupt both at every possible point. */
-void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows_max);
+void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned sweep_rows);

@@ -36,7 +36,7 @@ struct replica_settings {
     unsigned heartbeat_ms;
     unsigned election_ticks;
     unsigned apply_ops_max;
-    unsigned sweep_rows_max; /* in one slice of what a compaction leaves */
+    unsigned sweep_rows; /* in one slice of what a compaction leaves */
     unsigned backlog_max;
     bool revoke_has_priority;
     unsigned front_count;

@@ -18,7 +18,10 @@ enum {
     KEPT_ENTRIES = 5000,
     KEPT_PART_FULL = 32, /* of the bytes kept: a segment's size */
     FRAMES_MAX = 16,
-    SWEEP_ROWS = 1000,
+    SWEEP_ROWS = 1000,        /* a slice: a tenth of a millisecond */
+    SWEEP_ROWS_A_CHANGE = 16, /* more than any change costs the sweep */
+    SWEEP_HASTE_MAX = 8,      /* slices at a time */
+    SWEEP_QUIET_MS = 100,
     RECLAIM_MAX = 1024,
     STALL_PAUSE_ELECTIONS = 10,
     HANDOVER_PAUSE_ELECTIONS = 4,

@@ -62,27 +62,6 @@ static void a_lone_member_takes_one_and_then_waits_until_it_has_started(void **c
     world_end(&w);
 }
 
-static uint64_t put_many_at_once(struct node *n)
-{
-    enum { OPS = 5 };
-    Etcdserverpb__PutRequest puts[OPS];
-    Etcdserverpb__RequestOp ops[OPS], *list[OPS];
-    for (unsigned i = 0; i < OPS; i++) {
-        etcdserverpb__put_request__init(&puts[i]);
-        puts[i].key = (ProtobufCBinaryData){1, (uint8_t *)&"abcde"[i]};
-        etcdserverpb__request_op__init(&ops[i]);
-        ops[i].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-        ops[i].request_put = &puts[i];
-        list[i] = &ops[i];
-    }
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.n_success = OPS;
-    txn.success = list;
-    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    r.txn = &txn;
-    return node_propose(n, &r);
-}
-
 /* Wherever a pass ends among the requests around the entry that adds it: somebody calls it, or the
  * cluster of then two stands still for good. */
 static void who_is_added_among_many_requests_is_called(void **ctx)
@@ -98,7 +77,7 @@ static void who_is_added_among_many_requests_is_called(void **ctx)
         world_run(&w, 100);
         uint64_t token = node_add_member(n, 1, false);
         for (unsigned i = 0; i < 6; i++)
-            (void)put_many_at_once(n);
+            (void)node_put_many(n, 5);
         assert_int_equal(outcome(&w, token), 0);
         world_boot(&w, 1);
         assert_int_equal(world_await(&w, node_put(n, "a", "1"), 2000)->result.error.code, 0);

@@ -476,25 +476,6 @@ static void a_physical_compaction_is_answered_once_it_is_done(void **ctx)
     world_end(&w);
 }
 
-static void a_physical_compaction_outlasts_the_request_timeout(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 1, 18);
-    boot_all(&w);
-    struct node *n = world_lead(&w);
-    replica_set_slices(n->replica, 1000, 1); /* one row a millisecond */
-    int64_t revision = 0;
-    for (int i = 0; i < 100; i++) {
-        for (int j = 0; j < 99; j++)
-            (void)node_put(n, "a", "1");
-        revision = world_await(&w, node_put(n, "a", "1"), 1000)->result.revision;
-    }
-    assert_int_equal(world_await(&w, node_compact(n, revision), 100000)->result.error.code, 0);
-    assert_true(mvcc_store_is_swept(state_store(n->state)));
-    world_end(&w);
-}
-
 /* A sync that is asked for while a long deletion goes on cannot cover it: another one follows. */
 static void a_compaction_beside_a_long_deletion_gives_its_room_back(void **ctx)
 {
@@ -764,7 +745,6 @@ int main(void)
         cmocka_unit_test(a_member_is_removed_and_knows_it),
         cmocka_unit_test(replies_before_a_long_deletion_do_not_wait_for_it),
         cmocka_unit_test(a_physical_compaction_is_answered_once_it_is_done),
-        cmocka_unit_test(a_physical_compaction_outlasts_the_request_timeout),
         cmocka_unit_test(a_compaction_beside_a_long_deletion_gives_its_room_back),
         cmocka_unit_test(members_are_listed_with_their_urls_while_one_has_never_come),
         cmocka_unit_test(a_full_tail_pauses_apply_until_it_is_flushed),

@@ -170,6 +170,8 @@ void world_boot(struct world *w, unsigned at);
 err world_try(struct world *w, unsigned at);
 
 uint64_t node_put(struct node *n, const char *key, const char *value);
+/* One transaction that puts up to 128 keys. */
+uint64_t node_put_many(struct node *n, unsigned count);
 uint64_t node_propose(struct node *n, const Etcdserverpb__InternalRaftRequest *request);
 /* Answered once the compaction has finished. */
 uint64_t node_compact(struct node *n, int64_t revision);

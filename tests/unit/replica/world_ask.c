@@ -32,6 +32,30 @@ uint64_t node_propose(struct node *n, const Etcdserverpb__InternalRaftRequest *r
     return propose(n, request, false);
 }
 
+uint64_t node_put_many(struct node *n, unsigned count)
+{
+    enum { OPS_MAX = 128 };
+    uint8_t keys[OPS_MAX];
+    Etcdserverpb__PutRequest puts[OPS_MAX];
+    Etcdserverpb__RequestOp ops[OPS_MAX], *list[OPS_MAX];
+    assert_in_range(count, 1, OPS_MAX);
+    for (unsigned i = 0; i < count; i++) {
+        keys[i] = (uint8_t)('a' + i);
+        etcdserverpb__put_request__init(&puts[i]);
+        puts[i].key = (ProtobufCBinaryData){1, &keys[i]};
+        etcdserverpb__request_op__init(&ops[i]);
+        ops[i].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        ops[i].request_put = &puts[i];
+        list[i] = &ops[i];
+    }
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.n_success = count;
+    txn.success = list;
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    r.txn = &txn;
+    return node_propose(n, &r);
+}
+
 uint64_t node_compact(struct node *n, int64_t revision)
 {
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
