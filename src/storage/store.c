@@ -14,8 +14,11 @@
 
 #define STOP_CHECKPOINT_MS 300
 #define RETRY_MS           200
-#define REST_NS_MAX        (UINT64_C(16) * 1000 * 1000) /* however slow the disk is */
-#define SECOND_NS          UINT64_C(1000000000)
+/* Slices of work for each slice that is written while cleaning lags. Freeing a slice's room takes
+ * one to copy what lives, and the rest for syncs and checkpoints. */
+#define KEEP_UP_SLICES 4
+#define REST_NS_MAX    (UINT64_C(16) * 1000 * 1000) /* however slow the disk is */
+#define SECOND_NS      UINT64_C(1000000000)
 /* Writers wait for the core's and the log's threads, but for this one only if the tail is full. On
  * two cores it should yield to them. */
 #define STORE_NICE 5
@@ -300,6 +303,17 @@ bool storage_store_work(struct storage_store *self)
     return store_clean_work(self);
 }
 
+void storage_store_keep_up(struct storage_store *self)
+{
+    store_checkpoint_keep_up(self);
+    uint64_t slices = self->clean.unpaid_bytes / store_slice_bytes(self) * KEEP_UP_SLICES;
+    self->clean.unpaid_bytes %= store_slice_bytes(self);
+    if (!slices || self->disk_full || !store_clean_lags(self))
+        return;
+    while (slices-- && storage_store_work(self))
+        storage_store_finish(self);
+}
+
 /* ── The thread ─────────────────────────────────────────────────────────────────────────────── */
 
 void store_wake(void *ctx)
@@ -384,7 +398,7 @@ static void *run(void *arg)
             break;
         if (stopping)
             continue;
-        store_checkpoint_keep_up(self);
+        storage_store_keep_up(self);
         storage_store_finish(self);
         rest_if_unhurried(self, from_ns);
         /* A slice after each write, so that steady load starves neither spares nor cleaning; none

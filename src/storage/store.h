@@ -16,7 +16,7 @@
  * writing goes through one paced writer (io/bulk.h), and flushing, sealing and cleaning need no
  * lock. The room of deleted files is given back in slices too. After each slice the thread rests
  * for as long as the slice took. A flush waits for one slice at most, unless writes outrun
- * a checkpoint.
+ * checkpoints or cleaning.
  *
  * In the store's directory:
  *     F-L-G.seg, F-L-G.row    segments and their rows (mvcc/segment.h)
@@ -29,7 +29,7 @@
  * status.disk_full says that no spare could be made. Flushes continue in the reserve, and wait when
  * that is used up. Sealing and cleaning take the room of a spare if they find no other.
  *
- * The simulator calls storage_store_begin, _finish and _work itself instead of starting the thread.
+ * The simulator calls the store's steps itself instead of starting the thread.
  *
  * Threads: the core's unless marked otherwise; before storage_store_start any one thread. */
 #pragma once
@@ -148,6 +148,10 @@ void storage_store_settle(struct storage_store *self, struct storage_store_reply
 bool storage_store_begin(struct storage_store *self);
 void storage_store_finish(struct storage_store *self);
 bool storage_store_work(struct storage_store *self);
+/* After a write: does the work that cannot wait for an idle moment, in proportion to the bytes that
+ * were written. Otherwise steady writers would outrun cleaning and fill the disk, because the quota
+ * does not count dead bytes. Follow it with storage_store_finish. */
+void storage_store_keep_up(struct storage_store *self);
 
 /* For a store that is built and not run: writes and syncs what was submitted, and a checkpoint, on
  * the calling thread. Completions still come. Fails: ERR_DISK_FULL. */

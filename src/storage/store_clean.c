@@ -7,7 +7,8 @@
 
 #define DEAD_PERCENT            50
 #define DEAD_PERCENT_DEFRAGMENT 5
-#define CARRY_BYTES_A_ROW       4 /* 65,536 rows a slice */
+#define CARRY_BYTES_A_ROW       4  /* 65,536 rows a slice */
+#define LAG_SEGMENTS            16 /* less than this is no reason to hurry */
 
 /* The segments that may be cleaned: closed by a frame, durable, and never the one that a start
  * would append to. */
@@ -394,6 +395,16 @@ bool store_clean_work(struct storage_store *self)
         return carry(self);
     }
     return false;
+}
+
+bool store_clean_lags(const struct storage_store *self)
+{
+    uint64_t all = 0, dead = 0;
+    for (unsigned i = 0; i < self->segment_count; i++) {
+        all += atomic_load_explicit(&self->segments[i]->end, memory_order_relaxed);
+        dead += atomic_load_explicit(&self->segments[i]->dead->bytes, memory_order_relaxed);
+    }
+    return dead * 100 > all * DEAD_PERCENT && dead > LAG_SEGMENTS * store_segment_bytes(self);
 }
 
 void store_clean_abandon(struct storage_store *self)

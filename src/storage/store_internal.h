@@ -101,6 +101,7 @@ struct store_clean {
     bool came[CLEANING_RUN_MAX];
     unsigned came_count;
     uint32_t carry_row;
+    uint64_t unpaid_bytes; /* written since storage_store_keep_up last looked */
 };
 
 struct storage_store {
@@ -267,6 +268,8 @@ void store_checkpoint_name(uint64_t seq, char out[STORE_FILE_NAME_BYTES]);
 
 /* store_clean.c */
 bool store_clean_work(struct storage_store *self);
+/* Whether most of the store is dead, and that is much. */
+bool store_clean_lags(const struct storage_store *self);
 /* Drops a result that is not published yet. */
 void store_clean_abandon(struct storage_store *self);
 /* A segment came back from the core. True: it is an input of the cleaning on its way, which frees

@@ -114,6 +114,7 @@ static err planned_write(struct storage_store *self)
     TRY(store_bulk_write(self, &self->open_file, planned, self->writer.out_offset, name));
     store_note_write(store_now_ns(self) - from_ns);
     self->log_bytes += planned.len;
+    self->clean.unpaid_bytes += planned.len;
     self->unsynced_bytes += planned.len;
     segment_writer_written(&self->writer);
     self->written_seq = self->writer.next_seq - 1;

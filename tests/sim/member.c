@@ -506,6 +506,8 @@ static void store_done(struct node *self)
     struct storage_store *store = self->life->boot.store.storage;
     self->store_flies = false;
     storage_store_finish(store);
+    storage_store_keep_up(store);
+    storage_store_finish(store);
     /* As the store's thread does, which writes what has come between any two slices. */
     if (sim->plan.piece_bytes && self->sliced)
         store_begin(self);

@@ -404,6 +404,35 @@ static void a_long_sweep_frees_deletions_in_a_quiet_store(void **state)
     free(fixture);
 }
 
+/* The store never gets an idle moment, and each round's work falls into the middle of an entry. */
+static void cleaning_keeps_up_with_steady_writes(void **state)
+{
+    enum { SEGMENT_BYTES = 256 << 10, ROUNDS = 100, CHANGES = 100 };
+    struct io_fs fs = io_fs_real;
+    fs.piece_bytes = SEGMENT_BYTES / 16; /* as with the smallest real segments */
+    struct fixture *fixture = fixture_new(SEGMENT_BYTES);
+    fixture->config.fs = &fs;
+    restart(fixture);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        for (unsigned i = 0; i < CHANGES; i++)
+            fixture_change(fixture, 4000);
+        storage_store_spill(fixture->store, fixture->model.seq);
+        while (storage_store_begin(fixture->store)) {
+            storage_store_keep_up(fixture->store);
+            storage_store_finish(fixture->store);
+            fixture_settle(fixture);
+        }
+        sync_now(fixture);
+        fixture_sweep(fixture, fixture->model.seq);
+        assert_in_range(fixture_file_count(fixture, ".seg"), 1, 40);
+    }
+    restart(fixture);
+    assert_true(fixture_assert_log(fixture, fixture->model.seq) > ROUNDS * CHANGES / 2);
+    fixture_assert_rebuild(fixture);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 static void defragment_seals_and_cleans(void **state)
 {
     struct fixture *fixture = fixture_new(1 << 20);
@@ -597,6 +626,7 @@ int main(void)
         cmocka_unit_test(what_cleaning_dropped_is_still_superseded),
         cmocka_unit_test(cleaning_comes_to_rest),
         cmocka_unit_test(a_long_sweep_frees_deletions_in_a_quiet_store),
+        cmocka_unit_test(cleaning_keeps_up_with_steady_writes),
         cmocka_unit_test(defragment_seals_and_cleans),
         cmocka_unit_test(damaged_rows_are_made_anew),
         cmocka_unit_test(what_a_segment_has_lost_is_told),
