@@ -7,7 +7,7 @@
  * first page can be written. So the last HELD_BYTES that are ready to be sent are always held back,
  * and a timer sends them one by one while nothing else is ready.
  *
- * After each read the sender pauses for as long as the read took, so it uses at most half a core.
+ * After a read of a millisecond or more, the sender pauses for as long as the read took.
  * It also waits for the socket, so it buffers only a chunk or two. A transfer is not freed while a
  * worker reads for it, even if its peer is gone. */
 #include "peer/peers_internal.h"
