@@ -21,13 +21,14 @@ install_shared() { # library folder
 }
 
 # One object in which only the public names are global. Otherwise internal names such as buf_init
-# would collide with a program's own.
+# would collide with a program's own. gcc's intermediate form goes, because it still has those names.
 make_static() {
     "${cross}ld" -r -o "$work/coracle.o" --whole-archive "$build/src/library/liblibrary.a" \
         --no-whole-archive --start-group "$build"/src/*/*.a "$build"/proto/*.a \
         "$build"/third_party/*/*.a --end-group
     sed -n 's/^ *\(coracle_.*\);/\1/p' src/library/libcoracle.map >"$work/public"
-    "${cross}objcopy" --strip-debug --keep-global-symbols="$work/public" "$work/coracle.o"
+    "${cross}objcopy" --strip-debug -R '.gnu.lto_*' -R '.gnu.debuglto_*' \
+        --keep-global-symbols="$work/public" "$work/coracle.o"
     "${cross}ar" rcsD "$work/libcoracle.a" "$work/coracle.o"
 }
 
