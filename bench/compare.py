@@ -49,7 +49,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
-                "watches", "users"}
+                "watches", "users", "churn"}
 
 
 def fdatasync_us(directory: str) -> float:

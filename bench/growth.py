@@ -1,4 +1,5 @@
-"""Work whose cost must not grow with the store: Puts, pages of an old revision, a mass deletion."""
+"""Work whose cost must not grow with the store: Puts, pages of an old revision, a mass deletion.
+And a store that must not grow with the time for which it is written."""
 import base64
 import time
 from functools import partial
@@ -10,6 +11,7 @@ from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, m
 SIZES = {"growth": 1_000_000, "growth_large": 10_000_000}
 KEY_BYTES = 64
 PAGE_KEYS = 500
+CHURN_S = 20
 EVERYTHING = {"key": "AA==", "range_end": "AA=="}
 
 
@@ -27,7 +29,12 @@ def rows_of(group: str, keys: int) -> list[Row]:
     ]
 
 
-ROWS = [row for group, keys in SIZES.items() for row in rows_of(group, keys)]
+ROWS = [row for group, keys in SIZES.items() for row in rows_of(group, keys)] + [
+    Row("churn_small", "20 s of transactions at full speed, compacted each second: largest size of the store", "MB"),
+    Row("churn_small_rate", "… keys written", "/s"),
+    Row("churn_large", "… with Puts of 30 KB", "MB"),
+    Row("churn_large_rate", "… keys written", "/s"),
+]
 
 
 def page_cpu_ms(member: Member, revision: int, keys: int) -> float:
@@ -89,4 +96,24 @@ def group_growth(group: str, binary: str, bench: Bench, quick: bool) -> Figures:
     return {group + "_" + key: value for key, value in figures.items()}
 
 
+def group_churn(binary: str, bench: Bench, quick: bool) -> Figures:
+    figures = {}
+    for name, kind, keys, value_bytes in ("churn_small", "fill", 100000, 32), ("churn_large", "put", 1000, 30000):
+        with Cluster(binary, 1, BIG_QUOTA) as cluster:
+            member = cluster.members[0]
+            load = bench.begin([member], kind=kind, key_space=keys, value_bytes=value_bytes, connections=10,
+                               duration=CHURN_S, warm_up=0)
+            compacted, largest = 0, 0.0
+            while load.process.poll() is None:
+                time.sleep(1)
+                largest = max(largest, member.metric("etcd_mvcc_db_total_size_in_bytes"))
+                if (revision := revision_of(member)) > compacted:
+                    post(member, "kv/compaction", revision=revision)
+                    compacted = revision
+            figures[name] = largest / 1e6
+            figures[name + "_rate"] = bench.wait(load)["per_second"] * (FILL_KEYS if kind == "fill" else 1)
+    return figures
+
+
 GROUPS: dict[str, Group] = {group: partial(group_growth, group) for group in SIZES}
+GROUPS["churn"] = group_churn
