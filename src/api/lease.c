@@ -181,7 +181,7 @@ struct lease_list {
     int64_t ttl_s, granted_s;
     uint64_t next_id;    /* where a list of leases resumes */
     struct buf next_key; /* where a list of keys resumes */
-    struct buf body;     /* after the header */
+    struct buf body;     /* the keys or the leases */
     struct wire_header header;
 };
 
@@ -218,10 +218,14 @@ static bool may_list(struct request *request, const struct replica_view *view, i
 static void compose_list(struct answer *answer, void *ctx)
 {
     struct lease_list *self = ctx;
-    wire_put_header_field(answer_literal(answer, wire_header_field_size(&self->header)),
-                          &self->header);
-    if (self->body.len)
-        memcpy(answer_literal(answer, self->body.len), self->body.data, self->body.len);
+    uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX + 3 * (1 + VARINT_BYTES_MAX)];
+    uint8_t *at = wire_put_header_field(head, &self->header);
+    /* In a list of leases these are 0, and so left out. */
+    at = wire_put_varint_field(at, 2, (uint64_t)self->lease_id);
+    at = wire_put_varint_field(at, 3, (uint64_t)self->ttl_s);
+    at = wire_put_varint_field(at, 4, (uint64_t)self->granted_s);
+    size_t len = (size_t)(at - head);
+    memcpy(answer_literal(answer, len), head, len);
 }
 
 static void list_send(struct request *request)
@@ -230,10 +234,13 @@ static void list_send(struct request *request)
     const struct replica_view *view = front_view(request->front);
     self.header = request_header(request, view, view->mvcc->revision);
     request->release = NULL;
-    if (self.body.len > LIST_BYTES_MAX)
+    if (self.body.len > LIST_BYTES_MAX) {
         request_fail(request, ERR_RESPONSE_TOO_LARGE);
-    else /* without walks it is composed before this returns */
-        answer_start(answer_new(request), compose_list, &self);
+    } else {
+        struct answer *answer = answer_new(request);
+        answer_end_with(answer, &self.body);
+        answer_start(answer, compose_list, &self); /* without walks it composes at once */
+    }
     buf_done(&self.next_key);
     buf_done(&self.body);
 }
@@ -290,17 +297,6 @@ static void keys_begin(struct request *request, const struct replica_reply *repl
         front_add_job(request, keys_job);
 }
 
-static void put_times(struct lease_list *self)
-{
-    err e = buf_reserve(&self->body, 3 * (1 + VARINT_BYTES_MAX));
-    CHECK(err_ok(e));
-    uint8_t *at = self->body.data;
-    at = wire_put_varint_field(at, 2, (uint64_t)self->lease_id);
-    at = wire_put_varint_field(at, 3, (uint64_t)self->ttl_s);
-    at = wire_put_varint_field(at, 4, (uint64_t)self->granted_s);
-    self->body.len = (size_t)(at - self->body.data);
-}
-
 static void time_left_done(struct request *request, const struct replica_reply *reply)
 {
     const Etcdserverpb__LeaseTimeToLiveRequest *asked = (const void *)request->message;
@@ -311,7 +307,6 @@ static void time_left_done(struct request *request, const struct replica_reply *
     struct lease_list *self = list_new(request, asked->id);
     self->ttl_s = reply->lease.ttl_s;
     self->granted_s = reply->lease.granted_s;
-    put_times(self);
     if (asked->keys && self->ttl_s >= 0)
         front_read_barrier(request->front, request, keys_begin);
     else

@@ -24,6 +24,7 @@ static void release(struct request *request)
     self->range_open = false;
     cold_cancel(self->cold);
     free(self->ring);
+    buf_done(&self->tail);
     answer_json_done(self->json);
     for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
         buf_done(&walk->seqs);
@@ -62,6 +63,12 @@ struct answer_walk *answer_walk(struct answer *self, const struct mvcc_range_opt
         self->walks = walk;
     self->last_walk = walk;
     return walk;
+}
+
+void answer_end_with(struct answer *self, struct buf *tail)
+{
+    self->tail = *tail;
+    buf_init(tail, 0);
 }
 
 struct request *answer_request(const struct answer *self)
@@ -304,7 +311,7 @@ static err gather_item(struct answer *self, const struct answer_walk *walk,
     return OK;
 }
 
-/* All in one buffer: for small answers, and at the gateway for those without walks. */
+/* All in one buffer: for small answers, and at the gateway for those without long lists. */
 static err gather(struct answer *self, const struct mvcc_view *view, struct buf *out)
 {
     buf_clear(out);
@@ -357,10 +364,22 @@ static void answer_pin(struct answer *self)
 
 static void count_lists(struct answer *self)
 {
+    self->list_bytes = self->tail.len;
     for (const struct answer_walk *walk = self->walks; walk; walk = walk->next)
         self->list_bytes += walk->seqs.cap;
     if (self->request->conn)
         self->request->conn->base.held_bytes += self->list_bytes;
+}
+
+static struct answer_part *part_add(struct answer *self)
+{
+    struct answer_part *part = ARENA_NEW(&self->request->arena, struct answer_part);
+    if (self->last_part)
+        self->last_part->next = part;
+    else
+        self->parts = part;
+    self->last_part = part;
+    return part;
 }
 
 /* True: there is more to do. */
@@ -368,7 +387,7 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
 {
     struct request *request = self->request;
     count_lists(self);
-    if (request->exchange && self->walk_bytes > ANSWER_SMALL_BYTES)
+    if (request->exchange && self->walk_bytes + self->tail.len > ANSWER_SMALL_BYTES)
         answer_json_begin(self);
     self->compose(self, self->ctx);
     if (self->json) {
@@ -376,6 +395,9 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
         front_add_job(request, answer_json_run);
         return true;
     }
+    if (self->tail.len)
+        part_add(self)->literal = buf_bytes(&self->tail);
+    self->len += self->tail.len;
     if (self->len <= ANSWER_SMALL_BYTES || request->exchange) {
         send_gathered(self, view);
         return false;
@@ -432,17 +454,6 @@ void answer_start(struct answer *self, void (*compose)(struct answer *self, void
         return;
     answer_pin(self);
     front_add_job(request, answer_job);
-}
-
-static struct answer_part *part_add(struct answer *self)
-{
-    struct answer_part *part = ARENA_NEW(&self->request->arena, struct answer_part);
-    if (self->last_part)
-        self->last_part->next = part;
-    else
-        self->parts = part;
-    self->last_part = part;
-    return part;
 }
 
 uint8_t *answer_literal(struct answer *self, size_t n)

@@ -45,6 +45,9 @@ struct answer *answer_new_of_write(struct request *request);
 /* options' bytes must live as long as the request. */
 struct answer_walk *answer_walk(struct answer *self, const struct mvcc_range_options *options,
                                 uint64_t seq, uint32_t field);
+/* Ends the message with tail, the encoded elements of its last field, which is a repeated one.
+ * Takes the buffer and leaves it empty. Call it before answer_start. */
+void answer_end_with(struct answer *self, struct buf *tail);
 /* Measures, then calls compose, then sends. compose adds parts in order. */
 void answer_start(struct answer *self, void (*compose)(struct answer *self, void *ctx), void *ctx);
 

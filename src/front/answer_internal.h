@@ -62,8 +62,9 @@ struct answer {
     void (*compose)(struct answer *self, void *ctx);
     void *ctx;
     struct answer_part *parts, *last_part;
+    struct buf tail;   /* see answer_end_with */
     size_t walk_bytes; /* of all walks */
-    size_t list_bytes; /* kept for them, and counted by the connection */
+    size_t list_bytes; /* kept for them and the tail, and counted by the connection */
     size_t len;
     /* Sending. Shown items wait in the ring until they are taken; then they are dropped. */
     struct answer_place taken, shown;

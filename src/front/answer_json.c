@@ -5,7 +5,8 @@
  *     {"header":{…},"responses":[{"response_range":{…,"kvs":[{"key":"/w=="}],"count":"5"}}]}
  *
  * Then this text goes out piece by piece, with the walks' items where the marks are. It holds no
- * other bytes of users, so nothing in it can be taken for a mark. */
+ * other bytes of users, so nothing in it can be taken for a mark. The answer's tail, if it has one,
+ * follows in place of the text's last brace. */
 #include "front/answer_internal.h"
 
 #include "base/check.h"
@@ -15,6 +16,8 @@
 #include <stdlib.h>
 
 #define SLICE_BYTES ((size_t)64 << 10)
+/* Encoded bytes of the tail that one slice converts. */
+#define TAIL_SLICE_BYTES ((size_t)8 << 10)
 /* About this much is made ahead of a client that does not read. */
 #define AHEAD_BYTES (4 * SLICE_BYTES)
 
@@ -28,6 +31,7 @@ struct answer_json {
     struct buf out;           /* not sent yet */
     struct answer_part *part; /* the walk that is being written, or the last one that was */
     uint64_t items;           /* of it */
+    size_t tail_at;           /* bytes of the tail that are written */
     bool in_walk;
     bool begun; /* the response's head is out */
 };
@@ -37,8 +41,9 @@ struct answer_json {
 static void count_buffers(struct answer *self)
 {
     struct request *request = self->request;
+    size_t bytes = self->walk_bytes + self->tail.len;
     request_set_credit(request, CREDIT_NONE);
-    request->bytes += self->walk_bytes < AHEAD_BYTES ? self->walk_bytes : AHEAD_BYTES;
+    request->bytes += bytes < AHEAD_BYTES ? bytes : AHEAD_BYTES;
     request_set_credit(request, CREDIT_UNREAD);
 }
 
@@ -80,6 +85,8 @@ static err write_text(struct answer *self)
     struct bytes whole = buf_bytes(&message);
     if (err_ok(e))
         e = request_write_json(self->request, &whole, 1, &self->json->text);
+    if (err_ok(e) && self->tail.len)
+        self->json->text.len -= strlen("}");
     buf_done(&message);
     return e;
 }
@@ -135,6 +142,29 @@ static err write_item(struct answer *self, const struct mvcc_view *view,
     return wire_json_write(&kv.base, WIRE_JSON_GATEWAY, &json->out);
 }
 
+/* Converts the tail's next elements as a message of their own, {"name":[…]}, and joins the lists.
+ */
+static err write_tail(struct answer *self, bool *ret_end)
+{
+    struct answer_json *json = self->json;
+    struct bytes rest = bytes_skip(buf_bytes(&self->tail), json->tail_at);
+    struct bytes piece = bytes_of(rest.data, 0);
+    struct wire_field_iter iter = wire_field_iter_of(rest);
+    struct wire_field field;
+    while (piece.len < TAIL_SLICE_BYTES && wire_field_iter_next(&iter, &field))
+        piece.len = (size_t)(iter.at - rest.data);
+    AUTO(buf_done) struct buf text = {0};
+    TRY(request_write_json(self->request, &piece, 1, &text));
+    const uint8_t *opening = memchr(text.data, json->tail_at ? '[' : '{', text.len);
+    CHECK(opening);
+    json->tail_at += piece.len;
+    *ret_end = piece.len == rest.len;
+    if (!*ret_end)
+        text.len -= strlen("]}");
+    TRY(buf_append(&json->out, BYTES_LIT(",")));
+    return buf_append(&json->out, bytes_skip(buf_bytes(&text), (size_t)(opening + 1 - text.data)));
+}
+
 static err fill(struct answer *self, const struct mvcc_view *view, bool *ret_end)
 {
     struct answer_json *json = self->json;
@@ -154,7 +184,7 @@ static err fill(struct answer *self, const struct mvcc_view *view, bool *ret_end
             TRY(write_item(self, view, &item));
         json->in_walk = json->items < json->part->walk->items;
     }
-    return OK;
+    return *ret_end && self->tail.len ? write_tail(self, ret_end) : OK;
 }
 
 bool answer_json_run(struct request *request)

@@ -189,6 +189,26 @@ def gateway(binary):
         assert deleted["deleted"] == str(keys) and len(deleted["prev_kvs"]) == keys
 
 
+def lease_lists(binary):
+    """A lease's keys are the same in JSON as over gRPC. A long list is converted and sent in pieces."""
+    with Cluster(binary, flags=["--max-txn-ops=10000"]) as cluster:
+        member = cluster.members[0]
+        client = Client(member)
+        for lease, (count, width) in enumerate([(0, 1), (3, 1), (1, 40000), (3, 40000), (10000, 30)], 1):
+            client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=600, ID=lease), timeout=60)
+            keys = [b"%0*d" % (width, n) for n in range(count)]
+            puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease)) for key in keys]
+            client.kv.Txn(rpc.TxnRequest(success=puts), timeout=60)
+            left = client.lease.LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=lease, keys=True), timeout=60)
+            assert (left.ID, left.grantedTTL, list(left.keys)) == (lease, 600, keys)
+            url = "http://%s/v3/lease/timetolive" % member.client
+            with urllib.request.urlopen(url, b'{"ID":%d,"keys":true}' % lease, 60) as answer:
+                assert answer.chunked == (count * width > 100000), (count, width)
+                left = json.load(answer)
+            assert (left["ID"], left["grantedTTL"]) == (str(lease), "600")
+            assert left.get("keys", []) == [text(key) for key in keys]
+
+
 def pages(binary):
     """Each page of a list says how many keys there are from there on, as they were at its revision."""
     with Cluster(binary) as cluster:
@@ -371,7 +391,7 @@ def unknown_alarms(binary):
         member.stop()
 
 
-CASES = [unread_answers, locks, long_queue, large_value, gateway, pages, gaps, long_list_among_short_ones,
+CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, long_list_among_short_ones,
          unread_sorted_streams, url_as_authority, many_operations, damaged_values, unknown_alarms]
 
 
