@@ -19,7 +19,9 @@
  *    lease. Without this rule a leader that gets late answers, or loses its quorum just after a
  *    check, could go on for twice that time, and a lease would end earlier than its client was
  *    told.
- * 5. An expired lease cannot be kept alive. Such a keepalive waits until the lease is gone. */
+ * 5. An expired lease cannot be kept alive. Such a keepalive waits until the lease is gone.
+ * 6. Revokes are paced, but each grant earns one more while leases are due. Otherwise many clients
+ *    could grant leases faster than they end. */
 #include "base/bug.h"
 #include "base/metrics.h"
 #include "replica/replica_internal.h"
@@ -38,6 +40,14 @@ struct lease_ask {
     uint64_t retry_ms;   /* not forwarded before this time */
     uint64_t wait_index; /* answered only once this index is applied */
     uint64_t note_ms;    /* when clearing the checkpoint was last proposed; 0: never */
+};
+
+/* A revoke of an expired lease that was proposed but is not applied yet. */
+struct lease_revoke {
+    struct list node; /* in leases.revokes */
+    int64_t id;
+    uint64_t retry_ms;
+    bool is_paced; /* false: earned by a grant */
 };
 
 static struct metric ttl_total = {.name = "etcd_debugging_lease_ttl_total",
@@ -145,6 +155,21 @@ static void take_up(struct replica *self, struct lease *lease)
     queue_add(self, lease);
 }
 
+static void revoke_free(struct replica *self, struct lease_revoke *revoke)
+{
+    self->leases.revoke_count--;
+    self->leases.window_used -= revoke->is_paced;
+    list_remove(&revoke->node);
+    free(revoke);
+}
+
+static void revokes_free(struct replica *self)
+{
+    LIST_FOREACH_SAFE (node, after, &self->leases.revokes) {
+        revoke_free(self, LIST_ENTRY(node, struct lease_revoke, node));
+    }
+}
+
 static void watch_leadership(struct replica *self)
 {
     bool leads = self->leading && raft_role(self->raft) == RAFT_LEADER;
@@ -156,7 +181,7 @@ static void watch_leadership(struct replica *self)
     self->leases.scan_from = 0;
     self->leases.scanned = term == 0;
     self->leases.queue_count = 0;
-    self->leases.revoke_count = 0;
+    revokes_free(self);
     self->leases.revoke_window = LEASE_REVOKES_MIN;
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
@@ -220,10 +245,11 @@ void leases_on_removed(void *ctx, struct lease *lease)
         queue_remove(self, lease);
         return;
     }
-    for (size_t i = 0; i < self->leases.revoke_count; i++) {
-        if (self->leases.revokes[i].id != lease->id)
+    LIST_FOREACH (node, &self->leases.revokes) {
+        struct lease_revoke *revoke = LIST_ENTRY(node, struct lease_revoke, node);
+        if (revoke->id != lease->id)
             continue;
-        self->leases.revokes[i] = self->leases.revokes[--self->leases.revoke_count];
+        revoke_free(self, revoke);
         /* Each finished revoke widens the window by one, so it doubles with each round trip. */
         self->leases.revoke_window += self->leases.revoke_window < LEASE_REVOKES_MAX;
         self->leases.expired++;
@@ -241,13 +267,22 @@ static err propose_revoke(struct replica *self, int64_t id)
     return e;
 }
 
+static bool has_backlog(const struct replica *self)
+{
+    return raft_commit(self->raft) - self->applied_index > self->settings.backlog_max / 2 ||
+           appends_are_many(self);
+}
+
 /* Repeats revokes that were lost, or refused because of an alarm. */
 static void propose_again(struct replica *self)
 {
-    for (size_t i = 0; i < self->leases.revoke_count; i++) {
-        struct lease_revoke *revoke = &self->leases.revokes[i];
+    for (size_t i = 0; i < self->leases.revoke_count && i < LEASE_REVOKES_MAX; i++) {
+        struct lease_revoke *revoke =
+            LIST_ENTRY(self->leases.revokes.next, struct lease_revoke, node);
         if (self->now_ms < revoke->retry_ms)
-            continue;
+            return;
+        list_remove(&revoke->node);
+        list_push(&self->leases.revokes, &revoke->node);
         revoke->retry_ms = self->now_ms + LEASE_REVOKE_RETRY_MS;
         if (!err_ok(propose_revoke(self, revoke->id)))
             return;
@@ -266,14 +301,14 @@ static size_t revokes_a_ms(const struct replica *self)
                : LEASE_REVOKES_A_MS;
 }
 
-static bool may_revoke(struct replica *self)
+static bool pace_allows(struct replica *self)
 {
     if (self->leases.paced_ms != self->now_ms) {
         self->leases.paced_ms = self->now_ms;
         self->leases.paced = 0;
         self->leases.pace = revokes_a_ms(self);
     }
-    return self->leases.queue_count && self->leases.revoke_count < self->leases.revoke_window &&
+    return self->leases.window_used < self->leases.revoke_window &&
            self->leases.paced < self->leases.pace;
 }
 
@@ -286,9 +321,10 @@ uint64_t leases_deadline_ms(const struct replica *self)
 
 static void expire(struct replica *self)
 {
-    while (may_revoke(self)) {
+    while (self->leases.queue_count && self->leases.queue[0]->scheduled_ms <= self->now_ms) {
         struct lease *lease = self->leases.queue[0];
-        if (lease->scheduled_ms > self->now_ms)
+        bool is_paced = pace_allows(self);
+        if (!is_paced && !self->leases.earned)
             return;
         if (lease->deadline_ms > self->now_ms) { /* it was kept alive */
             lease->scheduled_ms = lease->deadline_ms;
@@ -298,25 +334,32 @@ static void expire(struct replica *self)
         if (!err_ok(propose_revoke(self, lease->id)))
             return; /* leadership is moving */
         queue_remove(self, lease);
-        self->leases.paced++;
-        self->leases.revokes[self->leases.revoke_count++] =
-            (struct lease_revoke){lease->id, self->now_ms + LEASE_REVOKE_RETRY_MS};
+        struct lease_revoke *revoke = malloc(sizeof(*revoke));
+        CHECK(revoke);
+        *revoke = (struct lease_revoke){.id = lease->id,
+                                        .retry_ms = self->now_ms + LEASE_REVOKE_RETRY_MS,
+                                        .is_paced = is_paced};
+        list_push(&self->leases.revokes, &revoke->node);
+        self->leases.revoke_count++;
+        self->leases.window_used += is_paced;
+        self->leases.paced += is_paced;
+        self->leases.earned -= !is_paced;
     }
+    self->leases.earned = 0;
 }
 
 bool leases_may_propose(const struct replica *self)
 {
     bool leads = is_primary(self) || (BUG(lease_revoke_forwarded) && self->leases.term != 0);
-    return leads && !self->leases.unconfirmed && !self->stopping && !self->cluster.stalled &&
-           raft_commit(self->raft) - self->applied_index <= self->settings.backlog_max / 2 &&
-           !appends_are_many(self);
+    return leads && !self->leases.unconfirmed && !self->stopping && !self->cluster.stalled;
 }
 
 static void run_expiry(struct replica *self)
 {
     if (!leases_may_propose(self))
         return;
-    propose_again(self);
+    if (!has_backlog(self)) /* else they are probably waiting in it */
+        propose_again(self);
     expire(self);
     if (self->leases.revoke_count == 0) /* the next burst begins slowly again */
         self->leases.revoke_window = LEASE_REVOKES_MIN;
@@ -334,6 +377,7 @@ void leases_applied(struct replica *self, const struct state_result *result)
     metric_observe_ns(&ttl_total, (uint64_t)result->lease_ttl_s * NS_PER_S);
     if (self->leases.term == 0)
         return;
+    self->leases.earned += self->leases.earned < LEASE_REVOKES_EARNED_MAX;
     struct lease *lease = lease_table_find(state_leases(self->state), result->lease_id);
     uint64_t ttl_ms = (uint64_t)lease->ttl_s * MS_PER_S;
     uint64_t as_taken_up_ms = self->leases.led_ms + ttl_ms + election_ms(self);
@@ -375,7 +419,7 @@ static void propose_notes(struct replica *self, const struct lease_note *notes, 
 static void note_remaining(struct replica *self)
 {
     if (!self->settings.lease_checkpoints || !self->leases.scanned ||
-        self->now_ms < self->leases.note_ms || !leases_may_propose(self))
+        self->now_ms < self->leases.note_ms || !leases_may_propose(self) || has_backlog(self))
         return;
     self->leases.note_ms = self->now_ms + self->settings.heartbeat_ms;
     struct lease_table *table = state_leases(self->state);
@@ -652,6 +696,7 @@ void leases_init(struct replica *self)
 {
     list_init(&self->leases.waiting);
     list_init(&self->leases.away);
+    list_init(&self->leases.revokes);
     self->leases.scanned = true;
     self->leases.revoke_window = LEASE_REVOKES_MIN;
 }
@@ -665,6 +710,7 @@ void leases_free(struct replica *self)
         }
         list_init(lists[i]);
     }
+    revokes_free(self);
     free(self->leases.queue);
     free(self->leases.forwards);
 }

@@ -7,12 +7,6 @@
 #include "replica/tuning.h"
 #include "state/lease.h"
 
-/* A revoke of an expired lease that was proposed but is not applied yet. */
-struct lease_revoke {
-    int64_t id;
-    uint64_t retry_ms;
-};
-
 struct leases {
     /* Deadlines. */
     uint64_t term;   /* in which this member leads; 0: it does not */
@@ -23,8 +17,10 @@ struct leases {
     size_t queue_count, queue_cap;
 
     /* Expiry. */
-    struct lease_revoke revokes[LEASE_REVOKES_MAX];
-    size_t revoke_count, revoke_window;
+    struct list revokes; /* in flight, oldest first */
+    size_t revoke_count;
+    size_t window_used, revoke_window; /* paced revokes that are, and may be, in flight */
+    size_t earned;                     /* revokes that grants allow beyond window and pace */
     uint64_t paced_ms;
     size_t paced, pace; /* revokes proposed, and allowed, in that millisecond */
 
@@ -62,7 +58,8 @@ bool leases_run(struct replica *self);
 /* When revoking may continue after this pass used up its pace; UINT64_MAX if it did not. */
 uint64_t leases_deadline_ms(const struct replica *self);
 /* True if this member may propose background work (revokes, checkpoints, compactions): it is the
- * confirmed leader, is not stopping, and neither its log nor apply has a backlog. */
+ * confirmed leader, and is neither stopping nor stalled. A backlog is no obstacle, because busy
+ * clients can keep one up for ever. */
 bool leases_may_propose(const struct replica *self);
 void leases_fail_all(struct replica *self, err error);
 /* Asks forwarded questions again, because the old leader may never answer. */

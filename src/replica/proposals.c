@@ -13,7 +13,7 @@
 static bool backlog_refuses(const struct replica *self, struct bytes data)
 {
     uint64_t backlog = raft_commit(self->raft) - self->applied_index;
-    uint64_t max = self->settings.backlog_max;
+    uint64_t max = self->settings.backlog_max + self->leases.revoke_count; /* not the clients' */
     bool has_priority = self->settings.revoke_has_priority && request_is_lease_revoke(data);
     return backlog > (has_priority ? 2 * max : max);
 }

@@ -33,7 +33,8 @@ enum {
     LEASE_REVOKE_RETRY_MS = 3000,
     LEASE_REVOKES_MIN = 16, /* in flight, at first */
     LEASE_REVOKES_MAX = 256,
-    LEASE_REVOKES_A_MS_MIN = 5, /* where they are due just now */
+    LEASE_REVOKES_EARNED_MAX = 512, /* as many grants as a pass applies */
+    LEASE_REVOKES_A_MS_MIN = 5,     /* where they are due just now */
     LEASE_LATE_MS_A_REVOKE = 20,
     LEASE_REVOKES_A_MS = 200, /* writers find the core and the log free for the rest of it */
     LEASE_SCAN_COUNT = 1000,  /* leases that a pass takes up after a change of leader */

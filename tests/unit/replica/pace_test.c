@@ -1,4 +1,4 @@
-/* How a member shares its passes between clients and compactions. All times are virtual. */
+/* How a member shares its passes between clients and background work. All times are virtual. */
 #include "world.h"
 
 #define REQUEST_TIMEOUT_MS 7000
@@ -69,6 +69,48 @@ static void a_transaction_is_answered_before_the_queue_behind_it(void **ctx)
     world_end(&w);
 }
 
+static void leases_end_as_fast_as_they_are_granted(void **ctx)
+{
+    enum { A_MS = 12, TTL_MS = 1000 };
+    struct world w;
+    world_begin(&w, 2, 18);
+    w.way_ms = 30;
+    w.heartbeat_ms = 30;
+    world_boot(&w, 0);
+    world_boot(&w, 1);
+    struct node *n = world_lead(&w);
+    for (int64_t id = 1; id <= 2 * A_MS * TTL_MS; id++) {
+        (void)node_grant(n, id, TTL_MS / 1000);
+        if (id % A_MS == 0)
+            world_step(&w);
+    }
+    assert_in_range(replica_view_get(n->replica)->lease_count, A_MS * TTL_MS,
+                    A_MS * (TTL_MS + 200));
+    world_end(&w);
+}
+
+static void expiry_and_automatic_compaction_go_on_beside_a_backlog(void **ctx)
+{
+    enum { CLIENTS = 90 };
+    struct world w;
+    world_begin(&w, 1, 18);
+    w.backlog_max = 100;
+    w.apply_ops_max = 1;
+    w.compaction.period_ms = 1000;
+    world_boot(&w, 0);
+    struct node *n = world_lead(&w);
+    assert_int_equal(world_await(&w, node_grant(n, 1, 1), 500)->result.error.code, 0);
+    size_t asked = w.answer_count;
+    for (int ms = 0; ms < 2000; ms++) {
+        for (; asked < w.answer_count + CLIENTS; asked++)
+            (void)put(n);
+        world_step(&w);
+    }
+    assert_int_equal(replica_view_get(n->replica)->lease_count, 0);
+    assert_true(replica_view_get(n->replica)->mvcc->compact_revision > 0);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -76,6 +118,8 @@ int main(void)
         cmocka_unit_test(a_physical_compaction_beside_readers_outlasts_the_request_timeout),
         cmocka_unit_test(a_compaction_hurries_if_no_client_would_notice),
         cmocka_unit_test(a_transaction_is_answered_before_the_queue_behind_it),
+        cmocka_unit_test(leases_end_as_fast_as_they_are_granted),
+        cmocka_unit_test(expiry_and_automatic_compaction_go_on_beside_a_backlog),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
