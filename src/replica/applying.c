@@ -237,7 +237,7 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
 static bool may_apply(const struct replica *self)
 {
     return err_ok(self->failure) && self->applying.committed_at < self->applying.committed_count &&
-           !tail_is_full(self->tail) &&
+           !tail_is_full(self->tail) && !self->sweep.owed_slices &&
            !(self->applying.entry_begun && state_waits_for_hash(self->state));
 }
 
@@ -286,7 +286,23 @@ static unsigned rows_to_sweep(const struct replica *self, uint64_t changes)
     unsigned most = self->settings.sweep_rows * SWEEP_HASTE_MAX;
     uint64_t rows = self->settings.sweep_rows + changes * SWEEP_ROWS_A_CHANGE;
     bool is_quiet = self->now_ms >= self->sweep.busy_ms + SWEEP_QUIET_MS;
-    return is_quiet || rows > most ? most : (unsigned)rows;
+    return is_quiet || self->sweep.owed_slices || rows > most ? most : (unsigned)rows;
+}
+
+/* Nothing is swept inside an entry, so the slices that a long one displaced are made up after it.
+ */
+static unsigned slices_owed(const struct replica *self, uint64_t changes)
+{
+    if (!self->sweep.more)
+        return 0;
+    if (self->sweep.owed_slices)
+        return self->sweep.owed_slices - 1;
+    uint64_t passes = changes / self->settings.apply_ops_max;
+    if (passes > self->applying.entry_passes) /* a mass deletion, or many short entries */
+        passes = self->applying.entry_passes;
+    if (passes > SWEEP_OWED_MAX)
+        return SWEEP_OWED_MAX;
+    return passes ? (unsigned)passes - 1 : 0;
 }
 
 void applying_sweep(struct replica *self)
@@ -318,6 +334,7 @@ void applying_sweep(struct replica *self)
         self->failure = e;
         return;
     }
+    self->sweep.owed_slices = slices_owed(self, changes);
     if (budget < rows || mvcc_store_seq(store) != seq) {
         self->published.stale = true;
         proposals_sweep_advanced(self);

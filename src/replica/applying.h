@@ -22,9 +22,10 @@ struct applying {
 
 struct sweep {
     bool more;
-    uint64_t slice_ms;  /* when the last slice ran */
-    uint64_t slice_seq; /* the store's newest change then, or when there was nothing to sweep */
-    uint64_t busy_ms;   /* when the store last changed, or a client asked for a read barrier */
+    uint64_t slice_ms;    /* when the last slice ran */
+    uint64_t slice_seq;   /* the store's newest change then, or when there was nothing to sweep */
+    uint64_t busy_ms;     /* when the store last changed, or a client asked for a read barrier */
+    unsigned owed_slices; /* that run before the next entry begins */
     uint64_t retry_ms;
     uint64_t compaction_begin_ms; /* of the compaction under way; 0: none */
     uint64_t compaction_done_ms;

@@ -21,6 +21,7 @@ enum {
     SWEEP_ROWS = 1000,        /* a slice: a tenth of a millisecond */
     SWEEP_ROWS_A_CHANGE = 16, /* more than any change costs the sweep */
     SWEEP_HASTE_MAX = 8,      /* slices at a time */
+    SWEEP_OWED_MAX = 128,     /* slices: enough for the largest request */
     SWEEP_QUIET_MS = 100,
     RECLAIM_MAX = 1024,
     STALL_PAUSE_ELECTIONS = 10,

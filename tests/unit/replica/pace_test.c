@@ -69,6 +69,24 @@ static void a_transaction_is_answered_before_the_queue_behind_it(void **ctx)
     world_end(&w);
 }
 
+static void a_compaction_is_faster_than_a_queue_of_long_transactions(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 1, 18);
+    world_boot(&w, 0);
+    struct node *n = world_lead(&w);
+    int64_t revision = 0;
+    for (int i = 0; i < 10; i++)
+        revision = world_await(&w, node_put_many(n, 100), 1000)->result.revision;
+    replica_set_slices(n->replica, 2, 4); /* in the same ratio as the defaults */
+    uint64_t compaction = node_compact(n, revision), last = 0;
+    for (int i = 0; i < 20; i++)
+        last = node_put_many(n, 100);
+    (void)world_await(&w, last, 5000);
+    assert_non_null(world_answer(&w, compaction));
+    world_end(&w);
+}
+
 static void leases_end_as_fast_as_they_are_granted(void **ctx)
 {
     enum { A_MS = 12, TTL_MS = 1000 };
@@ -118,6 +136,7 @@ int main(void)
         cmocka_unit_test(a_physical_compaction_beside_readers_outlasts_the_request_timeout),
         cmocka_unit_test(a_compaction_hurries_if_no_client_would_notice),
         cmocka_unit_test(a_transaction_is_answered_before_the_queue_behind_it),
+        cmocka_unit_test(a_compaction_is_faster_than_a_queue_of_long_transactions),
         cmocka_unit_test(leases_end_as_fast_as_they_are_granted),
         cmocka_unit_test(expiry_and_automatic_compaction_go_on_beside_a_backlog),
     };
