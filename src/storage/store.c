@@ -303,8 +303,18 @@ bool storage_store_work(struct storage_store *self)
     return store_clean_work(self);
 }
 
+/* A write that waits for room leaves no idle moment, and only cleaning can make that room. This
+ * cleans one segment at most, because the core must then let go of it. */
+static void clean_for_room(struct storage_store *self)
+{
+    while (store_clean_work(self))
+        store_rooms_drop(self);
+}
+
 void storage_store_keep_up(struct storage_store *self)
 {
+    if (self->disk_full && store_wants_write(self))
+        clean_for_room(self);
     store_checkpoint_keep_up(self);
     uint64_t slices = self->clean.unpaid_bytes / store_slice_bytes(self) * KEEP_UP_SLICES;
     self->clean.unpaid_bytes %= store_slice_bytes(self);

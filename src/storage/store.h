@@ -150,7 +150,8 @@ void storage_store_finish(struct storage_store *self);
 bool storage_store_work(struct storage_store *self);
 /* After a write: does the work that cannot wait for an idle moment, in proportion to the bytes that
  * were written. Otherwise steady writers would outrun cleaning and fill the disk, because the quota
- * does not count dead bytes. Follow it with storage_store_finish. */
+ * does not count dead bytes. It also cleans while a write waits for room. Follow it with
+ * storage_store_finish. */
 void storage_store_keep_up(struct storage_store *self);
 
 /* For a store that is built and not run: writes and syncs what was submitted, and a checkpoint, on

@@ -295,25 +295,29 @@ static err volume_allocate(void *ctx, int file, unsigned flags, uint64_t offset,
     return die_allocate(ctx, file, flags, offset, len);
 }
 
+static void volume_fill(struct fixture *fixture)
+{
+    fixture_init(fixture, 128 << 10);
+    fs_init();
+    fs.write = volume_write;
+    fs.allocate = volume_allocate;
+    volume.dir = fixture->dir;
+    volume.bytes = UINT64_MAX;
+    fixture->config.fs = &fs;
+    fixture->config.now_ns = fast_clock;
+    fixture_open(fixture);
+    fixture_changes(fixture, 5000);
+    fixture_flush(fixture);
+    fixture_run(fixture, true);
+}
+
 /* Not one byte is free. A segment's worth of changes still fits, and a compaction makes room. */
 static void a_disk_without_any_room_is_cleaned(void **state)
 {
     shared = calloc(1, sizeof(*shared));
     struct fixture *fixture = malloc(sizeof(*fixture));
     for (unsigned late_changes = 0; late_changes <= 1000; late_changes += 200) {
-        fixture_init(fixture, 128 << 10);
-        fs_init();
-        fs.write = volume_write;
-        fs.allocate = volume_allocate;
-        volume.dir = fixture->dir;
-        volume.bytes = UINT64_MAX;
-        fixture->config.fs = &fs;
-        fixture->config.now_ns = fast_clock;
-        fixture_open(fixture);
-        fixture_changes(fixture, 5000);
-        fixture_flush(fixture);
-        fixture_run(fixture, true);
-
+        volume_fill(fixture);
         volume.bytes = volume_used_bytes();
         fixture_changes(fixture, late_changes);
         storage_store_sync(fixture->store);
@@ -331,6 +335,35 @@ static void a_disk_without_any_room_is_cleaned(void **state)
         fixture_assert_rebuild(fixture);
         fixture_done(fixture);
     }
+    free(fixture);
+    free(shared);
+}
+
+/* The store's thread does not call storage_store_work while a write waits. */
+static void cleaning_makes_room_for_a_write_that_waits(void **state)
+{
+    shared = calloc(1, sizeof(*shared));
+    struct fixture *fixture = malloc(sizeof(*fixture));
+    volume_fill(fixture);
+    storage_store_sync(fixture->store);
+    fixture_flush(fixture);
+    fixture_sweep(fixture, fixture->model.seq);
+    volume.bytes = volume_used_bytes();
+    fixture_changes(fixture, 3000);
+    fixture_flush(fixture);
+    assert_true(fixture->status.written_seq < fixture->model.seq);
+
+    volume.bytes = volume_used_bytes() + (24 << 10); /* too little for a new segment */
+    for (unsigned turn = 0; turn < 100; turn++) {
+        storage_store_keep_up(fixture->store);
+        fixture_run(fixture, false);
+    }
+    assert_int_equal(fixture->status.written_seq, fixture->model.seq);
+    fixture_close(fixture);
+    fixture_open(fixture);
+    fixture_assert_log(fixture, fixture->model.seq);
+    fixture_assert_rebuild(fixture);
+    fixture_done(fixture);
     free(fixture);
     free(shared);
 }
@@ -525,6 +558,7 @@ int main(void)
         cmocka_unit_test(dies_at_every_call_of_a_later_life),
         cmocka_unit_test(a_full_disk_is_no_failure),
         cmocka_unit_test(a_disk_without_any_room_is_cleaned),
+        cmocka_unit_test(cleaning_makes_room_for_a_write_that_waits),
         cmocka_unit_test(flipped_bits_in_files_are_seen),
         cmocka_unit_test(a_lost_file_is_refused),
     };
