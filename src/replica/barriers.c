@@ -93,6 +93,21 @@ void barriers_start_round(struct replica *self)
     ask(self);
 }
 
+/* Leases need only the quorum's word. If they waited for apply too, a backlog of an election
+ * timeout would make each confirmation stale on arrival, and no lease could be kept alive. */
+static void confirm_leases(struct replica *self)
+{
+    struct barrier_list *list = &self->barriers.flying;
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->items[i].token == TOKEN_LEASES)
+            leases_confirmed(self, OK);
+        else
+            list->items[kept++] = list->items[i];
+    }
+    list->count = kept;
+}
+
 void barriers_confirmed(struct replica *self, struct bytes context, uint64_t index)
 {
     if (context.len != 8)
@@ -105,6 +120,9 @@ void barriers_confirmed(struct replica *self, struct bytes context, uint64_t ind
         return;
     }
     self->barriers.round_flies = false;
+    confirm_leases(self);
+    if (self->barriers.flying.count == 0)
+        return;
     struct read_group *group = calloc(1, sizeof(*group));
     CHECK(group);
     group->index = index;

@@ -129,6 +129,23 @@ static void expiry_and_automatic_compaction_go_on_beside_a_backlog(void **ctx)
     world_end(&w);
 }
 
+static void a_lease_is_kept_alive_while_apply_is_seconds_behind(void **ctx)
+{
+    struct world w;
+    struct node *n = slow_member(&w);
+    assert_int_equal(world_await(&w, node_grant(n, 1, 2), 500)->result.error.code, 0);
+    replica_set_slices(n->replica, 1, 1);
+    uint64_t last = 0;
+    for (int i = 0; i < 150; i++)
+        last = node_put_many(n, 100);
+    for (int i = 0; i < 6; i++) {
+        world_run(&w, 500);
+        assert_int_equal(world_await(&w, node_ask(n, LEASE_KEEP_ALIVE, 1), 50)->lease.ttl_s, 2);
+    }
+    assert_null(world_answer(&w, last));
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +156,7 @@ int main(void)
         cmocka_unit_test(a_compaction_is_faster_than_a_queue_of_long_transactions),
         cmocka_unit_test(leases_end_as_fast_as_they_are_granted),
         cmocka_unit_test(expiry_and_automatic_compaction_go_on_beside_a_backlog),
+        cmocka_unit_test(a_lease_is_kept_alive_while_apply_is_seconds_behind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
