@@ -1,6 +1,6 @@
 /* The expiry of leases. Only the leader knows their deadlines, because no clock is replicated. A
  * new leader gives every lease its full (or last checkpointed) time again, plus an election
- * timeout.
+ * timeout. That time counts from when it has applied its first entry and can renew leases.
  *
  *     granted, taken up ──> queued at its deadline ──due──> revoke proposed ──applied──> gone
  *                              │    ▲                             │ 3 s
@@ -46,6 +46,7 @@ struct lease_ask {
 struct lease_revoke {
     struct list node; /* in leases.revokes */
     int64_t id;
+    uint64_t index; /* of its entry */
     uint64_t retry_ms;
     bool is_paced; /* false: earned by a grant */
 };
@@ -131,14 +132,14 @@ static void queue_remove(struct replica *self, struct lease *lease)
  * is applied, tell no client that its lease lives on. */
 static bool knows_all_before(const struct replica *self)
 {
-    return self->applied_term == self->leases.term ||
+    return self->applied_term == raft_term(self->raft) ||
            (BUG(lease_kept_unapplied) && raft_committed_in_term(self->raft));
 }
 
 static bool is_primary(const struct replica *self)
 {
     return self->leases.term != 0 && self->leading && raft_role(self->raft) == RAFT_LEADER &&
-           raft_term(self->raft) == self->leases.term && knows_all_before(self);
+           raft_term(self->raft) == self->leases.term;
 }
 
 /* A deadline for a lease that this leadership has not seen yet. */
@@ -172,7 +173,7 @@ static void revokes_free(struct replica *self)
 
 static void watch_leadership(struct replica *self)
 {
-    bool leads = self->leading && raft_role(self->raft) == RAFT_LEADER;
+    bool leads = self->leading && raft_role(self->raft) == RAFT_LEADER && knows_all_before(self);
     uint64_t term = leads ? raft_term(self->raft) : 0;
     if (term == self->leases.term || (BUG(lease_revoke_forwarded) && !leads))
         return;
@@ -273,19 +274,21 @@ static bool has_backlog(const struct replica *self)
            appends_are_many(self);
 }
 
-/* Repeats revokes that were lost, or refused because of an alarm. */
+/* Repeats revokes that were refused because of an alarm. A copy of one that still waits for apply
+ * could end a new lease with the same id. */
 static void propose_again(struct replica *self)
 {
     for (size_t i = 0; i < self->leases.revoke_count && i < LEASE_REVOKES_MAX; i++) {
         struct lease_revoke *revoke =
             LIST_ENTRY(self->leases.revokes.next, struct lease_revoke, node);
-        if (self->now_ms < revoke->retry_ms)
+        if (self->now_ms < revoke->retry_ms || self->applied_index < revoke->index)
             return;
         list_remove(&revoke->node);
         list_push(&self->leases.revokes, &revoke->node);
         revoke->retry_ms = self->now_ms + LEASE_REVOKE_RETRY_MS;
         if (!err_ok(propose_revoke(self, revoke->id)))
             return;
+        revoke->index = raft_last_index(self->raft);
     }
 }
 
@@ -337,6 +340,7 @@ static void expire(struct replica *self)
         struct lease_revoke *revoke = malloc(sizeof(*revoke));
         CHECK(revoke);
         *revoke = (struct lease_revoke){.id = lease->id,
+                                        .index = raft_last_index(self->raft),
                                         .retry_ms = self->now_ms + LEASE_REVOKE_RETRY_MS,
                                         .is_paced = is_paced};
         list_push(&self->leases.revokes, &revoke->node);
@@ -358,8 +362,7 @@ static void run_expiry(struct replica *self)
 {
     if (!leases_may_propose(self))
         return;
-    if (!has_backlog(self)) /* else they are probably waiting in it */
-        propose_again(self);
+    propose_again(self);
     expire(self);
     if (self->leases.revoke_count == 0) /* the next burst begins slowly again */
         self->leases.revoke_window = LEASE_REVOKES_MIN;
@@ -379,13 +382,8 @@ void leases_applied(struct replica *self, const struct state_result *result)
         return;
     self->leases.earned += self->leases.earned < LEASE_REVOKES_EARNED_MAX;
     struct lease *lease = lease_table_find(state_leases(self->state), result->lease_id);
-    uint64_t ttl_ms = (uint64_t)lease->ttl_s * MS_PER_S;
-    uint64_t as_taken_up_ms = self->leases.led_ms + ttl_ms + election_ms(self);
     lease->term = self->leases.term;
-    lease->deadline_ms = self->now_ms + ttl_ms;
-    /* An earlier leader granted it, and may have renewed it since. */
-    if (self->applied_term != self->leases.term && lease->deadline_ms < as_taken_up_ms)
-        lease->deadline_ms = as_taken_up_ms;
+    lease->deadline_ms = self->now_ms + (uint64_t)lease->ttl_s * MS_PER_S;
     queue_add(self, lease);
 }
 

@@ -146,6 +146,50 @@ static void a_lease_is_kept_alive_while_apply_is_seconds_behind(void **ctx)
     world_end(&w);
 }
 
+static void a_new_leader_counts_a_lease_from_when_it_can_renew_it(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 2, 18);
+    world_boot(&w, 0);
+    world_boot(&w, 1);
+    struct node *old = world_lead(&w), *heir = &w.nodes[1 - old->at];
+    assert_int_equal(world_await(&w, node_grant(old, 1, 2), 500)->result.error.code, 0);
+    replica_set_slices(heir->replica, 1, 1);
+    for (int i = 0; i < 150; i++)
+        (void)node_put_many(old, 100);
+    world_run(&w, 100);
+    replica_transfer_leader(old->replica, TOKEN_NONE, heir->id, w.now_ms);
+    world_run(&w, 100);
+    assert_ptr_equal(world_leader(&w), heir);
+    uint64_t renewal = node_ask(heir, LEASE_KEEP_ALIVE, 1);
+    world_run(&w, 2500);
+    assert_null(world_answer(&w, renewal));
+    replica_set_slices(heir->replica, 97, 1);
+    assert_int_equal(world_await(&w, renewal, 1000)->lease.ttl_s, 2);
+    world_run(&w, 2500);
+    assert_int_equal(replica_view_get(heir->replica)->lease_count, 0);
+    world_end(&w);
+}
+
+static void a_revoke_that_waits_for_apply_does_not_end_the_next_lease_of_its_id(void **ctx)
+{
+    struct world w;
+    struct node *n = slow_member(&w);
+    assert_int_equal(world_await(&w, node_grant(n, 1, 1), 500)->result.error.code, 0);
+    replica_set_slices(n->replica, 1, 1);
+    for (int i = 0; i < 150; i++)
+        (void)node_put_many(n, 100);
+    world_run(&w, 2000);
+    uint64_t again = node_grant(n, 1, 60);
+    world_run(&w, 2500);
+    assert_null(world_answer(&w, again));
+    replica_set_slices(n->replica, 97, 1);
+    assert_int_equal(world_await(&w, again, 1000)->result.error.code, 0);
+    world_run(&w, 100);
+    assert_int_equal(replica_view_get(n->replica)->lease_count, 1);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +201,8 @@ int main(void)
         cmocka_unit_test(leases_end_as_fast_as_they_are_granted),
         cmocka_unit_test(expiry_and_automatic_compaction_go_on_beside_a_backlog),
         cmocka_unit_test(a_lease_is_kept_alive_while_apply_is_seconds_behind),
+        cmocka_unit_test(a_new_leader_counts_a_lease_from_when_it_can_renew_it),
+        cmocka_unit_test(a_revoke_that_waits_for_apply_does_not_end_the_next_lease_of_its_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
