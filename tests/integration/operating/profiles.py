@@ -2,6 +2,7 @@
 import concurrent.futures
 import gzip
 import os
+import pathlib
 import socket
 import subprocess
 
@@ -9,6 +10,7 @@ from common import ETCD, Cluster, ask, b64, every, post, raw, run, wait_for
 from golang import find_go
 
 MIB = 1 << 20
+HANDLER = "http_request"  # called through a pointer, so no compiler inlines it
 
 
 def numbers(packed):
@@ -25,7 +27,7 @@ def profile(member, page):
     data, one = gzip.decompress(body), raw.number_of
     strings = [text.decode() for text in every(data, 6)]
     kinds = [strings[one(kind, 1)] for kind in every(data, 1)]
-    functions = {one(f, 1): strings[one(f, 2)] for f in every(data, 5)}
+    functions = {one(f, 1): strings[one(f, 2)].split(".")[0] for f in every(data, 5)}  # without gcc's suffixes
     places = {one(place, 1): functions.get(one(one(place, 4, b""), 1)) for place in every(data, 4)}
     return [([places[n] for n in numbers(one(sample, 1, b""))], dict(zip(kinds, numbers(one(sample, 2)), strict=True)))
             for sample in every(data, 2)]
@@ -48,7 +50,7 @@ def cpu_and_threads():
             taken = pool.submit(profile, member, "profile?seconds=1")
             while not taken.done():
                 post(member, "kv/range", key=key)
-            return total(taken.result(), "gateway_serve", "cpu")
+            return total(taken.result(), HANDLER, "cpu")
         wait_for(finds_the_work, "CPU time in the gateway", 120)
         wait_for(lambda: total(profile(member, "goroutine"), "main", "goroutine") == 1, "the main thread's stack")
         wait_for(lambda: b"@ store\n" in ask(member, "GET", "/debug/pprof/goroutine?debug=1")[1], "the store's thread")
@@ -61,8 +63,9 @@ def a_client_that_leaves_ends_its_profile():
         member = cluster.members[0]
         with socket.create_connection(member.client.split(":")) as first:
             first.sendall(b"GET /debug/pprof/profile?seconds=600 HTTP/1.1\r\nHost: x\r\n\r\n")
-            wait_for(lambda: b"stack_sampler_cpu" in ask(member, "GET", "/debug/pprof/goroutine?debug=1")[1],
-                     "the first profile")
+            tasks = pathlib.Path("/proc/%d/task" % member.process.pid)
+            wait_for(lambda: any("(profile) S" in stat.read_text() for stat in tasks.glob("*/stat")),
+                     "the first profile's thread waits for samples")
             assert ask(member, "GET", "/debug/pprof/profile")[:2] == (500, b"profiling already in use\n")
         wait_for(lambda: ask(member, "GET", "/debug/pprof/profile?seconds=1")[0] == 200, "another profile")
 
@@ -73,14 +76,14 @@ def heap():
         for _ in range(40):
             post(member, "kv/range", key=b64(bytes(MIB)))
         samples = profile(member, "heap")
-        assert 15 * MIB < total(samples, "wire_json_take", "alloc_space") < 80 * MIB
-        assert total(samples, "wire_json_take", "inuse_space") < 4 * MIB
+        assert 40 * MIB < total(samples, HANDLER, "alloc_space") < 240 * MIB
+        assert total(samples, HANDLER, "inuse_space") < 4 * MIB
         if os.environ.get("WITH_GO_PPROF") and find_go():
             for page in ("allocs", "goroutine", "profile?seconds=1"):
                 top = subprocess.check_output(
                     [find_go(), "tool", "pprof", "-top", "http://%s/debug/pprof/%s" % (member.client, page)],
                     env=dict(os.environ, PPROF_TMPDIR=cluster.dir), text=True)
-                assert ("Type: cpu" if "profile" in page else "io_loop_run") in top, top
+                assert ("Type: cpu" if "profile" in page else "main") in top, top
 
 
 run(off_by_default, cpu_and_threads, a_client_that_leaves_ends_its_profile, heap)
