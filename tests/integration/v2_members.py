@@ -7,6 +7,7 @@ import argparse
 import http.client
 import re
 import sys
+import time
 
 from cluster import Cluster, debian_etcd, wait_for
 
@@ -59,9 +60,10 @@ def ask(member, method, path, content_type, body):
         "X-Etcd-Cluster-ID", "Allow")], (answer.getheader("Content-Type") or "").split(";")[0]
 
 
-def answers(binary, flags):
+def answers(binary, is_etcd):
     told = []
-    with Cluster(binary, 3, flags=flags) as cluster:
+    # Ours serves these pages without the flag.
+    with Cluster(binary, 3, flags=["--enable-v2"] if is_etcd else []) as cluster:
         member, added = cluster.members[0], "0"
         wait_for(lambda: '"clientURLs":[]' not in ask(member, "GET", "/v2/members", None, None)[1],
                  "all have told their URLs")
@@ -69,7 +71,10 @@ def answers(binary, flags):
         for method, path, content_type, body in REQUESTS:
             def once():
                 fill = lambda t: t and t.replace("{ID}", added).replace("{OWN}", member.peer_url)
+                begin = time.monotonic()
                 answer = ask(member, method, fill(path), content_type, fill(body))
+                if is_etcd and answer[0] == 500 and time.monotonic() - begin > 3:
+                    return None  # etcd drops a change that follows another closely, and times out
                 # Refused until the members have known each other for a while.
                 return answer if answer[0] != 500 or method != "POST" else None
             status, text, headers, kind = wait_for(once, "%s %s %s" % (method, path, body))
@@ -92,9 +97,8 @@ def main():
     parser.add_argument("--other")
     args = parser.parse_args()
     different = 0
-    # Ours serves these pages without it too.
-    theirs = answers(args.other or debian_etcd(), ["--enable-v2"])
-    for ours, other in zip(answers(args.etcd, []), theirs):
+    theirs = answers(args.other or debian_etcd(), is_etcd=True)
+    for ours, other in zip(answers(args.etcd, is_etcd=False), theirs):
         if ours != other:
             different += 1
             print("theirs: %s\nours:   %s" % (other, ours))
