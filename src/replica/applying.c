@@ -344,6 +344,9 @@ void applying_sweep(struct replica *self)
         proposals_sweep_done(self);
         note_compaction(self);
     }
+    /* A long entry is about to run. A stale view would hold back all answers until its end. */
+    if (self->applying.entry_begun)
+        publish_view(self);
 }
 
 uint64_t applying_deadline_ms(const struct replica *self)

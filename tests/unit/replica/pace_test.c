@@ -146,6 +146,40 @@ static void a_lease_is_kept_alive_while_apply_is_seconds_behind(void **ctx)
     world_end(&w);
 }
 
+static void a_lease_is_kept_alive_inside_long_entries_beside_a_sweep(void **ctx)
+{
+    enum { LEASES = 8, KEYS = 200, KEPT = 99 };
+    struct world w;
+    struct node *n = slow_member(&w);
+    int64_t revision = 0;
+    for (int id = 1; id <= LEASES; id++) {
+        uint64_t last = node_grant(n, id, 60);
+        for (int i = 1; i <= KEYS; i++)
+            last = node_put_with(n, (char[]){(char)id, (char)i, 0}, id);
+        (void)world_await(&w, last, 1000);
+    }
+    for (int i = 0; i < 100; i++)
+        revision = world_await(&w, node_put_many(n, 100), 1000)->result.revision;
+    (void)world_await(&w, node_grant(n, KEPT, 2), 500);
+    (void)node_compact(n, revision);
+    world_run(&w, 100);
+    replica_set_slices(n->replica, 2, 1);
+    for (int id = 1; id <= LEASES; id++) {
+        Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+        Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+        revoke.id = id;
+        r.lease_revoke = &revoke;
+        for (int i = 0; i < id; i++) /* so that each begins in another pass of its millisecond */
+            (void)put(n);
+        uint64_t token = node_propose(n, &r);
+        while (!world_answer(&w, token))
+            assert_int_equal(world_await(&w, node_ask(n, LEASE_KEEP_ALIVE, KEPT), 10)->lease.ttl_s,
+                             2);
+    }
+    assert_false(replica_is_swept(n->replica));
+    world_end(&w);
+}
+
 static void a_new_leader_counts_a_lease_from_when_it_can_renew_it(void **ctx)
 {
     struct world w;
@@ -201,6 +235,7 @@ int main(void)
         cmocka_unit_test(leases_end_as_fast_as_they_are_granted),
         cmocka_unit_test(expiry_and_automatic_compaction_go_on_beside_a_backlog),
         cmocka_unit_test(a_lease_is_kept_alive_while_apply_is_seconds_behind),
+        cmocka_unit_test(a_lease_is_kept_alive_inside_long_entries_beside_a_sweep),
         cmocka_unit_test(a_new_leader_counts_a_lease_from_when_it_can_renew_it),
         cmocka_unit_test(a_revoke_that_waits_for_apply_does_not_end_the_next_lease_of_its_id),
     };
