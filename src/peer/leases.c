@@ -6,7 +6,9 @@
  *
  * A "line" is a reusable connection that carries one question at a time. When the leader changes,
  * lines drop their questions and turn to the new leader. A few lines suffice for a nearby leader.
- * While questions wait longer than LINE_WAIT_MS, each answer opens one more line.
+ * While questions wait longer than LINE_WAIT_MS, each answer opens one more line. A timer opens
+ * more too, because a leader whose apply is behind holds some questions for a second, and renewals
+ * must not wait behind those.
  *
  * A failed question returns to the replica, which asks again. Questions beyond QUEUE_MAX or
  * SERVED_MAX fail at once. */
@@ -23,6 +25,7 @@
 #define LINES           4u
 #define LINES_MAX       256u
 #define LINE_WAIT_MS    20
+#define LINES_A_WAIT    16u
 #define QUEUE_MAX       16384u
 #define SERVED_MAX      4096u
 #define BODY_BYTES_MAX  ((size_t)64 << 10)
@@ -62,7 +65,8 @@ struct peer_leases {
     struct peers *peers;
     struct list queue; /* of struct question */
     unsigned queued;
-    struct list finished; /* likewise, for the next input stage */
+    struct io_timer wait_timer; /* runs while questions are queued */
+    struct list finished;       /* likewise, for the next input stage */
     struct line lines[LINES_MAX];
     struct served_list served;
 };
@@ -91,6 +95,19 @@ static void widen(struct peer_leases *self)
         line_run(&self->lines[i]);
         return;
     }
+}
+
+static void watch_queue(struct peer_leases *self)
+{
+    if (self->queued && !self->peers->shut_down)
+        io_loop_timer_after(self->peers->loop, &self->wait_timer, LINE_WAIT_MS);
+}
+
+static void on_waited(void *ctx)
+{
+    for (unsigned i = 0; i < LINES_A_WAIT; i++)
+        widen(ctx);
+    watch_queue(ctx);
 }
 
 static void line_end(struct line *self, err error)
@@ -266,6 +283,7 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
     struct peer_leases *leases = self->leases;
     if (count)
         give_up_others(leases, asks[count - 1].leader_id);
+    bool is_watched = leases->queued > 0;
     for (size_t i = 0; i < count; i++) {
         struct question *question = calloc(1, sizeof(*question));
         CHECK(question);
@@ -284,6 +302,8 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
         if (!line->question && (i < LINES || line->conn))
             line_run(line);
     }
+    if (!is_watched)
+        watch_queue(leases);
 }
 
 void peer_leases_deliver(struct peer_leases *self)
@@ -457,6 +477,7 @@ struct peer_leases *peer_leases_new(struct peers *peers)
     CHECK(self);
     self->peers = peers;
     list_init(&self->queue);
+    io_timer_init(&self->wait_timer, on_waited, self);
     list_init(&self->finished);
     served_list_init(&self->served, SERVED_MAX);
     for (unsigned i = 0; i < LINES_MAX; i++) {
@@ -476,6 +497,7 @@ static void questions_free(struct list *list)
 
 void peer_leases_free(struct peer_leases *self)
 {
+    io_loop_timer_stop(self->peers->loop, &self->wait_timer);
     for (unsigned i = 0; i < LINES_MAX; i++) {
         peer_conn_close(TAKE(self->lines[i].conn));
         free(self->lines[i].question);

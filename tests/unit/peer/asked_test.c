@@ -342,6 +342,21 @@ static void test_many_leases(void **state)
     pair_free(pair);
 }
 
+/* A leader whose apply is behind holds questions for the time left, but answers renewals. */
+static void test_held_leases(void **state)
+{
+    enum { HELD = 40 };
+    struct pair *pair = pair_up(NULL);
+    struct replica_lease_forward asks[HELD + 1];
+    for (unsigned i = 0; i < HELD; i++)
+        asks[i] = (struct replica_lease_forward){i + 1, B, LEASE_TIME_LEFT, 1};
+    asks[HELD] = (struct replica_lease_forward){HELD + 1, B, LEASE_KEEP_ALIVE, 1};
+    peers_ask_leases(pair->a.peers, asks, HELD + 1);
+    NET_WAIT(&net, pair->b.lease_count == HELD + 1 || pair->a.leases_answered);
+    assert_int_equal(pair->b.lease_count, HELD + 1);
+    pair_free(pair);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,7 +364,7 @@ int main(void)
         cmocka_unit_test(test_promotion),   cmocka_unit_test(test_hash),
         cmocka_unit_test(test_downgrade),   cmocka_unit_test(test_false_sender),
         cmocka_unit_test(test_slow_post),   cmocka_unit_test(test_fetch),
-        cmocka_unit_test(test_many_leases),
+        cmocka_unit_test(test_many_leases), cmocka_unit_test(test_held_leases),
     };
     return cmocka_run_group_tests(tests, pair_setup, pair_teardown);
 }
