@@ -40,5 +40,6 @@ void barriers_release(struct replica *self);
 void barriers_expire(struct replica *self);
 void barriers_fail_all(struct replica *self, err error);
 void barriers_free(struct replica *self);
-/* Adds a barrier of the core's own, whose outcome goes to leases_confirmed. */
+/* Adds a barrier of the core's own, whose outcome goes to leases_confirmed. It waits only for the
+ * quorum, not for apply. */
 void barriers_confirm_leases(struct replica *self);

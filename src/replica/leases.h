@@ -9,7 +9,7 @@
 
 struct leases {
     /* Deadlines. */
-    uint64_t term;   /* in which this member leads; 0: it does not */
+    uint64_t term;   /* in which this member leads and has applied an entry; 0: none */
     uint64_t led_ms; /* since when */
     uint64_t scan_from;
     bool scanned;         /* every lease has a deadline in this term */
