@@ -234,10 +234,17 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
     return self->applying.entry_passes == 0;
 }
 
+/* A short entry that holds back the view is finished all the same. Otherwise all answers, renewals
+ * of leases among them, would wait for the store's disk. */
+static bool waits_for_store(const struct replica *self)
+{
+    return tail_is_full(self->tail) && !(self->published.stale && state_is_busy(self->state));
+}
+
 static bool may_apply(const struct replica *self)
 {
     return err_ok(self->failure) && self->applying.committed_at < self->applying.committed_count &&
-           !tail_is_full(self->tail) && !self->sweep.owed_slices &&
+           !waits_for_store(self) && !self->sweep.owed_slices &&
            !(self->applying.entry_begun && state_waits_for_hash(self->state));
 }
 

@@ -180,6 +180,25 @@ static void a_lease_is_kept_alive_inside_long_entries_beside_a_sweep(void **ctx)
     world_end(&w);
 }
 
+static void a_lease_is_kept_alive_while_transactions_wait_for_the_store(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 1, 18);
+    w.tail_max_bytes = 4096;
+    w.apply_ops_max = 90;
+    world_boot(&w, 0);
+    struct node *n = world_lead(&w);
+    (void)world_await(&w, node_grant(n, 1, 2), 500);
+    uint64_t last = 0;
+    for (int i = 0; i < 20; i++) {
+        (void)put(n);
+        last = node_put_many(n, 100);
+    }
+    while (!world_answer(&w, last))
+        assert_int_equal(world_await(&w, node_ask(n, LEASE_KEEP_ALIVE, 1), 10)->lease.ttl_s, 2);
+    world_end(&w);
+}
+
 static void a_new_leader_counts_a_lease_from_when_it_can_renew_it(void **ctx)
 {
     struct world w;
@@ -236,6 +255,7 @@ int main(void)
         cmocka_unit_test(expiry_and_automatic_compaction_go_on_beside_a_backlog),
         cmocka_unit_test(a_lease_is_kept_alive_while_apply_is_seconds_behind),
         cmocka_unit_test(a_lease_is_kept_alive_inside_long_entries_beside_a_sweep),
+        cmocka_unit_test(a_lease_is_kept_alive_while_transactions_wait_for_the_store),
         cmocka_unit_test(a_new_leader_counts_a_lease_from_when_it_can_renew_it),
         cmocka_unit_test(a_revoke_that_waits_for_apply_does_not_end_the_next_lease_of_its_id),
     };
