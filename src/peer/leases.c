@@ -6,9 +6,10 @@
  *
  * A "line" is a reusable connection that carries one question at a time. When the leader changes,
  * lines drop their questions and turn to the new leader. A few lines suffice for a nearby leader.
- * While questions wait longer than LINE_WAIT_MS, each answer opens one more line. A timer opens
- * more too, because a leader whose apply is behind holds some questions for a second, and renewals
- * must not wait behind those.
+ * While questions wait longer than LINE_WAIT_MS, each answer opens one more line.
+ *
+ * A leader whose apply is behind holds some questions for a second, and a lease could end while its
+ * renewal waits behind them. So renewals go first, and a timer opens more lines for them.
  *
  * A failed question returns to the replica, which asks again. Questions beyond QUEUE_MAX or
  * SERVED_MAX fail at once. */
@@ -22,17 +23,17 @@
 
 #include <stdlib.h>
 
-#define LINES           4u
-#define LINES_MAX       256u
-#define LINE_WAIT_MS    20
-#define LINES_A_WAIT    16u
-#define QUEUE_MAX       16384u
-#define SERVED_MAX      4096u
-#define BODY_BYTES_MAX  ((size_t)64 << 10)
-#define ANSWER_KEYS_MAX ((size_t)8 << 20) /* bytes of keys in an answer */
-#define PROTOBUF        "application/protobuf"
-#define TIMED_OUT_TEXT  "waiting for node to catch up its applied index has timed out"
-#define LINE_IDLE_MS    30000
+#define LINES            4u
+#define LINES_MAX        256u
+#define LINE_WAIT_MS     20
+#define LINES_UNANSWERED 64u /* that the timer opens: fewer than the reserved descriptors */
+#define QUEUE_MAX        16384u
+#define SERVED_MAX       4096u
+#define BODY_BYTES_MAX   ((size_t)64 << 10)
+#define ANSWER_KEYS_MAX  ((size_t)8 << 20) /* bytes of keys in an answer */
+#define PROTOBUF         "application/protobuf"
+#define TIMED_OUT_TEXT   "waiting for node to catch up its applied index has timed out"
+#define LINE_IDLE_MS     30000
 
 /* A question for the leader. */
 struct question {
@@ -63,10 +64,10 @@ struct lease_served {
 
 struct peer_leases {
     struct peers *peers;
-    struct list queue; /* of struct question */
+    struct list renewals, others; /* the queue, of struct question */
     unsigned queued;
-    struct io_timer wait_timer; /* runs while questions are queued */
     struct list finished;       /* likewise, for the next input stage */
+    struct io_timer wait_timer; /* runs while renewals are queued */
     struct line lines[LINES_MAX];
     struct served_list served;
 };
@@ -82,12 +83,17 @@ static void question_end(struct peer_leases *self, struct question *question, er
     peers_reports_later(self->peers);
 }
 
+static bool is_overdue(const struct peer_leases *self, const struct list *queue)
+{
+    return !list_empty(queue) &&
+           io_loop_now_ms(self->peers->loop) >=
+               LIST_ENTRY(queue->next, struct question, node)->since_ms + LINE_WAIT_MS;
+}
+
 /* One line more, if questions wait for too long. */
 static void widen(struct peer_leases *self)
 {
-    if (!self->queued ||
-        io_loop_now_ms(self->peers->loop) <
-            LIST_ENTRY(self->queue.next, struct question, node)->since_ms + LINE_WAIT_MS)
+    if (!is_overdue(self, &self->renewals) && !is_overdue(self, &self->others))
         return;
     for (unsigned i = 0; i < LINES_MAX; i++) {
         if (self->lines[i].question)
@@ -97,17 +103,19 @@ static void widen(struct peer_leases *self)
     }
 }
 
-static void watch_queue(struct peer_leases *self)
+static void watch_renewals(struct peer_leases *self)
 {
-    if (self->queued && !self->peers->shut_down)
+    if (!list_empty(&self->renewals) && !self->peers->shut_down)
         io_loop_timer_after(self->peers->loop, &self->wait_timer, LINE_WAIT_MS);
 }
 
 static void on_waited(void *ctx)
 {
-    for (unsigned i = 0; i < LINES_A_WAIT; i++)
-        widen(ctx);
-    watch_queue(ctx);
+    struct peer_leases *self = ctx;
+    for (unsigned i = 0; i < LINES_UNANSWERED && is_overdue(self, &self->renewals); i++)
+        if (!self->lines[i].question)
+            line_run(&self->lines[i]);
+    watch_renewals(self);
 }
 
 static void line_end(struct line *self, err error)
@@ -239,7 +247,8 @@ static void line_run(struct line *self)
     struct peer_leases *leases = self->leases;
     while (!leases->peers->shut_down) {
         if (!self->question) {
-            struct list *node = list_pop(&leases->queue);
+            struct list *node =
+                list_pop(list_empty(&leases->renewals) ? &leases->others : &leases->renewals);
             if (!node)
                 return;
             leases->queued--;
@@ -258,10 +267,9 @@ static void line_run(struct line *self)
     }
 }
 
-/* Drops questions for former leaders, which may hang and whose answers are no longer needed. */
-static void give_up_others(struct peer_leases *self, uint64_t leader_id)
+static void keep_only(struct peer_leases *self, struct list *queue, uint64_t leader_id)
 {
-    LIST_FOREACH_SAFE (node, after, &self->queue) {
+    LIST_FOREACH_SAFE (node, after, queue) {
         struct question *question = LIST_ENTRY(node, struct question, node);
         if (question->what.leader_id == leader_id)
             continue;
@@ -269,6 +277,13 @@ static void give_up_others(struct peer_leases *self, uint64_t leader_id)
         self->queued--;
         question_end(self, question, ERR_UNREACHABLE);
     }
+}
+
+/* Drops questions for former leaders, which may hang and whose answers are no longer needed. */
+static void give_up_others(struct peer_leases *self, uint64_t leader_id)
+{
+    keep_only(self, &self->renewals, leader_id);
+    keep_only(self, &self->others, leader_id);
     for (unsigned i = 0; i < LINES_MAX; i++) {
         struct line *line = &self->lines[i];
         if (!line->question || line->question->what.leader_id == leader_id)
@@ -283,7 +298,7 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
     struct peer_leases *leases = self->leases;
     if (count)
         give_up_others(leases, asks[count - 1].leader_id);
-    bool is_watched = leases->queued > 0;
+    bool is_watched = !list_empty(&leases->renewals);
     for (size_t i = 0; i < count; i++) {
         struct question *question = calloc(1, sizeof(*question));
         CHECK(question);
@@ -293,7 +308,8 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
             question_end(leases, question, ERR_LIMIT);
             continue;
         }
-        list_push(&leases->queue, &question->node);
+        list_push(asks[i].kind == LEASE_KEEP_ALIVE ? &leases->renewals : &leases->others,
+                  &question->node);
         leases->queued++;
     }
     /* Use the first LINES lines, and any other line that is still connected. */
@@ -303,7 +319,7 @@ void peers_ask_leases(struct peers *self, const struct replica_lease_forward *as
             line_run(line);
     }
     if (!is_watched)
-        watch_queue(leases);
+        watch_renewals(leases);
 }
 
 void peer_leases_deliver(struct peer_leases *self)
@@ -476,7 +492,8 @@ struct peer_leases *peer_leases_new(struct peers *peers)
     struct peer_leases *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->peers = peers;
-    list_init(&self->queue);
+    list_init(&self->renewals);
+    list_init(&self->others);
     io_timer_init(&self->wait_timer, on_waited, self);
     list_init(&self->finished);
     served_list_init(&self->served, SERVED_MAX);
@@ -503,7 +520,8 @@ void peer_leases_free(struct peer_leases *self)
         free(self->lines[i].question);
         buf_done(&self->lines[i].answer);
     }
-    questions_free(&self->queue);
+    questions_free(&self->renewals);
+    questions_free(&self->others);
     questions_free(&self->finished);
     served_list_done(&self->served);
     free(self);

@@ -345,15 +345,17 @@ static void test_many_leases(void **state)
 /* A leader whose apply is behind holds questions for the time left, but answers renewals. */
 static void test_held_leases(void **state)
 {
-    enum { HELD = 40 };
+    enum { HELD = 300 };
     struct pair *pair = pair_up(NULL);
-    struct replica_lease_forward asks[HELD + 1];
+    struct replica_lease_forward asks[HELD];
     for (unsigned i = 0; i < HELD; i++)
         asks[i] = (struct replica_lease_forward){i + 1, B, LEASE_TIME_LEFT, 1};
-    asks[HELD] = (struct replica_lease_forward){HELD + 1, B, LEASE_KEEP_ALIVE, 1};
-    peers_ask_leases(pair->a.peers, asks, HELD + 1);
-    NET_WAIT(&net, pair->b.lease_count == HELD + 1 || pair->a.leases_answered);
-    assert_int_equal(pair->b.lease_count, HELD + 1);
+    peers_ask_leases(pair->a.peers, asks, HELD);
+    NET_WAIT(&net, pair->b.lease_count > 0);
+    const struct replica_lease_forward renewal = {HELD + 1, B, LEASE_KEEP_ALIVE, 1};
+    peers_ask_leases(pair->a.peers, &renewal, 1);
+    NET_WAIT(&net, pair->b.renewal_count == 1);
+    assert_in_range(pair->b.lease_count, 2, 10);
     pair_free(pair);
 }
 

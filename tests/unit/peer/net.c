@@ -84,6 +84,7 @@ static void lease_asked(void *ctx, uint64_t number, enum replica_lease_kind kind
     struct node *self = ctx;
     assert_true(self->lease_count < LEASES_MAX);
     self->lease_numbers[self->lease_count++] = number;
+    self->renewal_count += kind == LEASE_KEEP_ALIVE;
 }
 
 static void lease_answered(void *ctx, uint64_t ask, err error,

@@ -43,7 +43,7 @@ struct node {
     uint64_t hash_answered;
     struct peer_hash hash;
     uint64_t lease_numbers[LEASES_MAX]; /* asked, and not answered yet */
-    size_t lease_count, leases_answered;
+    size_t lease_count, renewal_count, leases_answered;
     uint64_t answered_ask;
     err answered;
     struct peer_notice notices[NOTICES_MAX];
