@@ -36,7 +36,7 @@ struct io_loop {
     int wake_fd;      /* an eventfd */
     struct mailbox tasks;
     struct list stages;
-    struct wheel wheel;
+    struct wheel wheel, lazy_wheel;
     struct signal_watch *signals;
     uint64_t now_ns;
     uint64_t timer_at_ms; /* what `timer` is set to */
@@ -114,6 +114,7 @@ err io_loop_new(struct io_loop **ret_loop)
     atomic_init(&self->stopping, false);
     io_loop_refresh(self);
     wheel_init(&self->wheel, io_loop_now_ms(self));
+    wheel_init(&self->lazy_wheel, io_loop_now_ms(self));
     self->timer_at_ms = WHEEL_NEVER;
     *ret_loop = self;
     return OK;
@@ -149,6 +150,8 @@ static void deadlines_fire(struct io_loop *self)
     for (unsigned i = 0; i < FIRE_MAX; i++) {
         struct wheel_deadline *deadline = wheel_take(&self->wheel, now_ms);
         if (!deadline)
+            deadline = wheel_take(&self->lazy_wheel, now_ms);
+        if (!deadline)
             return;
         struct io_timer *timer = LIST_ENTRY(deadline, struct io_timer, deadline);
         timer->fire(timer->ctx);
@@ -176,6 +179,15 @@ static bool fall_asleep(struct io_loop *self)
            atomic_compare_exchange_strong(&self->state, &awake, SLEEPING);
 }
 
+static uint64_t wake_at_ms(const struct io_loop *self)
+{
+    uint64_t at_ms = wheel_next_ms(&self->wheel);
+    if (at_ms <= io_loop_now_ms(self) + IO_LAZY_MS)
+        return at_ms;
+    uint64_t lazy_ms = wheel_next_ms(&self->lazy_wheel);
+    return lazy_ms < at_ms - IO_LAZY_MS ? lazy_ms + IO_LAZY_MS : at_ms;
+}
+
 /* Decides how long the next wait is. */
 static void wait_arrange(struct io_loop *self)
 {
@@ -184,7 +196,7 @@ static void wait_arrange(struct io_loop *self)
         return;
     }
     CHECK(uv_idle_stop(&self->idle) == 0);
-    uint64_t at_ms = wheel_next_ms(&self->wheel);
+    uint64_t at_ms = wake_at_ms(self);
     if (at_ms == WHEEL_NEVER) {
         CHECK(uv_timer_stop(&self->timer) == 0);
         return;
@@ -290,21 +302,39 @@ void io_timer_init(struct io_timer *self, void (*fire)(void *ctx), void *ctx)
     wheel_deadline_init(&self->deadline);
     self->fire = fire;
     self->ctx = ctx;
+    self->is_lazy = false;
+}
+
+static struct wheel *wheel_of(struct io_loop *self, const struct io_timer *timer)
+{
+    return timer->is_lazy ? &self->lazy_wheel : &self->wheel;
+}
+
+static void timer_set(struct io_loop *self, struct io_timer *timer, uint64_t at_ms, bool is_lazy)
+{
+    io_loop_timer_stop(self, timer);
+    timer->is_lazy = is_lazy;
+    wheel_set(wheel_of(self, timer), &timer->deadline, at_ms);
 }
 
 void io_loop_timer_at(struct io_loop *self, struct io_timer *timer, uint64_t at_ms)
 {
-    wheel_set(&self->wheel, &timer->deadline, at_ms);
+    timer_set(self, timer, at_ms, false);
 }
 
 void io_loop_timer_after(struct io_loop *self, struct io_timer *timer, uint64_t delay_ms)
 {
-    wheel_set(&self->wheel, &timer->deadline, io_loop_now_ms(self) + delay_ms);
+    timer_set(self, timer, io_loop_now_ms(self) + delay_ms, false);
+}
+
+void io_loop_timer_lazy(struct io_loop *self, struct io_timer *timer, uint64_t delay_ms)
+{
+    timer_set(self, timer, io_loop_now_ms(self) + delay_ms, delay_ms / 2 >= IO_LAZY_MS);
 }
 
 void io_loop_timer_stop(struct io_loop *self, struct io_timer *timer)
 {
-    wheel_cancel(&self->wheel, &timer->deadline);
+    wheel_cancel(wheel_of(self, timer), &timer->deadline);
 }
 
 void io_loop_post(struct io_loop *self, struct io_task *task)

@@ -23,6 +23,8 @@
 
 #include <stdint.h>
 
+#define IO_LAZY_MS 500u
+
 struct io_loop;
 
 /* Fails: ERR_IO, ERR_LIMIT (no descriptors left). */
@@ -62,11 +64,16 @@ struct io_timer {
     struct wheel_deadline deadline;
     void (*fire)(void *ctx);
     void *ctx;
+    bool is_lazy;
 };
 
 void io_timer_init(struct io_timer *self, void (*fire)(void *ctx), void *ctx);
 void io_loop_timer_at(struct io_loop *self, struct io_timer *timer, uint64_t at_ms);
 void io_loop_timer_after(struct io_loop *self, struct io_timer *timer, uint64_t delay_ms);
+/* For housekeeping: the timer fires in the first pass after delay_ms, but wakes a sleeping loop
+ * only IO_LAZY_MS later. So the timers of an idle process share its wake-ups. A delay below twice
+ * that time is kept exactly. */
+void io_loop_timer_lazy(struct io_loop *self, struct io_timer *timer, uint64_t delay_ms);
 void io_loop_timer_stop(struct io_loop *self, struct io_timer *timer);
 
 /* Something to do on the loop's thread, posted from any. The node is free again when run is

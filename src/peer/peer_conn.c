@@ -567,7 +567,7 @@ static void sweep_fired(void *ctx)
 {
     struct peer_conn_net *self = ctx;
     self->sweep_due = true;
-    io_loop_timer_after(self->loop, &self->sweep_timer, SWEEP_MS);
+    io_loop_timer_lazy(self->loop, &self->sweep_timer, SWEEP_MS);
 }
 
 void peer_conn_net_init(struct peer_conn_net *self, struct io_loop *loop,
@@ -583,7 +583,7 @@ void peer_conn_net_init(struct peer_conn_net *self, struct io_loop *loop,
     list_init(&self->ready);
     io_timer_init(&self->tick_timer, tick_fired, self);
     io_timer_init(&self->sweep_timer, sweep_fired, self);
-    io_loop_timer_after(loop, &self->sweep_timer, SWEEP_MS);
+    io_loop_timer_lazy(loop, &self->sweep_timer, SWEEP_MS);
 }
 
 void peer_conn_net_done(struct peer_conn_net *self)

@@ -44,7 +44,7 @@ static void beat(void *ctx)
         for (unsigned i = 0; i < PEER_WAYS; i++)
             stream_out_heartbeat(&peer->out[i]);
     }
-    io_loop_timer_after(self->loop, &self->heartbeat_timer, self->read_timeout_ms / 3);
+    io_loop_timer_lazy(self->loop, &self->heartbeat_timer, self->read_timeout_ms / 3);
 }
 
 static void swept(void *ctx)
@@ -139,7 +139,7 @@ err peers_new(const struct peers_config *config, const struct peers_handler *han
     self->questions = peer_questions_new(self);
     self->hashes = peer_hashes_new(self);
     io_timer_init(&self->heartbeat_timer, beat, self);
-    io_loop_timer_after(self->loop, &self->heartbeat_timer, self->read_timeout_ms / 3);
+    io_loop_timer_lazy(self->loop, &self->heartbeat_timer, self->read_timeout_ms / 3);
     add_stage(self, &self->input_stage, PEERS_STAGE_INPUT, run_input);
     add_stage(self, &self->output_stage, PEERS_STAGE_OUTPUT, run_output);
     *ret_peers = self;

@@ -165,7 +165,7 @@ static void run(struct probe *self)
     struct peers *peers = self->peer->peers;
     if (peers->shut_down)
         return;
-    io_loop_timer_after(peers->loop, &self->timer, peers->probe_ms);
+    io_loop_timer_lazy(peers->loop, &self->timer, peers->probe_ms);
     if (self->conn && self->step == PROBE_IDLE && peer_conn_usable(self->conn)) {
         ask(self, PROBE_CLOCK, "/raft/probing");
         return;

@@ -53,7 +53,7 @@ static uint64_t step(struct idle *self, uint64_t now_ms)
 static void look(void *ctx)
 {
     struct idle *self = ctx;
-    io_loop_timer_after(self->loop, &self->timer, step(self, io_loop_now_ms(self->loop)));
+    io_loop_timer_lazy(self->loop, &self->timer, step(self, io_loop_now_ms(self->loop)));
 }
 
 void idle_start(struct idle *self, struct io_loop *loop, struct replica *replica,

@@ -111,6 +111,27 @@ static void timers_fire_when_their_time_has_come(void **state)
     assert_true(clock_mono_ms() - from_ms >= 39);
 }
 
+static void a_lazy_timer_shares_a_wake_up_and_does_not_wait_for_ever(void **state)
+{
+    struct io_timer lazy, exact;
+    unsigned fired = 0;
+    io_timer_init(&lazy, count_up, &fired);
+    io_timer_init(&exact, count_up, &fired);
+    uint64_t from_ms = io_loop_now_ms(loop);
+    io_loop_timer_lazy(loop, &lazy, 2 * IO_LAZY_MS);
+    io_loop_timer_after(loop, &exact, 2 * IO_LAZY_MS + 100);
+    while (!fired)
+        io_loop_run_once(loop, 60000);
+    assert_true(io_loop_now_ms(loop) - from_ms >= 2 * IO_LAZY_MS + 90);
+    RUN_UNTIL(fired == 2);
+
+    from_ms = io_loop_now_ms(loop);
+    io_loop_timer_lazy(loop, &lazy, 2 * IO_LAZY_MS);
+    while (fired == 2)
+        io_loop_run_once(loop, 60000);
+    assert_in_range(io_loop_now_ms(loop) - from_ms, 2 * IO_LAZY_MS, 30000);
+}
+
 struct note {
     struct io_task task;
     pthread_t ran_on;
@@ -635,6 +656,7 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         T(stages_run_by_their_order_while_there_is_more),
         T(timers_fire_when_their_time_has_come),
+        T(a_lazy_timer_shares_a_wake_up_and_does_not_wait_for_ever),
         T(a_task_from_another_thread_wakes_the_loop),
         T(another_thread_stops_the_loop),
         T(a_signal_is_a_call_in_the_loop),
