@@ -13,10 +13,14 @@ struct use {
     bool small;
 };
 
-/* Dead bytes that the last cleaning had to keep would be kept again, unless the limit has risen. */
-static uint64_t kept_again(const struct segment_kept *kept, uint64_t limit)
+/* Dead bytes of one kind that a cleaning would have to keep: all tombstones of a segment above the
+ * limit, and else what the last cleaning kept, unless the limit has risen. If the tombstones of a
+ * mass deletion counted as waste, they would all be copied into one huge segment, for nothing. */
+static uint64_t bytes_kept(const struct segment *segment, enum mvcc_kind kind, uint64_t limit)
 {
-    return limit <= kept->limit ? kept->bytes : 0;
+    if (kind == MVCC_TOMBSTONE && segment->name.first > limit)
+        return atomic_load_explicit(&segment->dead->tombstone_bytes, memory_order_relaxed);
+    return limit <= segment->kept[kind].limit ? segment->kept[kind].bytes : 0;
 }
 
 static struct use use_of(const struct segment *segment, const struct cleaning_limits *limits)
@@ -26,7 +30,7 @@ static struct use use_of(const struct segment *segment, const struct cleaning_li
     uint64_t dead = atomic_load_explicit(&segment->dead->bytes, memory_order_relaxed);
     uint64_t kept = 0;
     for (unsigned kind = 0; kind < SEGMENT_KINDS; kind++)
-        kept += kept_again(&segment->kept[kind], limits->drop_up_to[kind]);
+        kept += bytes_kept(segment, (enum mvcc_kind)kind, limits->drop_up_to[kind]);
     dead -= dead < kept ? dead : kept;
     struct use use = {.useful = records - dead};
     /* What a cleaning would leave of a segment without any record. */
@@ -135,9 +139,8 @@ static err copy_row(struct cleaning_run *self, const struct segment *from,
     uint32_t at = writer->rows;
     CHECK(segment_writer_record(writer, &record)); /* its file is large enough for all inputs */
     if (must_stay) {
-        uint64_t bytes = mvcc_record_bytes(record.blob.len);
-        segment_dead_set(writer->segment->dead, at, bytes);
-        kept->bytes += bytes;
+        segment_mark_dead(writer->segment, at);
+        kept->bytes += mvcc_record_bytes(record.blob.len);
     }
     return OK;
 }
@@ -180,8 +183,7 @@ err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, 
         if (i >= segment_row_count(from) || segment_row_seq(from, i) != seq)
             return ERR_CORRUPT; /* it was there when it was copied */
         if (segment_dead_get(from->dead, i))
-            segment_dead_set(result->dead, *row,
-                             mvcc_record_bytes(segment_row_at(result, *row)->blob_bytes));
+            segment_mark_dead(result, *row);
     }
     *ret_more = *row < count;
     return OK;
@@ -222,8 +224,7 @@ void dead_words_apply(struct segment *segment, uint32_t rows, struct bytes words
             continue;
         }
         if (word >> (row % 64) & 1)
-            segment_dead_set(segment->dead, row,
-                             mvcc_record_bytes(segment_row_at(segment, row)->blob_bytes));
+            segment_mark_dead(segment, row);
     }
 }
 

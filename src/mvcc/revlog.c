@@ -433,8 +433,7 @@ bool revlog_mark_dead(struct revlog *self, uint64_t seq)
     uint32_t row;
     if (!dead_locate(self, seq, &segment, &row))
         return false;
-    return segment_dead_set(segment->dead, row,
-                            mvcc_record_bytes(segment_row_at(segment, row)->blob_bytes));
+    return segment_mark_dead(segment, row);
 }
 
 bool revlog_is_dead(const struct revlog *self, uint64_t seq)

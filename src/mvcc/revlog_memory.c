@@ -146,8 +146,7 @@ bool revlog_memory_seal(struct revlog_memory *self)
     sealed->dead = segment_dead_new(segment_row_count(sealed));
     for (uint32_t i = 0; i < segment_row_count(sealed); i++)
         if (segment_dead_get(open->dead, i))
-            segment_dead_set(sealed->dead, i,
-                             mvcc_record_bytes(segment_row_at(sealed, i)->blob_bytes));
+            segment_mark_dead(sealed, i);
     open->release_ctx = NULL; /* the bytes go on in the sealed one */
     segment_writer_done(&self->writer);
     self->open = false;

@@ -282,15 +282,20 @@ bool segment_dead_get(const struct segment_dead *self, uint32_t row)
     return word >> (row % 64) & 1;
 }
 
-bool segment_dead_set(struct segment_dead *self, uint32_t row, uint64_t record_bytes)
+bool segment_mark_dead(const struct segment *self, uint32_t row)
 {
-    CHECK(row < self->capacity);
+    struct segment_dead *dead = self->dead;
+    CHECK(row < dead->capacity);
     uint64_t bit = UINT64_C(1) << (row % 64);
-    uint64_t before = atomic_fetch_or_explicit(&self->words[row / 64], bit, memory_order_relaxed);
+    uint64_t before = atomic_fetch_or_explicit(&dead->words[row / 64], bit, memory_order_relaxed);
     if (before & bit)
         return false;
-    atomic_fetch_add_explicit(&self->count, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&self->bytes, record_bytes, memory_order_relaxed);
+    const struct segment_row *marked = segment_row_at(self, row);
+    uint64_t bytes = mvcc_record_bytes(marked->blob_bytes);
+    atomic_fetch_add_explicit(&dead->count, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&dead->bytes, bytes, memory_order_relaxed);
+    if (segment_row_kind(marked) == MVCC_TOMBSTONE)
+        atomic_fetch_add_explicit(&dead->tombstone_bytes, bytes, memory_order_relaxed);
     return true;
 }
 

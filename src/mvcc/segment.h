@@ -86,7 +86,8 @@ _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "rows are read in plac
 struct segment_dead {
     uint32_t capacity; /* in rows */
     _Atomic uint32_t count;
-    _Atomic uint64_t bytes; /* record bytes that are dead */
+    _Atomic uint64_t bytes;           /* record bytes that are dead, */
+    _Atomic uint64_t tombstone_bytes; /* and those of them that are deletions of keys */
     _Atomic uint64_t words[];
 };
 
@@ -207,7 +208,7 @@ bool segment_is_resident(const struct segment *self, uint64_t seq, uint64_t now_
 struct segment_dead *segment_dead_new(uint32_t capacity);
 bool segment_dead_get(const struct segment_dead *self, uint32_t row);
 /* False if it was set before. */
-bool segment_dead_set(struct segment_dead *self, uint32_t row, uint64_t record_bytes);
+bool segment_mark_dead(const struct segment *self, uint32_t row);
 
 /* A sealed segment over bytes of its two files, both borrowed until release. dead is taken over
  * (NULL: none is dead). Checked here: both headers, names, sizes; pages and records when they are

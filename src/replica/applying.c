@@ -147,17 +147,23 @@ static void conf_entry_apply(struct replica *self, const struct raft_entry *entr
 
 /* --- entries ----------------------------------------------------------------------------- */
 
-static void entry_finish(struct replica *self, const struct raft_entry *entry)
+/* Between two entries: the next frame closes all changes so far. */
+static void close_changes(struct replica *self)
 {
-    struct mvcc_store *store = state_store(self->state);
-    uint64_t seq = mvcc_store_seq(store);
-    self->applied_index = entry->index;
-    self->applied_term = entry->term;
-    self->published.stale = true;
+    uint64_t seq = mvcc_store_seq(state_store(self->state));
     if (!self->flush.dirty_since_ms)
         self->flush.dirty_since_ms = self->now_ms ? self->now_ms : 1;
     self->flush.next.seq = BUG(frame_index_ahead) ? self->flush.next.open_seq : seq;
     self->flush.next.open_seq = seq;
+}
+
+static void entry_finish(struct replica *self, const struct raft_entry *entry)
+{
+    struct mvcc_store *store = state_store(self->state);
+    self->applied_index = entry->index;
+    self->applied_term = entry->term;
+    self->published.stale = true;
+    close_changes(self);
     self->flush.next.index = entry->index - BUG(frame_index_behind);
     self->flush.next.term = entry->term;
     self->flush.next.revision = mvcc_store_revision(store);
@@ -342,6 +348,10 @@ void applying_sweep(struct replica *self)
         return;
     }
     self->sweep.owed_slices = slices_owed(self, changes);
+    /* A sweep notes its end in the store. Until that is flushed no checkpoint can be finished, and
+     * a quiet store would keep its tombstones. */
+    if (mvcc_store_seq(store) != seq)
+        close_changes(self);
     if (budget < rows || mvcc_store_seq(store) != seq) {
         self->published.stale = true;
         proposals_sweep_advanced(self);

@@ -42,11 +42,12 @@ static unsigned order(unsigned at, unsigned count)
 static void write_all(struct checkpoint_writer *writer, unsigned heads)
 {
     checkpoint_writer_init(writer, owner, &info);
-    struct segment segment = {.name = {1, 900, 2}};
+    static const struct segment_row rows[200];
+    struct segment segment = {.name = {1, 900, 2}, .rows = rows};
     atomic_init(&segment.row_count, 200);
     segment.dead = segment_dead_new(200);
-    segment_dead_set(segment.dead, 3, 100);
-    segment_dead_set(segment.dead, 199, 100);
+    segment_mark_dead(&segment, 3);
+    segment_mark_dead(&segment, 199);
     checkpoint_writer_segment(writer, &segment);
     free(segment.dead);
     for (unsigned at = 0; at < heads; at++) {

@@ -56,6 +56,18 @@ static void a_compaction_hurries_if_no_client_would_notice(void **ctx)
     assert_in_range(compaction_ms(4000, NULL), 1, REQUEST_TIMEOUT_MS / 2);
 }
 
+/* A checkpoint waits for all changes that it has seen, and tombstones wait for checkpoints. */
+static void the_end_of_a_compaction_is_flushed_in_a_quiet_store(void **ctx)
+{
+    struct world w;
+    struct node *n = slow_member(&w);
+    int64_t revision = world_await(&w, node_put_many(n, 100), 1000)->result.revision;
+    assert_int_equal(world_await(&w, node_compact(n, revision), 5000)->result.error.code, 0);
+    world_run(&w, 1000);
+    assert_int_equal(n->disk.frame.seq, replica_view_get(n->replica)->mvcc->seq);
+    world_end(&w);
+}
+
 static void a_transaction_is_answered_before_the_queue_behind_it(void **ctx)
 {
     struct world w;
@@ -249,6 +261,7 @@ int main(void)
         cmocka_unit_test(a_compaction_is_faster_than_the_writers_beside_it),
         cmocka_unit_test(a_physical_compaction_beside_readers_outlasts_the_request_timeout),
         cmocka_unit_test(a_compaction_hurries_if_no_client_would_notice),
+        cmocka_unit_test(the_end_of_a_compaction_is_flushed_in_a_quiet_store),
         cmocka_unit_test(a_transaction_is_answered_before_the_queue_behind_it),
         cmocka_unit_test(a_compaction_is_faster_than_a_queue_of_long_transactions),
         cmocka_unit_test(leases_end_as_fast_as_they_are_granted),

@@ -433,6 +433,37 @@ static void cleaning_keeps_up_with_steady_writes(void **state)
     free(fixture);
 }
 
+/* Deletes 3,000 keys, each of which was put just once. */
+static void delete_many(struct fixture *fixture)
+{
+    struct model *model = &fixture->model;
+    uint8_t blob[64];
+    for (uint32_t i = 0; i < 6000; i++) {
+        uint64_t seq = ++model->seq;
+        bool death = i >= 3000;
+        model->changes[seq] = (struct model_change){.prev = death ? seq - 3000 : 0,
+                                                    .key = MODEL_KEYS + i % 3000,
+                                                    .kind = death ? MVCC_TOMBSTONE : MVCC_PUT,
+                                                    .birth = !death};
+        struct mvcc_record record = model_record(model, seq, blob);
+        tail_append(fixture->tail, &record);
+    }
+}
+
+static void tombstones_that_must_stay_are_not_copied(void **state)
+{
+    struct fixture *fixture = fixture_new(16384);
+    delete_many(fixture);
+    sync_now(fixture);
+    fixture_sweep(fixture, 6000);
+    fixture_run(fixture, true);
+    assert_int_equal(fixture_assert_log(fixture, 6000), 3000);
+    const struct segment_table *table = revlog_table(fixture->log);
+    assert_int_equal(table->segments[segment_table_find(table, 4500)]->name.generation, 0);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 static void defragment_seals_and_cleans(void **state)
 {
     struct fixture *fixture = fixture_new(1 << 20);
@@ -627,6 +658,7 @@ int main(void)
         cmocka_unit_test(cleaning_comes_to_rest),
         cmocka_unit_test(a_long_sweep_frees_deletions_in_a_quiet_store),
         cmocka_unit_test(cleaning_keeps_up_with_steady_writes),
+        cmocka_unit_test(tombstones_that_must_stay_are_not_copied),
         cmocka_unit_test(defragment_seals_and_cleans),
         cmocka_unit_test(damaged_rows_are_made_anew),
         cmocka_unit_test(what_a_segment_has_lost_is_told),
