@@ -31,7 +31,11 @@
 /* A checkpoint is due once the changes since the last one are this part of its items, */
 #define DUE_PART 8
 /* or take this many times its bytes. */
-#define DUE_SIZES 4
+#define DUE_SIZES 8
+/* Of puts, there must be one more for so many bytes of the least distance. Replaying those takes a
+ * moment, and they spare a store of a million keys two of three checkpoints. Deletions get no such
+ * allowance, because they wait for two checkpoints before they can be cleaned. */
+#define DUE_EXTRA_BYTES 64
 /* A swept change counts as so much new log towards the least distance. */
 #define SWEPT_CHANGE_BYTES 128
 /* Replaying changes of this part of the keys takes about as long as writing all keys. */
@@ -63,9 +67,9 @@ static uint64_t least_bytes(const struct storage_store *self)
  * the same, and a replay takes about as long as loading the checkpoint. */
 static bool is_due(const struct storage_store *self)
 {
-    uint64_t many = self->checkpoint_items / DUE_PART;
-    bool is_old = changes_since(self, self->checkpoint_seqs[0]) > many ||
-                  self->log_bytes > self->checkpoint_size * DUE_SIZES;
+    uint64_t many = self->checkpoint_items / DUE_PART, extra = least_bytes(self) / DUE_EXTRA_BYTES;
+    bool is_old = changes_since(self, self->checkpoint_seqs[0]) > many + extra ||
+                  self->log_deletions > many || self->log_bytes > self->checkpoint_size * DUE_SIZES;
     return self->checkpoint.wanted || (self->log_bytes > least_bytes(self) && is_old);
 }
 
@@ -126,7 +130,7 @@ static bool begin(struct storage_store *self)
     self->checkpoint_floor = info.floor;
     if (info.seq == self->checkpoint_seqs[0] || info.seq == 0) {
         checkpoint->wanted = false;
-        self->log_bytes = 0;
+        self->log_bytes = self->log_deletions = 0;
         return false;
     }
     if (!err_ok(store_file_create(self, tmp_name, 0, &checkpoint->file.file))) {
@@ -141,7 +145,7 @@ static bool begin(struct storage_store *self)
     for (unsigned i = 0; i < self->segment_count; i++)
         checkpoint_writer_segment(&checkpoint->writer, self->segments[i]);
     checkpoint->step = CHECKPOINT_FILL;
-    self->log_bytes = 0;
+    self->log_bytes = self->log_deletions = 0;
     return true;
 }
 
