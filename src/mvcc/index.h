@@ -108,6 +108,9 @@ uint64_t mvcc_index_long_key_bytes(const struct mvcc_index *self);
 /* ── Reading a root ─────────────────────────────────────────────────────────────────────────── */
 
 bool mvcc_root_find(const struct tree_node *root, struct bytes key, struct mvcc_head *ret_head);
+/* Makes the coming lookups of these keys cheaper than they are one by one. It changes nothing. */
+#define MVCC_PREFETCH_KEYS 16
+void mvcc_root_prefetch(const struct tree_node *root, const struct bytes *keys, unsigned count);
 /* Live keys in the span, at the seq that the root was published with. O(log n). */
 uint64_t mvcc_root_count(const struct tree_node *root, const struct mvcc_span *span);
 uint64_t mvcc_root_live(const struct tree_node *root);

@@ -241,6 +241,11 @@ bool mvcc_root_find(const struct tree_node *root, struct bytes key, struct mvcc_
     return true;
 }
 
+void mvcc_root_prefetch(const struct tree_node *root, const struct bytes *keys, unsigned count)
+{
+    tree_prefetch(root, keys, count);
+}
+
 uint64_t mvcc_root_live(const struct tree_node *root)
 {
     return tree_node_live(root);

@@ -8,6 +8,7 @@
 
 /* A node's head and the heads of most of its slots. */
 #define TREE_FETCH_BYTES 512
+#define CACHE_LINE_BYTES 64
 
 /* ── Reading a node ─────────────────────────────────────────────────────────────────────────── */
 
@@ -112,6 +113,12 @@ unsigned tree_child_slot(const struct tree_node *node, struct bytes key)
     return equal ? slot : slot - 1;
 }
 
+static void prefetch_bytes(const void *from, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; i += CACHE_LINE_BYTES)
+        __builtin_prefetch((const uint8_t *)from + i);
+}
+
 static const struct tree_node *tree_leaf(const struct tree_node *root, struct bytes key,
                                          bool *ret_marked)
 {
@@ -120,8 +127,7 @@ static const struct tree_node *tree_leaf(const struct tree_node *root, struct by
         *ret_marked |= root->is_marker;
         root = tree_child(root, tree_child_slot(root, key));
         /* The search will jump about in the heads: fetch them at once, not one after the other. */
-        for (unsigned i = 0; i < TREE_FETCH_BYTES; i += 64)
-            __builtin_prefetch((const uint8_t *)root + i);
+        prefetch_bytes(root, TREE_FETCH_BYTES);
     }
     return root;
 }
@@ -134,6 +140,43 @@ uint64_t *tree_place(const struct tree_node *root, struct bytes key, bool *ret_m
     bool equal;
     unsigned slot = tree_lower(leaf, 0, key, &equal);
     return equal ? tree_words(leaf) + slot : NULL;
+}
+
+/* One lookup waits for memory several times in each node, because each address comes from the
+ * previous load. Here all keys take each step together, so that their waits overlap. */
+void tree_prefetch(const struct tree_node *root, const struct bytes *keys, unsigned count)
+{
+    CHECK(count <= MVCC_PREFETCH_KEYS);
+    const struct tree_node *nodes[MVCC_PREFETCH_KEYS];
+    const uint64_t *words[MVCC_PREFETCH_KEYS];
+    for (unsigned i = 0; i < count; i++)
+        nodes[i] = root;
+    for (bool more = root != NULL; more;) {
+        for (unsigned i = 0; i < count; i++) {
+            if (nodes[i])
+                prefetch_bytes(tree_ends(nodes[i]), nodes[i]->slots * sizeof(uint32_t) + 64);
+        }
+        for (unsigned i = 0; i < count; i++) {
+            if (!nodes[i])
+                continue;
+            bool equal = true;
+            unsigned slot = nodes[i]->level ? tree_child_slot(nodes[i], keys[i])
+                                            : tree_lower(nodes[i], 0, keys[i], &equal);
+            words[i] = tree_words(nodes[i]) + slot;
+            __builtin_prefetch(words[i]);
+            if (!equal)
+                nodes[i] = NULL;
+        }
+        more = false;
+        for (unsigned i = 0; i < count; i++) {
+            if (!nodes[i])
+                continue;
+            const void *next = (const void *)(uintptr_t)__atomic_load_n(words[i], __ATOMIC_ACQUIRE);
+            prefetch_bytes(next, nodes[i]->level ? TREE_FETCH_BYTES : 1);
+            nodes[i] = nodes[i]->level ? next : NULL;
+            more |= nodes[i] != NULL;
+        }
+    }
 }
 
 bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_word)

@@ -92,6 +92,9 @@ bool tree_find(const struct tree_node *root, struct bytes key, uint64_t *ret_wor
 /* The word's place, for tree_swing; NULL if the key is not there. *ret_marked: the place is below a
  * marker, so the key is dead whatever the word says. */
 uint64_t *tree_place(const struct tree_node *root, struct bytes key, bool *ret_marked);
+/* Brings into the cache what looking up these keys reads, and what their words point to. count is
+ * at most MVCC_PREFETCH_KEYS. */
+void tree_prefetch(const struct tree_node *root, const struct bytes *keys, unsigned count);
 /* Replaces a word in place, for readers of all roots that hold this leaf. The old and the new word
  * must both be dead or both be live. */
 static inline void tree_swing(uint64_t *place, uint64_t word)

@@ -61,6 +61,11 @@ uint64_t mvcc_store_seq(const struct mvcc_store *self)
     return self->seq;
 }
 
+void mvcc_store_prefetch(const struct mvcc_store *self, const struct bytes *keys, unsigned count)
+{
+    mvcc_root_prefetch(mvcc_index_root(self->index), keys, count);
+}
+
 bool mvcc_store_find(const struct mvcc_store *self, struct bytes key, struct mvcc_head *ret_head)
 {
     struct mvcc_head head;

@@ -118,6 +118,8 @@ int64_t mvcc_store_compact_revision(const struct mvcc_store *self);
 uint64_t mvcc_store_seq(const struct mvcc_store *self);
 /* The newest change of a key; false if it is not there or dead. */
 bool mvcc_store_find(const struct mvcc_store *self, struct bytes key, struct mvcc_head *ret_head);
+/* As mvcc_root_prefetch. */
+void mvcc_store_prefetch(const struct mvcc_store *self, const struct bytes *keys, unsigned count);
 /* A view of the moment, valid until the next change; for ranges and values in compares. */
 void mvcc_store_peek(const struct mvcc_store *self, struct mvcc_view *ret_view);
 

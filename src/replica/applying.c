@@ -254,6 +254,21 @@ static bool may_apply(const struct replica *self)
            !(self->applying.entry_begun && state_waits_for_hash(self->state));
 }
 
+static void prefetch_keys(struct replica *self)
+{
+    struct applying *queue = &self->applying;
+    struct bytes keys[MVCC_PREFETCH_KEYS];
+    unsigned count = 0;
+    size_t end = queue->committed_at + MVCC_PREFETCH_KEYS;
+    for (size_t i = queue->committed_at; i < end && i < queue->committed_count; i++) {
+        keys[count] = request_first_key(queue->committed[i].data);
+        count += keys[count].len > 0;
+        queue->prefetched = queue->committed[i].index;
+    }
+    if (count > 1)
+        mvcc_store_prefetch(state_store(self->state), keys, count);
+}
+
 bool applying_run(struct replica *self)
 {
     unsigned budget = self->settings.apply_ops_max;
@@ -262,6 +277,8 @@ bool applying_run(struct replica *self)
     while (budget && may_apply(self)) {
         const struct raft_entry *entry = &self->applying.committed[self->applying.committed_at];
         CHECK(entry->index == self->applied_index + 1);
+        if (entry->index > self->applying.prefetched)
+            prefetch_keys(self);
         if (entry->index <= self->applying.skip_until) {
             self->applied_index = entry->index;
             raft_entries_unref(entry, 1);

@@ -11,6 +11,9 @@
 #include "wire/splice.h"
 
 enum {
+    FIELD_PUT = 4,
+    FIELD_DELETE_RANGE = 5,
+    FIELD_TXN = 6,
     FIELD_COMPACTION = 7,
     FIELD_LEASE_REVOKE = 9,
     FIELD_ALARM = 10,
@@ -21,6 +24,9 @@ enum {
     HEADER_ID = 1,
     HEADER_USERNAME = 2,
     HEADER_AUTH_REVISION = 3,
+    WRITE_KEY = 1, /* of PutRequest and DeleteRangeRequest */
+    TXN_COMPARE = 1,
+    COMPARE_KEY = 3,
 };
 
 enum request_form request_form_of(struct cluster_version cluster,
@@ -157,6 +163,30 @@ struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
 bool request_is_lease_revoke(struct bytes data)
 {
     return data.len && data.data[0] == (FIELD_LEASE_REVOKE << 3 | WIRE_BYTES);
+}
+
+/* Encoders write fields in ascending order, so the search ends at the first larger number. */
+static struct bytes first_field(struct bytes message, uint32_t number)
+{
+    struct wire_field_iter iter = wire_field_iter_of(message);
+    for (struct wire_field field; wire_field_iter_next(&iter, &field) && field.number <= number;) {
+        if (field.number == number && field.type == WIRE_BYTES)
+            return field.bytes;
+    }
+    return BYTES_NONE;
+}
+
+struct bytes request_first_key(struct bytes data)
+{
+    struct wire_field_iter iter = wire_field_iter_of(data);
+    struct wire_field body;
+    if (!wire_field_iter_next(&iter, &body) || body.type != WIRE_BYTES)
+        return BYTES_NONE;
+    if (body.number == FIELD_PUT || body.number == FIELD_DELETE_RANGE)
+        return first_field(body.bytes, WRITE_KEY);
+    if (body.number == FIELD_TXN)
+        return first_field(first_field(body.bytes, TXN_COMPARE), COMPARE_KEY);
+    return BYTES_NONE;
 }
 
 struct bytes request_compaction(struct arena *arena, uint64_t request_id, int64_t revision)

@@ -56,6 +56,10 @@ struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
 /* For entry data that this member has encoded. */
 bool request_is_lease_revoke(struct bytes data);
 
+/* The key of a Put or a DeleteRange, or of a transaction's first comparison, lent out of the
+ * entry's data; empty for anything else. It is only a hint: the data are not validated. */
+struct bytes request_first_key(struct bytes data);
+
 /* Entry data that compacts up to a revision; lies in the arena. */
 struct bytes request_compaction(struct arena *arena, uint64_t request_id, int64_t revision);
 
