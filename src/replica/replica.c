@@ -62,6 +62,8 @@ static void take_config(struct replica *self, const struct replica_config *confi
         config->version_max.major ? config->version_max : config->server_version;
     self->settings.heartbeat_ms = config->heartbeat_ms;
     self->settings.election_ticks = config->election_ticks;
+    self->settings.rest_after_ms =
+        config->rest_after_ms ? config->rest_after_ms : REST_AFTER_ELECTIONS * election_ms(self);
     self->settings.apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
     self->settings.sweep_rows = SWEEP_ROWS;
     self->settings.revoke_has_priority = config->revoke_has_priority;
@@ -91,7 +93,7 @@ static void take_start(struct replica *self, const struct replica_config *config
 {
     const struct replica_start *start = &config->start;
     struct mvcc_store *store = state_store(config->state);
-    self->now_ms = self->start_ms = config->now_ms;
+    self->now_ms = self->start_ms = self->rest.busy_ms = config->now_ms;
     self->next_tick_ms = config->now_ms + config->heartbeat_ms;
     self->leaderless_since_ms = config->now_ms ? config->now_ms : 1;
     self->applied_index = self->published.index = start->applied_index;
@@ -226,7 +228,8 @@ void replica_step(struct replica *self, const struct raft_message *message, uint
     if (message->type == RAFT_MSG_PROP &&
         (proposals_are_late(self, message) || proposals_hold(self, message)))
         return;
-    (void)raft_step(self->raft, message).code; /* refused: as if it had been lost */
+    if (err_ok(raft_step(self->raft, message))) /* refused: as if it had been lost */
+        rest_heard(self, message);
 }
 
 void replica_task_done(struct replica *self, uint64_t token, err error)
@@ -282,25 +285,24 @@ static void pass_free_spent(struct replica *self)
     self->leases.forward_given = 0;
 }
 
-/* A heartbeat more than two intervals after the previous one counts as late, once for each peer. */
-static void note_late_heartbeat(struct replica *self)
+/* A heartbeat that is overdue by more than an interval counts as late, once for each peer. */
+static void note_late_heartbeat(struct replica *self, uint64_t due_ms)
 {
     const struct raft_conf_state *conf = raft_conf(self->raft);
-    if (!self->leading) {
-        self->ticked_ms = 0;
-        return;
-    }
-    if (self->ticked_ms && self->now_ms - self->ticked_ms > 2 * self->settings.heartbeat_ms)
+    if (self->leading && self->led_at_tick && self->now_ms - due_ms > self->settings.heartbeat_ms)
         self->heartbeats_late += conf->voters.count + conf->learners.count - 1; /* not itself */
-    self->ticked_ms = self->now_ms ? self->now_ms : 1;
+    self->led_at_tick = self->leading;
 }
 
 static void pass_tick(struct replica *self)
 {
-    if (self->now_ms < self->next_tick_ms)
+    rest_watch(self);
+    uint64_t due_ms = rest_tick_due_ms(self);
+    if (self->now_ms < due_ms)
         return;
-    note_late_heartbeat(self);
+    note_late_heartbeat(self, due_ms);
     self->next_tick_ms = self->now_ms + self->settings.heartbeat_ms; /* missed ones are dropped */
+    rest_tick(self);
     raft_tick(self->raft);
     cluster_tick(self);
     compactor_tick(self);
@@ -379,7 +381,7 @@ static void pass_ready(struct replica *self)
 
 static uint64_t pass_deadline(const struct replica *self)
 {
-    uint64_t deadline = self->next_tick_ms;
+    uint64_t deadline = rest_tick_due_ms(self);
     /* While one flush is under way the next waits for its end, which is an event. */
     if (self->flush.dirty_since_ms && !self->flush.pending &&
         self->flush.dirty_since_ms + self->settings.flush_ms < deadline)

@@ -19,6 +19,7 @@
 #include "replica/proposals.h"
 #include "replica/publish.h"
 #include "replica/replica.h"
+#include "replica/rest.h"
 #include "replica/snapshots.h"
 #include "replica/tuning.h"
 #include "state/ids.h"
@@ -35,6 +36,7 @@ struct replica_settings {
     struct cluster_version version_max;
     unsigned heartbeat_ms;
     unsigned election_ticks;
+    uint64_t rest_after_ms;
     unsigned apply_ops_max;
     unsigned sweep_rows; /* in one slice of what a compaction leaves */
     unsigned backlog_max;
@@ -78,7 +80,7 @@ struct replica {
     uint64_t leader_since_ms, leaderless_since_ms;
     unsigned leader_changes;
     unsigned heartbeats_late;
-    uint64_t ticked_ms; /* time of the last tick; 0 if this member did not lead then */
+    bool led_at_tick; /* at the last one */
 
     struct proposals proposals;
     struct barriers barriers;
@@ -93,6 +95,7 @@ struct replica {
     struct promotions promotions;
     struct leases leases;
     struct compactor compactor;
+    struct rest rest;
 };
 
 static inline uint64_t election_ms(const struct replica *self)

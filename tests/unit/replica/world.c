@@ -324,6 +324,7 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     /* Invariant 1 of the node: no answer runs ahead of the disk. */
     if (m->type == RAFT_MSG_APP_RESP && !m->reject && m->index > from->disk.entry_count)
         from->vouched_early++;
+    w->sent_count++;
     struct node *to = node_of(w, m->to);
     /* Whether a state arrives is told later: the sender must not hear of it within its pass. */
     bool lost = from->cut || (to && to->cut) || prng_below(&w->prng, 100) < w->loss_percent;
@@ -334,6 +335,8 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     p->state = state;
     p->due_ms = w->now_ms + 1 + w->way_ms + (w->delay_ms ? prng_below(&w->prng, w->delay_ms) : 0);
     p->message = raft_message_copy(m);
+    if (from->as_etcd && m->type == RAFT_MSG_HEARTBEAT_RESP)
+        p->message->reject_hint = 0;
     struct packet **at = &w->packets;
     while (*at && (*at)->due_ms <= p->due_ms)
         at = &(*at)->next;
