@@ -31,7 +31,7 @@ struct answer_walk {
     struct answer_walk *next;
     /* So that sending need not look at more than it sends: */
     struct answer_item *kept; /* the items, where they are few, */
-    struct buf seqs;          /* or their changes, where they were sorted or filtered, */
+    struct buf seqs;          /* or their seqs and lengths (answer_walk.c), */
     struct answer_notes {
         struct answer_note *first, *last;
     } gaps;                   /* or keys to go on at, behind many that are not given */

@@ -7,6 +7,11 @@
 
 /* Items that a walk keeps from measuring to sending. */
 #define KEPT_MAX 64
+/* Items of which it keeps only a word each, which spares sending a second walk of the index. A walk
+ * that is sorted or filtered does so for any number. */
+#define SEQS_MAX 16384
+/* A word is a seq, and above it the length of the blob: 0 if that does not fit. */
+#define WORD_BLOB_BYTES_MAX (UINT64_MAX / (MVCC_SEQ_MAX + 1))
 /* Keys without an item that sending does not look at again. */
 #define GAP_KEYS 500
 /* Records that measuring reads between two looks at the clock. */
@@ -161,9 +166,11 @@ static bool walk_is_picked(const struct answer_walk *walk)
            options->max_create_revision;
 }
 
-static void keep_seq(struct answer_walk *walk, uint64_t seq)
+static void keep_seq(struct answer_walk *walk, const struct answer_item *item)
 {
-    CHECK(err_ok(buf_append(&walk->seqs, bytes_of(&seq, sizeof(seq)))));
+    uint64_t blob_bytes = item->blob_bytes <= WORD_BLOB_BYTES_MAX ? item->blob_bytes : 0;
+    uint64_t word = blob_bytes * (MVCC_SEQ_MAX + 1) + item->seq;
+    CHECK(err_ok(buf_append(&walk->seqs, bytes_of(&word, sizeof(word)))));
 }
 
 /* The key has a zero behind it, which makes it the end of a range that includes it. */
@@ -184,10 +191,12 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
     if (!picked && (self->looked_at > GAP_KEYS || self->range.has_jumped))
         keep_gap(self, walk);
     if (count >= KEPT_MAX) {
-        for (size_t i = 0; picked && walk->kept && i < count; i++)
-            keep_seq(walk, walk->kept[i].seq);
-        if (picked)
-            keep_seq(walk, item->seq);
+        for (size_t i = 0; walk->kept && i < count; i++)
+            keep_seq(walk, &walk->kept[i]);
+        if (picked || count < SEQS_MAX)
+            keep_seq(walk, item);
+        else if (count == SEQS_MAX)
+            buf_done(&walk->seqs);
         walk->kept = NULL;
         return;
     }
@@ -279,10 +288,12 @@ static void walk_open(struct answer *self, const struct answer_walk *walk)
 static err next_by_seq(struct answer *self, const struct answer_walk *walk,
                        const struct mvcc_view *view, struct answer_item *ret_item)
 {
-    uint64_t seq;
-    struct mvcc_state state;
-    memcpy(&seq, walk->seqs.data + self->given * sizeof(seq), sizeof(seq));
-    TRY(mvcc_view_state_of(view, seq, &state, &self->range.fault));
+    uint64_t word;
+    memcpy(&word, walk->seqs.data + self->given * sizeof(word), sizeof(word));
+    struct mvcc_state state = {.seq = word & MVCC_SEQ_MAX,
+                               .blob_bytes = (uint32_t)(word / (MVCC_SEQ_MAX + 1))};
+    if (!state.blob_bytes)
+        TRY(mvcc_view_state_of(view, state.seq, &state, &self->range.fault));
     item_init(ret_item, &state);
     return item_measure_again(self, walk, view, ret_item);
 }

@@ -243,6 +243,21 @@ def gaps(binary):
                 assert [kv.key for kv in kvs] == (left if order == 1 else left[::-1]), (order, end, len(kvs))
 
 
+def list_lengths(binary):
+    """An answer remembers its items in three ways, by their number, and large values in another."""
+    pairs = [(b"k%05d" % n, b"%d" % n * (20000 if n in (3, 1000) else 1)) for n in range(16500)]
+    with Cluster(binary) as cluster:
+        client = Client(cluster.members[0])
+        for first in range(0, len(pairs), 125):
+            puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=k, value=v)) for k, v in pairs[first:first + 125]]
+            loaded = client.kv.Txn(rpc.TxnRequest(success=puts), timeout=60).header.revision
+        client.put(pairs[100][0], b"later")
+        for limit in (64, 65, 1001, 16384, 16385, 16500):
+            for order, want in ((rpc.RangeRequest.ASCEND, pairs), (rpc.RangeRequest.DESCEND, pairs[::-1])):
+                answer = client.get(b"k", b"l", limit=limit, revision=loaded, sort_order=order)
+                assert [(kv.key, kv.value) for kv in answer.kvs] == want[:limit], (limit, order)
+
+
 def long_list_among_short_ones(binary):
     """Clients that ask without a pause do not keep a list from being made."""
     with Cluster(binary) as cluster:
@@ -391,8 +406,9 @@ def unknown_alarms(binary):
         member.stop()
 
 
-CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, long_list_among_short_ones,
-         unread_sorted_streams, url_as_authority, many_operations, damaged_values, unknown_alarms]
+CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, list_lengths,
+         long_list_among_short_ones, unread_sorted_streams, url_as_authority, many_operations, damaged_values,
+         unknown_alarms]
 
 
 def main():
