@@ -75,6 +75,13 @@ bool client_conn_write(struct client_conn *self)
     return self->writable && rpc_conn_wants_write(self->rpc);
 }
 
+void client_conn_write_early(struct client_conn *self)
+{
+    client_conn_has_output(self);
+    if (self->writable && !self->closing)
+        (void)client_conn_write(self);
+}
+
 void client_conn_close(struct client_conn *self)
 {
     /* If the client may still be sending, a plain close would reset the connection and could take

@@ -52,7 +52,7 @@ struct front {
     struct admission admission;
     struct to_core to_core;
     struct list jobs;
-    struct io_stage replies_stage, clients_stage, output_stage;
+    struct io_stage input_stage, replies_stage, jobs_stage, output_stage;
     struct io_timer ready_timer;
     uint64_t stage_begin_ns; /* when the running stage began */
     unsigned guard_depth;

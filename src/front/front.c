@@ -53,16 +53,26 @@ static bool has_work(struct front *self)
            (!list_empty(&self->admission.waiting) && admission_has_credit(self));
 }
 
-static bool run_clients(void *ctx)
+static bool run_input(void *ctx)
 {
     struct front *self = ctx;
     self->stage_begin_ns = clock_mono_ns();
     front_guard_enter(self);
     bool more_input = client_conns_read(&self->conns, self->stage_begin_ns);
+    front_guard_leave(self);
+    to_core_flush(self);
+    return more_input;
+}
+
+/* Replies have freed credit and added jobs since the input was read. */
+static bool run_waiting(void *ctx)
+{
+    struct front *self = ctx;
+    front_guard_enter(self);
     calls_admit_waiting(self);
     run_jobs(self);
     front_guard_leave(self);
-    return more_input;
+    return false;
 }
 
 static bool run_output(void *ctx)
@@ -79,7 +89,7 @@ static bool run_output(void *ctx)
 
 static void poll_ready(void *ctx)
 {
-    /* The timer only causes a pass, in which run_clients looks at the view. */
+    /* The timer only causes a pass, in which run_input looks at the view. */
 }
 
 static void enter_guard(void *ctx)
@@ -169,8 +179,9 @@ err front_new(const struct front_config *config, struct front **ret_front)
     list_init(&self->jobs);
     buf_init(&self->scratch, 0);
     io_timer_init(&self->ready_timer, poll_ready, self);
+    add_stage(self, &self->input_stage, FRONT_STAGE_INPUT, run_input);
     add_stage(self, &self->replies_stage, FRONT_STAGE_REPLIES, to_core_take_replies);
-    add_stage(self, &self->clients_stage, FRONT_STAGE_CLIENTS, run_clients);
+    add_stage(self, &self->jobs_stage, FRONT_STAGE_JOBS, run_waiting);
     add_stage(self, &self->output_stage, FRONT_STAGE_OUTPUT, run_output);
     services_open(self);
     *ret_front = self;
@@ -190,8 +201,9 @@ void front_close(struct front *self)
     (void)to_core_take_replies(self); /* what is the core's goes back to it */
     to_core_flush(self);
     io_loop_timer_stop(self->config.loop, &self->ready_timer);
+    io_loop_stage_remove(self->config.loop, &self->input_stage);
     io_loop_stage_remove(self->config.loop, &self->replies_stage);
-    io_loop_stage_remove(self->config.loop, &self->clients_stage);
+    io_loop_stage_remove(self->config.loop, &self->jobs_stage);
     io_loop_stage_remove(self->config.loop, &self->output_stage);
 }
 

@@ -9,8 +9,9 @@
  * dropped; cancelling it frees nothing early. A connection above its own limit is not read. Above
  * the front's limit, new calls wait undecoded.
  *
- * The stages of a pass, by order: the core's replies (40), watchers (50), clients' input and long
- * reads for 1 ms each (60), one write for each connection and one batch to the core (90).
+ * The stages of a pass, by order: clients' input for 1 ms and its batch to the core (5), the core's
+ * replies (40), watchers (50), calls that waited and long reads for 1 ms each (60), one write for
+ * each connection (90).
  * Thread: the loop's; any thread may post to the inbox. Owns: connections, requests. */
 #pragma once
 
@@ -21,10 +22,13 @@
 #include "mvcc/revlog.h"
 #include "observe/span.h"
 
+/* Requests are read before the core's stage (30), so that on a shared loop one pass takes a request
+ * to the log, to the leader or to its answer. */
 enum {
+    FRONT_STAGE_INPUT = 5,
     FRONT_STAGE_REPLIES = 40,
     FRONT_STAGE_WATCH = 50,
-    FRONT_STAGE_CLIENTS = 60,
+    FRONT_STAGE_JOBS = 60,
     FRONT_STAGE_OUTPUT = 90
 };
 

@@ -156,13 +156,31 @@ void front_defragment(struct front *self, struct request *request, request_reply
 
 /* ── From the core ──────────────────────────────────────────────────────────────────────────── */
 
+/* A run of so many answers to one client is sent at once if as many others are still to be made.
+ * Otherwise all clients would wait for the last answer, and the member then for all clients. A
+ * member with unread requests would not wait, and saves CPU by waking its clients together. */
+#define RUN_ANSWERS 8
+
+static bool sends_run(const struct front *self, size_t made, size_t left)
+{
+    return made >= RUN_ANSWERS && left >= RUN_ANSWERS && list_empty(&self->conns.sockets_ready);
+}
+
 static void take_replies(struct front *self, struct replica_replies *replies)
 {
+    struct front_conn *run_conn = NULL;
+    size_t run_begin = 0;
     for (size_t i = 0; i < replies->count; i++) {
         const struct replica_reply *reply = &replies->items[i];
         struct request *request = request_of_token(self, reply->token);
         if (!request || request->state != REQUEST_AT_CORE)
             continue;
+        if (request->conn != run_conn) {
+            if (run_conn && sends_run(self, i - run_begin, replies->count - i))
+                client_conn_write_early(&run_conn->base);
+            run_conn = request->conn;
+            run_begin = i;
+        }
         request->state = REQUEST_OPEN;
         if (request->trace.call)
             call_trace_reply(request);
@@ -213,7 +231,7 @@ void to_core_init(struct front *self)
 {
     buf_init(&self->to_core.entries, 0);
     mailbox_init(&self->to_core.inbox.replies, io_loop_wake_fn, self->config.loop);
-    /* An empty batch is not worth a wake-up. The next pass takes it before it reads requests. */
+    /* An empty batch is not worth a wake-up. Any later pass takes it. */
     mailbox_init(&self->to_core.inbox.batches, NULL, NULL);
     mailbox_init(&self->to_core.inbox.blobs, io_loop_wake_fn, self->config.loop);
 }

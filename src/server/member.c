@@ -348,7 +348,7 @@ static err open_listeners(struct member_run *self, const char **ret_reason)
         LOGE("creating peer listener failed", LOG_STR("error", *ret_reason));
         return e;
     }
-    how.stage_order = FRONT_STAGE_CLIENTS - 1;
+    how.stage_order = FRONT_STAGE_JOBS - 1;
     how.side = TLS_SIDE_CLIENT;
     how.check_address = false;
     how.accepted = accepted_client;
