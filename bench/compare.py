@@ -16,8 +16,6 @@ import platform
 import statistics
 import subprocess
 import sys
-import tempfile
-import time
 
 import clients
 import footprint
@@ -29,7 +27,7 @@ import secure
 import proxied
 import users
 import watches
-from measure import ROOT, Bench, Figures
+from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
 
 MODULES = [
     plain,
@@ -50,20 +48,6 @@ LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
                 "watches", "users", "churn"}
-
-
-def fdatasync_us(directory: str) -> float:
-    """The disk's part: the median of 200 appends of 4 KiB with fdatasync."""
-    times = []
-    with tempfile.NamedTemporaryFile(dir=directory) as f:
-        os.posix_fallocate(f.fileno(), 0, 4096 * 200)
-        os.fsync(f.fileno())
-        for i in range(200):
-            begin = time.monotonic()
-            os.pwrite(f.fileno(), b"x" * 4096, i * 4096)
-            os.fdatasync(f.fileno())
-            times.append(time.monotonic() - begin)
-    return statistics.median(times) * 1e6
 
 
 def first_line(command: list[str]) -> str:
@@ -134,14 +118,14 @@ def main() -> None:
         for turn in range(1 if group in ONCE else rounds):
             for side, binary in binaries.items():
                 print("%s, round %d: %s" % (group, turn + 1, side), file=sys.stderr)
-                os.sync()  # or the disk is still busy with the files that the last group has deleted
+                wait_for_disk()
                 try:
                     results[side].append(GROUPS[group](binary, bench, args.quick))
                 except AssertionError as e:
                     failures.append("%s, %s: %s" % (group, side, e))
                     print("  failed: %s" % e, file=sys.stderr)
     print("Machine: %s, %s cores, Linux %s; fdatasync of 4 KiB %.0f µs (median)." % (
-        cpu_model(), os.cpu_count(), platform.release(), fdatasync_us(tempfile.gettempdir())))
+        cpu_model(), os.cpu_count(), platform.release(), statistics.median(sync_times_s()) * 1e6))
     print("Other: %s. Medians of %d rounds, %d s each. The load generator's own CPU: %.1f µs a"
           " request (median over all loads).\n" % (
               first_line([args.other, "--version"]) if args.other else "none", rounds,

@@ -1,5 +1,6 @@
 """What goes on beside reads and writes: leases, compaction, snapshots, a new member. Each group starts a
 member of its own and gives back its figures, which compare.py puts into its table."""
+import contextlib
 import os
 import re
 import shutil
@@ -10,7 +11,7 @@ from functools import partial
 from typing import Callable
 
 from large import fill, fill_and_release_log, save_snapshot, settle
-from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, post, wait_for
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, post, wait_for, wait_for_disk
 from cluster import free_ports
 
 ROWS = [
@@ -37,7 +38,7 @@ ROWS = [
     Row("join_p99", "… p99 of 2,000 Puts a second meanwhile", "ms"),
     Row("join_moved", "… the same / before", "×", limit=1.2),
     Row("join_longest", "… the longest of them", "ms", limit=50),
-    Row("join_apart_moved", "… p99 / before, if the learner does not use the leader's disk", "×", limit=1.2),
+    Row("join_apart_moved", "… p99 / before, if the learner is in memory and yields the cores", "×", limit=1.2),
 ]
 
 PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
@@ -52,8 +53,8 @@ BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
 
 class Observing:
     """While it lasts, this process runs only where nobody else wants the processor: it looks on at
-    a load that is measured in milliseconds, on the same few cores. No process is to be started in
-    it, which would run the same way."""
+    a load that is measured in milliseconds, on the same few cores. A process that is started in it
+    runs the same way."""
 
     def __enter__(self) -> None:
         os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
@@ -98,23 +99,25 @@ def group_lease(binary: str, bench: Bench, quick: bool) -> Figures:
 
 def mass_expiry(member: Member, bench: Bench, count: int, ttl_s: int = 3) -> Figures:
     """All are due within the time that granting took; Puts go on meanwhile, and are measured from
-    the first one's end to the last one's. It is looked at rarely, so as not to measure the looking.
-    """
-    os.sync()
+    the first one's end to the last one's. The end shows in the key of one more lease, because reading
+    the metrics meanwhile would delay one Put in a hundred."""
+    wait_for_disk()
     alone = bench.run([member], kind="put", rate=PUTS_A_SECOND, duration=ALONE_S, **PACE)
     begin = time.monotonic()
     bench.run([member], kind="grant", total=count, lease_ttl=ttl_s, warm_up=0)
     granted = time.monotonic()
-    assert leases(member) >= count
+    post(member, "kv/put", key=b"last", lease=post(member, "lease/grant", TTL=ttl_s)["ID"])
+    assert leases(member) > count
     time.sleep(max(0, begin + ttl_s - 1.2 - time.monotonic()))
     load = bench.begin([member], kind="put", rate=PUTS_A_SECOND, warm_up=1, duration=120, **PACE)
     with Observing():
         time.sleep(1.2)
-        while leases(member):
+        while "kvs" in post(member, "kv/range", key=b"last"):
             assert time.monotonic() < granted + 100
             time.sleep(0.1)
         over = time.monotonic()
     report = bench.end(load)
+    assert leases(member) < count / 100, "the last lease did not end last"
     return {"late": over - granted - ttl_s, "p99": report["p99_us"] / 1e3,
             "alone": alone["p99_us"] / 1e3, "longest": report["max_us"] / 1e3}
 
@@ -146,8 +149,8 @@ def slowest_bucket_ms(before: dict[float, float], after: dict[float, float]) -> 
 def beside_writes(member: Member, bench: Bench, key_space: int, work: Callable[[], float]) -> Figures:
     """Puts at a steady rate, alone and then while work() runs, which returns the seconds that it took."""
     options = dict(PACE, kind="put", rate=PUTS_A_SECOND, key_space=key_space, sample_ms=10, warm_up=0.3, **LARGE)
-    os.sync()
     settle(member)
+    wait_for_disk()
     alone = bench.run([member], duration=ALONE_S, **options)
     syncs = sync_counts(member)
     puts = member.metric("etcd_mvcc_put_total")
@@ -233,7 +236,8 @@ def receive_as_learner(cluster: Cluster, bench: Bench, keys: int, folder: str) -
     def join() -> float:
         begin = time.monotonic()
         post(member, "cluster/member/add", peerURLs=[learner.peer_url], isLearner=True)
-        learner.start()
+        with Observing() if folder.startswith(MEMORY_DIR) else contextlib.nullcontext():
+            learner.start()
         with Observing():
             while int(header().get("revision", 0)) < filled:
                 assert learner.alive() and time.monotonic() < begin + 200, learner.log_tail()

@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 from dataclasses import dataclass
@@ -92,6 +93,30 @@ class Bench:
     def run(self, members: list[Member], **options: Any) -> Report:
         """One load on the members; its report."""
         return self.wait(self.begin(members, **options))
+
+
+def sync_times_s(count: int = 200, pause_s: float = 0) -> list[float]:
+    """Of appends of 4 KiB with fdatasync, on the members' filesystem."""
+    times = []
+    with tempfile.NamedTemporaryFile() as f:
+        os.posix_fallocate(f.fileno(), 0, 4096 * count)
+        os.fsync(f.fileno())
+        for i in range(count):
+            begin = time.monotonic()
+            os.pwrite(f.fileno(), b"x" * 4096, i * 4096)
+            os.fdatasync(f.fileno())
+            times.append(time.monotonic() - begin)
+            time.sleep(pause_s)
+    return times
+
+
+def wait_for_disk() -> None:
+    """After much memory or disk was freed, a virtual machine's disk may stall every two seconds, while the host
+    takes that room back. Stalls in a measurement without background work would make any work look harmless."""
+    os.sync()
+    end = time.monotonic() + 30
+    while max(sync_times_s(400, 0.005)) > 0.03 and time.monotonic() < end:
+        pass
 
 
 def healthy_since(member: Member, begin: float, timeout_s: float = 120) -> float:
