@@ -27,7 +27,7 @@ static void release(struct request *request)
     buf_done(&self->tail);
     answer_json_done(self->json);
     for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
-        buf_done(&walk->seqs);
+        answer_walk_forget(self, walk);
     if (request->conn)
         request->conn->base.held_bytes -= self->list_bytes;
     mvcc_pin_drop(request->front->config.pins, &self->pin);

@@ -28,6 +28,7 @@ struct answer_walk {
     uint64_t count;
     uint64_t last_seq; /* of the last item; 0: there is none */
     bool more;
+    bool remembers; /* it counts among the front's remembering_walks */
     struct answer_walk *next;
     /* So that sending need not look at more than it sends: */
     struct answer_item *kept; /* the items, where they are few, */

@@ -82,6 +82,8 @@ struct answer {
 /* Sums up the walk's items. *ret_done false: the budget is used up; call again. */
 MUST err answer_walk_measure(struct answer *self, struct answer_walk *walk,
                              const struct mvcc_view *view, unsigned *budget, bool *ret_done);
+/* Frees the seqs that the walk has kept. */
+void answer_walk_forget(struct answer *self, struct answer_walk *walk);
 /* The next item of a part's walk. *ret_found false: the budget is used up. */
 MUST err answer_next_item(struct answer *self, struct answer_part *part,
                           const struct mvcc_view *view, unsigned *budget,

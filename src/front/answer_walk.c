@@ -183,6 +183,26 @@ static void keep_gap(struct answer *self, struct answer_walk *walk)
     note(self, &walk->gaps, walk->items, bytes_of(copy, key.len));
 }
 
+void answer_walk_forget(struct answer *self, struct answer_walk *walk)
+{
+    buf_done(&walk->seqs);
+    self->request->front->remembering_walks -= walk->remembers;
+    walk->remembers = false;
+}
+
+/* Whether a walk that could find its items again keeps the one with this number all the same. */
+static bool walk_remembers(struct answer *self, struct answer_walk *walk, size_t count)
+{
+    struct front *front = self->request->front;
+    if (count == KEPT_MAX && front->remembering_walks < FRONT_REMEMBERING_WALKS_MAX) {
+        front->remembering_walks++;
+        walk->remembers = true;
+    } else if (count == SEQS_MAX) {
+        answer_walk_forget(self, walk);
+    }
+    return walk->remembers;
+}
+
 /* Before walk->items counts it; the array grows by doubling. */
 static void walk_keep(struct answer *self, struct answer_walk *walk, const struct answer_item *item)
 {
@@ -191,12 +211,11 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
     if (!picked && (self->looked_at > GAP_KEYS || self->range.has_jumped))
         keep_gap(self, walk);
     if (count >= KEPT_MAX) {
-        for (size_t i = 0; walk->kept && i < count; i++)
+        bool keeps_seqs = picked || walk_remembers(self, walk, count);
+        for (size_t i = 0; keeps_seqs && walk->kept && i < count; i++)
             keep_seq(walk, &walk->kept[i]);
-        if (picked || count < SEQS_MAX)
+        if (keeps_seqs)
             keep_seq(walk, item);
-        else if (count == SEQS_MAX)
-            buf_done(&walk->seqs);
         walk->kept = NULL;
         return;
     }

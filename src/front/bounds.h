@@ -16,6 +16,9 @@
 #define FRONT_UNSENT_BYTES_MAX ((size_t)512 << 20)
 /* Items that sorted ranges collect before they can answer. Above this, further ones wait. */
 #define FRONT_SORT_BYTES_MAX ((size_t)256 << 20)
+/* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones walk
+ * the index again. */
+#define FRONT_REMEMBERING_WALKS_MAX 128
 
 /* One connection's requests that wait or are worked on. At these limits the front stops reading
  * from the connection, so that one client cannot take all of the front's credit. */

@@ -60,6 +60,7 @@ struct front {
     struct identity identity;
     unsigned leader_wishes; /* requests with wants_leader */
     struct mvcc_range_room sort_room;
+    unsigned remembering_walks;
     struct buf scratch;                 /* for small answers */
     void *service_states[SERVICES_MAX]; /* in the order of registration */
     struct client_conns conns;

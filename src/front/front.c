@@ -89,7 +89,7 @@ static bool run_output(void *ctx)
 
 static void poll_ready(void *ctx)
 {
-    /* The timer only causes a pass, in which run_input looks at the view. */
+    /* The timer only causes a pass, in which run_waiting looks at the view. */
 }
 
 static void enter_guard(void *ctx)

@@ -241,10 +241,18 @@ def gaps(binary):
             for end in (b"g0", b"\0"):
                 kvs = client.get(b"g/", end, sort_order=order).kvs
                 assert [kv.key for kv in kvs] == (left if order == 1 else left[::-1]), (order, end, len(kvs))
+            # More lists than may remember their items: the others walk the index again.
+            read = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"g/", range_end=b"g0", sort_order=order,
+                                                                keys_only=True))
+            nested = rpc.RequestOp(request_txn=rpc.TxnRequest(success=[read] * 50))
+            for outer in client.kv.Txn(rpc.TxnRequest(success=[nested] * 3), timeout=60).responses:
+                for inner in outer.response_txn.responses:
+                    assert [kv.key for kv in inner.response_range.kvs] == (left if order == 1 else left[::-1])
 
 
 def list_lengths(binary):
-    """An answer remembers its items in three ways, by their number, and large values in another."""
+    """An answer remembers its items in three ways, by their number, and large values in another. All
+    answers together remember only so much."""
     pairs = [(b"k%05d" % n, b"%d" % n * (20000 if n in (3, 1000) else 1)) for n in range(16500)]
     with Cluster(binary) as cluster:
         client = Client(cluster.members[0])
@@ -256,6 +264,17 @@ def list_lengths(binary):
             for order, want in ((rpc.RangeRequest.ASCEND, pairs), (rpc.RangeRequest.DESCEND, pairs[::-1])):
                 answer = client.get(b"k", b"l", limit=limit, revision=loaded, sort_order=order)
                 assert [(kv.key, kv.value) for kv in answer.kvs] == want[:limit], (limit, order)
+
+        member, streams = cluster.members[0], 600  # each would remember 128 KiB
+        before_kib = member.memory_kib()
+        request = hb.grpc_message(rpc.RangeRequest(key=b"k", range_end=b"l", limit=16000).SerializeToString())
+        with hb.connect(member.client, 60) as s:
+            s.sendall(hb.opening(window=0) + b"".join(
+                hb.frame(hb.HEADERS, hb.END_HEADERS, stream, hb.grpc_headers(KV + "Range")) +
+                hb.frame(hb.DATA, hb.END_STREAM, stream, request) for stream in range(1, 2 * streams, 2)))
+            frames = hb.Frames(s)
+            assert all(frames.until(hb.HEADERS) for _ in range(streams))
+            assert member.memory_kib() - before_kib < 50 * 1024, "unread lists take too much memory"
 
 
 def long_list_among_short_ones(binary):
