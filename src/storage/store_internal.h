@@ -157,7 +157,7 @@ struct storage_store {
     struct store_reply *reply;
 
     uint64_t log_bytes;          /* written since the last checkpoint */
-    uint64_t log_deletions;      /* tombstones among them */
+    uint64_t log_deletions;      /* among them; after a start, all changes count */
     uint64_t checkpoint_size;    /* of the last one */
     uint64_t checkpoint_items;   /* its heads and entries */
     uint64_t checkpoint_floor;   /* of the last one that was loaded or begun */

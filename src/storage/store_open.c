@@ -626,6 +626,8 @@ static void recovery_fill(struct storage_store *store, struct storage_store_reco
     for (unsigned i = 0; i < store->segment_count; i++)
         if (store->segments[i]->name.last >= recovery->replay_from)
             store->log_bytes += bytes_from(store->segments[i], recovery->replay_from);
+    if (store->written_seq >= recovery->replay_from)
+        store->log_deletions = store->written_seq - recovery->replay_from + 1;
     if (store->has_reader)
         store->floor = store->checkpoint_floor = store->reader.info.floor;
 }

@@ -324,7 +324,7 @@ static void plan_records(struct storage_store *self, size_t *ret_room)
             *ret_room = mvcc_record_bytes(record->blob.len);
             break;
         }
-        self->log_deletions += record->kind == MVCC_TOMBSTONE;
+        self->log_deletions += record->kind == MVCC_TOMBSTONE || record->kind == MVCC_BUCKET_DELETE;
     }
     self->is_unhurried = self->started && tail_can_wait(self->tail, self->writer.next_seq);
     epoch_leave(self->slot);
