@@ -160,6 +160,9 @@ MUST err mvcc_store_sweep(struct mvcc_store *self, unsigned *budget, bool *ret_m
                           struct revlog_fault *fault);
 /* Has the newest compaction finished (what Compact with `physical` waits for)? */
 bool mvcc_store_is_swept(const struct mvcc_store *self);
+/* A compaction waits to be published, or for the guards of older views. Both are short, and nothing
+ * tells the caller when they are over. */
+bool mvcc_store_waits_for_views(const struct mvcc_store *self);
 /* Changes that compactions have let go since the store was opened. */
 uint64_t mvcc_store_swept_count(const struct mvcc_store *self);
 uint64_t mvcc_store_floor(const struct mvcc_store *self);

@@ -367,6 +367,11 @@ bool mvcc_store_is_swept(const struct mvcc_store *self)
     return self->phase == COMPACT_IDLE;
 }
 
+bool mvcc_store_waits_for_views(const struct mvcc_store *self)
+{
+    return self->phase == COMPACT_SCHEDULED || self->phase == COMPACT_GRACE;
+}
+
 uint64_t mvcc_store_floor(const struct mvcc_store *self)
 {
     return self->floor;

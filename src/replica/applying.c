@@ -365,6 +365,8 @@ void applying_sweep(struct replica *self)
         return;
     }
     self->sweep.owed_slices = slices_owed(self, changes);
+    if (mvcc_store_waits_for_views(store))
+        self->sweep.more = self->published.stale = true;
     /* A sweep notes its end in the store. Until that is flushed no checkpoint can be finished, and
      * a quiet store would keep its tombstones. */
     if (mvcc_store_seq(store) != seq)

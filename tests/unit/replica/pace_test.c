@@ -56,6 +56,26 @@ static void a_compaction_hurries_if_no_client_would_notice(void **ctx)
     assert_in_range(compaction_ms(4000, NULL), 1, REQUEST_TIMEOUT_MS / 2);
 }
 
+static void a_compaction_follows_the_previous_one_at_once(void **ctx)
+{
+    struct world w;
+    struct node *n = slow_member(&w);
+    int64_t revision = 0;
+    for (unsigned i = 0; i < 10; i++)
+        revision = world_await(&w, node_put_many(n, 100), 1000)->result.revision;
+    uint64_t first = node_compact(n, revision - 1), second = node_compact(n, revision);
+    const struct mvcc_view *view;
+    do {
+        world_step(&w);
+        view = replica_view_get(n->replica)->mvcc;
+    } while (view->hash_count == 0 || view->swept_seq == 0);
+    for (uint64_t end_ms = w.now_ms + 400; !replica_is_swept(n->replica); world_step(&w))
+        assert_true(w.now_ms < end_ms);
+    assert_int_equal(world_await(&w, first, 1)->result.error.code, 0);
+    assert_int_equal(world_await(&w, second, 1)->result.error.code, 0);
+    world_end(&w);
+}
+
 /* A checkpoint waits for all changes that it has seen, and tombstones wait for checkpoints. */
 static void the_end_of_a_compaction_is_flushed_in_a_quiet_store(void **ctx)
 {
@@ -261,6 +281,7 @@ int main(void)
         cmocka_unit_test(a_compaction_is_faster_than_the_writers_beside_it),
         cmocka_unit_test(a_physical_compaction_beside_readers_outlasts_the_request_timeout),
         cmocka_unit_test(a_compaction_hurries_if_no_client_would_notice),
+        cmocka_unit_test(a_compaction_follows_the_previous_one_at_once),
         cmocka_unit_test(the_end_of_a_compaction_is_flushed_in_a_quiet_store),
         cmocka_unit_test(a_transaction_is_answered_before_the_queue_behind_it),
         cmocka_unit_test(a_compaction_is_faster_than_a_queue_of_long_transactions),
