@@ -148,9 +148,9 @@ static void deadlines_fire(struct io_loop *self)
 {
     uint64_t now_ms = io_loop_now_ms(self);
     for (unsigned i = 0; i < FIRE_MAX; i++) {
-        struct wheel_deadline *deadline = wheel_take(&self->wheel, now_ms);
+        struct wheel_deadline *deadline = wheel_take(&self->lazy_wheel, now_ms); /* they are few */
         if (!deadline)
-            deadline = wheel_take(&self->lazy_wheel, now_ms);
+            deadline = wheel_take(&self->wheel, now_ms);
         if (!deadline)
             return;
         struct io_timer *timer = LIST_ENTRY(deadline, struct io_timer, deadline);

@@ -93,7 +93,7 @@ static void take_start(struct replica *self, const struct replica_config *config
 {
     const struct replica_start *start = &config->start;
     struct mvcc_store *store = state_store(config->state);
-    self->now_ms = self->start_ms = self->rest.busy_ms = config->now_ms;
+    self->now_ms = self->start_ms = config->now_ms;
     self->next_tick_ms = config->now_ms + config->heartbeat_ms;
     self->leaderless_since_ms = config->now_ms ? config->now_ms : 1;
     self->applied_index = self->published.index = start->applied_index;
@@ -143,6 +143,7 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     take_config(self, config);
     take_start(self, config);
     compactor_init(self);
+    rest_init(self, config->seed);
     self->published.open_replies =
         calloc(self->settings.front_count, sizeof(struct replica_replies *));
     CHECK(self->published.open_replies);

@@ -1,3 +1,4 @@
+#include "base/prng.h"
 #include "replica/replica_internal.h"
 
 static uint64_t longest_pause_ms(const struct replica *self)
@@ -33,6 +34,11 @@ static bool all_are_willing(const struct replica *self)
     return self->rest.willing_count + 1 == conf->voters.count + conf->learners.count;
 }
 
+static uint64_t own_delay_ms(const struct replica *self)
+{
+    return leads(self) ? 0 : self->rest.phase_ms;
+}
+
 uint64_t rest_tick_due_ms(const struct replica *self)
 {
     const struct rest *rest = &self->rest;
@@ -40,25 +46,33 @@ uint64_t rest_tick_due_ms(const struct replica *self)
     if (!rest->pause_ms || self->next_tick_ms <= rest->beat_ms ||
         (leads(self) && !all_are_willing(self)))
         return self->next_tick_ms;
-    uint64_t end_ms =
-        rest->beat_ms + rest->pause_ms + (leads(self) ? 0 : self->settings.heartbeat_ms);
+    uint64_t end_ms = rest->beat_ms + rest->pause_ms + own_delay_ms(self);
     return end_ms > self->next_tick_ms ? end_ms : self->next_tick_ms;
 }
 
 /* The ticks that the pause has left out do not count as missed. */
-static void end_pause(struct replica *self)
+static void end_pause(struct replica *self, uint64_t delay_ms)
 {
     uint64_t due_ms = rest_tick_due_ms(self);
-    if (self->next_tick_ms < self->now_ms)
-        self->next_tick_ms = due_ms < self->now_ms ? due_ms : self->now_ms;
+    uint64_t next_ms =
+        (self->next_tick_ms > self->now_ms ? self->next_tick_ms : self->now_ms) + delay_ms;
+    self->next_tick_ms = next_ms < due_ms ? next_ms : due_ms;
     self->rest.pause_ms = 0;
+}
+
+void rest_init(struct replica *self, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, ~seed); /* raft draws its timeouts from the seed itself */
+    self->rest.phase_ms = 1 + prng_below(&prng, self->settings.heartbeat_ms);
+    self->rest.busy_ms = self->now_ms;
 }
 
 static void note_busy(struct replica *self)
 {
     self->rest.busy_ms = self->now_ms;
     if (leads(self))
-        end_pause(self);
+        end_pause(self, 0);
 }
 
 static void note_willing(struct rest *self, uint64_t id, uint64_t pause_ms)
@@ -78,7 +92,7 @@ void rest_heard(struct replica *self, const struct raft_message *message)
     struct rest *rest = &self->rest;
     bool is_current = message->term == raft_term(self->raft);
     if (is_current && message->type == RAFT_MSG_HEARTBEAT) {
-        end_pause(self);
+        end_pause(self, message->reject_hint ? 0 : rest->phase_ms);
         rest->beat_ms = self->now_ms;
         rest->pause_ms = message->reject_hint < longest_pause_ms(self) ? message->reject_hint
                                                                        : longest_pause_ms(self);
@@ -87,14 +101,15 @@ void rest_heard(struct replica *self, const struct raft_message *message)
             note_willing(rest, message->from, message->reject_hint);
     } else {
         rest->busy_ms = self->now_ms;
-        end_pause(self);
+        end_pause(self, own_delay_ms(self));
     }
 }
 
 void rest_peer_lost(struct replica *self, uint64_t id)
 {
     if (leads(self) || id == raft_leader(self->raft))
-        end_pause(self);
+        end_pause(self, own_delay_ms(self));
+    self->rest.willing_count = 0;
 }
 
 void rest_watch(struct replica *self)

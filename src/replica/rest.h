@@ -8,16 +8,18 @@
  *
  * 1. The leader announces a pause only if it is idle, and every member has accepted one in its
  *    answer to the previous heartbeat. So a cluster with a member of etcd never rests.
- * 2. The leader takes the pause only once every member has answered the heartbeat that announced
- *    it. After a lost message it ticks on, and notices a lost quorum as soon as ever.
+ * 2. The leader takes the pause only once every member has answered since it announced the pause.
+ *    After a lost message it ticks on.
  * 3. A follower's clock stands still for the pause, so a heartbeat may be as late as ever before
  *    the follower campaigns. The clock goes on at once if the leader sends anything else, or if
  *    the connection to the leader breaks.
  * 4. Ticks are only ever put off. Whatever relies on a follower's loyalty for an election timeout
  *    holds all the more.
+ * 5. All followers see a pause end at the same moment, so each goes on after a delay of its own.
+ *    With their ticks in step, two that draw the same election timeout would split the vote.
  *
- * The price: if the leader of a resting cluster falls silent with its connections open, the
- * election comes later by up to one pause.
+ * The price: if members of a resting cluster fall silent with their connections open, an election,
+ * or the leader's stepping down, comes later by up to one pause.
  *
  * A part of struct replica; private to this folder. */
 #pragma once
@@ -25,6 +27,7 @@
 #include "replica/replica.h"
 
 struct rest {
+    uint64_t phase_ms;   /* rule 5; at most one tick */
     uint64_t busy_ms;    /* when something other than a heartbeat last happened */
     uint64_t last_index; /* of the log at that time */
     uint64_t beat_ms;    /* when the last heartbeat was sent or heard, */
@@ -35,6 +38,7 @@ struct rest {
     uint64_t accepted_ms;
 };
 
+void rest_init(struct replica *self, uint64_t seed);
 /* Raft has taken this message. */
 void rest_heard(struct replica *self, const struct raft_message *message);
 /* The connection to a member has broken. */

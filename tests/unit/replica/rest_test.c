@@ -23,7 +23,7 @@ static struct node *begin_idle(struct world *w, uint64_t seed)
     for (unsigned i = 0; i < w->count; i++)
         world_boot(w, i);
     struct node *leader = world_lead(w);
-    world_run(w, 12 * ELECTION_MS + seed * PAUSE_MS / SEEDS);
+    world_run(w, 12 * ELECTION_MS + seed % SEEDS * PAUSE_MS / SEEDS);
     return leader;
 }
 
@@ -135,6 +135,26 @@ static void a_killed_leader_is_replaced_as_soon_as_ever(void **ctx)
     }
 }
 
+/* One time in ten both followers draw the same timeout. If their ticks are in step then, each votes
+ * for itself, and the election takes a second term. */
+static void a_rest_does_not_split_votes(void **ctx)
+{
+    unsigned split = 0;
+    for (uint64_t seed = 0; seed < 200; seed++) {
+        struct world w;
+        struct node *leader = begin_idle(&w, seed);
+        uint64_t term = status_of(leader).term;
+        if (seed % 2)
+            world_kill(&w, leader->at);
+        else
+            leader->frozen = true;
+        (void)ms_until_another_leads(&w);
+        split += status_of(world_leader(&w)).term > term + 1;
+        world_end(&w);
+    }
+    assert_in_range(split, 0, 6);
+}
+
 static void a_leader_that_is_cut_off_steps_down(void **ctx)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -169,6 +189,7 @@ int main(void)
         cmocka_unit_test(a_cluster_with_a_member_of_etcd_never_rests),
         cmocka_unit_test(a_stalled_leader_has_as_long_as_ever),
         cmocka_unit_test(a_killed_leader_is_replaced_as_soon_as_ever),
+        cmocka_unit_test(a_rest_does_not_split_votes),
         cmocka_unit_test(a_leader_that_is_cut_off_steps_down),
         cmocka_unit_test(lost_messages_cause_no_election),
     };
