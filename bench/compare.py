@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the same work on our etcd and on another one in turn, on this machine, and prints a table.
 
-    bench/compare.py [--quick] [--rounds N] [--groups one,three,…] [--ours BINARY]
+    bench/compare.py [--quick] [--rounds N] [--seconds S] [--groups one,three,…] [--ours BINARY]
                      [--other BINARY] [--bench BINARY] [--ctl BINARY] [--raw FILE]
 
 Every module in MODULES brings groups of measurements, and their rows of the table.
@@ -28,6 +28,8 @@ import proxied
 import users
 import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
+
+import golang
 
 MODULES = [
     plain,
@@ -66,16 +68,20 @@ def cpu_model() -> str:
     return platform.machine()
 
 
-def number(value: float | None) -> str:
+def newest_etcd() -> str:
+    """etcd 3.7 if Go can build it, else Debian's."""
+    os.makedirs(clients.BUILD, exist_ok=True)
+    return str(golang.build("etcd37", "member", clients.BUILD)[0] or "/usr/bin/etcd")
+
+
+def figure(value: float | None, unit: str) -> str:
     if value is None:
         return "–"
-    if value >= 1000:
-        return "{:,.0f}".format(value)
-    return "%.3g" % value
+    return "%s %s" % ("{:,.0f}".format(value) if value >= 1000 else "%.3g" % value, unit)
 
 
 def table(results: dict[str, list[Figures]]) -> None:
-    print("| work | other | ours | ours / other | goal | |")
+    print("| work | etcd | Coracle | ratio | goal | |")
     print("| --- | ---: | ---: | ---: | --- | --- |")
     for row in ROWS:
         medians = {}
@@ -88,18 +94,19 @@ def table(results: dict[str, list[Figures]]) -> None:
         ratio = "%.3f" % (ours / other) if ours is not None and other else "–"
         met = row.met(ours, other) if ours is not None else None
         mark = "" if met is None else "met" if met else "**short**"
-        print("| %s | %s %s | %s %s | %s | %s | %s |" % (
-            row.name, number(other), row.unit, number(ours), row.unit, ratio, row.goal(), mark))
+        print("| %s | %s | %s | %s | %s | %s |" % (
+            row.name, figure(other, row.unit), figure(ours, row.unit), ratio, row.goal(), mark))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--quick", action="store_true", help="short loads, one round")
     parser.add_argument("--rounds", type=int)
+    parser.add_argument("--seconds", type=int, help="of each load")
     parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in LARGE),
                         help="of: " + ", ".join(GROUPS))
     parser.add_argument("--ours", default=os.path.join(ROOT, "build", "src", "cmd", "etcd"))
-    parser.add_argument("--other", default="/usr/bin/etcd", help="empty: ours alone")
+    parser.add_argument("--other", help="default: etcd 3.7 where Go is found, else Debian's; empty: ours alone")
     parser.add_argument("--bench", default=os.path.join(
         ROOT, "build", "src", "cmd", "etcd-bench"))
     parser.add_argument("--ctl", default=os.path.join(ROOT, "build", "src", "cmd", "etcdctl"))
@@ -109,6 +116,9 @@ def main() -> None:
         parser.error("there is no group " + name)
     rounds = args.rounds or (1 if args.quick else 3)
     bench = Bench(args.bench, args.ctl, args.quick)
+    bench.seconds = args.seconds or bench.seconds
+    if args.other is None:
+        args.other = newest_etcd()
     binaries = {"ours": args.ours}
     if args.other:
         binaries["other"] = args.other

@@ -45,7 +45,7 @@ PACE = {"connections": 9, "streams": 11}  # of Puts that fall due at a rate
 LARGE = {"key_bytes": 64, "value_bytes": 256}
 PUTS_A_SECOND = 2000
 COMPACTIONS = 10
-TURNS = 5
+TURNS = 3
 ALONE_S = 3
 MEMORY_DIR = "/dev/shm"
 BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
@@ -197,7 +197,7 @@ def group_compaction(binary: str, bench: Bench, quick: bool) -> Figures:
 def to_both_places(name: str, receive: Callable[[Cluster, Bench, int, str], Figures],
                    binary: str, bench: Bench, quick: bool) -> Figures:
     """The receiver writes to the member's disk, and then to memory, which stands for another disk. It shares
-    the member's processors in both cases."""
+    the member's processors in both cases, but a learner in memory gets only their idle time."""
     keys = 100000 if quick else 1000000
     with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
         fill_and_release_log(cluster.members[0], bench, keys)
@@ -236,7 +236,9 @@ def receive_as_learner(cluster: Cluster, bench: Bench, keys: int, folder: str) -
     def join() -> float:
         begin = time.monotonic()
         post(member, "cluster/member/add", peerURLs=[learner.peer_url], isLearner=True)
-        with Observing() if folder.startswith(MEMORY_DIR) else contextlib.nullcontext():
+        with contextlib.ExitStack() as stack:
+            if folder.startswith(MEMORY_DIR):
+                stack.enter_context(Observing())
             learner.start()
         with Observing():
             while int(header().get("revision", 0)) < filled:
