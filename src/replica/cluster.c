@@ -479,7 +479,9 @@ static void watch_stop(struct replica *self)
     uint64_t heir = self->leading ? raft_heir(self->raft) : RAFT_NONE;
     bool moving = heir != RAFT_NONE || (self->cluster.stop_led && self->leader == RAFT_NONE);
     if (moving && self->now_ms < stop_limit_ms(self)) {
-        if (heir != RAFT_NONE && raft_transferee(self->raft) == RAFT_NONE)
+        /* Choose again if the chosen member has gone. It may have been stopped just before. */
+        if (heir != RAFT_NONE &&
+            !cluster_connected_since(self, raft_transferee(self->raft), self->now_ms))
             raft_transfer_leader(self->raft, heir);
         return;
     }

@@ -610,6 +610,25 @@ static int put_through(struct world *w, struct node *n, const char *value)
     return world_await(w, node_put(n, "a", value), 2000)->result.error.code;
 }
 
+static void a_stopping_leader_chooses_again_if_its_heir_dies(void **ctx)
+{
+    for (unsigned dies = 1; dies < 3; dies++) {
+        struct world w;
+        world_begin(&w, 3, 22);
+        w.heartbeat_ms = 100;
+        boot_all(&w);
+        struct node *leader = world_lead(&w);
+        world_run(&w, 1000);
+        replica_stop(leader->replica, w.now_ms);
+        world_run(&w, 1);
+        world_kill(&w, (leader->at + dies) % 3);
+        world_run(&w, 100);
+        assert_true(leader->stopped);
+        assert_ptr_equal(world_leader(&w), &w.nodes[(leader->at + 3 - dies) % 3]);
+        world_end(&w);
+    }
+}
+
 static void who_has_no_room_steps_back_and_the_others_go_on(void **ctx)
 {
     (void)ctx;
@@ -750,6 +769,7 @@ int main(void)
         cmocka_unit_test(a_full_tail_pauses_apply_until_it_is_flushed),
         cmocka_unit_test(the_only_voter_is_not_removed),
         cmocka_unit_test(a_learner_joins_late_gets_all_entries_and_is_promoted),
+        cmocka_unit_test(a_stopping_leader_chooses_again_if_its_heir_dies),
         cmocka_unit_test(who_has_no_room_steps_back_and_the_others_go_on),
         cmocka_unit_test(without_room_on_a_majority_writes_are_refused_until_there_is),
         cmocka_unit_test(alone_without_room_a_member_refuses_writes_until_there_is),
