@@ -537,8 +537,20 @@ void cluster_tick(struct replica *self)
     watch_room(self);
 }
 
+/* Clients wait for the member's attributes and the cluster version. A lone member has no peer to
+ * hear first, so it proposes both as soon as its term has begun, and not at its next tick. */
+static void hasten_readiness(struct replica *self)
+{
+    if (!self->applying.empty_applied || !self->leading || cluster_members(self)->count != 1)
+        return;
+    publish_attributes(self);
+    survey_versions(self);
+    move_version(self);
+}
+
 void cluster_run(struct replica *self)
 {
+    hasten_readiness(self);
     watch_transfer(self);
     watch_stop(self);
 }

@@ -30,6 +30,18 @@ static void a_lone_member_leads_at_once_and_serves(void **ctx)
     world_end(&w);
 }
 
+static void a_lone_member_is_ready_before_its_first_tick(void **ctx)
+{
+    (void)ctx;
+    struct world w;
+    world_begin(&w, 1, 1);
+    w.heartbeat_ms = 100;
+    boot_all(&w);
+    world_run(&w, 50);
+    assert_true(replica_view_is_ready(replica_view_get(w.nodes[0].replica), w.now_ms));
+    world_end(&w);
+}
+
 static void members_publish_themselves_and_the_leader_sets_the_version(void **ctx)
 {
     (void)ctx;
@@ -745,6 +757,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lone_member_leads_at_once_and_serves),
+        cmocka_unit_test(a_lone_member_is_ready_before_its_first_tick),
         cmocka_unit_test(members_publish_themselves_and_the_leader_sets_the_version),
         cmocka_unit_test(any_member_takes_writes_and_reads),
         cmocka_unit_test(what_was_acknowledged_is_there_after_all_were_killed),
