@@ -367,6 +367,11 @@ def flip(member, key):
     raise AssertionError("no record of %r" % key)
 
 
+def damage_lines(member):
+    with open(member.log_path, errors="replace") as f:
+        return [line for line in f if "bad bytes in the store" in line and line.endswith("\n")]
+
+
 def damaged_values(binary):
     """Who reads a value that the disk has spoilt is told so, the log says where it is, and writes that
     replace it hold."""
@@ -389,8 +394,8 @@ def damaged_values(binary):
         member.wait_healthy()
         client = Client(member)
         assert client.error(client.get, b"bad0")[0] == "DATA_LOSS"
-        with open(member.log_path, errors="replace") as f:
-            lines = [line for line in f if "bad bytes in the store" in line]
+        wait_for(lambda: damage_lines(member), "the log names the damage")    # its thread may be behind
+        lines = damage_lines(member)
         assert len(lines) == 1 and ".seg" in lines[0], lines
         assert client.error(client.maintenance.Hash, rpc.HashRequest())[0] == "DATA_LOSS"
         answer = client.put(b"bad0", b"new", prev_kv=True)
