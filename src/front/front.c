@@ -247,11 +247,13 @@ void front_shutdown(struct front *self)
 
 void front_end_streams(struct front *self)
 {
+    front_guard_enter(self);
     for (uint32_t i = 0; i < self->requests.slot_cap; i++) {
         struct request *request = self->requests.slots[i];
         if (request && (request->call || request->streaming) && request->method &&
             request->method->server_streams && request->state == REQUEST_OPEN)
             request_fail(request, ERR_STOPPED);
     }
+    front_guard_leave(self);
     (void)run_output(self);
 }

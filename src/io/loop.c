@@ -224,8 +224,10 @@ static void pass(uv_check_t *check)
         if (stage->run(stage->ctx))
             self->more = true;
     }
-    if (atomic_load_explicit(&self->stopping, memory_order_relaxed))
+    if (atomic_load(&self->stopping)) {
+        io_loop_run_tasks(self); /* posted during this pass, before the stop */
         uv_stop(&self->uv);
+    }
     wait_arrange(self);
 }
 

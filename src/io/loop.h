@@ -31,7 +31,8 @@ struct io_loop;
 MUST err io_loop_new(struct io_loop **ret_loop);
 /* What was added must have been removed. NULL is fine. */
 void io_loop_free(struct io_loop *self);
-/* Runs passes until io_loop_stop; the pass in which it is seen is finished. */
+/* Runs passes until io_loop_stop; the pass in which it is seen is finished. Every task that was
+ * posted before io_loop_stop has run when this returns. */
 void io_loop_run(struct io_loop *self);
 /* At most one wait of at most timeout_ms and one pass: for tests. */
 void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms);

@@ -117,10 +117,11 @@ static void *front_main(void *loop)
 
 err fronts_start(struct fronts *self)
 {
-    for (unsigned i = 0; self->apart && i < self->count; i++)
+    for (unsigned i = 0; self->apart && i < self->count; i++) {
         if (pthread_create(&self->threads[i], NULL, front_main, self->loops[i]) != 0)
             return ERR_LIMIT;
-    self->running = true;
+        self->thread_count++;
+    }
     return OK;
 }
 
@@ -144,6 +145,7 @@ static void accepted_run(struct io_task *task)
 void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enum front_kind kind)
 {
     unsigned best = 0;
+    CHECK(!self->stopped);
     for (unsigned i = 1; i < self->count; i++)
         if (front_conn_count(self->items[i]) < front_conn_count(self->items[best]))
             best = i;
@@ -187,6 +189,7 @@ static void front_order_run(struct io_task *task)
 
 void fronts_tell(struct fronts *self, void (*what)(struct front *front))
 {
+    CHECK(!self->stopped);
     for (unsigned i = 0; i < self->count; i++) {
         if (!self->items[i])
             continue; /* the start has failed before */
@@ -212,13 +215,22 @@ bool fronts_idle(const struct fronts *self)
 
 /* ── The end ────────────────────────────────────────────────────────────────────────────────── */
 
+static void run_tasks(struct fronts *self)
+{
+    for (unsigned i = 0; self->apart && i < self->count; i++)
+        if (self->loops[i])
+            io_loop_run_tasks(self->loops[i]);
+}
+
 void fronts_stop(struct fronts *self)
 {
     fronts_tell(self, front_end_streams);
-    for (unsigned i = 0; self->apart && self->running && i < self->count; i++) {
+    self->stopped = true;
+    for (unsigned i = 0; i < self->thread_count; i++)
         io_loop_stop(self->loops[i]);
-        (void)pthread_join(self->threads[i], NULL);
-    }
+    for (; self->thread_count > 0; self->thread_count--)
+        CHECK(pthread_join(self->threads[self->thread_count - 1], NULL) == 0);
+    run_tasks(self); /* of fronts whose thread never started */
 }
 
 void fronts_close(struct fronts *self)
@@ -226,9 +238,7 @@ void fronts_close(struct fronts *self)
     for (unsigned i = 0; i < self->count; i++)
         front_close(self->items[i]);
     io_workers_free(TAKE(self->readers));
-    for (unsigned i = 0; self->apart && i < self->count; i++)
-        if (self->loops[i])
-            io_loop_run_tasks(self->loops[i]); /* frees what the readers gave back */
+    run_tasks(self); /* frees what the readers gave back */
 }
 
 void fronts_free(struct fronts *self)
@@ -239,6 +249,7 @@ void fronts_free(struct fronts *self)
 
 void fronts_loops_free(struct fronts *self)
 {
+    run_tasks(self); /* frees cancelled password jobs */
     for (unsigned i = 0; self->apart && i < self->count; i++)
         io_loop_free(self->loops[i]);
     trace_export_free(self->traces);

@@ -1,5 +1,13 @@
 /* A member's fronts. Either one front shares the core's loop, or each has a loop and thread of its
- * own.
+ * own. They start and stop in one order, and each step may follow a failure of an earlier one:
+ *
+ *     fronts_init, fronts_open   nothing runs yet
+ *     fronts_start               from here on a front is touched only by tasks on its own loop
+ *     fronts_stop                streams end; each thread runs all tasks posted so far, and is joined
+ *     fronts_close               connections close. No task that uses a front is posted any more
+ *     fronts_free                after replica and log have released the last entry
+ *     fronts_loops_free          after the last worker that posts to the loops has ended
+ *
  * Thread: the core's. */
 #pragma once
 
@@ -17,7 +25,8 @@ struct fronts {
     struct front_inbox *inboxes[FRONTS_MAX];
     unsigned count;
     bool apart;
-    bool running;
+    unsigned thread_count; /* started and not yet joined */
+    bool stopped;
     struct io_workers *readers;  /* fetch cold values for all fronts */
     struct trace_export *traces; /* NULL: tracing is off */
     const char **cors, **hosts;
@@ -54,9 +63,6 @@ void fronts_tell(struct fronts *self, void (*what)(struct front *front));
 /* No connection is open. */
 bool fronts_idle(const struct fronts *self);
 
-/* Call in this order. stop ends streams and joins the threads. close closes the connections. free
- * must wait until replica and log have released the last entry, and loops_free until nothing is
- * posted to the loops any more. */
 void fronts_stop(struct fronts *self);
 void fronts_close(struct fronts *self);
 void fronts_free(struct fronts *self);

@@ -455,6 +455,7 @@ static void end_in_time(struct member_run *self, int result)
 
 static void stop_threads(struct member_run *self)
 {
+    listeners_close(&self->listeners);
     idle_stop(&self->idle);
     fronts_stop(&self->fronts);
     if (self->core)

@@ -177,6 +177,31 @@ static void another_thread_stops_the_loop(void **state)
     assert_int_equal(pthread_join(thread, NULL), 0);
 }
 
+static unsigned last_tasks_run;
+
+static void count_last_task(struct io_task *task)
+{
+    last_tasks_run++;
+}
+
+/* As another thread may, while the loop is busy with its stages. */
+static bool post_and_stop(void *task)
+{
+    io_loop_post(loop, task);
+    io_loop_stop(loop);
+    return false;
+}
+
+static void a_task_posted_before_the_stop_is_run(void **state)
+{
+    struct io_task task = {.run = count_last_task};
+    struct io_stage stage = {.run = post_and_stop, .ctx = &task};
+    io_loop_stage_add(loop, &stage);
+    io_loop_run(loop);
+    io_loop_stage_remove(loop, &stage);
+    assert_int_equal(last_tasks_run, 1);
+}
+
 static void on_signal(void *ctx, int number)
 {
     *(int *)ctx = number;
@@ -659,6 +684,7 @@ int main(void)
         T(a_lazy_timer_shares_a_wake_up_and_does_not_wait_for_ever),
         T(a_task_from_another_thread_wakes_the_loop),
         T(another_thread_stops_the_loop),
+        T(a_task_posted_before_the_stop_is_run),
         T(a_signal_is_a_call_in_the_loop),
         T(workers_work_elsewhere_and_come_back),
         T(localhost_is_found),
