@@ -42,6 +42,11 @@ X(install_loses_alarms, "a received state comes without alarms")
 X(install_loses_removed, "a received state does not know who was removed")
 X(install_loses_learners, "raft does not know the learners of a received state")
 
+/* restores */
+X(restored_store_meets_old_log, "a restored store starts beside the log of the cluster before it")
+X(origins_not_compared, "members that were restored from different snapshots take each other in")
+X(restored_log_from_one, "the members' entries that etcd's restore writes pass for all of history")
+
 /* the write-ahead log */
 X(log_not_synced, "the write-ahead log is written and not synced")
 X(log_torn_accepted, "a record whose checksum is wrong is replayed")

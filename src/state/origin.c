@@ -1,0 +1,259 @@
+#include "state/origin.h"
+
+#include "base/check.h"
+#include "base/map.h"
+#include "mvcc/view.h"
+#include "state/ids.h"
+#include "state/snapshot_load.h"
+#include "wire/splice.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+
+#define REVISION_BYTES   17 /* main, '_', sub; a tombstone adds 't' */
+#define USER_FIELD_ROLES 3  /* of authpb.User */
+
+struct digesting {
+    const struct bolt_file *file;
+    EVP_MD_CTX *sha;
+    int64_t compact_revision; /* 0: none */
+    struct map newest;        /* a key's hash -> its newest change up to the compact revision */
+    bool auth_enabled;
+    uint64_t auth_revision;
+};
+
+/* ── The digest ─────────────────────────────────────────────────────────────────────────────── */
+
+static void put_number(struct digesting *self, uint64_t number)
+{
+    uint8_t bytes[8];
+    bytes_put_be64(bytes, number);
+    CHECK(EVP_DigestUpdate(self->sha, bytes, sizeof(bytes)));
+}
+
+/* With its kind and length, so that no two sequences of items give the same bytes. */
+static void put_item(struct digesting *self, char kind, struct bytes item)
+{
+    put_number(self, (uint64_t)kind << 56 | item.len);
+    CHECK(EVP_DigestUpdate(self->sha, item.data, item.len));
+}
+
+static struct digesting digesting_begin(const struct bolt_file *file)
+{
+    struct digesting self = {.file = file, .sha = EVP_MD_CTX_new(), .auth_revision = 1};
+    CHECK(self.sha && EVP_DigestInit_ex(self.sha, EVP_sha256(), NULL));
+    map_init(&self.newest);
+    return self;
+}
+
+static uint64_t digesting_end(struct digesting *self)
+{
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    put_number(self, (uint64_t)self->compact_revision);
+    put_number(self, self->auth_enabled);
+    put_number(self, self->auth_revision);
+    CHECK(EVP_DigestFinal_ex(self->sha, sum, NULL));
+    return bytes_get_be64(sum);
+}
+
+static void digesting_done(struct digesting *self)
+{
+    EVP_MD_CTX_free(self->sha);
+    map_done(&self->newest);
+}
+
+/* ── Buckets ────────────────────────────────────────────────────────────────────────────────── */
+
+/* A missing bucket counts as an empty one. */
+static err walk(struct digesting *self, enum mvcc_bucket bucket,
+                err (*visit)(struct digesting *, struct bytes key, struct bytes value))
+{
+    struct bolt_cursor at;
+    err e = bolt_cursor_open(&at, self->file, bytes_str(mvcc_bucket_name(bucket)), NULL);
+    if (e.code)
+        return err_is(e, ERR_NOT_FOUND) ? OK : e;
+    while (true) {
+        struct bytes key, value;
+        bool found;
+        TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
+        if (!found)
+            return OK;
+        TRY(visit(self, key, value));
+    }
+}
+
+static err revision_read(struct bytes key, int64_t *ret_revision)
+{
+    if (key.len < REVISION_BYTES || bytes_get_be64(key.data) > INT64_MAX)
+        return ERR_CORRUPT;
+    *ret_revision = (int64_t)bytes_get_be64(key.data);
+    return OK;
+}
+
+/* A change is known by the address of its revision in the file. */
+static err note_change(struct digesting *self, struct bytes key, struct bytes value)
+{
+    int64_t revision;
+    struct mvcc_kv kv;
+    TRY(revision_read(key, &revision));
+    if (revision > self->compact_revision)
+        return OK;
+    TRY(mvcc_kv_decode(value, &kv));
+    (void)map_put(&self->newest, bolt_fnv(kv.key), (void *)(uintptr_t)key.data);
+    return OK;
+}
+
+/* Up to the compact revision only each key's newest put counts: members differ in what else they
+ * have dropped yet. The change that bumps a revision has no key. */
+static err put_change(struct digesting *self, struct bytes key, struct bytes value)
+{
+    int64_t revision;
+    TRY(revision_read(key, &revision));
+    if (revision <= self->compact_revision) {
+        struct mvcc_kv kv;
+        TRY(mvcc_kv_decode(value, &kv));
+        if (key.len > REVISION_BYTES || kv.key.len == 0 ||
+            map_get(&self->newest, bolt_fnv(kv.key)) != key.data)
+            return OK;
+    }
+    put_item(self, 'c', key);
+    put_item(self, 'v', value);
+    return OK;
+}
+
+/* Whether the remaining time is stored depends on each member's settings. */
+static err put_lease(struct digesting *self, struct bytes id, struct bytes value)
+{
+    (void)value;
+    put_item(self, 'l', id);
+    return OK;
+}
+
+static err put_alarm(struct digesting *self, struct bytes alarm, struct bytes value)
+{
+    (void)value;
+    put_item(self, 'a', alarm);
+    return OK;
+}
+
+static err put_role(struct digesting *self, struct bytes name, struct bytes role)
+{
+    (void)name;
+    put_item(self, 'r', role);
+    return OK;
+}
+
+/* Each member of etcd 3.4 salts a password by itself. A new password shows in the auth revision. */
+static err put_user(struct digesting *self, struct bytes name, struct bytes user)
+{
+    struct wire_field_iter iter = wire_field_iter_of(user);
+    struct wire_field field;
+    put_item(self, 'u', name);
+    while (wire_field_iter_next(&iter, &field))
+        if (field.number == USER_FIELD_ROLES && field.type == WIRE_BYTES)
+            put_item(self, 'g', field.bytes);
+    return wire_field_iter_end(&iter).code ? ERR_CORRUPT : OK;
+}
+
+/* The first auth revision is 1, whether or not it has been stored. */
+static err note_auth(struct digesting *self, struct bytes key, struct bytes value)
+{
+    if (bytes_equal(key, BYTES_LIT("authEnabled")))
+        self->auth_enabled = bytes_equal(value, BYTES_LIT("\1"));
+    if (bytes_equal(key, BYTES_LIT("authRevision")) && value.len == 8 && bytes_get_be64(value.data))
+        self->auth_revision = bytes_get_be64(value.data);
+    return OK;
+}
+
+/* ── Origins ────────────────────────────────────────────────────────────────────────────────── */
+
+static int64_t max_of(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static err last_revision(const struct bolt_file *file, int64_t *ret_revision)
+{
+    struct bytes key, value;
+    bool found;
+    if (bolt_bucket_last(file, BYTES_LIT("key"), &key, &value, &found, NULL).code)
+        return ERR_CORRUPT;
+    *ret_revision = 0;
+    return found ? revision_read(key, ret_revision) : OK;
+}
+
+err origin_of_file(const struct bolt_file *file, uint64_t bump_revision, struct origin *ret_origin)
+{
+    struct snapshot_facts facts;
+    int64_t last;
+    TRY(snapshot_facts_read(file, &facts, NULL));
+    TRY(last_revision(file, &last));
+    if (bump_revision > (uint64_t)(INT64_MAX - last))
+        return ERR_LIMIT;
+    if (bump_revision)
+        facts.scheduled = last += (int64_t)bump_revision;
+    AUTO(digesting_done) struct digesting self = digesting_begin(file);
+    self.compact_revision = max_of(max_of(facts.scheduled, facts.finished), 0);
+    if (self.compact_revision)
+        TRY(walk(&self, MVCC_BUCKET_KEY, note_change));
+    TRY(walk(&self, MVCC_BUCKET_KEY, put_change));
+    TRY(walk(&self, MVCC_BUCKET_LEASE, put_lease));
+    TRY(walk(&self, MVCC_BUCKET_ALARM, put_alarm));
+    TRY(walk(&self, MVCC_BUCKET_AUTH_ROLES, put_role));
+    TRY(walk(&self, MVCC_BUCKET_AUTH_USERS, put_user));
+    TRY(walk(&self, MVCC_BUCKET_AUTH, note_auth));
+    *ret_origin = (struct origin){.revision = max_of(max_of(last, self.compact_revision), 1),
+                                  .digest = digesting_end(&self)};
+    return OK;
+}
+
+struct origin origin_empty(void)
+{
+    AUTO(digesting_done) struct digesting self = digesting_begin(NULL);
+    return (struct origin){.revision = 1, .digest = digesting_end(&self)};
+}
+
+bool origins_differ(struct origin a, struct origin b)
+{
+    if (!a.revision || !b.revision)
+        return false;
+    return a.revision != b.revision || (a.digest && b.digest && a.digest != b.digest);
+}
+
+/* ── Texts ──────────────────────────────────────────────────────────────────────────────────── */
+
+const char *origin_format(struct origin self, char text[ORIGIN_TEXT_BYTES])
+{
+    (void)snprintf(text, ORIGIN_TEXT_BYTES, "%" PRIx64 "-%016" PRIx64, (uint64_t)self.revision,
+                   self.digest);
+    return text;
+}
+
+struct origin origin_parse(struct bytes text)
+{
+    const uint8_t *dash = text.len ? memchr(text.data, '-', text.len) : NULL;
+    if (!dash)
+        return ORIGIN_UNKNOWN;
+    size_t before = (size_t)(dash - text.data);
+    uint64_t revision, digest;
+    if (id_parse(bytes_of(text.data, before), &revision).code || revision > INT64_MAX ||
+        id_parse(bytes_skip(text, before + 1), &digest).code)
+        return ORIGIN_UNKNOWN;
+    return (struct origin){(int64_t)revision, digest};
+}
+
+const char *origin_describe(struct origin self, char text[ORIGIN_TEXT_BYTES])
+{
+    if (!self.revision)
+        (void)snprintf(text, ORIGIN_TEXT_BYTES, "data that is not recorded");
+    else if (!self.digest)
+        (void)snprintf(text, ORIGIN_TEXT_BYTES, "a snapshot of revision %" PRId64, self.revision);
+    else if (!origins_differ(self, origin_empty()))
+        (void)snprintf(text, ORIGIN_TEXT_BYTES, "an empty store");
+    else
+        (void)snprintf(text, ORIGIN_TEXT_BYTES,
+                       "a snapshot of revision %" PRId64 " with digest %016" PRIx64, self.revision,
+                       self.digest);
+    return text;
+}
