@@ -10,9 +10,15 @@ if [ $# -eq 0 ]; then
 fi
 status=0
 for file; do
+    # Code that serves clients sees one view, that of its guard (front/context.h).
+    case $file in
+    src/front/context.c) calls=$banned ;;
+    src/front/* | src/api/* | src/v2/* | src/status/*) calls="$banned|replica_view_get" ;;
+    *) calls=$banned ;;
+    esac
     # The preprocessor takes comments away and keeps the lines.
     hits=$(gcc -fpreprocessed -dD -E -x c "$file" 2>/dev/null |
-        awk -v file="$file" -v banned="(^|[^A-Za-z0-9_.>])($banned)[ \t]*\\\\(" '
+        awk -v file="$file" -v banned="(^|[^A-Za-z0-9_.>])($calls)[ \t]*\\\\(" '
             /^# [0-9]+ / { line = $2; next }
             {
                 gsub(/\\./, "")

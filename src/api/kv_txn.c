@@ -260,10 +260,9 @@ static bool read_job(struct request *request)
     }
     if (!done)
         return true;
-    /* The answer takes its own pin before the transaction's pin is dropped. */
-    struct mvcc_pin pin = self->pin;
-    answer_txn(request, answer_new(request), &self->op, self->run.revision);
-    mvcc_pin_drop(front->config.pins, &pin);
+    struct answer *answer = answer_new(request);
+    answer_take_pin(answer, &self->pin);
+    answer_txn(request, answer, &self->op, self->run.revision);
     return false;
 }
 
@@ -277,8 +276,9 @@ static void txn_read(struct request *request)
     request->release = read_release;
     if (!read_job(request) || request->state == REQUEST_ANSWERED || request->data != self)
         return;
-    mvcc_pin_take(front->config.pins, self->run.seq, io_loop_now_ms(front->config.loop),
-                  &self->pin);
+    /* Its ranges may name any revision that this view still has. */
+    uint64_t oldest_seq = view->compact_seq ? view->compact_seq : 1;
+    mvcc_pin_take(front->config.pins, oldest_seq, io_loop_now_ms(front->config.loop), &self->pin);
     front_add_job(request, read_job);
 }
 

@@ -5,6 +5,7 @@
 #include "api/quota.h"
 #include "api/watch_local.h"
 #include "base/check.h"
+#include "base/pause.h"
 #include "state/request.h"
 #include "state/txn.h"
 #include "wire/encode.h"
@@ -305,6 +306,19 @@ void lock_queue_change(struct request *request, struct bytes key, int64_t create
 
 /* ── Looking for keys ───────────────────────────────────────────────────────────────────────── */
 
+/* The pin outlasts the search, because `found` reads a change that a compaction may have passed. */
+static void search_report(struct request *request)
+{
+    struct contender *self = request->data;
+    struct mvcc_pins *pins = request->front->config.pins;
+    struct mvcc_pin pin = self->pin;
+    self->pin = (struct mvcc_pin){0};
+    search_end(request);
+    PAUSE_HERE("lock found");
+    self->found(request, self->found_seq);
+    mvcc_pin_drop(pins, &pin);
+}
+
 /* Runs one slice of the search. Returns true if more remains. */
 static bool search_run(struct request *request)
 {
@@ -329,8 +343,7 @@ static bool search_run(struct request *request)
             self->found_seq = self->walk.item.seq;
             continue;
         }
-        search_end(request);
-        self->found(request, self->found_seq);
+        search_report(request);
         return false;
     }
 }
@@ -362,15 +375,15 @@ static void search(struct request *request, int64_t create_max,
         .max_create_revision = create_max,
         .skip_count = true,
     };
-    uint64_t seq = front_view(front)->mvcc->seq;
-    mvcc_range_init(&self->walk, &options, seq);
-    self->searched_revision = front_view(front)->mvcc->revision;
+    const struct mvcc_view *view = front_view(front)->mvcc;
+    mvcc_range_init(&self->walk, &options, view->seq);
+    self->searched_revision = view->revision;
     self->searching = true;
     self->found_seq = 0;
     self->found = found;
     if (!search_run(request))
         return;
-    mvcc_pin_take(front->config.pins, seq, io_loop_now_ms(front->config.loop), &self->pin);
+    mvcc_pin_take(front->config.pins, view->seq, io_loop_now_ms(front->config.loop), &self->pin);
     front_add_job(request, search_job);
 }
 

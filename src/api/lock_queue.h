@@ -63,7 +63,7 @@ void lock_queue_make_key(struct request *request, struct bytes value,
                          void (*then)(struct request *request));
 /* Until no key of the prefix is older. */
 void lock_queue_wait(struct request *request, void (*then)(struct request *request));
-/* Whether the contender's key exists in the newest view. If not, this has failed the request. */
+/* Whether the contender's key exists in the guard's view. If not, this has failed the request. */
 bool lock_queue_has_key(struct request *request, struct mvcc_state *ret_state);
 /* From now on the key stays, even if the client leaves. */
 void lock_queue_keep_key(struct request *request);
@@ -79,7 +79,7 @@ static inline struct bytes lock_queue_value(ProtobufCBinaryData data)
     return data.len ? bytes_of(data.data, data.len) : BYTES_LIT("");
 }
 
-/* The key of the prefix that was created first, as of the newest view; `found` is told the seq of
+/* The key of the prefix that was created first, as of the guard's view; `found` is told the seq of
  * its newest change, 0: there is none. */
 void lock_queue_find_first(struct request *request,
                            void (*found)(struct request *request, uint64_t seq));

@@ -121,14 +121,11 @@ static void snapshot_work(struct io_job *job)
 {
     struct snapshot_call *self = LIST_ENTRY(job, struct snapshot_call, job);
     struct front *front = self->front;
-    struct epoch *epoch = front->config.epoch;
-    struct epoch_slot *slot = epoch_thread_slot(epoch);
     uint64_t from_ns = clock_mono_ns();
     bool done = false;
     while (!done && !self->error.code && self->worked_ns < JOB_NS) {
-        epoch_enter(epoch, slot);
-        self->error = snapshot_slice(self, replica_view_get(front->config.replica), &done);
-        epoch_leave(slot);
+        self->error = snapshot_slice(self, front_worker_guard_enter(front), &done);
+        front_worker_guard_leave(front);
         self->worked_ns = clock_mono_ns() - from_ns;
     }
     struct snapshots *all = self->all;

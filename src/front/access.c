@@ -131,11 +131,9 @@ void access_deliver_reply(struct request *request, const struct replica_reply *r
         request->on_reply(request, reply);
         return;
     }
-    const struct replica_view *outer = front_hold_view(front);
     err e = access_recheck(request, front_view(front));
     if (e.code)
         access_refuse(request, request->message, e);
     else
         request->on_reply(request, reply);
-    front_release_view(front, outer);
 }

@@ -49,6 +49,13 @@ struct answer *answer_new_of_write(struct request *request)
     return self;
 }
 
+void answer_take_pin(struct answer *self, struct mvcc_pin *pin)
+{
+    CHECK(!self->pin.slot);
+    self->pin = *pin;
+    *pin = (struct mvcc_pin){0};
+}
+
 struct answer_walk *answer_walk(struct answer *self, const struct mvcc_range_options *options,
                                 uint64_t seq, uint32_t field)
 {
@@ -358,8 +365,13 @@ static void answer_pin(struct answer *self)
     uint64_t oldest = UINT64_MAX;
     for (struct answer_walk *walk = self->walks; walk; walk = walk->next)
         oldest = walk->seq < oldest ? walk->seq : oldest;
-    if (!self->pin.slot && oldest != UINT64_MAX)
-        mvcc_pin_take(front->config.pins, oldest, io_loop_now_ms(front->config.loop), &self->pin);
+    if (oldest == UINT64_MAX)
+        return;
+    uint64_t now_ms = io_loop_now_ms(front->config.loop);
+    if (!self->pin.slot)
+        mvcc_pin_take(front->config.pins, oldest, now_ms, &self->pin);
+    else if (self->pin.seq < oldest)
+        (void)mvcc_pin_move(&self->pin, oldest, now_ms).code; /* if broken, the next touch fails */
 }
 
 static void count_lists(struct answer *self)

@@ -43,6 +43,10 @@ struct answer *answer_new(struct request *request);
 /* For a write that has been applied. Any later error says so, because the client must not believe
  * that the write was refused. */
 struct answer *answer_new_of_write(struct request *request);
+/* Takes over a pin that is at or below the seqs of all walks, and leaves *pin empty. To take a new
+ * pin and drop the old one is not safe: the core looks at one pin after the other, and could miss
+ * both. */
+void answer_take_pin(struct answer *self, struct mvcc_pin *pin);
 /* options' bytes must live as long as the request. */
 struct answer_walk *answer_walk(struct answer *self, const struct mvcc_range_options *options,
                                 uint64_t seq, uint32_t field);

@@ -1,5 +1,6 @@
 #include "front/client_conn.h"
 
+#include "base/pause.h"
 #include "front/client_conns.h"
 
 void client_conn_has_output(struct client_conn *self)
@@ -25,10 +26,33 @@ static void count_bytes(const struct client_conn *self, bool sent, size_t bytes)
         self->set->config.count_bytes(sent, bytes);
 }
 
+static void input_ended(struct client_conn *self, err why, uint64_t now_ms)
+{
+    self->read_ended = true;
+    client_conn_update_want(self);
+    if (err_is(why, ERR_CLOSED))
+        rpc_conn_read_end(self->rpc, now_ms);
+    else
+        self->closing = true;
+}
+
+static void take_input(struct client_conn *self, size_t len, uint64_t now_ms)
+{
+    struct client_conns *set = self->set;
+    count_bytes(self, false, len);
+    self->read_bytes += len;
+    rpc_conn_read(self->rpc, bytes_of(set->read_buffer, len), now_ms);
+    if (set->read_secret)
+        explicit_bzero(set->read_buffer, sizeof(set->read_buffer));
+    set->read_secret = false;
+    client_conn_update_want(self);
+}
+
 void client_conn_read(struct client_conn *self)
 {
     struct client_conns *set = self->set;
     size_t len;
+    PAUSE_HERE("client read");
     err e = io_socket_read(&self->socket, set->read_buffer, sizeof(set->read_buffer), &len);
     if (err_is(e, ERR_AGAIN))
         return;
@@ -38,22 +62,12 @@ void client_conn_read(struct client_conn *self)
      * carried out. */
     io_loop_refresh(set->config.loop);
     uint64_t now_ms = io_loop_now_ms(set->config.loop);
-    if (e.code) {
-        self->read_ended = true;
-        client_conn_update_want(self);
-        if (err_is(e, ERR_CLOSED))
-            rpc_conn_read_end(self->rpc, now_ms);
-        else
-            self->closing = true;
-        return;
-    }
-    count_bytes(self, false, len);
-    self->read_bytes += len;
-    rpc_conn_read(self->rpc, bytes_of(set->read_buffer, len), now_ms);
-    if (set->read_secret)
-        explicit_bzero(set->read_buffer, sizeof(set->read_buffer));
-    set->read_secret = false;
-    client_conn_update_want(self);
+    set->config.before_events(set->config.ctx);
+    if (e.code)
+        input_ended(self, e, now_ms);
+    else
+        take_input(self, len, now_ms);
+    set->config.after_events(set->config.ctx);
 }
 
 bool client_conn_write(struct client_conn *self)

@@ -10,11 +10,13 @@ static void conn_active(void *ctx, struct rpc_conn *rpc)
 static void run_deadlines(void *ctx)
 {
     struct client_conns *self = ctx;
-    if (self->config.before_deadlines)
-        self->config.before_deadlines(self->config.ctx);
+    self->config.before_events(self->config.ctx);
     rpc_pool_tick(self->pool, io_loop_now_ms(self->config.loop));
-    if (self->config.after_deadlines)
-        self->config.after_deadlines(self->config.ctx);
+    self->config.after_events(self->config.ctx);
+}
+
+static void do_nothing(void *ctx)
+{
 }
 
 void client_conns_init(struct client_conns *self, const struct client_conns_config *config)
@@ -23,6 +25,10 @@ void client_conns_init(struct client_conns *self, const struct client_conns_conf
     self->config.handler.conn_active = conn_active;
     if (!config->fail_call)
         self->config.fail_call = rpc_call_finish;
+    if (!config->before_events)
+        self->config.before_events = do_nothing;
+    if (!config->after_events)
+        self->config.after_events = do_nothing;
     self->pool = rpc_pool_new(&config->limits, io_loop_now_ms(config->loop));
     io_timer_init(&self->timer, run_deadlines, self);
     list_init(&self->all);

@@ -30,9 +30,10 @@ struct client_conns_config {
     void (*count_bytes)(bool sent, size_t bytes);
     /* Must fail the call with this status and text. Default: rpc_call_finish. */
     void (*fail_call)(struct rpc_call *call, enum grpc_status status, struct bytes text);
-    /* Called before and after the handler's events that a deadline causes. */
-    void (*before_deadlines)(void *ctx);
-    void (*after_deadlines)(void *ctx);
+    /* Called before and after the handler's events that one read or the deadlines cause. The bytes
+     * have been read by then, so whatever before_events looks at is at least as new as they are. */
+    void (*before_events)(void *ctx);
+    void (*after_events)(void *ctx);
     void *ctx;
 };
 

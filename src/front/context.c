@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/pause.h"
 
 void front_guard_enter(struct front *self)
 {
@@ -9,29 +10,44 @@ void front_guard_enter(struct front *self)
         epoch_enter(self->config.epoch, self->config.epoch_slot);
 }
 
+void front_guard_enter_fresh(struct front *self, uint64_t applied_index)
+{
+    CHECK(self->guard_depth == 0);
+    if (applied_index > self->known_index)
+        self->known_index = applied_index;
+    front_guard_enter(self);
+}
+
 void front_guard_leave(struct front *self)
 {
     CHECK(self->guard_depth > 0);
-    if (--self->guard_depth == 0)
-        epoch_leave(self->config.epoch_slot);
+    if (--self->guard_depth > 0)
+        return;
+    self->guard_view = NULL;
+    epoch_leave(self->config.epoch_slot);
 }
 
 const struct replica_view *front_view(struct front *self)
 {
     CHECK(self->guard_depth > 0);
-    return self->held_view ? self->held_view : replica_view_get(self->config.replica);
+    if (!self->guard_view) {
+        self->guard_view = replica_view_get(self->config.replica);
+        CHECK(self->guard_view->applied_index >= self->known_index);
+        self->known_index = self->guard_view->applied_index;
+    }
+    PAUSE_HERE("front view");
+    return self->guard_view;
 }
 
-const struct replica_view *front_hold_view(struct front *self)
+const struct replica_view *front_worker_guard_enter(const struct front *self)
 {
-    const struct replica_view *outer = self->held_view;
-    self->held_view = front_view(self);
-    return outer;
+    epoch_enter(self->config.epoch, epoch_thread_slot(self->config.epoch));
+    return replica_view_get(self->config.replica);
 }
 
-void front_release_view(struct front *self, const struct replica_view *outer)
+void front_worker_guard_leave(const struct front *self)
 {
-    self->held_view = outer;
+    epoch_leave(epoch_thread_slot(self->config.epoch));
 }
 
 bool front_slice_over(struct front *self, uint64_t begin_ns)

@@ -1,4 +1,4 @@
-/* What a handler finds behind request->front: settings, the newest view, and time on the loop.
+/* What a handler finds behind request->front: settings, one view, and time on the loop.
  * Thread: the front's. */
 #pragma once
 
@@ -56,7 +56,8 @@ struct front {
     struct io_timer ready_timer;
     uint64_t stage_begin_ns; /* when the running stage began */
     unsigned guard_depth;
-    const struct replica_view *held_view; /* NULL: none */
+    const struct replica_view *guard_view; /* NULL: the guard has not needed it yet */
+    uint64_t known_index;                  /* no view of this front may have applied less */
     struct identity identity;
     unsigned leader_wishes; /* requests with wants_leader */
     struct mvcc_range_room sort_room;
@@ -66,13 +67,23 @@ struct front {
     struct client_conns conns;
 };
 
-/* A guard keeps views from being freed. Guards nest. Handlers, replies and jobs run inside one; a
- * service's own timers and stages enter one themselves. */
+/* A guard is one moment of the member: it has exactly one view, and keeps that view from being
+ * freed. Guards nest, and an inner one shares the view of the outermost. Handlers, replies and jobs
+ * run inside a guard; a service's own timers and stages enter one themselves.
+ *
+ * The view must not be older than the event that the code handles. Otherwise a read could miss a
+ * write that its client has seen acknowledged. So take the event first (read the socket, empty the
+ * mailbox), and enter the guard afterwards. */
 void front_guard_enter(struct front *self);
+/* The same for an event from another thread or from a client. Checks that no older guard is open,
+ * and that the view has the entry at applied_index (0: the event names none). */
+void front_guard_enter_fresh(struct front *self, uint64_t applied_index);
 void front_guard_leave(struct front *self);
-/* The newest view; for a handler that has just been permitted, the view that permitted it.
- * Valid until the outermost guard is left. */
+/* The guard's view, however often it is asked for. Valid until the outermost guard is left. */
 const struct replica_view *front_view(struct front *self);
+/* A guard and its view for a job on a worker. These guards do not nest. Thread: a worker's. */
+const struct replica_view *front_worker_guard_enter(const struct front *self);
+void front_worker_guard_leave(const struct front *self);
 
 /* True if more than FRONT_SLICE_NS have passed since begin_ns. */
 bool front_slice_over(struct front *self, uint64_t begin_ns);

@@ -81,9 +81,7 @@ static void run(struct request *request, const ProtobufCMessage *message)
 void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
                       request_input_fn *again)
 {
-    struct front *front = request->front;
-    const struct replica_view *outer = front_hold_view(front);
-    const struct replica_view *view = front_view(front);
+    const struct replica_view *view = front_view(request->front);
     err e = access_check(request, view, request->method->rule, message);
     if (should_catch_up(request, view, message, e))
         dispatch_hold(request, input, again);
@@ -91,7 +89,6 @@ void dispatch_message(struct request *request, const ProtobufCMessage *message, 
         access_refuse(request, message, e);
     else
         run(request, message);
-    front_release_view(front, outer);
 }
 
 void dispatch_wipe_input(const struct request *request, struct bytes input)

@@ -57,9 +57,7 @@ static bool run_input(void *ctx)
 {
     struct front *self = ctx;
     self->stage_begin_ns = clock_mono_ns();
-    front_guard_enter(self);
     bool more_input = client_conns_read(&self->conns, self->stage_begin_ns);
-    front_guard_leave(self);
     to_core_flush(self);
     return more_input;
 }
@@ -94,7 +92,7 @@ static void poll_ready(void *ctx)
 
 static void enter_guard(void *ctx)
 {
-    front_guard_enter(ctx);
+    front_guard_enter_fresh(ctx, 0);
 }
 
 static void leave_guard(void *ctx)
@@ -168,8 +166,8 @@ err front_new(const struct front_config *config, struct front **ret_front)
         .may_read = admission_may_read,
         .count_bytes = call_metrics_bytes,
         .fail_call = fail_call,
-        .before_deadlines = enter_guard,
-        .after_deadlines = leave_guard,
+        .before_events = enter_guard,
+        .after_events = leave_guard,
         .ctx = self,
     };
     client_conns_init(&self->conns, &conns);

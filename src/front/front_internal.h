@@ -5,12 +5,6 @@
 #include "front/call_metrics.h"
 #include "front/service.h"
 
-/* ── context.c ── */
-/* Between these two, front_view keeps returning the same view. They nest: pass the second what the
- * first has returned. */
-const struct replica_view *front_hold_view(struct front *self);
-void front_release_view(struct front *self, const struct replica_view *outer);
-
 /* ── service.c. The lookups return NULL if nothing is registered under the name. ── */
 const struct method *method_find(struct bytes service, struct bytes name, bool *ret_service_known);
 const struct method *method_find_gateway(struct bytes path);

@@ -31,7 +31,8 @@ enum request_credit {
     CREDIT_UNREAD, /* answered, but the client has not read the answer */
 };
 
-/* Takes the core's reply, which is valid during the call. Runs inside a guard. */
+/* Takes the core's reply, which is valid during the call. Runs inside a guard whose view
+ * is at least as new as the reply. */
 typedef void request_reply_fn(struct request *request, const struct replica_reply *reply);
 
 /* Decodes and serves what a client has sent. */

@@ -170,6 +170,7 @@ static void take_replies(struct front *self, struct replica_replies *replies)
 {
     struct front_conn *run_conn = NULL;
     size_t run_begin = 0;
+    front_guard_enter_fresh(self, replies->applied_index);
     for (size_t i = 0; i < replies->count; i++) {
         const struct replica_reply *reply = &replies->items[i];
         struct request *request = request_of_token(self, reply->token);
@@ -193,6 +194,7 @@ static void take_replies(struct front *self, struct replica_replies *replies)
         if (is_page && request->state == REQUEST_ANSWERED)
             request_set_credit(request, CREDIT_UNREAD);
     }
+    front_guard_leave(self);
     mailbox_post(&self->config.core->replies_back, &replies->node);
 }
 
@@ -203,13 +205,11 @@ bool to_core_take_replies(void *ctx)
     mailbox_awake(&self->to_core.inbox.blobs);
     struct mailbox_node *next;
     self->stage_begin_ns = clock_mono_ns();
-    front_guard_enter(self);
     for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.replies); node;
          node = next) {
         next = node->next;
         take_replies(self, LIST_ENTRY(node, struct replica_replies, node));
     }
-    front_guard_leave(self);
     for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.batches); node;
          node = next) {
         next = node->next;

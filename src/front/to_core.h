@@ -23,7 +23,7 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
                        request_reply_fn *on_reply);
 /* The same for an entry whose result no request waits for. */
 uint8_t *front_propose_unasked(struct front *self, uint64_t request_id, size_t len);
-/* Replies once the newest view holds every write that was acknowledged before this call. */
+/* Replies with a view that holds every write that was acknowledged before this call. */
 void front_read_barrier(struct front *self, struct request *request, request_reply_fn *on_reply);
 void front_member_request(struct front *self, struct request *request,
                           const struct front_member_request *what, request_reply_fn *on_reply);

@@ -91,6 +91,7 @@ struct replica_reply {
 struct replica_replies {
     struct mailbox_node node;
     unsigned front;
+    uint64_t applied_index; /* of the view that was published before them */
     struct replica_reply *items;
     size_t count;
     size_t cap;

@@ -228,6 +228,7 @@ void publish_hand_out(struct replica *self)
         if (!r)
             continue;
         self->published.open_replies[front] = NULL;
+        r->applied_index = replica_view_get(self)->applied_index;
         struct mvcc_pins *pins = mvcc_store_pins(state_store(self->state));
         /* No sweep runs between apply and here, so the changes that the results refer to still
          * exist. */

@@ -66,11 +66,12 @@ struct replica_view {
  * member publishes while the version of another is unknown (request_form_of). */
 #define REPLICA_READY_LEADER_MS 1000
 
-/* Whether clients may be served. Callers remember the first true. */
+/* Whether clients may be served. Callers remember the first true. now_ms may lie before the
+ * view's times, because each loop reads the clock once a pass. */
 static inline bool replica_view_is_ready(const struct replica_view *self, uint64_t now_ms)
 {
     if (self->is_published && self->version.major)
         return true;
     return self->is_member && self->leader_id &&
-           now_ms - self->leader_since_ms >= REPLICA_READY_LEADER_MS;
+           now_ms >= self->leader_since_ms + REPLICA_READY_LEADER_MS;
 }

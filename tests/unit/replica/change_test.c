@@ -360,6 +360,14 @@ static void a_joiner_is_ready_once_it_is_a_member_in_its_own_eyes(void **ctx)
     world_end(&w);
 }
 
+static void a_clock_behind_the_views_makes_no_member_ready(void **ctx)
+{
+    const struct replica_view view = {.is_member = true, .leader_id = 1, .leader_since_ms = 5000};
+    assert_false(replica_view_is_ready(&view, 4999));
+    assert_false(replica_view_is_ready(&view, 5000 + REPLICA_READY_LEADER_MS - 1));
+    assert_true(replica_view_is_ready(&view, 5000 + REPLICA_READY_LEADER_MS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +382,7 @@ int main(void)
         cmocka_unit_test(who_is_told_of_its_removal_answers_whoever_asked_for_it),
         cmocka_unit_test(the_cluster_version_goes_down_and_up_again_by_the_leaders_word),
         cmocka_unit_test(a_joiner_is_ready_once_it_is_a_member_in_its_own_eyes),
+        cmocka_unit_test(a_clock_behind_the_views_makes_no_member_ready),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
