@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/seed.h"
 #include "offline/files.h"
-#include "server/boot.h"
 #include "server/log_replay.h"
+#include "server/startup.h"
 #include "state/members_v2.h"
 #include "state/request.h"
 #include "state/snapshot.h"
@@ -178,7 +178,7 @@ static err open_member(struct exporting *self)
     mailbox_init(&self->log_completions, NULL, NULL);
     mailbox_init(&self->store_completions, NULL, NULL);
     TRY(io_workers_new(1, &self->workers));
-    const struct boot_config boot = {.config = &self->config,
+    const struct boot_config boot = {.settings = store_settings_of(&self->config),
                                      .fs = offline_fs(),
                                      .epoch = &self->epoch,
                                      .workers = self->workers,
@@ -188,7 +188,8 @@ static err open_member(struct exporting *self)
                                      .fatal = offline_disk_failed};
     const char *reason = NULL;
     self->booted = true;
-    err e = boot_open(&self->boot, &boot, &reason);
+    const struct startup_config startup = {.config = &self->config, .boot = boot};
+    err e = startup_open(&self->boot, &startup, &reason);
     if (e.code)
         *self->ret_reason = arena_printf(self->arena, "%s", reason ? reason : err_text(e));
     TRY(e);

@@ -2,11 +2,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "server/discover.h"
-#include "server/force_new.h"
-#include "server/founding.h"
 #include "server/import.h"
-#include "server/join.h"
 #include "state/state.h"
 #include "wal/raft_codec.h"
 #include "wal/start.h"
@@ -16,102 +12,10 @@
 #include <semaphore.h>
 #include <stdlib.h>
 
-static err refuse(struct boot *self, const char **ret_reason, err e, const char *what)
+err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what)
 {
     *ret_reason = arena_printf(&self->arena, "%s: %s", what, err_text(e));
     return e;
-}
-
-static const char *log_dir(struct boot *self, const struct config *config)
-{
-    return config->wal_dir[0] ? config->wal_dir
-                              : arena_printf(&self->arena, "%s/member/wal", config->data_dir);
-}
-
-static const char *store_parent(struct boot *self, const struct config *config)
-{
-    return arena_printf(&self->arena, "%s/member/store", config->data_dir);
-}
-
-/* ── Directories ────────────────────────────────────────────────────────────────────────────── */
-
-/* Syncs the parent directory, or a power cut could lose `path` with everything synced inside it. An
- * existing path needs this too: an earlier run may have died between mkdir and the sync. */
-static err name_sync(struct boot *self, const struct io_fs *fs, const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    const char *parent = !slash ? "."
-                         : slash == path
-                             ? "/"
-                             : arena_printf(&self->arena, "%.*s", (int)(slash - path), path);
-    int dir;
-    err e = io_open(fs, IO_CWD, parent, IO_READ | IO_DIRECTORY, 0, &dir);
-    if (err_is(e, ERR_ACCESS))
-        return OK; /* the operator need not let us read the parent */
-    TRY(e);
-    e = io_sync_dir(fs, dir);
-    io_close(fs, dir);
-    return e;
-}
-
-static err make_dir(struct boot *self, const struct io_fs *fs, const char *path)
-{
-    err e = io_mkdir(fs, IO_CWD, path, 0700);
-    if (err_ok(e) && self->made_count < BOOT_DIRS_MAX)
-        self->made_dirs[self->made_count++] = path;
-    else if (e.code && !err_is(e, ERR_EXISTS))
-        return e;
-    return name_sync(self, fs, path);
-}
-
-static bool dir_exists(const struct io_fs *fs, const char *path)
-{
-    int dir;
-    if (io_open(fs, IO_CWD, path, IO_READ | IO_DIRECTORY, 0, &dir).code)
-        return false;
-    io_close(fs, dir);
-    return true;
-}
-
-/* Creates missing parent directories. Errors are ignored here, because creating the directory
- * itself then fails and reports them. */
-static void make_parents(struct boot *self, const struct io_fs *fs, const char *path)
-{
-    if (!path[0] || dir_exists(fs, path))
-        return;
-    for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        const char *parent = arena_copy_str(&self->arena, bytes_of(path, (size_t)(slash - path)));
-        if (!dir_exists(fs, parent))
-            (void)make_dir(self, fs, parent).code;
-    }
-}
-
-static err make_dirs(struct boot *self, const struct boot_config *config, const char **ret_reason)
-{
-    const char *data = config->config->data_dir;
-    const char *member = arena_printf(&self->arena, "%s/member", data);
-    const char *paths[] = {data, member, store_parent(self, config->config)};
-    const char *unfinished = arena_printf(&self->arena, "%s/member.restoring", data);
-    if (dir_exists(config->fs, unfinished) && !dir_exists(config->fs, member)) {
-        *ret_reason = arena_printf(&self->arena,
-                                   "a restore into %s did not finish (%s is there): restore again, "
-                                   "or remove it for a new, empty member",
-                                   data, unfinished);
-        return ERR_CORRUPT;
-    }
-    make_parents(self, config->fs, data);
-    make_parents(self, config->fs, config->config->wal_dir);
-    for (size_t i = 0; i < 3; i++) {
-        err e = make_dir(self, config->fs, paths[i]);
-        int dir;
-        if (err_ok(e))
-            e = io_open(config->fs, IO_CWD, paths[i], IO_READ | IO_DIRECTORY, 0, &dir);
-        if (e.code)
-            return refuse(self, ret_reason, e,
-                          arena_printf(&self->arena, "cannot access data directory: %s", paths[i]));
-        io_close(config->fs, dir);
-    }
-    return OK;
 }
 
 /* ── Who we are ─────────────────────────────────────────────────────────────────────────────── */
@@ -130,58 +34,12 @@ static err metadata_read(struct boot *self, struct bytes metadata)
     return self->member_id && self->cluster_id ? OK : ERR_CORRUPT;
 }
 
-static err join_begin(struct boot *self, const struct boot_config *config,
-                      const struct cluster_list *list, struct join *ret_join)
-{
-    if (!config->join_wire)
-        TRY(io_loop_new(&self->asking));
-    *ret_join = (struct join){.wire = config->join_wire,
-                              .loop = self->asking,
-                              .workers = config->workers,
-                              .dialer = config->dialer,
-                              .arena = &self->arena,
-                              .config = config->config,
-                              .list = list};
-    return OK;
-}
-
-/* Joins a running cluster. */
-static err join_members(struct boot *self, const struct boot_config *config,
-                        const char **ret_reason)
-{
-    struct cluster_list list;
-    TRY(cluster_list_parse(&self->arena, config->config->initial_cluster, &list, ret_reason));
-    TRY(cluster_list_check(&self->arena, &list, config->config, false, ret_reason));
-    *ret_reason = "--initial-cluster-state=existing: no cluster can be asked here";
-    if (!config->may_ask)
-        return ERR_UNSUPPORTED;
-    struct join join;
-    TRY(join_begin(self, config, &list, &join));
-    return join_existing(&join, &self->initial, &self->member_id, &self->cluster_id, ret_reason);
-}
-
-static err initial_members(struct boot *self, const struct boot_config *boot,
-                           const char **ret_reason)
-{
-    struct founding founding;
-    TRY(founding_of(boot->config, &self->arena, &founding, ret_reason));
-    self->initial = founding.members;
-    self->member_id = founding.member_id;
-    self->cluster_id = founding.cluster_id;
-    if (!boot->may_ask || founding.list.count == 1)
-        return OK;
-    *ret_reason = "out of descriptors";
-    struct join join;
-    TRY(join_begin(self, boot, &founding.list, &join));
-    return join_check_new(&join, self->member_id, ret_reason);
-}
-
 /* ── The log ────────────────────────────────────────────────────────────────────────────────── */
 
-static struct storage_log_config log_config(struct boot *self, const struct boot_config *config)
+struct storage_log_config boot_log_config(struct boot *self, const struct boot_config *config)
 {
     return (struct storage_log_config){.fs = config->fs,
-                                       .dir = log_dir(self, config->config),
+                                       .dir = self->log_dir,
                                        .segment_bytes = config->log_segment_bytes,
                                        .completions = config->log_completions,
                                        .workers = config->workers,
@@ -191,35 +49,11 @@ static struct storage_log_config log_config(struct boot *self, const struct boot
                                        .now_ctx = config->now_ctx};
 }
 
-/* As in etcd, a new cluster's log starts with one committed configuration change for each member. A
- * member that joins starts with an empty log. */
-static err create_log(struct boot *self, const struct boot_config *config, bool joins,
-                      const char **ret_reason)
-{
-    size_t count = joins ? 0 : self->initial->count;
-    struct raft_entry *entries = NULL;
-    err e = joins ? OK : founding_entries(self->initial, &self->arena, &entries);
-    if (e.code)
-        return refuse(self, ret_reason, e, "--initial-cluster");
-    struct storage_log_config log = log_config(self, config);
-    struct storage_log_bootstrap bootstrap = {
-        .metadata = founding_metadata(self->member_id, self->cluster_id, &self->arena),
-        .entries = entries,
-        .entry_count = count,
-        .state = {.term = joins ? 0 : 1, .commit = count}};
-    e = storage_log_create(&log, &bootstrap);
-    if (e.code)
-        return refuse(self, ret_reason, e,
-                      arena_printf(&self->arena, "cannot write to WAL directory: %s", log.dir));
-    self->is_new = true;
-    return OK;
-}
-
 static err log_refused(struct boot *self, const char *dir, err e, const struct wal_fault *fault,
                        const char **ret_reason)
 {
     if (!err_is(e, ERR_CORRUPT))
-        return refuse(
+        return boot_refuse(
             self, ret_reason, e,
             arena_printf(&self->arena, "the write-ahead log in %s cannot be opened", dir));
     char name[WAL_NAME_BYTES];
@@ -253,7 +87,7 @@ static void log_read_work(struct io_job *job)
 static err log_read_begin(struct boot *self, const struct boot_config *config,
                           struct log_reading *reading, const char **ret_reason)
 {
-    struct storage_log_config log = log_config(self, config);
+    struct storage_log_config log = boot_log_config(self, config);
     *reading = (struct log_reading){.job = {.work = log_read_work}, .boot = self};
     CHECK(sem_init(&reading->ended, 0, 0) == 0);
     err e = storage_log_lock(&log, &self->log, &reading->metadata);
@@ -267,7 +101,7 @@ static err log_read_begin(struct boot *self, const struct boot_config *config,
     if (reading->metadata.len == 0)
         return OK; /* log_read_end says why */
     e = metadata_read(self, reading->metadata);
-    return e.code ? refuse(self, ret_reason, e, "the write-ahead log's metadata") : OK;
+    return e.code ? boot_refuse(self, ret_reason, e, "the write-ahead log's metadata") : OK;
 }
 
 /* Must be called even if the reading failed to start. */
@@ -280,8 +114,7 @@ static err log_read_end(struct boot *self, const struct boot_config *config,
     if (!reading->posted)
         return OK;
     if (reading->error.code)
-        return log_refused(self, log_dir(self, config->config), reading->error, &reading->fault,
-                           ret_reason);
+        return log_refused(self, self->log_dir, reading->error, &reading->fault, ret_reason);
     CHECK(bytes_equal(self->log_recovery.metadata, reading->metadata));
     return OK;
 }
@@ -293,8 +126,8 @@ static struct storage_store_config store_config(struct boot *self, const struct 
 {
     return (struct storage_store_config){
         .fs = config->fs,
-        .dir = arena_printf(&self->arena, "%s/%016llx", store_parent(self, config->config),
-                            (unsigned long long)index),
+        .dir =
+            arena_printf(&self->arena, "%s/%016llx", self->store_parent, (unsigned long long)index),
         .owner = {.cluster_id = self->cluster_id, .member_id = self->member_id},
         .epoch = config->epoch,
         .completions = config->store_completions,
@@ -309,14 +142,14 @@ static struct storage_store_config store_config(struct boot *self, const struct 
 
 /* ── Where raft begins ──────────────────────────────────────────────────────────────────────── */
 
-static err facts_fill(struct boot *self, const struct boot_config *config, bool has_store,
+static err facts_fill(struct boot *self, const struct boot_config *config,
                       struct wal_start_facts *ret_facts)
 {
     const struct storage_log_recovery *log = &self->log_recovery;
     const struct mvcc_frame *frame = &self->store.recovery.frame;
-    const char *parent = store_parent(self, config->config);
+    const char *parent = self->store_parent;
     *ret_facts = (struct wal_start_facts){.has_log = true,
-                                          .has_store = has_store,
+                                          .has_store = self->has_store,
                                           .frame_index = frame->index,
                                           .frame_term = frame->term,
                                           .commit = log->state.commit,
@@ -335,19 +168,19 @@ static err facts_fill(struct boot *self, const struct boot_config *config, bool 
 }
 
 /* Sets *ret_install if the staged store of the log's newest snapshot must be opened instead. */
-static err decide(struct boot *self, const struct boot_config *config, bool has_store,
-                  bool *ret_install, const char **ret_reason)
+static err decide(struct boot *self, const struct boot_config *config, bool *ret_install,
+                  const char **ret_reason)
 {
     const struct storage_log_recovery *log = &self->log_recovery;
     struct wal_start_facts facts;
-    err e = facts_fill(self, config, has_store, &facts);
+    err e = facts_fill(self, config, &facts);
     if (e.code)
-        return refuse(self, ret_reason, e, "cannot access the store's directory");
+        return boot_refuse(self, ret_reason, e, "cannot access the store's directory");
     struct wal_start start = wal_start_decide(&facts);
     if (start.action == WAL_START_REFUSE) {
-        *ret_reason = arena_printf(&self->arena, "%s (--data-dir=%s, log in %s)",
-                                   wal_refusal_text(start.refusal), config->config->data_dir,
-                                   log_dir(self, config->config));
+        *ret_reason =
+            arena_printf(&self->arena, "%s (--data-dir=%s, log in %s)",
+                         wal_refusal_text(start.refusal), config->settings.data_dir, self->log_dir);
         return ERR_CORRUPT;
     }
     if (start.action == WAL_START_FRAME && facts.frame_index < facts.snapshot_index)
@@ -366,7 +199,7 @@ static err decide(struct boot *self, const struct boot_config *config, bool has_
     return OK;
 }
 
-static err fill_start(struct boot *self, const char **ret_reason)
+err boot_fill_start(struct boot *self, const char **ret_reason)
 {
     const struct storage_log_recovery *log = &self->log_recovery;
     struct replica_start *start = &self->start;
@@ -380,12 +213,12 @@ static err fill_start(struct boot *self, const char **ret_reason)
     if (start->snapshot_index) {
         err e = storage_log_term(self->log, start->snapshot_index, &start->snapshot_term);
         if (e.code)
-            return refuse(self, ret_reason, e, "the write-ahead log's beginning");
+            return boot_refuse(self, ret_reason, e, "the write-ahead log's beginning");
     }
     if (self->store.recovery.frame.conf_state.len) {
         err e = raft_codec_conf_state_decode(self->store.recovery.frame.conf_state, &start->conf);
         if (e.code)
-            return refuse(self, ret_reason, e, "the store's membership");
+            return boot_refuse(self, ret_reason, e, "the store's membership");
     }
     uint64_t lo =
         log->last_index + 1 > BOOT_ENTRIES_MAX ? log->last_index + 1 - BOOT_ENTRIES_MAX : 1;
@@ -397,7 +230,7 @@ static err fill_start(struct boot *self, const char **ret_reason)
         err e = storage_log_entries(self->log, lo, log->last_index + 1, (uint64_t)16 << 20,
                                     BOOT_ENTRIES_MAX, self->entries, &count);
         if (e.code)
-            return refuse(self, ret_reason, e, "the write-ahead log's newest entries");
+            return boot_refuse(self, ret_reason, e, "the write-ahead log's newest entries");
         start->entry_count = count;
         if (lo + count > log->last_index)
             break;
@@ -408,54 +241,10 @@ static err fill_start(struct boot *self, const char **ret_reason)
     return OK;
 }
 
-/* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
+/* ── The steps ──────────────────────────────────────────────────────────────────────────────── */
 
-static bool has_foreign_store(struct boot *self, const struct boot_config *config)
-{
-    int file;
-    const char *path = arena_printf(&self->arena, "%s/member/snap/db", config->config->data_dir);
-    if (io_open(config->fs, IO_CWD, path, IO_READ, 0, &file).code)
-        return false;
-    io_close(config->fs, file);
-    return true;
-}
-
-static err find_log(struct boot *self, const struct boot_config *config, bool has_store,
+err boot_open_store(struct boot *self, const struct boot_config *config, uint64_t index,
                     const char **ret_reason)
-{
-    const struct config *settings = config->config;
-    bool exists;
-    err e = storage_log_exists(config->fs, log_dir(self, settings), &exists);
-    if (e.code)
-        return refuse(self, ret_reason, e, "cannot access the WAL directory");
-    if (exists) {
-        discover_skip(settings);
-        return OK; /* --initial-cluster has had its day */
-    }
-    if (has_store || has_foreign_store(self, config)) {
-        *ret_reason = wal_refusal_text(WAL_REFUSAL_STORE_WITHOUT_LOG);
-        return ERR_CORRUPT;
-    }
-    bool joins = strcmp(settings->initial_cluster_state, "existing") == 0;
-    struct boot_config found = *config;
-    TRY(discover_cluster(settings, &self->arena, &found.config, ret_reason));
-    TRY(joins ? join_members(self, &found, ret_reason) : initial_members(self, &found, ret_reason));
-    return create_log(self, config, joins, ret_reason);
-}
-
-static err check_learners(const struct boot *self, const struct config *config,
-                          const char **ret_reason)
-{
-    const struct membership *members = state_members(self->store.state);
-    if (members->count - membership_voter_count(members) <= config->max_learners)
-        return OK;
-    *ret_reason = "membership: too many learner members in cluster";
-    return ERR_MISMATCH;
-}
-
-/* Closes the open store first, if there is one. */
-static err open_store(struct boot *self, const struct boot_config *config, uint64_t index,
-                      const char **ret_reason)
 {
     struct storage_store *old = self->store.storage;
     opened_store_close(&self->store);
@@ -463,7 +252,8 @@ static err open_store(struct boot *self, const struct boot_config *config, uint6
     storage_store_free(old);
     struct storage_store_config store = store_config(self, config, index);
     self->store_index = index;
-    return opened_store_open(&self->store, &store, &config->tail, config->config, &self->arena,
+    self->has_store = true;
+    return opened_store_open(&self->store, &store, &config->tail, &config->settings, &self->arena,
                              ret_reason);
 }
 
@@ -471,45 +261,17 @@ struct storage_build_config boot_build_config(struct boot *self, const struct bo
 {
     return (struct storage_build_config){
         .fs = config->fs,
-        .parent = store_parent(self, config->config),
+        .parent = self->store_parent,
         .owner = {.cluster_id = self->cluster_id, .member_id = self->member_id},
         .seed = config->seed,
         .fatal = config->fatal,
         .fatal_ctx = config->fatal_ctx};
 }
 
-/* Imports the data that etcd has left in the directory. */
-static err take_over(struct boot *self, const struct boot_config *config, bool *has_store,
-                     const char **ret_reason)
-{
-    struct storage_build_config build = boot_build_config(self, config);
-    const struct import import = {
-        .build = &build,
-        .config = config->config,
-        .snap_dir = arena_printf(&self->arena, "%s/member/snap", config->config->data_dir),
-        .log = self->log,
-        .recovery = &self->log_recovery,
-        .has_store = *has_store,
-        .store_index = self->store_index,
-        .frame_index = self->store.recovery.frame.index,
-        .arena = &self->arena};
-    uint64_t index;
-    TRY(import_stage(&import, &index, &self->imported_from, ret_reason));
-    if (!index) {
-        self->imported_from = NULL;
-        return OK;
-    }
-    err e = import_name(&import, index);
-    if (e.code)
-        return refuse(self, ret_reason, e, "cannot name the store that was taken over");
-    *has_store = true;
-    return open_store(self, config, index, ret_reason);
-}
-
 static err prepare_log(struct boot *self, const char **ret_reason)
 {
     err e = storage_log_prepare(self->log);
-    return e.code ? refuse(self, ret_reason, e, "cannot write to WAL directory") : OK;
+    return e.code ? boot_refuse(self, ret_reason, e, "cannot write to WAL directory") : OK;
 }
 
 /* Installs a received store. The log is synced first: a killed run may not have synced the snapshot
@@ -518,22 +280,20 @@ static err install(struct boot *self, const struct boot_config *config, const ch
 {
     uint64_t index = self->log_recovery.snapshot.index;
     TRY(prepare_log(self, ret_reason));
-    err e =
-        storage_store_rename(config->fs, store_parent(self, config->config), index, ".staged", "");
+    err e = storage_store_rename(config->fs, self->store_parent, index, ".staged", "");
     if (e.code)
-        return refuse(self, ret_reason, e, "cannot name the received store");
+        return boot_refuse(self, ret_reason, e, "cannot name the received store");
     self->installed_index = index;
-    return open_store(self, config, index, ret_reason);
+    return boot_open_store(self, config, index, ret_reason);
 }
 
-static err open_both(struct boot *self, const struct boot_config *config, bool has_store,
-                     uint64_t index, const char **ret_reason)
+err boot_load(struct boot *self, const struct boot_config *config, const char **ret_reason)
 {
     struct log_reading reading;
     const char *log_reason = "";
     err e = log_read_begin(self, config, &reading, ret_reason);
-    if (err_ok(e) && reading.metadata.len && has_store)
-        e = open_store(self, config, index, ret_reason);
+    if (err_ok(e) && reading.metadata.len && self->has_store)
+        e = boot_open_store(self, config, self->store_index, ret_reason);
     err log_error = log_read_end(self, config, &reading, &log_reason);
     if (log_error.code) { /* an error of the store may be a mere consequence */
         *ret_reason = log_reason;
@@ -542,47 +302,54 @@ static err open_both(struct boot *self, const struct boot_config *config, bool h
     return e;
 }
 
-static err open_all(struct boot *self, const struct boot_config *config, const char **ret_reason)
+void boot_init(struct boot *self, const struct boot_config *config)
 {
-    TRY(make_dirs(self, config, ret_reason));
-    uint64_t index = 0;
-    err found =
-        storage_store_find(config->fs, store_parent(self, config->config), UINT64_MAX, &index);
-    bool has_store = err_ok(found);
-    if (!has_store && !err_is(found, ERR_NOT_FOUND))
-        return refuse(self, ret_reason, found, "cannot access the store's directory");
-    TRY(find_log(self, config, has_store, ret_reason));
-    TRY(open_both(self, config, has_store, index, ret_reason));
-    TRY(take_over(self, config, &has_store, ret_reason));
-    bool installs;
-    TRY(decide(self, config, has_store, &installs, ret_reason));
-    if (installs) {
-        TRY(install(self, config, ret_reason));
-        TRY(decide(self, config, true, &installs, ret_reason));
-    } else if (!has_store) {
-        TRY(open_store(self, config, 0, ret_reason));
-    }
-    TRY(check_learners(self, config->config, ret_reason));
-    if (!self->installed_index)
-        TRY(prepare_log(self, ret_reason));
-    err e = storage_store_remove_others(config->fs, store_parent(self, config->config),
-                                        self->store_index);
-    if (e.code)
-        return refuse(self, ret_reason, e, "cannot remove what is left of other stores");
-    if (config->config->force_new_cluster && !self->is_new)
-        TRY(boot_force_new_cluster(self, config->log_completions, ret_reason));
-    return fill_start(self, ret_reason);
-}
-
-err boot_open(struct boot *self, const struct boot_config *config, const char **ret_reason)
-{
+    const struct store_settings *settings = &config->settings;
     memset(self, 0, sizeof(*self));
     arena_init(&self->arena, 65536);
-    err e = open_all(self, config, ret_reason);
-    /* After a failed start, remove the directories that it created, if they are empty. */
-    for (unsigned i = self->made_count; e.code && i > 0; i--)
-        (void)io_rmdir(config->fs, IO_CWD, self->made_dirs[i - 1]).code;
-    return e;
+    self->log_dir = settings->wal_dir[0]
+                        ? settings->wal_dir
+                        : arena_printf(&self->arena, "%s/member/wal", settings->data_dir);
+    self->store_parent = arena_printf(&self->arena, "%s/member/store", settings->data_dir);
+}
+
+err boot_find_store(struct boot *self, const struct boot_config *config, const char **ret_reason)
+{
+    err e = storage_store_find(config->fs, self->store_parent, UINT64_MAX, &self->store_index);
+    self->has_store = err_ok(e);
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        return boot_refuse(self, ret_reason, e, "cannot access the store's directory");
+    return OK;
+}
+
+err boot_choose_store(struct boot *self, const struct boot_config *config, const char **ret_reason)
+{
+    bool installs;
+    TRY(decide(self, config, &installs, ret_reason));
+    if (!installs)
+        return self->has_store ? OK : boot_open_store(self, config, 0, ret_reason);
+    TRY(install(self, config, ret_reason));
+    return decide(self, config, &installs, ret_reason);
+}
+
+err boot_prepare(struct boot *self, const struct boot_config *config, const char **ret_reason)
+{
+    if (!self->installed_index)
+        TRY(prepare_log(self, ret_reason));
+    err e = storage_store_remove_others(config->fs, self->store_parent, self->store_index);
+    if (e.code)
+        return boot_refuse(self, ret_reason, e, "cannot remove what is left of other stores");
+    return OK;
+}
+
+err boot_reopen(struct boot *self, const struct boot_config *config, const char **ret_reason)
+{
+    boot_init(self, config);
+    TRY(boot_find_store(self, config, ret_reason));
+    TRY(boot_load(self, config, ret_reason));
+    TRY(boot_choose_store(self, config, ret_reason));
+    TRY(boot_prepare(self, config, ret_reason));
+    return boot_fill_start(self, ret_reason);
 }
 
 void boot_handed_on(struct boot *self)
@@ -597,7 +364,6 @@ void boot_done(struct boot *self)
     opened_store_close(&self->store);
     storage_log_free(self->log);
     membership_free(self->initial);
-    if (self->asking)
-        io_loop_free(self->asking);
+    io_loop_free(self->asking);
     arena_done(&self->arena);
 }

@@ -1,5 +1,6 @@
-/* Opens or creates the data directory and prepares what a member starts from: ids, log, store and
- * state. wal/start.h decides how log and store fit together.
+/* Opens log and store, and prepares what a replica starts from: ids, log, store and state.
+ * wal/start.h decides how log and store fit together. There are two ways in: startup_open
+ * (startup.h) once in a process, and boot_reopen after each received snapshot.
  *
  *     DATA/member/wal         the write-ahead log (or --wal-dir)
  *     DATA/member/store/%016x the revision log, named by the applied index it began with
@@ -14,16 +15,11 @@
 #include "state/ids.h"
 #include "storage/log.h"
 
-struct join_wire;
-
 struct boot_config {
-    const struct config *config;
+    struct store_settings settings;
     const struct io_fs *fs;
     struct epoch *epoch;
     struct io_workers *workers;
-    const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
-    bool may_ask; /* may ask other members before it has a log (server/join.h) */
-    const struct join_wire *join_wire; /* for the simulator; NULL: over the network */
     struct mailbox *log_completions;
     struct mailbox *store_completions;
     uint64_t seed;
@@ -51,6 +47,8 @@ struct boot {
     struct membership *initial; /* of --initial-cluster, or of the cluster that is joined */
     struct storage_log *log;
     struct storage_log_recovery log_recovery;
+    const char *log_dir, *store_parent;
+    bool has_store;
     struct opened_store store;
     uint64_t store_index;      /* of its directory */
     uint64_t installed_index;  /* this start has gone on from a received store; 0: no */
@@ -61,9 +59,9 @@ struct boot {
     struct arena arena;     /* paths and reasons */
 };
 
-/* Fails: any; *ret_reason (arena) is for people, in etcd's words where etcd has some.
- * boot_done is to be called whatever the outcome. */
-MUST err boot_open(struct boot *self, const struct boot_config *config, const char **ret_reason);
+/* Opens a directory that this process has used before, and installs the store that it has received.
+ * Fails: any; *ret_reason (arena) is for people. boot_done is to be called whatever the outcome. */
+MUST err boot_reopen(struct boot *self, const struct boot_config *config, const char **ret_reason);
 /* For stores that are built beside the one in use; index and suffix are the caller's. */
 struct storage_build_config boot_build_config(struct boot *self, const struct boot_config *config);
 /* Call once the replica runs. Drops the references to its first entries, so that the log can
@@ -72,3 +70,26 @@ void boot_handed_on(struct boot *self);
 /* Frees whatever was not handed on: everything after a failure, the rest after the replica took the
  * state. The threads of log and store must have stopped. */
 void boot_done(struct boot *self);
+
+/* ── The steps of boot_reopen, in order, for startup.c. They fail as it does. ── */
+
+void boot_init(struct boot *self, const struct boot_config *config);
+/* Sets has_store and store_index. */
+MUST err boot_find_store(struct boot *self, const struct boot_config *config,
+                         const char **ret_reason);
+/* Locks and reads the log, and opens the store that was found. */
+MUST err boot_load(struct boot *self, const struct boot_config *config, const char **ret_reason);
+/* Checks that log and store fit. Opens a received store instead, or an empty one if there is none.
+ */
+MUST err boot_choose_store(struct boot *self, const struct boot_config *config,
+                           const char **ret_reason);
+/* Makes the log writable, and removes the other stores. */
+MUST err boot_prepare(struct boot *self, const struct boot_config *config, const char **ret_reason);
+MUST err boot_fill_start(struct boot *self, const char **ret_reason);
+
+/* Opens the store with this index, after closing the one that is open. */
+MUST err boot_open_store(struct boot *self, const struct boot_config *config, uint64_t index,
+                         const char **ret_reason);
+struct storage_log_config boot_log_config(struct boot *self, const struct boot_config *config);
+/* Sets *ret_reason to "WHAT: ERROR", and returns e. */
+MUST err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what);

@@ -52,6 +52,14 @@ static err effective_conf(struct boot *self, struct raft_conf_state *ret_conf)
     return OK;
 }
 
+err force_new_finds_other_voters(struct boot *self, bool *ret_found)
+{
+    struct raft_conf_state conf;
+    TRY(effective_conf(self, &conf));
+    *ret_found = conf.voters.count > (raft_id_set_has(&conf.voters, self->member_id) ? 1U : 0U);
+    return OK;
+}
+
 /* ── The entries that make it alone ─────────────────────────────────────────────────────────── */
 
 struct making {

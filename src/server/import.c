@@ -191,7 +191,7 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
     if (e.code)
         return refuse(self, e, path, &fault, ret_reason);
     struct staged_store staged = {.build = *self->build,
-                                  .config = self->config,
+                                  .settings = store_settings_of(self->config),
                                   .term = facts->term && !replays ? facts->term
                                                                   : term_in_log(self, index),
                                   .conf = &conf,

@@ -16,6 +16,7 @@
  * Thread: the starting one. */
 #pragma once
 
+#include "server/config.h"
 #include "server/staged_store.h"
 #include "storage/log.h"
 

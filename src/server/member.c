@@ -11,7 +11,6 @@
 #include "io/worker.h"
 #include "observe/runtime_metrics.h"
 #include "server/auth_settings.h"
-#include "server/boot.h"
 #include "server/core.h"
 #include "server/corruption.h"
 #include "server/defragment.h"
@@ -28,6 +27,7 @@
 #include "server/peer_bridge.h"
 #include "server/plain_passwords.h"
 #include "server/services.h"
+#include "server/startup.h"
 #include "server/supervisor.h"
 
 #include <signal.h>
@@ -82,7 +82,8 @@ struct member_run {
     struct member_changes changes;
     struct idle idle;
     struct supervisor *supervisor; /* over all lives */
-    bool reborn;                   /* restart within the process, from a received snapshot */
+    bool reopens;
+    bool reborn; /* restart within the process, from a received snapshot */
 };
 
 /* ── Failure ────────────────────────────────────────────────────────────────────────────────── */
@@ -144,8 +145,7 @@ static void told_removed(void *ctx)
 
 static err open_peer_bridge(struct member_run *self)
 {
-    const struct boot_config boot = {
-        .config = self->config, .fs = &self->fs, .seed = seed_new(), .fatal = storage_fatal};
+    const struct boot_config boot = {.fs = &self->fs, .seed = seed_new(), .fatal = storage_fatal};
     const struct storage_build_config build = boot_build_config(&self->boot, &boot);
     const struct peer_bridge_config bridge = {.config = self->config,
                                               .identity = &self->auth.identity,
@@ -621,17 +621,18 @@ static err set_up(struct member_run *self, const char **ret_reason)
         TRY(io_workers_new(1, &self->dialer.handshakes));
     self->slot = epoch_register(&self->epoch);
     self->core = core_new(self->loop);
-    struct boot_config boot = {.config = self->config,
+    struct boot_config boot = {.settings = store_settings_of(self->config),
                                .fs = &self->fs,
                                .epoch = &self->epoch,
                                .workers = self->workers,
-                               .dialer = &self->tls->dialer,
-                               .may_ask = true,
                                .log_completions = core_log_completions(self->core),
                                .store_completions = core_store_completions(self->core),
                                .seed = seed_new(),
                                .fatal = storage_fatal};
-    TRY(boot_open(&self->boot, &boot, ret_reason));
+    const struct startup_config startup = {
+        .config = self->config, .boot = boot, .dialer = &self->tls->dialer, .may_ask = true};
+    TRY(self->reopens ? boot_reopen(&self->boot, &boot, ret_reason)
+                      : startup_open(&self->boot, &startup, ret_reason));
     request_ids_init(&self->ids, self->boot.member_id, clock_wall_ns() / 1000000);
     fronts_init(&self->fronts);
     TRY(make_replica(self, ret_reason));
@@ -712,6 +713,7 @@ static int live(const struct config *config, struct supervisor *supervisor, stru
     self->fs = member_files(config);
     self->supervisor = supervisor;
     self->tls = tls;
+    self->reopens = *ret_again;
     epoch_init(&self->epoch);
     arena_init(&self->reasons, 256);
     const char *reason = "";
@@ -755,7 +757,7 @@ int member_run(const struct config *config)
     member_services_register(config);
     register_metrics();
     supervisor_init(&supervisor, clock_mono_ms());
-    bool again;
+    bool again = false;
     int result;
     do
         result = live(config, &supervisor, &tls, &again);

@@ -1,7 +1,6 @@
 #include "server/opened_store.h"
 
 #include "base/log.h"
-#include "server/auth_settings.h"
 
 #include <string.h>
 
@@ -62,22 +61,17 @@ static err mvcc_load(struct opened_store *self, struct epoch *epoch,
 }
 
 static err state_load(struct opened_store *self, const struct storage_store_config *storage_config,
-                      const struct config *config)
+                      const struct store_settings *settings)
 {
-    struct state_config state = {.store = self->mvcc,
-                                 .epoch = storage_config->epoch,
-                                 .member_id = storage_config->owner.member_id,
-                                 .learners_max = (unsigned)config->max_learners,
-                                 .quota_bytes = config_quota_bytes(config),
-                                 .auth = auth_settings_of_state(config),
-                                 .lease_ttl_min_s = config_lease_ttl_min_s(config),
-                                 .store_checkpoints =
-                                     config->feature_gates.on[GATE_LeaseCheckpointPersist]};
+    struct state_config state = settings->state;
+    state.store = self->mvcc;
+    state.epoch = storage_config->epoch;
+    state.member_id = storage_config->owner.member_id;
     return state_new(&state, &self->state);
 }
 
 err opened_store_open(struct opened_store *self, const struct storage_store_config *storage_config,
-                      const struct tail_limits *limits, const struct config *config,
+                      const struct tail_limits *limits, const struct store_settings *settings,
                       struct arena *arena, const char **ret_reason)
 {
     memset(self, 0, sizeof(*self));
@@ -98,7 +92,7 @@ err opened_store_open(struct opened_store *self, const struct storage_store_conf
     mvcc_checkpoint_source_init(&self->source, self->mvcc, storage_config->epoch);
     self->has_source = true;
     storage_store_set_source(self->storage, &self->source.source);
-    e = state_load(self, storage_config, config);
+    e = state_load(self, storage_config, settings);
     if (e.code)
         *ret_reason = arena_printf(arena, "the store's members or alarms: %s", err_text(e));
     return e;

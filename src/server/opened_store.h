@@ -10,7 +10,7 @@
 #include "mvcc/store.h"
 #include "mvcc/store_checkpoint.h"
 #include "mvcc/tail.h"
-#include "server/config.h"
+#include "server/store_settings.h"
 #include "state/state.h"
 #include "storage/store.h"
 
@@ -29,7 +29,7 @@ struct opened_store {
  * whatever the outcome. */
 MUST err opened_store_open(struct opened_store *self,
                            const struct storage_store_config *storage_config,
-                           const struct tail_limits *limits, const struct config *config,
+                           const struct tail_limits *limits, const struct store_settings *settings,
                            struct arena *arena, const char **ret_reason);
 /* The replica has taken the state (and with it mvcc). */
 void opened_store_state_taken(struct opened_store *self);

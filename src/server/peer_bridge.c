@@ -186,12 +186,13 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
     CHECK(self->urls);
     identity_init(&self->identity, config->identity);
     state_out_init(&self->state_out, config->replica, config->epoch, config->pins);
-    self->state_in = state_in_new(&(struct state_in_config){.loop = config->loop,
-                                                            .bulk = config->bulk,
-                                                            .core = config->core,
-                                                            .replica = config->replica,
-                                                            .build = *config->build,
-                                                            .config = settings});
+    self->state_in =
+        state_in_new(&(struct state_in_config){.loop = config->loop,
+                                               .bulk = config->bulk,
+                                               .core = config->core,
+                                               .replica = config->replica,
+                                               .build = *config->build,
+                                               .settings = store_settings_of(settings)});
     for (size_t i = 0; i < count; i++)
         self->urls[i] = settings->advertise_peer_urls.items[i].text;
     struct peers_config peers = {

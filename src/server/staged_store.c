@@ -93,7 +93,7 @@ static err replay(struct staging *self, struct storage_build *build,
     const struct staged_store *what = self->what;
     const struct state_config config = {.store = storage_build_store(build),
                                         .epoch = storage_build_epoch(build),
-                                        .learners_max = (unsigned)what->config->max_learners};
+                                        .learners_max = what->settings.state.learners_max};
     struct state *state;
     TRY(state_new(&config, &state));
     err e = OK;
@@ -156,7 +156,7 @@ static err open_once(struct staging *self)
         .fatal_ctx = build->fatal_ctx};
     struct opened_store store;
     err e =
-        opened_store_open(&store, &storage, NULL, self->what->config, self->arena, self->reason);
+        opened_store_open(&store, &storage, NULL, &self->what->settings, self->arena, self->reason);
     opened_store_close(&store);
     epoch_done(&epoch);
     storage_store_free(store.storage);

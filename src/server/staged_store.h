@@ -6,7 +6,7 @@
  * A received state without sockets (a simulator): snapshot_source_new on a view, measure and read
  * it to the end; at the other end staged_store_make with the message's index, then
  * replica_step_snapshot; where it says no, storage_store_remove. core_config.installed ends that
- * life, and boot_open begins the next one on the same disk. A crash may come between any two of
+ * life, and boot_reopen begins the next one on the same disk. A crash may come between any two of
  * these, and inside each file call.
  *
  * Thread: any, for as long as it takes; it touches nothing of a running store. */
@@ -19,7 +19,7 @@
 
 struct staged_store {
     struct storage_build_config build; /* parent, index, owner and the like; suffix is set here */
-    const struct config *config;
+    struct store_settings settings;
     uint64_t term; /* of the entry with that index */
     const struct raft_conf_state *conf;
     /* The data of a raft snapshot; may be empty. It holds the v2 tree. If the file comes from

@@ -144,7 +144,7 @@ static void stage_work(struct io_job *job)
     const struct raft_snapshot *snapshot = self->message->snapshot;
     struct bytes bytes;
     struct staged_store staged = {.build = self->build,
-                                  .config = self->config->config,
+                                  .settings = self->config->settings,
                                   .term = snapshot->term,
                                   .conf = &snapshot->conf_state,
                                   .v2_store = snapshot->data};

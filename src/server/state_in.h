@@ -37,7 +37,7 @@ struct state_in_config {
     struct replica *replica;
     struct storage_build_config
         build; /* index, suffix and given_up are set here; parent is copied */
-    const struct config *config;
+    struct store_settings settings;
 };
 
 struct state_in;

@@ -2,6 +2,7 @@
 #include "member_internal.h"
 
 #include "base/check.h"
+#include "server/startup.h"
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
@@ -214,9 +215,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
     mailbox_init(&life->front.batches, NULL, NULL);
     mailbox_init(&life->front.blobs, NULL, NULL);
     const struct join_wire join = {.ask = member_join_ask, .ctx = self};
-    struct boot_config boot = {.config = &life->config,
-                               .may_ask = self->joins,
-                               .join_wire = &join,
+    struct boot_config boot = {.settings = store_settings_of(&life->config),
                                .fs = disk_fs(self->disk),
                                .epoch = &life->epoch,
                                .log_completions = core_log_completions(life->core),
@@ -231,7 +230,9 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .tail.mass_keys = self->flags.mass_keys,
                                .now_ns = now_ns,
                                .now_ctx = self};
-    TRY(boot_open(&life->boot, &boot, ret_reason));
+    const struct startup_config startup = {
+        .config = &life->config, .boot = boot, .may_ask = self->joins, .join_wire = &join};
+    TRY(startup_open(&life->boot, &startup, ret_reason));
     if (self->id && self->id != life->boot.member_id)
         sim_fail(sim, "m%u takes itself for another", self->at);
     self->id = life->boot.member_id;

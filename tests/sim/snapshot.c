@@ -329,7 +329,7 @@ void streams_open(struct node *self, const struct boot_config *boot)
                                        .core = life->core,
                                        .replica = life->replica,
                                        .build = boot_build_config(&life->boot, boot),
-                                       .config = &life->config};
+                                       .settings = boot->settings};
     life->in = state_in_new(&in);
 }
 

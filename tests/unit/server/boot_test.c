@@ -2,9 +2,9 @@
  * cut at any call leaves of an install. The received state is a file of a real etcd (3.4.23). */
 #include "../../sim/disk.h"
 #include "base/check.h"
-#include "server/boot.h"
 #include "server/import.h"
 #include "server/staged_store.h"
+#include "server/startup.h"
 #include "wal/raft_codec.h"
 #include "wal/start.h"
 
@@ -120,7 +120,7 @@ static void put_store(struct world *w, uint64_t index, uint64_t term, const char
                                                   .owner = {CLUSTER, MEMBER},
                                                   .seed = 1,
                                                   .fatal = fatal},
-                                        .config = &config,
+                                        .settings = store_settings_of(&config),
                                         .term = term,
                                         .conf = &conf};
     err e = staged_store_make(&staged, bytes_skip(buf_bytes(&file), 1), &arena, &reason);
@@ -201,7 +201,7 @@ static void put_record(struct world *w, uint64_t index, bool installs)
 static err boot_up(struct world *w, const char **ret_reason)
 {
     epoch_init(&w->epoch);
-    const struct boot_config with = {.config = &config,
+    const struct boot_config with = {.settings = store_settings_of(&config),
                                      .fs = &w->fs,
                                      .epoch = &w->epoch,
                                      .log_completions = &w->log_completions,
@@ -211,7 +211,8 @@ static err boot_up(struct world *w, const char **ret_reason)
                                      .log_segment_bytes = 65536,
                                      .store_segment_bytes = 65536};
     *ret_reason = "";
-    return boot_open(&w->boot, &with, ret_reason);
+    return startup_open(&w->boot, &(struct startup_config){.config = &config, .boot = with},
+                        ret_reason);
 }
 
 static void boot_down(struct world *w)
