@@ -6,7 +6,7 @@ import tempfile
 
 from measure import ROOT, Bench, Cluster, Figures, Group, Row
 
-import golang
+from harness import golang
 
 ROWS = [
     Row("clients_rate", "etcd's Go client, everything at once: calls answered", "/s"),

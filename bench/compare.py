@@ -29,7 +29,7 @@ import users
 import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
 
-import golang
+from harness import golang
 
 MODULES = [
     plain,

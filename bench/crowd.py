@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from measure import ROOT, Report
 
-import golang
+from harness import golang
 
 
 @functools.cache

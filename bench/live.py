@@ -12,7 +12,7 @@ from typing import Callable
 
 from large import fill, fill_and_release_log, save_snapshot, settle
 from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, http_get, post, wait_for, wait_for_disk
-from cluster import free_ports
+from harness.cluster import free_ports
 
 ROWS = [
     Row("grant_rate", "Leases granted, 50 × 20: throughput", "/s"),

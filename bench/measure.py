@@ -14,8 +14,9 @@ from dataclasses import dataclass
 from typing import Any, Callable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path += [os.path.join(ROOT, "tests", folder) for folder in ("integration", "interop")]
-from cluster import Cluster, Member, http_get, wait_for
+sys.path.append(os.path.join(ROOT, "tests"))
+from harness.cluster import Cluster, Member, http_get
+from harness.waiting import wait_for
 
 MEGABYTE_KIB = 1000 * 1000 / 1024
 

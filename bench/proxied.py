@@ -2,13 +2,8 @@
 
 All processes share the machine, so on few cores the rates mostly show that. The ratio of CPU times
 tells whether a proxy with a core of its own keeps up with a member's core: it does up to 1."""
-import os
-import sys
-
-from measure import ROOT, Bench, Cluster, Figures, Group, Row
-
-sys.path.append(os.path.join(ROOT, "tests", "integration", "proxy"))
-from proxies import Proxy
+from measure import Bench, Cluster, Figures, Group, Row
+from harness.proxies import Proxy
 
 LOADS: dict[str, tuple[str, dict[str, object]]] = {
     "put": ("Put", {"kind": "put"}),

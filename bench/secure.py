@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from measure import Bench, Cluster, Figures, Group, Member, Row
 
-from cluster import make_certificates
+from harness.certificates import make_certificates
 
 ROWS = [
     Row("tls_put_cpu", "TLS: Put, CPU a request", "µs", ratio=0.25),

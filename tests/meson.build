@@ -1,6 +1,41 @@
+subdir('harness')
+debian_python = find_program('/usr/bin/python3') # it has the client libraries
+harness_path = {'PYTHONPATH': meson.current_source_dir()}
+
 subdir('unit')
 subdir('transcripts')
 subdir('sim')
 subdir('fuzz')
-subdir('integration')
-subdir('interop')
+
+# Tests that start processes. Each topic appends its rows to process_tests:
+#
+#   ['TOPIC-WHAT[-VARIANT]', TIER, [files('WHAT_test.py'), ARGUMENT...], {OPTION: VALUE, ...}]
+#
+# TIER is 'quick' (also part of the ordinary run), 'ordinary' or 'long-SHARD'. The options may be left out:
+#
+#   fronts   CORACLE_FRONTS for the members; 3 by default, and 0 is a member with one thread
+#   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer
+#   alone    true if no other test may run beside it
+#   timeout  seconds; it only ends a hang
+#   env      more variables
+#   depends  targets that it needs beyond the programs, the harness and its arguments
+build_root = meson.project_build_root()
+go_programs = build_root / 'tests/interop' # where harness/golang.py builds them
+etcd_tiers = {'3.4': 'ordinary', '3.5': 'long-versions', '3.6': 'long-versions', '3.7': 'ordinary'}
+process_test_needs = [etcd_exe, etcdctl_exe, etcdutl_exe, bench_exe, proto_descriptor_set, disk_fault, clock_shift]
+
+foreach kind : ['integration', 'interop']
+  process_tests = []
+  subdir(kind)
+  foreach row : process_tests
+    tier = row[1]
+    options = row.get(3, {})
+    alone = options.get('alone', false)
+    test(row[0], debian_python, args: row[2],
+      suite: [kind, tier] + options.get('build', []),
+      env: harness_path + {'CORACLE_FRONTS': options.get('fronts', 3).to_string()} + options.get('env', {}),
+      timeout: options.get('timeout', tier.startswith('long-') ? 2700 : 900),
+      is_parallel: not alone, priority: alone ? -1 : 0,
+      depends: process_test_needs + options.get('depends', []))
+  endforeach
+endforeach

@@ -1,12 +1,9 @@
 """Callers with tokens, over gRPC in plain bytes, for the tests of this folder."""
-import os
 import subprocess
-import sys
 
-sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), up) for up in ("..", "../../interop")]
-from cluster import wait_for  # noqa: E402
-from raw import Side, field, fields, grpc, number_of  # noqa: E402
-from watching import Stream  # noqa: E402
+from harness.raw import Side, field, fields, grpc, number_of
+from harness.waiting import wait_for
+from harness.watching import Stream
 
 READ, WRITE, READWRITE = 0, 1, 2
 DENIED = "etcdserver: permission denied"

@@ -1,17 +1,14 @@
 # Authentication in the server.
-foreach name, args : {
-  'auth-advisories': [files('advisories.py'), etcd_exe],
-  'auth-certificates': [files('certificates.py'), etcd_exe],
-  'auth-revocation': [files('revocation.py'), etcd_exe],
-  'auth-starting': [files('starting.py'), etcd_exe],
-  'auth-repair': [files('upgrade.py'), 'restored', etcd_exe, etcdutl_exe],
-}
-  test(name, debian_python, args: args, suite: 'integration', timeout: 300)
-endforeach
-
-test('auth-upgrade', debian_python, args: [files('upgrade.py'), 'rolling', etcd_exe], suite: 'long',
-  timeout: 1800)
-foreach version, suite : {'3.4': 'interop', '3.5': 'long', '3.6': 'long', '3.7': 'interop'}
-  test('auth-with-etcd-' + version, debian_python, suite: suite, timeout: 1200,
-    args: [files('with_etcd.py'), etcd_exe, etcdutl_exe, meson.project_build_root() / 'tests/interop', version])
+process_tests += [
+  ['auth-advisories', 'ordinary', [files('advisories_test.py'), etcd_exe], {'build': 'plain'}],
+  ['auth-certificates', 'ordinary', [files('certificates_test.py'), etcd_exe], {'build': 'plain', 'fronts': 2}],
+  ['auth-revocation', 'ordinary', [files('revocation_test.py'), etcd_exe]],
+  ['auth-starting', 'ordinary', [files('starting_test.py'), etcd_exe], {'fronts': 2}],
+  ['auth-repair', 'ordinary', [files('upgrade_test.py'), 'restored', etcd_exe, etcdutl_exe], {'fronts': 0}],
+  ['auth-upgrade', 'long-versions', [files('upgrade_test.py'), 'rolling', etcd_exe]],
+]
+foreach version, tier : etcd_tiers
+  process_tests += [
+    ['auth-with-etcd-' + version, tier, [files('with_etcd_test.py'), etcd_exe, etcdutl_exe, go_programs, version]],
+  ]
 endforeach

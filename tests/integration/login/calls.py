@@ -8,8 +8,9 @@ import json
 import os
 import threading
 
+from harness.verdict import skip
+
 from common import TESTS, WAIT_S
-from cluster import skip
 
 try:
     import grpc

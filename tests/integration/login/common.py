@@ -2,11 +2,9 @@
 import os
 import queue
 import subprocess
-import sys
 import threading
 
 TESTS = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[1:1] = [os.path.join(TESTS, "integration"), os.path.join(TESTS, "interop")]
 
 CHEAP_PASSWORDS = "--bcrypt-cost=4"
 WAIT_S = 60

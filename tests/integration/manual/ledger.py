@@ -1,6 +1,6 @@
 """The manual's command blocks, and the test that runs each of them according to ledger.txt.
 
-pages.py fails if the ledger and the pages differ. A test that the ledger names either takes its commands from
+pages_test.py fails if the ledger and the pages differ. A test that the ledger names either takes its commands from
 own_commands(), or reports them with ran() and ends with check_all_ran(). So the ledger cannot claim too much.
 """
 import pathlib
@@ -67,7 +67,7 @@ def check_all_ran():
 
 
 def mismatches():
-    """The Chinese guide needs no entries, because pages.py compares its blocks with the English ones."""
+    """The Chinese guide needs no entries, because pages_test.py compares its blocks with the English ones."""
     pages, ledger = {place for place in _in_pages() if not place[0].endswith(".zh.md")}, _in_ledger()
     for place in sorted(pages - ledger.keys()):
         yield "no test runs this block (see tests/integration/manual/ledger.txt): %s | %s | %d" % place

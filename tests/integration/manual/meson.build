@@ -1,9 +1,9 @@
-test('manual-pages', debian_python, args: [files('pages.py'), etcd_exe, etcdctl_exe],
-  suite: 'integration', timeout: 120)
-foreach name, more : {'drills': [clock_shift], 'guides': []}
-  test('manual-' + name, debian_python,
-    args: [files(name + '.py'), meson.project_build_root()] + more, suite: 'long',
-    is_parallel: false, timeout: 1800, depends: [etcd_exe, etcdctl_exe, etcdutl_exe])
-endforeach
-test('manual-first-hours', debian_python, args: files('first_hours.py'), suite: 'long',
-  is_parallel: false, timeout: 7200)
+# The manual: its pages, and its commands as a reader types them.
+process_tests += [
+  ['manual-pages', 'ordinary', [files('pages_test.py'), etcd_exe, etcdctl_exe]],
+  ['manual-drills', 'long-manual', [files('drills_test.py'), build_root, clock_shift],
+    {'build': 'plain', 'alone': true}],
+  ['manual-guides', 'long-manual', [files('guides_test.py'), build_root], {'build': 'plain', 'alone': true}],
+  ['manual-first-hours', 'long-manual', [files('first_hours_test.py')],
+    {'build': 'plain', 'alone': true, 'timeout': 7200}],
+]

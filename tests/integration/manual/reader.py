@@ -1,4 +1,4 @@
-"""Follows the manual on hosts of their own (article/hosts.py), and types its `sh` blocks as they stand.
+"""Follows the manual on hosts of their own (harness/hosts.py), and types its `sh` blocks as they stand.
 
 A block's first line may say where it runs: `# on NAME` or `# on each member`. Without one it runs on etcd1.
 If that line goes on with `; repeat until`, the block is tried until it passes. Every command must succeed.
@@ -11,15 +11,14 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 
-from ledger import ROOT, blocks, ran
+from harness import hosts as namespaces
+from harness.hosts import Network, need
+from harness.verdict import skip
 
-sys.path.insert(0, str(ROOT / "tests/integration/article"))
-import hosts as namespaces  # noqa: E402
-from hosts import Network, need, skip  # noqa: E402
+from ledger import ROOT, blocks, ran
 
 MEMBERS = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
 DEADLINE_S = 90

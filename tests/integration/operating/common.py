@@ -6,10 +6,10 @@ import os
 import subprocess
 import sys
 
-TESTS = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path += [os.path.join(TESTS, "integration"), os.path.join(TESTS, "interop")]
-import raw  # noqa: E402
-from cluster import Cluster, free_ports, leave, wait_for  # noqa: E402
+from harness import raw
+from harness.cluster import Cluster, free_ports
+from harness.verdict import leave
+from harness.waiting import wait_for
 
 __all__ = ["Cluster", "free_ports", "raw", "wait_for"]
 ETCD = os.path.abspath(sys.argv[1])

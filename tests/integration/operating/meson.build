@@ -1,8 +1,9 @@
-operating_programs = [etcd_exe, etcdctl_exe, etcdutl_exe]
-foreach name : ['calls', 'logs', 'profiles', 'traces']
-  test('operating-' + name, debian_python, args: [files(name + '.py'), etcd_exe],
-    suite: 'integration', timeout: 300, depends: operating_programs)
-endforeach
-# Go compiles its pprof at the first use, which takes a while.
-test('operating-go-pprof', debian_python, args: [files('profiles.py'), etcd_exe, 'heap'],
-  env: {'WITH_GO_PPROF': '1'}, suite: 'long', timeout: 900, depends: operating_programs)
+# Logs, profiles and traces.
+process_tests += [
+  ['operating-calls', 'ordinary', [files('calls_test.py'), etcd_exe]],
+  ['operating-logs', 'ordinary', [files('logs_test.py'), etcd_exe], {'fronts': 2}],
+  ['operating-profiles', 'ordinary', [files('profiles_test.py'), etcd_exe], {'build': 'plain'}],
+  ['operating-traces', 'ordinary', [files('traces_test.py'), etcd_exe], {'fronts': 2}],
+  ['operating-go-pprof', 'long-clients', [files('profiles_test.py'), etcd_exe, 'heap'],
+    {'build': 'plain', 'env': {'WITH_GO_PPROF': '1'}}],
+]

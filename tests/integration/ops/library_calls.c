@@ -1,4 +1,4 @@
-/* Uses libcoracle as a program does. library.py builds it against the installed library. */
+/* Uses libcoracle as a program does. library_test.py builds it against the installed library. */
 #include <assert.h>
 #include <coracle.h>
 #include <pthread.h>
@@ -133,7 +133,7 @@ static void *take_turns(void *unused)
     return unused;
 }
 
-/* library.py lets the program go on once the lease has expired. */
+/* library_test.py lets the program go on once the lease has expired. */
 static void check_paused_holder(void)
 {
     struct coracle_lease *lease;

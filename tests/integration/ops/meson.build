@@ -1,23 +1,19 @@
+# What an operator uses around the store.
 ops_compiler = cc.cmd_array()
 if get_option('b_sanitize') != 'none'
   ops_compiler += '-fsanitize=' + get_option('b_sanitize')
 endif
-# What an operator uses around the store. Each row: name, arguments after the build folder, suite.
-foreach t : [
-  ['backups', [], 'integration'],
-  ['completions', [], 'integration'],
-  ['messages', [], 'integration'],
-  ['status_page', [], 'integration'],
-  ['library', ops_compiler, 'integration'],
-  ['monitoring', [], 'integration'],
-  ['alerts', [], 'long'],
-  ['arm64', [], 'long'],
-  ['containers', [], 'long'],
-  ['repository', [], 'long'],
-  ['patroni_failover', [], 'long'],
+process_tests += [
+  ['ops-backups', 'ordinary', [files('backups_test.py'), build_root], {'fronts': 0}],
+  ['ops-completions', 'ordinary', [files('completions_test.py'), build_root], {'fronts': 0}],
+  ['ops-messages', 'ordinary', [files('messages_test.py'), build_root], {'fronts': 2}],
+  ['ops-status-page', 'ordinary', [files('status_page_test.py'), build_root]],
+  ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
+  ['ops-monitoring', 'ordinary', [files('monitoring_test.py'), build_root], {'fronts': 2}],
+  ['ops-alerts', 'long-manual', [files('alerts_test.py'), build_root], {'build': 'plain'}],
+  ['ops-arm64', 'long-packages', [files('arm64_test.py'), build_root], {'build': 'plain'}],
+  ['ops-containers', 'long-packages', [files('containers_test.py'), build_root], {'build': 'plain'}],
+  ['ops-repository', 'long-packages', [files('repository_test.py'), build_root],
+    {'build': 'plain', 'depends': [libcoracle]}],
+  ['ops-patroni-failover', 'long-clients', [files('patroni_failover_test.py'), build_root]],
 ]
-  test('ops-' + t[0].replace('_', '-'), debian_python,
-    args: [files(t[0] + '.py'), meson.project_build_root()] + t[1], suite: t[2],
-    timeout: t[2] == 'long' ? 2400 : 300,
-    depends: [etcd_exe, etcdctl_exe, etcdutl_exe, bench_exe, disk_fault, libcoracle])
-endforeach

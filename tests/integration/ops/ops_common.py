@@ -6,8 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from cluster import Cluster, free_ports, http_get, skip, wait_for  # noqa: E402, F401
+from harness.cluster import free_ports
+from harness.verdict import skip
+from harness.waiting import wait_for
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = Path(sys.argv[1]).resolve()

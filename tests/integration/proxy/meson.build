@@ -1,8 +1,11 @@
 # Discovery, the gateway and the gRPC proxy.
-foreach name : ['discovery', 'srv', 'gateway', 'grpc_calls', 'grpc_watch', 'secure']
-  test('proxy-' + name.replace('_', '-'), debian_python, args: [files(name + '.py'), etcd_exe],
-    suite: 'integration', timeout: 600, depends: [etcd_exe, etcdctl_exe])
-endforeach
-test('proxy-grpc-watch-long', debian_python, suite: 'long', is_parallel: false, timeout: 900,
-  args: [files('grpc_watch.py'), etcd_exe, 'promises', 'slow_and_compacted', 'long_churn'],
-  depends: [etcd_exe])
+process_tests += [
+  ['proxy-discovery', 'ordinary', [files('discovery_test.py'), etcd_exe], {'fronts': 1}],
+  ['proxy-srv', 'ordinary', [files('srv_test.py'), etcd_exe], {'fronts': 0}],
+  ['proxy-gateway', 'ordinary', [files('gateway_test.py'), etcd_exe], {'fronts': 2}],
+  ['proxy-grpc-calls', 'ordinary', [files('grpc_calls_test.py'), etcd_exe]],
+  ['proxy-grpc-watch', 'ordinary', [files('grpc_watch_test.py'), etcd_exe]],
+  ['proxy-grpc-watch-long', 'long-clients', [files('grpc_watch_test.py'), etcd_exe, 'promises', 'slow_and_compacted',
+    'long_churn'], {'build': 'plain'}],
+  ['proxy-secure', 'ordinary', [files('secure_test.py'), etcd_exe], {'fronts': 2}],
+]

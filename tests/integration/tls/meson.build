@@ -1,26 +1,29 @@
-tls_programs = [etcd_exe, etcdctl_exe, etcdutl_exe, bench_exe]
-foreach name : ['clusters', 'crowds', 'habits', 'reloading', 'settings', 'tools', 'verification']
-  test('tls-' + name, debian_python, args: [files(name + '.py'), etcd_exe], suite: 'integration',
-    timeout: 300, depends: tls_programs)
-endforeach
-test('tls-habits-large', debian_python, args: [files('habits.py'), etcd_exe], env: {'LARGE': '1'},
-  suite: 'long', timeout: 300, depends: tls_programs)
-test('tls-guide', debian_python, args: [files('guide.py'), etcd_exe], suite: 'long',
-  timeout: 300, depends: tls_programs)
-test('tls-million-mutations', debian_python, args: [files('crowds.py'), etcd_exe, 'mutations'],
-  env: {'MUTATIONS': '1000000'}, suite: 'long', timeout: 3600, depends: tls_programs)
-
-# The main cases of other tests again, over TLS: name, suite, script, arguments behind etcd.
-go_programs = meson.project_build_root() / 'tests/interop'
-foreach t : [
-  ['kv-history', 'integration', '../kv_history.py', ['--seed', '3', '--calls', '500']],
-  ['lease-history', 'long', '../lease_history.py', ['--seed', '3', '--calls', '1000']],
-  ['watch-history', 'long', '../watch_history.py', ['--seed', '3', '--rounds', '5']],
-  ['chaos', 'long', '../chaos.py', ['--rounds', '5']],
-  ['members', 'long', '../members.py', ['joins_by_snapshot', 'debians_cluster']],
-  ['mixed-joining', 'long', 'joining.py', [go_programs]],
-  ['mixed-snapshots', 'long', '../../interop/snapshot_mixed.py', [bench_exe, etcdctl_exe, go_programs]],
+# TLS for clients and between members.
+process_tests += [
+  ['tls-clusters', 'ordinary', [files('clusters_test.py'), etcd_exe], {'fronts': 2}],
+  ['tls-crowds', 'ordinary', [files('crowds_test.py'), etcd_exe]],
+  ['tls-habits', 'ordinary', [files('habits_test.py'), etcd_exe]],
+  ['tls-reloading', 'ordinary', [files('reloading_test.py'), etcd_exe], {'fronts': 4}],
+  ['tls-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
+  ['tls-tools', 'ordinary', [files('tools_test.py'), etcd_exe], {'fronts': 1}],
+  ['tls-verification', 'ordinary', [files('verification_test.py'), etcd_exe], {'fronts': 2}],
+  ['tls-habits-large', 'long-large', [files('habits_test.py'), etcd_exe], {'build': 'plain', 'env': {'LARGE': '1'}}],
+  ['tls-guide', 'long-manual', [files('guide_test.py'), etcd_exe]],
+  ['tls-million-mutations', 'long-seeds', [files('crowds_test.py'), etcd_exe, 'mutations'],
+    {'build': 'plain', 'env': {'MUTATIONS': '1000000'}}],
+  # The main cases of other tests again, over TLS.
+  ['tls-kv-history', 'ordinary', [files('over_tls.py'), etcdutl_exe, files('../kv/history_test.py'), etcd_exe,
+    '--seed', '3', '--calls', '500']],
+  ['tls-lease-history', 'long-clients', [files('over_tls.py'), etcdutl_exe, files('../lease/history_test.py'),
+    etcd_exe, '--seed', '3', '--calls', '1000']],
+  ['tls-watch-history', 'long-clients', [files('over_tls.py'), etcdutl_exe, files('../watch/history_test.py'),
+    etcd_exe, '--seed', '3', '--rounds', '5']],
+  ['tls-chaos', 'long-faults', [files('over_tls.py'), etcdutl_exe, files('../faults/chaos_test.py'), etcd_exe,
+    '--rounds', '5']],
+  ['tls-members', 'long-faults', [files('over_tls.py'), etcdutl_exe, files('../members/changes_test.py'), etcd_exe,
+    'joins_by_snapshot', 'debians_cluster']],
+  ['tls-mixed-joining', 'long-versions', [files('over_tls.py'), etcdutl_exe, files('joining_test.py'), etcd_exe,
+    go_programs]],
+  ['tls-mixed-snapshots', 'long-versions', [files('over_tls.py'), etcdutl_exe,
+    files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe, go_programs]],
 ]
-  test('tls-' + t[0], debian_python, suite: t[1], timeout: 900, depends: tls_programs,
-    args: [files('over_tls.py'), etcdutl_exe, files(t[2]), etcd_exe] + t[3])
-endforeach

@@ -9,10 +9,10 @@ import sys
 
 import grpc
 
-sys.path[0] = str(pathlib.Path(__file__).resolve().parent.parent)
-import cluster
+from harness import cluster
+from harness.certificates import make_certificates
 
-folder = cluster.Cluster.tls = cluster.make_certificates(sys.argv[1])
+folder = cluster.Cluster.tls = make_certificates(sys.argv[1])
 credentials = grpc.ssl_channel_credentials(
     *(pathlib.Path(folder, name).read_bytes() for name in ("ca.crt", "root.key", "root.crt")))
 grpc.insecure_channel = lambda address, options=None: grpc.secure_channel(

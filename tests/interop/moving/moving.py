@@ -6,12 +6,11 @@ import http.client
 import json
 import os
 import subprocess
-import sys
 import urllib.parse
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import golang  # noqa: E402
-from cluster import Cluster, Member, debian_etcd, debian_etcdctl, free_ports, wait_for  # noqa: E402, F401
+from harness import golang
+from harness.cluster import Cluster, Member, debian_etcd, free_ports
+from harness.waiting import wait_for
 
 MODULES = {"3.5.1": "etcd35_1", "3.5.19": "etcd35_19", "3.5": "etcd35", "3.6": "etcd36", "3.7": "etcd37"}
 VERSIONS = ["3.4", *MODULES]

@@ -10,8 +10,7 @@ import tempfile
 import time
 import urllib.request
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../integration"))
-from cluster import free_ports  # noqa: E402
+from harness.cluster import free_ports
 
 DEADLINE_S = 40
 PUTS = 200

@@ -1,0 +1,21 @@
+"""What the tests that start processes share. Meson puts tests/ on PYTHONPATH.
+
+    verdict       how a test ends: skips, and faults that fail it without an assertion
+    cluster       members on loopback, their logs, and how they may end
+    waiting       waits for a condition or for a line of a log
+    programs      other programs that run beside a test
+    client        gRPC and JSON calls, the leader, equal hashes
+    load          writers that remember what was acknowledged
+    history       writers whose every change is compared with members and backups
+    faults        disks that stall, fail or fill up; wrong clocks
+    certificates  TLS for a cluster
+    golang        builds etcd's own members and clients
+
+The other modules serve a few topics each, and say so in their first line.
+
+A test that imports any of them fails if a member ends in a way that the test neither caused nor declared, if a
+sanitizer reports in a process that the test started, or if one of its threads raises an exception.
+"""
+from harness import verdict
+
+verdict.install()

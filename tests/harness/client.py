@@ -1,0 +1,118 @@
+"""Calls to members through Debian's gRPC library, and the questions that many tests ask of a cluster."""
+from harness.verdict import skip
+from harness.waiting import PATIENCE_S, wait_for
+
+try:
+    import grpc
+    from etcd3 import etcdrpc as rpc
+except ImportError:
+    skip("python3-etcd3 is not installed")
+
+# Each channel has a connection of its own, and reconnects quickly.
+OPTIONS = [("grpc.initial_reconnect_backoff_ms", 20), ("grpc.max_reconnect_backoff_ms", 200),
+           ("grpc.use_local_subchannel_pool", 1),
+           ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1)]
+
+
+def channel_to(address):
+    return grpc.insecure_channel(address, options=OPTIONS)
+
+
+class Client:
+    """One connection to a member, or to an address. Calls raise grpc.RpcError.
+
+    The library connects only while a call waits. So pass wait=True if the member may have been down."""
+
+    def __init__(self, member):
+        self.member = member
+        self.channel = channel_to(member if isinstance(member, str) else member.client)
+        self.kv = rpc.KVStub(self.channel)
+        self.lease = rpc.LeaseStub(self.channel)
+        self.watch = rpc.WatchStub(self.channel)
+        self.cluster = rpc.ClusterStub(self.channel)
+        self.maintenance = rpc.MaintenanceStub(self.channel)
+
+    def put(self, key, value=b"v", timeout=PATIENCE_S, wait=False, **more):
+        return self.kv.Put(rpc.PutRequest(key=key, value=value, **more), timeout=timeout, wait_for_ready=wait)
+
+    def get(self, key, timeout=PATIENCE_S, wait=False, end=b"", **more):
+        return self.kv.Range(rpc.RangeRequest(key=key, range_end=end, **more), timeout=timeout, wait_for_ready=wait)
+
+    def delete(self, key, timeout=PATIENCE_S, end=b"", **more):
+        return self.kv.DeleteRange(rpc.DeleteRangeRequest(key=key, range_end=end, **more), timeout=timeout)
+
+    def txn(self, *success, timeout=PATIENCE_S, **more):
+        return self.kv.Txn(rpc.TxnRequest(success=success, **more), timeout=timeout)
+
+    def compact(self, revision, physical=False, timeout=PATIENCE_S):
+        return self.kv.Compact(rpc.CompactionRequest(revision=revision, physical=physical), timeout=timeout)
+
+    def grant(self, ttl, lease_id=0):
+        return self.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=ttl, ID=lease_id), timeout=PATIENCE_S).ID
+
+    def status(self, timeout=PATIENCE_S):
+        return self.maintenance.Status(rpc.StatusRequest(), timeout=timeout)
+
+    def hash(self, revision=0, timeout=PATIENCE_S):
+        """(hash, the member's revision, its compaction)"""
+        answer = self.maintenance.HashKV(rpc.HashKVRequest(revision=revision), timeout=timeout)
+        return answer.hash, answer.header.revision, answer.compact_revision
+
+    def alarms(self):
+        """[(member ID, kind)]"""
+        answer = self.maintenance.Alarm(rpc.AlarmRequest(action=rpc.AlarmRequest.GET), timeout=PATIENCE_S)
+        return sorted((alarm.memberID, alarm.alarm) for alarm in answer.alarms)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *unused):
+        self.channel.close()
+
+
+def attempt(call, *args, **more):
+    """(answer, None), or (None, (name of the code, text))."""
+    try:
+        return call(*args, **more), None
+    except grpc.RpcError as e:
+        return None, (e.code().name, e.details())
+
+
+def error_of(call, *args, **more):
+    """None if the call succeeds, else (name of the code, text)."""
+    return attempt(call, *args, **more)[1]
+
+
+def leader_of(members):
+    """The member that says that it leads, in the highest term if several do; None while none does."""
+    terms = {}
+    for member in members:
+        if member.alive():
+            with Client(member) as client:
+                status, _ = attempt(client.status, timeout=2)
+            if status and status.leader == status.header.member_id:
+                terms[member] = status.raftTerm
+    return max(terms, key=terms.get, default=None)
+
+
+def wait_leader(members):
+    return wait_for(lambda: leader_of(members), "a leader")
+
+
+def wait_same(members, timeout_s=PATIENCE_S):
+    """Waits until all members have the same hash at the first one's revision, and returns that revision. Writes
+    may go on meanwhile."""
+    seen = []
+
+    def same():
+        seen.clear()
+        revision = 0
+        for member in members:
+            with Client(member) as client:
+                answer, error = attempt(client.hash, revision, timeout=10)
+            seen.append(error or answer)
+            if error:
+                return None
+            revision = revision or answer[1]
+        return len({(digest, compacted) for digest, _, compacted in seen}) == 1 and revision
+    return wait_for(same, lambda: "the same hash on all members: %s" % seen, timeout_s)

@@ -1,0 +1,467 @@
+/* A disk and a network that stall or fail on command, for one process that is started with this
+ * library preloaded. The orders lie in a file that both sides map (DISK_FAULT names it); a test
+ * writes them while the member runs, and reads back how many calls were met. Layout: `struct
+ * orders`, which harness/faults.py writes with the same fields.
+ *
+ * Of calls that concern files only those on paths that contain `part` are touched. Three jobs:
+ *   stall, fail   some kinds of calls on files, until told otherwise
+ *   blow          one call of those that `fault_calls` names is struck: it fails (so often), takes
+ *                 long, or the process is killed before or behind it; or a write is forgotten: it
+ *                 succeeds and never reaches the disk, of which the next sync or wait for
+ * write-back tells once. What the file is to be without it is the test's to bring about, once the
+ * process has ended: orders.forgotten says where clock_ns      CLOCK_REALTIME is shifted, as by a
+ * clock that is wrong */
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { CALL_WRITE = 1, CALL_SYNC = 2, CALL_ALLOCATE = 4 };
+
+/* What can be struck. Those on sockets come behind accept4. */
+#define CALLS(X)       \
+    X(openat64)        \
+    X(pread64)         \
+    X(pwritev64)       \
+    X(fdatasync)       \
+    X(fsync)           \
+    X(sync_file_range) \
+    X(fallocate64)     \
+    X(ftruncate64)     \
+    X(renameat)        \
+    X(unlinkat)        \
+    X(mkdirat)         \
+    X(mmap64)          \
+    X(fstat64)         \
+    X(fstatvfs64)      \
+    X(fcntl64)         \
+    X(accept4)         \
+    X(socket)          \
+    X(bind)            \
+    X(listen)          \
+    X(connect)         \
+    X(recv)            \
+    X(sendmsg)         \
+    X(sendto)          \
+    X(getsockopt)      \
+    X(setsockopt)      \
+    X(getsockname)     \
+    X(getpeername)     \
+    X(shutdown)
+
+enum call {
+    AT_NONE,
+#define X(name) AT_##name,
+    CALLS(X)
+#undef X
+};
+extern const char fault_calls[];
+const char fault_calls[] =
+#define X(name) #name " "
+    CALLS(X)
+#undef X
+    ;
+
+enum how { FAILS = 1, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE };
+
+struct forgotten {
+    _Atomic uint32_t on, told;
+    uint64_t device, inode, from, to;
+};
+
+struct orders {
+    _Atomic uint32_t stall;     /* calls that wait while this is set: a sum of CALL_… */
+    _Atomic uint32_t fail;      /* calls that may fail: a sum of CALL_… */
+    _Atomic uint32_t fail_with; /* errno */
+    _Atomic int32_t spare;      /* so many of those still succeed */
+    _Atomic uint32_t met;       /* calls on such files so far */
+    _Atomic uint32_t stalled;   /* of them, waiting now */
+    _Atomic int64_t clock_ns;   /* added to CLOCK_REALTIME */
+    char part[64];
+    _Atomic uint32_t blow;      /* at which call: its place in fault_calls, from 1; 0: none */
+    _Atomic uint32_t blow_how;  /* enum how */
+    _Atomic uint32_t blow_with; /* errno, milliseconds, or the offset of a mapped page */
+    _Atomic int32_t blow_spare; /* so many calls go well before */
+    _Atomic int32_t blow_count; /* so many are struck then */
+    _Atomic uint32_t blow_struck;
+    struct forgotten forgotten;
+};
+
+static struct orders *orders;
+
+__attribute__((constructor)) static void orders_map(void)
+{
+    const char *path = getenv("DISK_FAULT");
+    int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return;
+    void *at = mmap(NULL, sizeof(struct orders), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (at != MAP_FAILED)
+        orders = at;
+    close(fd);
+}
+
+static void *next(const char *name)
+{
+    void *call = dlsym(RTLD_NEXT, name);
+    if (!call)
+        abort();
+    return call;
+}
+#define NEXT(name) ((__typeof__(&name))next(#name))
+
+static int is_ours(int fd)
+{
+    char link[64], path[4096];
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    ssize_t n = readlink(link, path, sizeof(path) - 1);
+    if (n < 0)
+        return 0;
+    path[n] = '\0';
+    return strstr(path, orders->part) != NULL;
+}
+
+/* 0: go on; else the call fails with errno set. */
+static int meet(int fd, uint32_t call)
+{
+    if (!orders || !((atomic_load(&orders->stall) | atomic_load(&orders->fail)) & call) ||
+        !is_ours(fd))
+        return 0;
+    atomic_fetch_add(&orders->met, 1);
+    if (atomic_load(&orders->stall) & call) {
+        const struct timespec pause = {.tv_nsec = 2000000};
+        atomic_fetch_add(&orders->stalled, 1);
+        while (atomic_load(&orders->stall) & call)
+            nanosleep(&pause, NULL);
+        atomic_fetch_sub(&orders->stalled, 1);
+    }
+    if (!(atomic_load(&orders->fail) & call) || atomic_fetch_sub(&orders->spare, 1) > 0)
+        return 0;
+    errno = (int)atomic_load(&orders->fail_with);
+    return -1;
+}
+
+/* ---- blows ------------------------------------------------------------------------------------
+ */
+
+static void die(void)
+{
+    (void)kill(getpid(), SIGKILL);
+    for (;;)
+        (void)pause();
+}
+
+/* path: what a call names, relative to fd; or NULL. */
+static bool concerns(enum call call, int fd, const char *path)
+{
+    if (call >= AT_accept4)
+        return true;
+    return path && (fd == AT_FDCWD || path[0] == '/') ? strstr(path, orders->part) != NULL
+                                                      : is_ours(fd);
+}
+
+/* What befalls this call; 0: nothing. Where it fails errno is set. */
+static enum how struck(enum call call, int fd, const char *path)
+{
+    if (!orders || atomic_load(&orders->blow) != call || !concerns(call, fd, path) ||
+        atomic_fetch_sub(&orders->blow_spare, 1) > 0)
+        return 0;
+    if (atomic_fetch_sub(&orders->blow_count, 1) <= 0) {
+        atomic_store(&orders->blow, AT_NONE);
+        return 0;
+    }
+    atomic_fetch_add(&orders->blow_struck, 1);
+    enum how how = (enum how)atomic_load(&orders->blow_how);
+    uint32_t with = atomic_load(&orders->blow_with);
+    if (how == KILLS_BEFORE)
+        die();
+    if (how == IS_SLOW) {
+        const struct timespec wait = {.tv_sec = with / 1000, .tv_nsec = with % 1000 * 1000000L};
+        nanosleep(&wait, NULL);
+    }
+    errno = (int)with;
+    return how;
+}
+
+/* The call's value; failed: what it gives back then. */
+#define STRIKE_AT(name, fd, path, failed, call)      \
+    ({                                               \
+        enum how how_ = struck(AT_##name, fd, path); \
+        if (how_ == FAILS)                           \
+            return failed;                           \
+        __typeof__(call) value_ = call;              \
+        if (how_ == KILLS_BEHIND)                    \
+            die();                                   \
+        value_;                                      \
+    })
+#define STRIKE(name, fd, failed, call) STRIKE_AT(name, fd, NULL, failed, call)
+
+static int is_forgotten(int fd, struct forgotten *f)
+{
+    struct stat at;
+    return atomic_load(&f->on) && NEXT(fstat64)(fd, (void *)&at) == 0 && at.st_dev == f->device &&
+           at.st_ino == f->inode;
+}
+
+/* As the kernel does: pages that are written again are whole again. */
+static void written(int fd, uint64_t from, uint64_t to)
+{
+    struct forgotten *f = &orders->forgotten;
+    if (!is_forgotten(fd, f))
+        return;
+    from &= ~UINT64_C(4095);
+    to = (to + 4095) & ~UINT64_C(4095);
+    if (from <= f->from && to > f->from)
+        f->from = to;
+    else if (from > f->from && from < f->to)
+        f->to = from;
+    if (f->from >= f->to)
+        atomic_store(&f->on, 0);
+}
+
+static void forget(int fd, uint64_t from, uint64_t to)
+{
+    struct forgotten *f = &orders->forgotten;
+    struct stat at;
+    if (NEXT(fstat64)(fd, (void *)&at) != 0)
+        return;
+    f->device = at.st_dev;
+    f->inode = at.st_ino;
+    f->from = from;
+    f->to = to;
+    atomic_store(&f->told, 0);
+    atomic_store(&f->on, 1);
+}
+
+/* Who asks first is told, and nobody else. */
+static int tells(int fd)
+{
+    if (!orders || !is_forgotten(fd, &orders->forgotten) ||
+        atomic_exchange(&orders->forgotten.told, 1))
+        return 0;
+    errno = EIO;
+    return 1;
+}
+
+/* ---- calls on files ---------------------------------------------------------------------------
+ */
+
+ssize_t pwritev64(int fd, const struct iovec *iov, int count, off64_t offset)
+{
+    if (meet(fd, CALL_WRITE))
+        return -1;
+    uint64_t len = 0;
+    for (int i = 0; i < count; i++)
+        len += iov[i].iov_len;
+    enum how how = struck(AT_pwritev64, fd, NULL);
+    if (how == FAILS)
+        return -1;
+    ssize_t n = NEXT(pwritev64)(fd, iov, count, offset);
+    if (how == KILLS_BEHIND)
+        die();
+    if (orders && how == IS_FORGOTTEN)
+        forget(fd, (uint64_t)offset, (uint64_t)offset + len);
+    else if (orders && atomic_load(&orders->forgotten.on))
+        written(fd, (uint64_t)offset, (uint64_t)offset + len);
+    return n;
+}
+
+int fdatasync(int fd)
+{
+    if (meet(fd, CALL_SYNC))
+        return -1;
+    int r = STRIKE(fdatasync, fd, -1, NEXT(fdatasync)(fd));
+    return tells(fd) ? -1 : r;
+}
+
+int fsync(int fd)
+{
+    if (meet(fd, CALL_SYNC))
+        return -1;
+    int r = STRIKE(fsync, fd, -1, NEXT(fsync)(fd));
+    return tells(fd) ? -1 : r;
+}
+
+int sync_file_range(int fd, off64_t offset, off64_t len, unsigned flags)
+{
+    int r = STRIKE(sync_file_range, fd, -1, NEXT(sync_file_range)(fd, offset, len, flags));
+    bool waits = flags & (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER);
+    return waits && tells(fd) ? -1 : r;
+}
+
+int fallocate64(int fd, int mode, off64_t offset, off64_t len)
+{
+    if (meet(fd, CALL_ALLOCATE))
+        return -1;
+    return STRIKE(fallocate64, fd, -1, NEXT(fallocate64)(fd, mode, offset, len));
+}
+
+int openat64(int dir, const char *path, int flags, ...)
+{
+    va_list args;
+    va_start(args, flags);
+    mode_t mode = va_arg(args, mode_t);
+    va_end(args);
+    int (*call)(int, const char *, int, ...) = next("openat64");
+    return STRIKE_AT(openat64, dir, path, -1, call(dir, path, flags, mode));
+}
+
+ssize_t pread64(int fd, void *to, size_t len, off64_t offset)
+{
+    return STRIKE(pread64, fd, -1, NEXT(pread64)(fd, to, len, offset));
+}
+
+int ftruncate64(int fd, off64_t size)
+{
+    return STRIKE(ftruncate64, fd, -1, NEXT(ftruncate64)(fd, size));
+}
+
+int renameat(int from_dir, const char *from, int to_dir, const char *to)
+{
+    return STRIKE_AT(renameat, from_dir, from, -1, NEXT(renameat)(from_dir, from, to_dir, to));
+}
+
+int unlinkat(int dir, const char *path, int flags)
+{
+    return STRIKE_AT(unlinkat, dir, path, -1, NEXT(unlinkat)(dir, path, flags));
+}
+
+int mkdirat(int dir, const char *path, mode_t mode)
+{
+    return STRIKE_AT(mkdirat, dir, path, -1, NEXT(mkdirat)(dir, path, mode));
+}
+
+void *mmap64(void *at, size_t len, int protection, int flags, int fd, off64_t offset)
+{
+    void *(*call)(void *, size_t, int, int, int, off64_t) = next("mmap64");
+    if (fd < 0)
+        return call(at, len, protection, flags, fd, offset);
+    enum how how = struck(AT_mmap64, fd, NULL);
+    char *map = how == FAILS ? MAP_FAILED : call(at, len, protection, flags, fd, offset);
+    if (how == KILLS_BEHIND)
+        die();
+    /* A page far behind the file's end raises SIGBUS, as an unreadable block does. */
+    if (how == IS_UNREADABLE && map != MAP_FAILED && orders->blow_with < len)
+        (void)call(map + orders->blow_with, 1, protection, flags | MAP_FIXED, fd, (off64_t)1 << 40);
+    return map;
+}
+
+int fstat64(int fd, struct stat64 *to)
+{
+    return STRIKE(fstat64, fd, -1, NEXT(fstat64)(fd, to));
+}
+
+int fstatvfs64(int fd, struct statvfs64 *to)
+{
+    return STRIKE(fstatvfs64, fd, -1, NEXT(fstatvfs64)(fd, to));
+}
+
+int fcntl64(int fd, int command, ...)
+{
+    va_list args;
+    va_start(args, command);
+    void *what = va_arg(args, void *);
+    va_end(args);
+    int (*call)(int, int, ...) = next("fcntl64");
+    return STRIKE(fcntl64, fd, -1, call(fd, command, what));
+}
+
+/* ---- calls on sockets -------------------------------------------------------------------------
+ */
+
+int accept4(int fd, struct sockaddr *from, socklen_t *len, int flags)
+{
+    return STRIKE(accept4, fd, -1, NEXT(accept4)(fd, from, len, flags));
+}
+
+int socket(int domain, int type, int protocol)
+{
+    return STRIKE(socket, -1, -1, NEXT(socket)(domain, type, protocol));
+}
+
+int bind(int fd, const struct sockaddr *to, socklen_t len)
+{
+    return STRIKE(bind, fd, -1, NEXT(bind)(fd, to, len));
+}
+
+int listen(int fd, int backlog)
+{
+    return STRIKE(listen, fd, -1, NEXT(listen)(fd, backlog));
+}
+
+int connect(int fd, const struct sockaddr *to, socklen_t len)
+{
+    return STRIKE(connect, fd, -1, NEXT(connect)(fd, to, len));
+}
+
+ssize_t recv(int fd, void *to, size_t len, int flags)
+{
+    return STRIKE(recv, fd, -1, NEXT(recv)(fd, to, len, flags));
+}
+
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    return STRIKE(sendmsg, fd, -1, NEXT(sendmsg)(fd, message, flags));
+}
+
+ssize_t sendto(int fd, const void *what, size_t len, int flags, const struct sockaddr *to,
+               socklen_t to_len)
+{
+    return STRIKE(sendto, fd, -1, NEXT(sendto)(fd, what, len, flags, to, to_len));
+}
+
+int getsockopt(int fd, int level, int name, void *value, socklen_t *len)
+{
+    return STRIKE(getsockopt, fd, -1, NEXT(getsockopt)(fd, level, name, value, len));
+}
+
+int setsockopt(int fd, int level, int name, const void *value, socklen_t len)
+{
+    return STRIKE(setsockopt, fd, -1, NEXT(setsockopt)(fd, level, name, value, len));
+}
+
+int getsockname(int fd, struct sockaddr *to, socklen_t *len)
+{
+    return STRIKE(getsockname, fd, -1, NEXT(getsockname)(fd, to, len));
+}
+
+int getpeername(int fd, struct sockaddr *to, socklen_t *len)
+{
+    return STRIKE(getpeername, fd, -1, NEXT(getpeername)(fd, to, len));
+}
+
+int shutdown(int fd, int how)
+{
+    return STRIKE(shutdown, fd, -1, NEXT(shutdown)(fd, how));
+}
+
+/* ---- the clock --------------------------------------------------------------------------------
+ */
+
+int clock_gettime(clockid_t clock, struct timespec *at)
+{
+    int (*call)(clockid_t, struct timespec *) = next("clock_gettime");
+    int r = call(clock, at);
+    int64_t shift = orders ? atomic_load(&orders->clock_ns) : 0;
+    if (r == 0 && clock == CLOCK_REALTIME && shift) {
+        int64_t ns = (int64_t)at->tv_sec * 1000000000 + at->tv_nsec + shift;
+        at->tv_sec = (time_t)(ns / 1000000000);
+        at->tv_nsec = (long)(ns % 1000000000);
+    }
+    return r;
+}

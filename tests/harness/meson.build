@@ -1,0 +1,12 @@
+# Libraries that tests preload into members, and the switch between members in network namespaces.
+preloaded = {
+  'name_prefix': '',
+  'override_options': ['b_sanitize=none', 'b_lundef=false'],
+  'dependencies': cc.find_library('dl'),
+}
+disk_fault = shared_module('disk_fault', 'disk_fault.c', kwargs: preloaded,
+  c_args: ['-D_FILE_OFFSET_BITS=64', '-Wno-missing-prototypes'])
+clock_shift = shared_module('clock_shift', 'clock_shift.c', kwargs: preloaded,
+  c_args: '-Wno-missing-prototypes')
+fault_switch = executable('fault_switch', 'fault_switch.c', c_args: '-Wno-missing-prototypes',
+  override_options: ['b_sanitize=none'])

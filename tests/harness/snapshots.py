@@ -1,0 +1,47 @@
+"""Saves snapshots with the tools, and starts clusters from them."""
+import json
+import os
+import subprocess
+
+from harness.cluster import Cluster
+
+
+class Tools:
+    """One side's programs."""
+
+    def __init__(self, etcd, ctl, utl):
+        self.etcd, self.ctl, self.utl = etcd, ctl, utl
+
+    def __call__(self, tool, *args, fails=False):
+        environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
+        environment["ETCDCTL_API"] = "3"
+        done = subprocess.run([tool] + [str(a) for a in args], capture_output=True, text=True,
+                              env=environment, timeout=60)
+        if (done.returncode != 0) != fails:
+            raise AssertionError("%s %s: %d\n%s%s" % (
+                tool, args, done.returncode, done.stdout, done.stderr))
+        return done.stdout if not fails else (done.returncode, done.stderr)
+
+    def at(self, member, *args):
+        return self(self.ctl, "--endpoints", member.client, *args)
+
+    def save(self, member, path):
+        self.at(member, "snapshot", "save", path)
+        return path
+
+    def status(self, path):
+        return json.loads(self(self.utl, "snapshot", "status", path, "-w", "json"))
+
+    def restore(self, path, directory, name, cluster, url, *more):
+        self(self.utl, "snapshot", "restore", path, "--data-dir", directory, "--name", name,
+             "--initial-cluster", cluster, "--initial-advertise-peer-urls", url,
+             "--initial-cluster-token", "restored", *more)
+
+
+class Restored(Cluster):
+    """A cluster whose members' directories are restored before they start."""
+
+    def __init__(self, tools, snapshot, members=1, more=()):
+        super().__init__(tools.etcd, members, token="restored")
+        for m in self.members:
+            tools.restore(snapshot, m.dir, m.name, self.initial_cluster(), m.peer_url, *more)

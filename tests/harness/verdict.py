@@ -1,0 +1,81 @@
+"""How a test ends. Faults that no assertion sees are collected here, and turn the exit status into 1."""
+import atexit
+import glob
+import os
+import secrets
+import sys
+import tempfile
+import threading
+import traceback
+
+SKIP = 77  # the exit status that the test runner counts as skipped
+
+# Each sanitized process writes its reports to REPORTS.PROGRAM.PID, whoever runs it and wherever its output goes.
+REPORTS = os.path.join(tempfile.gettempdir(), "coracle-report-" + secrets.token_hex(8))
+SANITIZER_OPTIONS = {
+    # Without verify_asan_link_order=0 a program refuses to start if another library is preloaded.
+    "ASAN_OPTIONS": "halt_on_error=1:abort_on_error=1:verify_asan_link_order=0",
+    # Beside the address sanitizer, gcc's runtime writes only the summary to log_path, and the rest to stderr.
+    "UBSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:print_stacktrace=1:print_summary=1",
+    "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1",
+}
+
+_faults = []
+
+
+def skip(reason):
+    """Ends the whole test as skipped."""
+    print("SKIP:", reason)
+    sys.exit(SKIP)
+
+
+def skip_part(reason):
+    """Says that a part of the test is left out. scripts/test.sh counts these lines."""
+    print("SKIPPED PART:", reason, flush=True)
+
+
+def fail(fault):
+    """Lets the test go on, but not pass."""
+    _faults.append(fault)
+    print("FAULT:", fault, file=sys.stderr, flush=True)
+
+
+def leave(status=0):
+    """Ends a test that used Debian's gRPC. Python's own end frees what that library's threads still use, and now
+    and then one of them crashes."""
+    atexit._run_exitfuncs()
+    _exit(status or 0)
+
+
+def install():
+    for name, options in SANITIZER_OPTIONS.items():
+        given = [os.environ[name]] if os.environ.get(name) else []
+        os.environ[name] = ":".join(given + [options, "log_exe_name=1", "log_path=" + REPORTS])
+    threading.excepthook = _thread_failed
+    atexit.register(_conclude)  # the first to be registered runs last, after all members have stopped
+
+
+def _thread_failed(failure):
+    lines = traceback.format_exception(failure.exc_value)
+    fail("a thread raised %s\n%s" % (lines[-1].strip(), "".join(lines)))
+
+
+def _conclude():
+    for path in sorted(glob.glob(REPORTS + ".*")):
+        with open(path, errors="replace") as f:
+            report = f.read(20000)
+        os.unlink(path)
+        # A process that was killed just as it opened the file has left it empty.
+        if report:
+            summary = [line for line in report.splitlines() if line.startswith("SUMMARY: ")]
+            fail("a sanitizer reported in %s: %s\n%s" % (path[len(REPORTS) + 1:], "".join(summary[:1]), report))
+    if _faults:
+        for fault in _faults:
+            print("FAILED:", fault.splitlines()[0], file=sys.stderr)
+        _exit(1)  # nothing else lets an exit function change the status
+
+
+def _exit(status):
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(status)

@@ -1,0 +1,108 @@
+"""Members whose stores lack users get new stores.
+
+    upgrade_test.py restored ETCD ETCDUTL   two of three members are restored from a snapshot without users
+    upgrade_test.py rolling ETCD            three members of the first release are upgraded under load
+
+The first release is taken from $CORACLE_FIRST_RELEASE (its etcd), or built from the repository's history.
+"""
+import itertools
+import os
+import subprocess
+import sys
+import tempfile
+import threading
+
+from harness.cluster import Cluster
+from harness.raw import number_of
+from harness.verdict import leave, skip
+from harness.waiting import wait_for
+
+from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up, password_of, run
+
+FIRST_RELEASE = "cedb421"
+SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
+
+
+def wait_repaired(cluster):
+    for member in cluster.members:
+        wait_for(lambda m=member: Caller(m).error("Auth/Authenticate", "team", password_of("team")) is None,
+                 cluster.log_tails, 120)
+
+
+def restored(etcd, etcdutl):
+    def snapshot_of(caller):
+        return b"".join(number_of(piece, 3, b"") for piece in caller.start("Maintenance/Snapshot"))
+
+    with Cluster(etcd, flags=FLAGS) as source:
+        without_users = snapshot_of(Caller(source.members[0]))
+        root = lock_up(source.members[0])
+        root.add_user("team", (READWRITE, "team/", "team0"))
+        with_users = snapshot_of(root)
+    cluster = Cluster(etcd, 3, FLAGS)
+    for member, snapshot in zip(cluster.members, [without_users, without_users, with_users], strict=True):
+        with open(member.dir + ".db", "wb") as file:
+            file.write(snapshot)
+        run(etcdutl, "snapshot", "restore", file.name, "--data-dir=" + member.dir, "--name=" + member.name,
+            "--initial-cluster=" + cluster.initial_cluster(), "--initial-advertise-peer-urls=" + member.peer_url)
+    for member in cluster.members[:2]:  # so that an incomplete member leads
+        member.start()
+    cluster.members[0].wait_healthy(60)
+    cluster.members[2].start()
+    wait_repaired(cluster)
+    for member in cluster.members:
+        check_team(member)
+
+
+def first_release(folder):
+    if "CORACLE_FIRST_RELEASE" in os.environ:
+        return os.environ["CORACLE_FIRST_RELEASE"]
+    archive = subprocess.run(["git", "-C", SOURCE, "archive", FIRST_RELEASE], capture_output=True)
+    if archive.returncode:
+        skip("the repository's history is not here")
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    os.symlink(os.path.join(SOURCE, ".deps"), os.path.join(folder, ".deps"))
+    subprocess.run(["meson", "setup", "build", "-Doptimization=0"], cwd=folder, check=True)
+    subprocess.run(["ninja", "-C", "build", "src/cmd/etcd"], cwd=folder, check=True)
+    return os.path.join(folder, "build/src/cmd/etcd")
+
+
+def write(member, stop, acknowledged):
+    caller = Caller(member)
+    for number in itertools.count():
+        key = b"load/%s/%d" % (member.name.encode(), number)
+        if caller.error("KV/Put", key, "v") is None:
+            acknowledged.add(key)
+        if stop.is_set():
+            return
+
+
+def rolling(etcd):
+    with tempfile.TemporaryDirectory() as folder, Cluster(first_release(folder), 3) as cluster:
+        stop, acknowledged = threading.Event(), set()
+        writers = [threading.Thread(target=write, args=(m, stop, acknowledged), daemon=True) for m in cluster.members]
+        for writer in writers:
+            writer.start()
+        admin = Caller(cluster.members[0])
+        for member in cluster.members:
+            member.stop()
+            member.binary = etcd
+            member.start().wait_healthy(60)
+            if member is admin.member:  # the two others skip these entries
+                admin.add_user("root")
+                admin.add_user("team", (READWRITE, "team/", "team0"))
+            if member is not cluster.members[-1]:
+                assert "too old to check permissions" in admin.error("Auth/AuthEnable")
+        root = admin.enable()
+        stop.set()
+        for writer in writers:
+            writer.join()
+        assert acknowledged
+        for member in cluster.members:
+            check_team(member)
+            stored = {number_of(kv, 1) for kv in root.at(member).names("KV/Range", "load/", "load0")}
+            expect(acknowledged - stored, set())
+        print(len(acknowledged), "writes were acknowledged and kept")
+
+
+if __name__ == "__main__":
+    leave({"restored": restored, "rolling": rolling}[sys.argv[1]](*sys.argv[2:]))

@@ -1,0 +1,139 @@
+"""Authentication in a cluster of etcd and ours, and in data that moves from one to the other.
+
+    with_etcd_test.py ETCD ETCDUTL BUILD_DIR VERSION
+"""
+import os
+import shutil
+import sys
+
+from harness.cluster import Cluster, http_get
+from harness.raw import number_of
+from harness.verdict import leave
+from harness.waiting import wait_for
+from interop.mixed.calls_test import binary_of
+
+from callers import DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, message, move_leader, run
+
+
+def wait_version(member, version):
+    wait_for(lambda: '"etcdcluster":"%s' % version in http_get("http://%s/version" % member.client)[1],
+             "the cluster's version", 60)
+
+
+def state_of(root):
+    users, roles = root.names("Auth/UserList"), root.names("Auth/RoleList")
+    return ({user: root.names("Auth/UserGet", user) for user in users},
+            {role: root.names("Auth/RoleGet", role) for role in roles if role != b"root"},
+            root.names("KV/Range", "\0", "\0"), root.member.metric("etcd_debugging_auth_revision"))
+
+
+def one_cluster(ours, theirs, version):
+    with Cluster([ours, theirs, ours], flags=FLAGS) as cluster:
+        for member in cluster.members:
+            wait_version(member, version)
+        first = lock_up(cluster.members[0])
+        roots = [first.at(member) for member in cluster.members]
+        for root in roots[:2]:  # each kind leads, adds users and issues tokens once
+            move_leader(roots, root)
+            root.add_user("team", (READWRITE, "team/", "team0"))
+            root.must("Auth/UserAdd", "zero\0byte of " + root.member.name, "x")
+            assert first.error("Auth/RoleGrantPermission", "team", message(READWRITE, "z", "a"))
+            foreign = root.lease("secret")
+            for team in [check_team(member) for member in cluster.members]:
+                for member in cluster.members:
+                    root.at(member).get("caught up")
+                    expect(team.at(member).error("KV/Put", "team/x", "v"), None)
+                    expect(team.at(member).error("Lease/LeaseRevoke", foreign), DENIED)
+            root.lease("mortal", ttl_s=4)
+            for other in roots:
+                wait_for(lambda other=other: other.get("mortal") is None, "the lease ends everywhere", 60)
+                expect(state_of(other), state_of(root))
+            root.must("Auth/RoleDelete", "team")
+            root.must("Auth/UserDelete", "team")
+
+
+def checks_that_etcd_has_changed(ours, theirs, version):
+    """What goes through our member has one outcome. What goes through etcd and may have two is logged."""
+    # For HS256 any file will do as the key.
+    with Cluster([ours, theirs], flags=FLAGS + ["--auth-token=jwt,sign-method=HS256,priv-key=" + __file__]) as cluster:
+        own, other = cluster.members
+        wait_version(own, version)
+        outdated = lock_up(own)
+        lease = outdated.lease("leased")
+        outdated.add_user("team", (READWRITE, "team/", "team0"))
+        outdated.must("Lease/LeaseRevoke", lease)
+        root, team = outdated.log_in("root"), outdated.log_in("team").at(other)
+        expect([root.at(member).get("leased") for member in cluster.members], [None, None])
+
+        def warned():
+            return "older releases of etcd apply" in own.log_tail(1 << 20)
+
+        put = message(None, message("secret", "v"))
+        expect(team.error("KV/Txn", None, put), DENIED)
+        assert root.get("secret") is None and not warned()
+        team.error("KV/Txn", None, message(None, None, None, message(None, put)))
+        expect(root.get("secret"), None)
+        wait_for(warned, "the warning")
+
+
+def plain_password(ours, theirs):
+    """Our member answers while it hashes a password of etcd 3.4. At this cost the hash would take days."""
+    cluster = Cluster([ours, theirs], flags=FLAGS)
+    own, other = cluster.members
+    args = own.args() + ["--bcrypt-cost=31"]
+    own.args = lambda: args
+    with cluster:
+        try:
+            Caller(other).must("Auth/UserAdd", "user", "password")
+            for _ in range(3):  # each needs both members
+                Caller(other).must("KV/Put", "k", "v")
+            Caller(own).must("Maintenance/Status")
+        finally:
+            own.kill()
+            other.kill()
+
+
+def restart(member, binary):
+    member.binary = binary
+    member.start().wait_healthy(60)
+    check_team(member)
+    return Caller(member).log_in("root")
+
+
+def there_and_back(ours, etcdutl, theirs, version):
+    with Cluster(theirs, flags=FLAGS) as cluster:
+        member = cluster.members[0]
+        wait_version(member, version)
+        lock_up(member).add_user("team", (READWRITE, "team/", "team0"))
+        member.stop()
+        cluster.flags = FLAGS + ["--cluster-version-max=" + version]
+        root = restart(member, ours)
+        root.add_user("later")
+        snapshot = os.path.join(cluster.dir, "snapshot.db")
+        with open(snapshot, "wb") as file:
+            file.writelines(number_of(piece, 3, b"") for piece in root.start("Maintenance/Snapshot"))
+        member.stop()
+
+        cluster.flags = FLAGS
+        run(etcdutl, "export", "--data-dir=" + member.dir)
+        restart(member, theirs).log_in("later")
+        member.stop()
+
+        shutil.rmtree(member.dir)
+        run(etcdutl, "snapshot", "restore", snapshot, "--data-dir=" + member.dir, "--name=" + member.name,
+            "--initial-cluster=" + cluster.initial_cluster(), "--initial-advertise-peer-urls=" + member.peer_url)
+        restart(member, ours).log_in("later")
+
+
+def main(ours, etcdutl, build_dir, version):
+    theirs = binary_of(version, ours, build_dir)
+    one_cluster(ours, theirs, version)
+    if version != "3.7":
+        checks_that_etcd_has_changed(ours, theirs, version)
+    if version == "3.4":
+        plain_password(ours, theirs)
+    there_and_back(ours, etcdutl, theirs, version)
+
+
+if __name__ == "__main__":
+    leave(main(*sys.argv[1:]))

@@ -1,0 +1,182 @@
+#!/usr/bin/python3
+"""One member's data lie on a small disk of its own, with each filesystem that this machine has: the
+disk fills up under load, gets room again, and then loses writes. The member says what is wrong and
+comes back; nothing acknowledged is lost, and all members end up the same.
+
+    disks_test.py ETCD [--seed N] [--only FILESYSTEM]
+
+Needs root, loop devices and mounts. What has no mkfs program, or is not permitted, is counted.
+"""
+import argparse
+import atexit
+import errno
+import os
+import shutil
+import subprocess
+
+from harness.cluster import Cluster, http_get
+from harness.history import History, hashes
+from harness.verdict import leave, skip
+from harness.waiting import wait_for
+
+MIB = 1 << 20
+DISK_MIB = 512
+FREE_MIB = 40   # that are left before the load goes on
+MKFS = {"ext4": ["mkfs.ext4", "-q", "-F"], "xfs": ["mkfs.xfs", "-q", "-f"],
+        "btrfs": ["mkfs.btrfs", "-q", "-f", "-m", "single"]}
+
+
+def run(*command):
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+def must(*command):
+    done = run(*command)
+    assert done.returncode == 0, "%s: %s" % (" ".join(command), done.stderr)
+
+
+class Disk:
+    """A filesystem in a file, which lies in memory that can run out: then the device fails."""
+
+    def __init__(self, kind, folder, at):
+        self.at, self.under = at, folder
+        os.makedirs(folder)
+        os.makedirs(at, exist_ok=True)
+        self.permitted = run("mount", "-t", "tmpfs", "-o", "size=%dm" % (DISK_MIB + 64), "tmpfs",
+                             folder).returncode == 0
+        if not self.permitted:
+            return
+        atexit.register(self.release)
+        self.image = os.path.join(folder, "image")
+        with open(self.image, "wb") as f:
+            f.truncate(DISK_MIB * MIB)
+        must(*MKFS[kind], self.image)
+        self.permitted = run("mount", "-o", "loop", self.image, at).returncode == 0
+
+    def room_mib(self):
+        there = os.statvfs(self.at)
+        return there.f_bavail * there.f_frsize // MIB
+
+    def fill(self, leave_mib):
+        with open(os.path.join(self.at, "filler"), "wb") as filler:
+            try:
+                for at in range(0, self.room_mib() - leave_mib):
+                    os.posix_fallocate(filler.fileno(), at * MIB, MIB)
+            except OSError as e:  # the member has taken room meanwhile, or btrfs had promised too much
+                assert e.errno == errno.ENOSPC, e
+
+    def empty(self):
+        os.unlink(os.path.join(self.at, "filler"))
+
+    def breaks(self):
+        """What the device has not held yet it cannot take any more: the kernel's write-back fails,
+        and so do its journals."""
+        def bounded():
+            there = os.statvfs(self.under)
+            used = (there.f_blocks - there.f_bfree) * there.f_frsize
+            return run("mount", "-o", "remount,size=%d" % (used + MIB), self.under).returncode == 0
+        wait_for(bounded, "no more room under the device")  # the load goes on taking some
+
+    def is_mended(self):
+        """As after an exchange of cables and a restart."""
+        must("mount", "-o", "remount,size=%dm" % (DISK_MIB + 64), self.under)
+        must("umount", self.at)
+        must("mount", "-o", "loop", self.image, self.at)
+
+    def release(self):
+        run("umount", "-l", self.at)
+        run("umount", "-l", self.under)
+
+
+class Disks:
+    def __init__(self, cluster, history, disk):
+        self.cluster, self.history, self.disk = cluster, history, disk
+        self.victim = cluster.members[2]
+
+    def back(self):
+        """Started again, if it has ended, until it stays and has noticed that there is room."""
+        if not self.victim.alive():
+            self.victim.start()
+        return self.victim.healthy() and self.has_room()
+
+    def has_room(self):
+        """False also if the member does not answer, as while it restarts from a snapshot."""
+        return "coracle_disk_full 0" in http_get("http://%s/metrics" % self.victim.client)[1].splitlines()
+
+    def same(self, what):
+        wait_for(self.back, lambda: "%s is back after %s; %s" % (
+            self.victim.name, what, self.victim.log_tail()), 60)
+        done = self.history.acknowledged()
+        wait_for(lambda: self.history.acknowledged() > done + 10, "writes go on after " + what, 60)
+        self.history.rest()
+        wait_for(lambda: hashes(self.cluster.members) and self.has_room(), "equal hashes and room after " + what, 60)
+        for member in self.cluster.members:
+            self.history.check(member.client, member.name)
+        self.history.resume()
+
+    def says(self):
+        text = self.victim.log_tail(200000)
+        return "no room for" in text or "no space left" in text
+
+    def fills_up(self):
+        self.disk.fill(FREE_MIB)
+        wait_for(self.says, "%s says that its disk is full" % self.victim.name, 90)
+        self.disk.empty()
+        self.same("a full disk")
+
+    def breaks(self):
+        self.disk.breaks()
+        wait_for(lambda: not self.victim.alive(), "%s ends when its disk fails" % self.victim.name, 90)
+        self.victim.wait_exit(1)
+        print("fails:", self.victim.log_tail().splitlines()[-1][:250])
+        self.disk.is_mended()
+        self.same("a failing disk")
+
+
+def run_kind(args, kind):
+    cluster = Cluster(args.etcd, members=3, flags=["--snapshot-count", "500"])
+    disk = Disk(kind, os.path.join(cluster.dir, "under"), cluster.members[2].dir)
+    if not disk.permitted:
+        cluster.stop()
+        return "not permitted"
+    try:
+        with cluster, cluster.logs_on_failure():
+            history = History(cluster.members, args.seed, value_bytes=30000).start()
+            wait_for(lambda: history.acknowledged() > 20, "writes")
+            disks = Disks(cluster, history, disk)
+            disks.fills_up()
+            disks.breaks()
+            history.stop()
+            return "%d transactions acknowledged, %d failed" % (
+                history.acknowledged(), sum(w.failed for w in history.writers))
+    finally:
+        disk.release()
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("etcd")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--only", choices=MKFS)
+    args = parser.parse_args()
+    with open("/proc/filesystems", encoding="ascii") as f:
+        known = f.read().split()
+    if os.geteuid() != 0 or not os.path.exists("/dev/loop-control"):
+        skip("needs root and loop devices")
+    ran = 0
+    for kind, command in MKFS.items():
+        if args.only not in (None, kind):
+            continue
+        if kind not in known or not shutil.which(command[0]):
+            print("%s: not here" % kind)
+            continue
+        outcome = run_kind(args, kind)
+        ran += outcome != "not permitted"
+        print("%s: %s" % (kind, outcome))
+    if not ran:
+        skip("no filesystem could be made")
+    return 0
+
+
+if __name__ == "__main__":
+    leave(main())

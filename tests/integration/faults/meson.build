@@ -1,0 +1,23 @@
+# Kills, failing calls, disks and links. Tests that need namespaces or loop devices are skipped without them.
+process_tests += [
+  ['faults-chaos', 'ordinary', [files('chaos_test.py'), etcd_exe, '--rounds', '10', '--seed', '2']],
+  ['faults-chaos-one-thread', 'ordinary', [files('chaos_test.py'), etcd_exe, '--rounds', '10'], {'fronts': 0}],
+  ['faults-network', 'ordinary', [files('network_test.py'), etcd_exe, disk_fault, fault_switch, '--rounds', '10'],
+    {'fronts': 2}],
+  ['faults-network-long', 'long-faults', [files('network_test.py'), etcd_exe, disk_fault, fault_switch, '--rounds',
+    '80', '--seed', '2']],
+  ['faults-links', 'ordinary', [files('links_test.py'), etcd_exe, fault_switch], {'fronts': 1}],
+  ['faults-calls', 'ordinary', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe, '--seconds',
+    '22'], {'fronts': 2}],
+  ['faults-calls-all', 'long-crashes', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe,
+    '--all'], {'build': 'plain'}],
+  ['faults-kills', 'ordinary', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--seconds', '22']],
+  ['faults-kills-many', 'long-kills', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '2000',
+    '--seed', '2'], {'build': 'plain'}],
+  ['faults-kills-large', 'long-kills', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '200',
+    '--base-mib', '550'], {'build': 'plain'}],
+  ['faults-recovery', 'ordinary', [files('recovery_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe],
+    {'fronts': 2}],
+  ['faults-disks-ext4', 'ordinary', [files('disks_test.py'), etcd_exe, '--only', 'ext4'], {'fronts': 0}],
+  ['faults-disks', 'long-faults', [files('disks_test.py'), etcd_exe]],
+]

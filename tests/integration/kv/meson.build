@@ -1,0 +1,11 @@
+# Keys and values.
+process_tests += [
+  ['kv-history', 'quick', [files('history_test.py'), etcd_exe, '--seed', '1', '--calls', '1500']],
+  ['kv-history-one-thread', 'ordinary', [files('history_test.py'), etcd_exe, '--seed', '2', '--calls', '1500'],
+    {'fronts': 0}],
+  ['kv-gateway', 'quick', [files('gateway_test.py'), etcd_exe], {'fronts': 2}],
+  ['kv-mass-deletion', 'ordinary', [files('mass_deletion_test.py'), etcd_exe]],
+  ['kv-answers', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe], {'fronts': 2}],
+  ['kv-cold-reads', 'ordinary', [files('cold_reads_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
+  ['kv-cold-log', 'ordinary', [files('cold_reads_test.py'), etcd_exe, 'log'], {'build': 'plain', 'fronts': 0}],
+]

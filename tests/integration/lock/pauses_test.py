@@ -1,0 +1,129 @@
+#!/usr/bin/python3
+"""What becomes of calls while a member, or its disk, stands still.
+
+    pauses_test.py ETCD FAULT_LIBRARY ETCDCTL [CHECK...]
+"""
+import itertools
+import os
+import signal
+import sys
+import time
+
+from harness import http2 as hb
+from harness.client import Client, leader_of, rpc
+from harness.cluster import Cluster
+from harness.contend import Contend
+from harness.faults import IS_SLOW, SYNC, Fault
+from harness.programs import Live
+from harness.verdict import leave
+from harness.waiting import wait_for
+
+ETCD, LIBRARY, ETCDCTL = map(os.path.abspath, sys.argv[1:4])
+PATIENCE_S = 60
+
+
+def alone():
+    cluster = Cluster(ETCD)
+    return cluster, cluster.members[0], Fault(cluster.members[0], LIBRARY, "/wal/")
+
+
+def put_after_pause():
+    """A pause before a put was sent does not count against its deadline. If the member reset the call early, the
+    client would send it again, and both puts would be carried out."""
+    timeout_s = 0.5
+    cluster, member, fault = alone()
+    with cluster, hb.connect(member.client, PATIENCE_S) as connection:
+        frames = hb.Frames(connection)
+        connection.sendall(hb.opening())
+        frames.until(hb.SETTINGS)
+        fault.strike("recv", IS_SLOW, 300)  # so that the signal arrives within a pass of the loop
+        connection.sendall(hb.frame(hb.SETTINGS, hb.ACK, 0))
+        wait_for(lambda: fault.get("blow_struck"), "the member is about to read")
+        member.signal(signal.SIGSTOP)
+        time.sleep(timeout_s + 0.1)  # the pause itself
+        sent = time.monotonic()
+        headers = hb.grpc_headers("/etcdserverpb.KV/Put", extra=[("grpc-timeout", "%dm" % (timeout_s * 1000))])
+        connection.sendall(hb.frame(hb.HEADERS, hb.END_HEADERS, 1, headers) +
+                           hb.frame(hb.DATA, hb.END_STREAM, 1, hb.grpc_message(hb.field(1, b"k"))))
+        member.signal(signal.SIGCONT)
+        kind = next(frame[0] for frame in iter(frames.next, None) if frame[0] in (hb.DATA, hb.RST_STREAM))
+        # On a busy machine the deadline may really pass.
+        assert kind == hb.DATA or time.monotonic() - sent >= timeout_s, "the put was reset before its deadline"
+
+
+def contenders(client, name):
+    """It uses the client's own connection, so the member has then seen the client's earlier calls and cancellations."""
+    request = rpc.RangeRequest(key=name + b"/", range_end=name + b"0", serializable=True)
+    return rpc.KVStub(client.channel).Range(request, timeout=PATIENCE_S).count
+
+
+def cancelled_lock():
+    """A lock without a lease of the client's is cancelled while its key is being written. The key goes."""
+    cluster, member, fault = alone()
+    with cluster:
+        client, stubs, names = Contend(member.client), Client(member), map(b"lock%d".__mod__, itertools.count())
+
+        def cancel_in_time():
+            name, before = next(names), stubs.put(b"k", b"", PATIENCE_S).header.revision
+            fault.strike("pwritev64", IS_SLOW, 200, spare=1)  # the first write is the lease
+            call = client.begin("Lock", PATIENCE_S, name=name)
+            wait_for(lambda: fault.get("blow_struck"), "the key is being written")
+            fault.set(stall=SYNC)
+            call.cancel()
+            too_late = contenders(client, name)
+            fault.clear()
+            too_early = stubs.put(b"k", b"", PATIENCE_S).header.revision == before + 1
+            return not too_late and not too_early and name
+
+        name = wait_for(cancel_in_time, "a cancellation meets the write", PATIENCE_S)
+        wait_for(lambda: not contenders(client, name), "the key goes long before its lease of 60 s", 30)
+
+
+def repeated_lock():
+    """The client gives up on a slow disk and calls again with its lease. The first call must not take the key away."""
+    cluster, member, fault = alone()
+    with cluster:
+        client = Contend(member.client)
+        lease = rpc.LeaseStub(client.channel).LeaseGrant(rpc.LeaseGrantRequest(TTL=600), timeout=PATIENCE_S).ID
+        fault.set(stall=SYNC)
+        first = client.begin("Lock", PATIENCE_S, name=b"lock", lease=lease)
+        assert not contenders(client, b"lock")
+        first.cancel()
+        second = client.begin("Lock", PATIENCE_S, name=b"lock", lease=lease)
+        assert not contenders(client, b"lock")
+        fault.clear()
+        second.result()
+        Client(member).put(b"after any deletion", b"", PATIENCE_S)
+        assert contenders(client, b"lock") == 1
+
+
+def lease_beside_frozen_member():
+    """A lease is renewed through another member, long before pings would give the frozen one up."""
+    with Cluster(ETCD, 3) as cluster:
+        leader = wait_for(lambda: leader_of(cluster.members), "a leader")
+        frozen, spare = (member for member in cluster.members if member is not leader)
+        spare.stop()  # so that the stream begins at the other one
+        lease = rpc.LeaseStub(Client(leader).channel).LeaseGrant(rpc.LeaseGrantRequest(TTL=10), timeout=PATIENCE_S).ID
+        keeper = Live(ETCDCTL, frozen.client + "," + spare.client,
+                      ["--keepalive-time=10m", "lease", "keep-alive", "%x" % lease])
+        try:
+            wait_for(keeper.text, "the first renewal")
+            spare.start().wait_healthy()
+            frozen.signal(signal.SIGSTOP)
+            before = keeper.text()
+            wait_for(lambda: keeper.text() != before, "the next renewal")
+            assert "keepalived" in keeper.text()[len(before):], keeper.text()
+        finally:
+            frozen.kill()
+            keeper.end(signal.SIGTERM)
+
+
+def main():
+    for check in (put_after_pause, cancelled_lock, repeated_lock, lease_beside_frozen_member):
+        if check.__name__ in sys.argv[4:] or not sys.argv[4:]:
+            check()
+            print("ok", check.__name__, flush=True)
+
+
+if __name__ == "__main__":
+    leave(main())

@@ -1,0 +1,139 @@
+#!/usr/bin/python3
+"""etcdctl logs in in all the ways that people use, and again when its token has ended.
+
+    ctl_test.py ETCDCTL [ETCD]        without ETCD: against Debian's etcd
+"""
+import json
+import os
+import pty
+import signal
+import subprocess
+import sys
+import termios
+import urllib.request
+
+from harness.cluster import Cluster, debian_etcd
+from harness.waiting import wait_for
+
+from common import CHEAP_PASSWORDS, WAIT_S, Etcdctl, Running, environment, equal
+
+ROOT = "--user=root:secret"
+ANN = "--user=ann:a:b"
+
+
+def set_up(ctl):
+    for line in ("user add root:secret", "user add ann:a:b", "role add low", "role add high",
+                 "role grant-permission low readwrite a c", "role grant-permission high read c --from-key",
+                 "role grant-permission high write d", "user grant-role ann low", "user grant-role ann high"):
+        ctl(*line.split())
+
+
+def end_tokens(ctl):
+    ctl(ROOT, "user", "passwd", "ann", "--interactive=false", stdin="a:b\n")
+
+
+def watches_outlive_tokens(ctl):
+    with Running(ctl.command + [ANN, "watch", "-i"]) as watch:
+        steps = [lambda: None, lambda: ctl("auth", "enable"), lambda: end_tokens(ctl)]
+        for i, step in enumerate(steps):
+            step()
+            watch.type("watch a%d --rev=1" % i)
+            for key in ["a%d" % k for k in range(i, -1, -1)]:
+                ctl(ANN, "put", key, str(i))
+                equal(watch.read(3), ["PUT", key, str(i)])
+
+
+def keepalives_outlive_tokens(ctl):
+    lease = ctl(ANN, "lease", "grant", "9").split()[1]
+    with Running(ctl.command + [ANN, "lease", "keep-alive", lease]) as keepalive:
+        first = keepalive.read(1)
+        end_tokens(ctl)
+        equal(keepalive.read(1), first)
+        assert "keepalived" in first[0], first
+
+
+def calls_outlive_tokens(ctl, member):
+    with Running(ctl.command + [ROOT, "make-mirror", "--prefix=x", "--dest-prefix=b", "--dest-user=ann:a:b",
+                                member.client]):
+        for value in "12":
+            ctl(ROOT, "put", "x1", value)
+            wait_for(lambda: ctl(ROOT, "get", "b1") == "b1\n%s\n" % value, "the mirror writes")
+            end_tokens(ctl)
+    equal(ctl.run(ROOT, "make-mirror", "--prefix=x", "--dest-prefix=b", member.client),
+          (1, "", "Error: etcdserver: user name is empty"), "the source's user must not reach the destination")
+
+
+def ways_to_log_in(ctl, member):
+    put = ("put", "a", "1")
+    equal(ctl("--user=ann", "--password=a:b", *put), "OK\n")
+    equal(ctl(*put, ETCDCTL_USER="ann:a:b"), "OK\n")
+    equal(ctl("--user=ann", *put, ETCDCTL_PASSWORD="a:b"), "OK\n")
+    equal(ctl("--user=ann", *put, stdin="a:b\r\n"), "Password: \nOK\n")
+    with urllib.request.urlopen("http://%s/v3/auth/authenticate" % member.client,
+                                b'{"name":"ann","password":"a:b"}', WAIT_S) as answer:
+        equal(ctl("--auth-jwt-token", json.load(answer)["token"], "--user=ignored", *put), "OK\n")
+    ctl(ANN, "endpoint", "health")
+    equal(ctl(ANN, "lock", "alock", "echo", "held"), "held\n")
+    for args, code, error in [
+        (("--user=ann:wrong", *put), 2, "authentication failed, invalid user ID or password"),
+        (("--user=ann:", *put), 1, "user name is empty"),
+        (("--auth-jwt-token=x", *put), 1, "invalid auth token"),
+        ((ANN, "put", "z", "1"), 1, "permission denied"),
+        ((ROOT, "user", "add", "", "--no-password"), 1, "user name is empty"),
+    ]:
+        equal(ctl.run(*args), (code, "", "Error: etcdserver: " + error), args)
+    equal(ctl.run("--user=ann:wrong", "endpoint", "health")[0], 1)
+    equal(ctl.run(ANN, "watch", "0")[0], 5)
+
+
+def the_terminal_hides_the_password(ctl):
+    for interrupt in False, True:
+        keyboard, terminal = pty.openpty()
+        echoes = lambda: bool(termios.tcgetattr(terminal)[3] & termios.ECHO)
+        with subprocess.Popen(ctl.command + ["--user=ann", "get", "a"], stdin=terminal, stdout=subprocess.PIPE,
+                              env=environment()) as process:
+            prompt, echoed = process.stdout.read(10), echoes()
+            if interrupt:
+                process.send_signal(signal.SIGINT)
+            else:
+                os.write(keyboard, b"a:b\n")
+            equal(process.wait(WAIT_S), -signal.SIGINT if interrupt else 0)
+        equal((prompt, echoed, echoes()), (b"Password: ", False, True))
+
+
+def auth_check_agrees_with_the_server(ctl):
+    for question, answer in [
+        ("get a", "Allowed by: low"),
+        ("get b e", "Allowed by: high low"),
+        ("get a --from-key", "Allowed by: high low"),
+        ("get 0 b", 'Denied: no role of user ann may read "0"'),
+        ("del b --prefix", "Allowed by: low"),
+        ("del b d", 'Denied: no role of user ann may write "c"'),
+        ("del d", "Allowed by: high"),
+        ("del d --prefix", 'Denied: no role of user ann may write "d\\x00"'),
+    ]:
+        code = 0 if answer.startswith("Allowed") else 1
+        equal(ctl.run(ANN, "auth", "check", "ann", *question.split()), (code, answer + "\n", ""), question)
+        equal(ctl.run(ANN, *question.replace("del b d", "del b d --range").split())[0], code, question)
+    equal(json.loads(ctl(ROOT, "auth", "check", "root", "put", "", "--prefix", "-w", "json")),
+          {"allowed": True, "roles": ["root"]})
+    equal(json.loads(ctl.run(ROOT, "auth", "check", "ann", "put", "z", "-w", "json")[1]),
+          {"allowed": False, "denied_key": "eg=="})
+
+
+def main():
+    with Cluster(sys.argv[2] if len(sys.argv) > 2 else debian_etcd(), flags=[CHEAP_PASSWORDS]) as cluster:
+        ctl = Etcdctl(sys.argv[1], cluster.endpoints())
+        set_up(ctl)
+        watches_outlive_tokens(ctl)
+        keepalives_outlive_tokens(ctl)
+        calls_outlive_tokens(ctl, cluster.members[0])
+        ways_to_log_in(ctl, cluster.members[0])
+        the_terminal_hides_the_password(ctl)
+        auth_check_agrees_with_the_server(ctl)
+        if len(sys.argv) > 2:  # etcd serves /v2/members only with --enable-v2
+            assert "cluster is healthy" in ctl(ANN, "cluster-health")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,100 @@
+"""Sets up docs/production.md, causes each disaster of docs/drills.md, and ends it with that page's commands.
+
+    drills_test.py BUILD CLOCK_SHIFT_LIBRARY
+"""
+import shutil
+import sys
+
+from ledger import blocks, check_all_ran
+from reader import copy, enter, installed
+
+SHIFT = "/usr/lib/clock_shift.so"
+LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/member"
+
+
+def lost_member(reader):
+    reader.hosts["etcd3"].sh(LOSE)
+    reader.follow("drills.md", "A lost member")
+
+
+def lost_majority(reader):
+    for host in reader.members[1:]:
+        host.sh(LOSE)
+    reader.follow("production.md", "Configure", hosts=reader.members[1:])
+    reader.follow("drills.md", "A lost majority")
+    reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
+
+
+def full_disk(reader):
+    reader.hosts["etcd3"].sh("! cat /dev/zero >/var/lib/etcd/old-snapshot.db")
+    enter(reader.hosts["admin"], """
+        for i in $(seq 10); do
+            head -c 1000000 /dev/zero | ETCDCTL_ENDPOINTS=https://192.168.0.11:2379 etcdctl put ballast
+        done
+        curl -s http://192.168.0.13:2381/metrics | grep -x 'coracle_disk_full 1'""", repeat=True)
+    reader.follow("drills.md", "A full disk")
+
+
+def expired_certificate(reader):
+    """A member refuses a file that has expired, so these expire 20 seconds after they are made."""
+    enter(reader.hosts["admin"], "LD_PRELOAD=%s CLOCK_SHIFT_S=%d etcdutl cert renew pki --days 1" % (SHIFT, 20 - 86400))
+    reader.hand_out_certificates()
+    reader.follow("drills.md", "An expired certificate")
+    reader.hand_out_certificates()
+    reader.hosts["etcd2"].sh("systemctl restart etcd")  # new connections between members work too
+
+
+def wrong_clock(reader):
+    """The hosts share this machine's clock, so only the member's process sees another time."""
+    host, drop_in = reader.hosts["etcd2"], "/etc/systemd/system/etcd.service.d/clock.conf"
+    host.write(drop_in, "[Service]\nEnvironment=LD_PRELOAD=%s CLOCK_SHIFT_S=3600\n" % SHIFT)
+    host.sh("systemctl daemon-reload; systemctl restart etcd")
+    reader.follow("drills.md", "A wrong clock")
+    reader.follow("production.md", "Check")
+    host.sh("rm %s; systemctl daemon-reload; systemctl restart etcd" % drop_in)
+    (commands, output), = blocks("drills.md", "A wrong clock")
+    reader.run((commands, output.replace("wrong", "right")))
+
+
+def lost_password(reader):
+    admin = reader.hosts["admin"]
+    enter(admin, "ROOT_PASSWORD=second; rm pki/root.*; etcdutl cert create pki --clients root")
+    reader.follow("drills.md", "A lost root password")
+    enter(admin, "etcdctl --user root:first user list 2>&1 | grep 'authentication failed'")
+
+
+def deleted_key(reader):
+    admin, host = reader.hosts["admin"], reader.hosts["etcd1"]
+    enter(admin, "etcdctl del /app/config", "1\n")
+    copy(host, host.sh("ls /backups/*.db").split()[0], admin, "/root/snapshot.db")
+    reader.follow("drills.md", "A deleted key")
+
+
+def check_whole(reader, written):
+    """Each member is one of three, and has every key."""
+    reader.follow("production.md", "Check")
+    for host in reader.members:
+        ctl = "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl " % host.address
+        enter(reader.hosts["admin"], ctl + "member list", "…, started, …\n" * 3, repeat=True)
+        enter(reader.hosts["admin"], ctl + "get /app/ --prefix --print-value-only", written + "blue\n", repeat=True)
+
+
+def main(build, shift):
+    with installed(build, admin="192.168.0.10") as reader:
+        for host in reader.hosts.values():
+            shutil.copy(shift, host.outside(SHIFT))
+        reader.hosts["etcd3"].sh("mount -t tmpfs -o size=600m,mode=700,uid=etcd,gid=etcd disk /var/lib/etcd")
+        reader.set_up_production()
+        written = ""
+        for number, drill in enumerate([lost_member, lost_majority, full_disk, expired_certificate, wrong_clock,
+                                        lost_password, deleted_key]):
+            enter(reader.hosts["admin"], "etcdctl put /app/%d %s" % (number, drill.__name__), repeat=True)
+            written += drill.__name__ + "\n"
+            check_whole(reader, written)
+            drill(reader)
+        check_whole(reader, written)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
+    check_all_ran()

@@ -1,0 +1,150 @@
+"""What new users do first, by the manual alone, on hosts that have nothing but a minimal Debian 12.
+
+One host builds everything from the sources. The others get only what that host made. If this machine has ccache,
+the builder shares its cache.
+
+    first_hours_test.py
+"""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+from harness import hosts as namespaces
+from harness.hosts import Network, need
+from harness.verdict import skip
+
+from ledger import HERE, ROOT, blocks, check_all_ran
+from reader import MEMBERS, Reader, copy, enter, new_host
+
+namespaces.COMMAND_TIMEOUT_S = 1800  # a whole build
+OTHERS = {"builder": "192.168.0.2", "programmer": "192.168.0.3", "mover": "192.168.0.4", "admin": "192.168.0.10"}
+OWN_UNIT = "[Service]\nType=notify\nExecStart=/usr/local/bin/etcd --data-dir /srv/etcd\n"
+
+
+def output_of(*command):
+    return subprocess.check_output(command, text=True).strip()
+
+
+def deliver(reader, pattern, host):
+    for path in pathlib.Path(reader.hosts["builder"].outside(ROOT / "dist")).glob(pattern):
+        shutil.copy(path, host.outside("/root"))
+
+
+def prepare_builder(host, cache):
+    os.makedirs(host.outside(ROOT), exist_ok=True)
+    subprocess.run(["sh", "-c", 'git ls-files -z | tar -c --null -T - | tar -x -C "$0"', host.outside(ROOT)],
+                   cwd=ROOT, check=True)
+    enter(host, "cd '%s'" % ROOT)
+    if cache:
+        host.sh("apt install -y ccache")
+        host.write("/etc/ccache.conf", re.sub(r"(?m)^\(.*?\) ", "", output_of("ccache", "--show-config")))
+
+
+def readme(reader):
+    host = reader.hosts["builder"]
+    assert enter(host, *blocks("README.md", "Try it")[0]).endswith("OK\nkey\nvalue\n")
+    reader.follow("README.md", "Install and test", hosts=[host])
+    enter(host, "etcdctl put key value; systemctl stop etcd", "OK\n")
+    reader.follow("install.md", "Build the packages", hosts=[host])
+
+
+def repository(reader):
+    builder, admin = reader.hosts["builder"], reader.hosts["admin"]
+    publish, subscribe = blocks("install.md", "A signed apt repository")
+    builder.write("/root/.gnupg/gpg.conf", "batch\npinentry-mode loopback\npassphrase secret\n")  # nobody types it
+    enter(builder, *publish)
+    builder.sh("apt install -y busybox && systemd-run -p Type=forking busybox httpd -h /srv/www")
+    copy(builder, "/srv/www/coracle/coracle.asc", admin, "/etc/apt/keyrings")
+    admin.sh("echo %s example.org >>/etc/hosts" % builder.address)
+    enter(admin, *subscribe)
+
+
+def production(reader):
+    for host in reader.members:
+        deliver(reader, "coracle_*.deb", host)
+    reader.follow("install.md", "The Debian package", hosts=reader.members)
+    reader.set_up_production()
+    reader.follow("monitoring.md", "Set up")
+
+
+def alerts(reader):
+    """With the real waiting times, so only the fastest alert gets as far as firing."""
+    def expect(query, names):
+        enter(reader.hosts["admin"], "echo alerts: $(promtool query instant http://127.0.0.1:9090 '%s' | "
+              "grep -o 'Etcd[A-Za-z]*' | sort -u)" % query, " ".join(["alerts:", *names]) + "\n", repeat=True)
+    caused = ["EtcdBackupFailed", "EtcdMajorityDown", "EtcdMemberDown", "EtcdNoLeader", "EtcdPeerUnreachable"]
+    active = 'ALERTS{alertname=~"%s"}' % "|".join(caused)
+    for host in reader.members[1:]:
+        host.sh("systemctl stop etcd && ! systemctl start etcd-backup")
+    expect(active, caused)
+    expect('ALERTS{alertname="EtcdMajorityDown", alertstate="firing"}', ["EtcdMajorityDown"])
+    enter(reader.members[0], *blocks("drills.md", "A lost majority")[0])
+    for host in reader.members[1:]:
+        host.sh("systemctl start etcd && systemctl start etcd-backup")
+    expect(active, [])
+
+
+def library(reader):
+    """The member comes from the tarball, so that the library's packages must bring all that they need."""
+    host = reader.hosts["programmer"]
+    deliver(reader, "etcd-v*.tar.gz", host)
+    reader.follow("install.md", "The tarball", hosts=[host])
+    host.sh("systemctl start etcd && systemctl start etcd-backup")
+    build, install = blocks("c-library.md", "Install")
+    enter(reader.hosts["builder"], *build)
+    deliver(reader, "libcoracle*.deb", host)
+    enter(host, *install)
+    host.write("/root/hello.c", re.search(r"```c\n(.*?)```", (ROOT / "docs/c-library.md").read_text(), re.S)[1])
+    reader.follow("c-library.md", "A first program", "Examples", hosts=[host])
+
+    admin = reader.hosts["admin"]  # its variables name the cluster with TLS and users
+    deliver(reader, "libcoracle1_*.deb", admin)
+    copy(host, "/root/examples/lock", admin, "/root")
+    enter(admin, "apt install -y ./libcoracle1_*.deb >&2; ./lock", "1\n")
+
+
+def there_and_back(host, heading):
+    enter(host, "etcdctl put last 3.4", repeat=True)
+    for block, before, after in zip(blocks("mixed-clusters.md", heading), ("3.4", "3.7"), ("3.7", "3.4"), strict=True):
+        enter(host, *block)
+        enter(host, "etcdctl endpoint status", "…, %s.…\n" % after, repeat=True)
+        enter(host, "etcdctl put last %s --prev-kv" % after, "OK\nlast\n%s\n" % before)
+
+
+def moving(reader):
+    host = reader.hosts["mover"]
+    deliver(reader, "coracle_*.deb", host)
+    deliver(reader, "etcd-v*.tar.gz", host)
+    host.sh("apt install -y etcd-server etcd-client")
+    there_and_back(host, "A Debian host")
+    host.sh("cp /usr/bin/etcd /usr/local/bin && apt purge -y etcd-server coracle")
+    host.write("/etc/systemd/system/etcd.service", OWN_UNIT)
+    host.sh("systemctl daemon-reload && systemctl start etcd")
+    there_and_back(host, "A host with its own unit")
+
+
+def containers(reader):
+    host = reader.hosts["builder"]
+    enter(host, *blocks("containers.md", "Build the image")[0])
+    enter(host, *blocks("containers.md", "Kubernetes")[0])
+    enter(host, "apt install -y python3-yaml; python3 tests/integration/ops/containers_test.py build-static")
+
+
+def main():
+    need("debootstrap", "apt-ftparchive", "git")
+    if os.geteuid() != 0:
+        skip("debootstrap needs root")
+    cache = output_of("ccache", "--get-config", "cache_dir") if shutil.which("ccache") else ""
+    cache = cache if os.path.isdir(cache) else ""
+    with Network(system=output_of(HERE / "fresh-debian.sh"), shared=cache) as network:
+        reader = Reader({name: new_host(network, name, address) for name, address in (MEMBERS | OTHERS).items()})
+        prepare_builder(reader.hosts["builder"], cache)
+        for step in readme, repository, production, alerts, library, moving, containers:
+            step(reader)
+    check_all_ran()
+
+
+if __name__ == "__main__":
+    main()

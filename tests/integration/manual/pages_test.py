@@ -1,0 +1,60 @@
+"""Checks what can be checked of the manual without a cluster.
+
+    pages_test.py ETCD ETCDCTL
+"""
+import pathlib
+import re
+import subprocess
+import sys
+
+from ledger import PAGES, ROOT, blocks, mismatches
+
+
+def prose(page):
+    return re.sub(r"```.*?```", "", page.read_text(), flags=re.S)
+
+
+def anchors(page):
+    titles = re.findall(r"^#+ (.*)", prose(page), re.M)
+    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
+
+
+def links():
+    for page in PAGES:
+        for path, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", prose(page)):
+            target = page.parent / (path or page.name)
+            if not target.exists() or (anchor and anchor not in anchors(target)):
+                yield "%s: the link to %s#%s is broken" % (page.name, path, anchor)
+        for path in re.findall(r"(?:^|`)((?:src|tests|scripts|packaging|bench)/[\w/-]+\.\w+)", page.read_text(), re.M):
+            if not (ROOT / path).exists():
+                yield "%s: there is no file %s" % (page.name, path)
+        if page != PAGES[0] and "(%s)" % page.relative_to(ROOT) not in prose(PAGES[0]):
+            yield "README.md has no link to " + page.name
+
+
+def settings(etcd):
+    if subprocess.run([sys.executable, ROOT / "scripts/settings_page.py", "--check"]).returncode:
+        yield "configuration.md differs from the table of settings"
+    page = prose(ROOT / "docs/configuration.md")
+    for flag in re.findall(r"^  (--[\w-]+) '", subprocess.check_output([etcd, "--help"], text=True), re.M):
+        if "`%s`" % flag not in page:
+            yield "configuration.md lacks " + flag
+
+
+def symptoms(programs):
+    code = b"".join(pathlib.Path(program).read_bytes() for program in programs)
+    for message in re.findall(r"^\| `([^`]+)`", prose(ROOT / "docs/troubleshooting.md"), re.M):
+        if not all(part.strip().encode() in code for part in message.split("…")):
+            yield "troubleshooting.md: no program says `%s`" % message
+
+
+def translation():
+    """The Chinese guide has only commands and outputs of the English pages."""
+    english = {(re.sub(r"^# on .*\n| +# .*", "", commands), output)
+               for page in ("install.md", "cluster.md", "v2.md", "backup.md") for commands, output in blocks(page)}
+    for commands, _ in set(blocks("cluster.zh.md")) - english:
+        yield "cluster.zh.md: no English page has this block:\n" + commands
+
+
+if __name__ == "__main__":
+    sys.exit("\n".join([*links(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(), *mismatches()]) or 0)

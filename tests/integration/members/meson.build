@@ -1,0 +1,10 @@
+# Members come and go.
+process_tests += [
+  ['members-changes', 'ordinary', [files('changes_test.py'), etcd_exe], {'fronts': 2}],
+  ['members-churn', 'long-faults', [files('changes_test.py'), etcd_exe, 'churn']],
+  ['members-compare', 'ordinary', [files('compare_test.py'), etcd_exe], {'fronts': 0}],
+  ['members-links', 'ordinary', [files('links_test.py'), etcd_exe, '--members', '1', '--ways', '0,200', '--changes',
+    '3'], {'fronts': 1}],
+  ['members-links-many', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '1,2,3,5,7', '--ways',
+    '0,50,150,300', '--changes', '25'], {'build': 'plain'}],
+]

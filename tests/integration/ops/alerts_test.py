@@ -1,0 +1,194 @@
+#!/usr/bin/python3
+"""Prometheus scrapes three members. Every alert is silent at first, and fires when its cause is
+brought about. Only the rules' waiting times and windows are shortened, not their thresholds."""
+import contextlib
+import errno
+import functools
+import http.server
+import json
+import os
+import re
+import resource
+import socket
+import subprocess
+import threading
+import time
+import urllib.parse
+from pathlib import Path
+
+from harness.cluster import Cluster, free_ports, http_get
+from harness.damage import damage_value
+from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
+from harness.waiting import wait_for
+
+from monitoring_test import ALERTS, RULES, dashboard_queries
+from ops_common import (BIN, BUILD, ETCD, ROOT, add_tls_listener, certificate, ctl, id_of, leader_of, need, run,
+                        status_of)
+
+QUOTA_MB = 100
+
+
+class TextFiles(http.server.SimpleHTTPRequestHandler):
+    """Serves the backup's metrics file, as the node exporter does."""
+
+    def log_message(self, *unused):
+        pass
+
+
+class Prometheus:
+    def __init__(self, cluster):
+        work = Path(cluster.dir)
+        files = http.server.HTTPServer(("127.0.0.1", 0), functools.partial(TextFiles, directory=work))
+        threading.Thread(target=files.serve_forever, daemon=True).start()
+        rules = re.sub(r"for: \w+", "for: 1s", RULES.read_text())
+        (work / "rules.yml").write_text(rules.replace("[5m]", "[10s]").replace("[15m]", "[30s]"))
+        (work / "prometheus.yml").write_text(json.dumps({
+            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"],
+            "scrape_configs": [
+                {"job_name": "etcd", "static_configs": [{"targets": cluster.endpoints().split(",")}]},
+                {"job_name": "node", "static_configs": [{"targets": [f"127.0.0.1:{files.server_port}"]}]}]}))
+        self.address = "127.0.0.1:%d" % free_ports(1)[0]
+        self.process = subprocess.Popen(
+            ["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--log.level=error",
+             "--web.listen-address", self.address], cwd=work)
+        self.fired = set()
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+    def query(self, expression):
+        status, body = http_get(f"http://{self.address}/api/v1/query?query={urllib.parse.quote(expression)}", 30)
+        return json.loads(body)["data"]["result"] if status == 200 else []
+
+    def active(self):
+        time.sleep(0.2)  # paces the polling
+        return json.loads(http_get(f"http://{self.address}/api/v1/alerts", 30)[1])["data"]["alerts"]
+
+    def silent(self, *names):
+        wait_for(lambda: not any(a["labels"]["alertname"] in names for a in self.active()), self.active, 120)
+
+    @contextlib.contextmanager
+    def fires(self, *names, repeat=lambda: None):
+        """The alerts are silent before the block and fire after it, while `repeat` is called."""
+        self.silent(*names)
+        yield
+        waiting = set(names)
+
+        def all_fired():
+            repeat()
+            for alert in self.active():
+                name, summary = alert["labels"]["alertname"], alert["annotations"]["summary"]
+                if name in waiting and alert["state"] == "firing":
+                    assert not re.search(r"<|  |^ | \.", summary), summary
+                    print(f"{name}: {summary}", flush=True)
+                    waiting.remove(name)
+            return not waiting
+        wait_for(all_fired, lambda: f"{waiting} fire", 120)
+        self.fired.update(names)
+
+
+def follower_of(cluster):
+    leader = leader_of(cluster)
+    return next(m for m in cluster.members if m is not leader)
+
+
+def backup(member, status=0):
+    work = member.cluster.dir
+    run(ROOT / "packaging/etcd-backup", "--config", os.devnull, status=status,
+        env={"BACKUP_DIR": work + "/backups", "BACKUP_METRICS": work + "/metrics", "ETCDCTL_ENDPOINTS": member.client})
+
+
+def put_megabyte(member):
+    return ctl(member, "put", "large", input="x" * 1000000, status=None) == "OK\n"
+
+
+def hosts_misbehave(cluster, prometheus):
+    first, second, third = cluster.members
+    with prometheus.fires("EtcdCertificateExpiring", "EtcdClockDrift", "EtcdFileDescriptorsLow"):
+        _, key = certificate(cluster.dir, first.name, days=3)
+        second.fault.set(clock_ns=30 * 10**9)
+        limits = resource.prlimit(third.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(third.process.pid, resource.RLIMIT_NOFILE, (500, limits[1]))
+        leaked = [socket.create_connection(tuple(third.client.split(":"))) for _ in range(400)]
+    for connection in leaked:
+        connection.close()
+    second.fault.clear()
+    with prometheus.fires("EtcdCertificateRefused"):
+        Path(key).write_text("not a key")
+    certificate(cluster.dir, first.name)
+    with prometheus.fires("EtcdLeaderChangesOften", repeat=lambda: ctl(
+            leader_of(cluster), "move-leader", id_of(follower_of(cluster)), status=None)):
+        pass
+
+
+def disks_misbehave(cluster, prometheus):
+    leader, follower = leader_of(cluster), follower_of(cluster)
+    with prometheus.fires("EtcdDiskSlow", "EtcdRequestsSlow", repeat=lambda: ctl(leader, "put", "a", "b", status=None)):
+        for member in cluster.members:
+            member.fault.strike("fdatasync", IS_SLOW, 600, count=10**6)
+    for member in cluster.members:
+        member.fault.clear()
+    with prometheus.fires("EtcdDiskStalled"):
+        follower.fault.set(stall=WRITE | SYNC)
+        ctl(leader, "put", "a", "b", status=None)
+    follower.fault.clear()
+    with prometheus.fires("EtcdDiskFull", "EtcdMemberBehind"):
+        follower.fault.set(fail_with=errno.ENOSPC, fail=ALLOCATE)
+        wait_for(lambda: put_megabyte(leader) and follower.metric("coracle_disk_full"), "the disk is full", 120)
+        run(BIN / "etcd-bench", f"--endpoints={leader.client}", "--total=3000", "--connections=2", "--warm-up=0")
+    follower.fault.clear()
+
+
+def quota_fills(cluster, prometheus):
+    leader = leader_of(cluster)
+    with prometheus.fires("EtcdQuotaNearlyUsed", "EtcdNoSpace", "EtcdRequestsFailing",
+                          repeat=lambda: put_megabyte(leader)):
+        wait_for(lambda: not put_megabyte(leader), "the quota is used up", 300)
+    ctl(leader, "compact", "--physical", status_of(leader)["header"]["revision"])
+    ctl(leader, "alarm", "disarm")
+
+
+def members_die(cluster, prometheus):
+    first, second, _ = cluster.members
+    with prometheus.fires("EtcdMemberDown", "EtcdPeerUnreachable", "EtcdBackupFailed", "EtcdBackupTooOld"):
+        first.stop()
+        for snapshot in Path(cluster.dir, "backups").iterdir():
+            os.utime(snapshot, (0, time.time() - 2 * 86400))
+        backup(first, status=1)
+    with prometheus.fires("EtcdMajorityDown", "EtcdNoLeader"):
+        second.kill()
+    first.start()
+    second.start().wait_healthy(120)
+    backup(second)
+
+
+def data_rots(cluster, prometheus):
+    follower = follower_of(cluster)
+    with prometheus.fires("EtcdCorruption"):
+        ctl(follower, "put", "victim", "value-07")
+        follower.stop()
+        damage_value(follower.dir, b"victim", b"value-07", b"VALUE-07")
+        follower.start()
+
+
+def main():
+    need("prometheus")
+    cluster = Cluster(ETCD, 3, flags=["--quota-backend-bytes", str(QUOTA_MB * 10**6), "--corrupt-check-time", "3s"])
+    for member in cluster.members:
+        member.fault = Fault(member, str(BUILD / "tests/harness/disk_fault.so"), member.name + ".data")
+    add_tls_listener(cluster.members[0])
+    with cluster, contextlib.closing(Prometheus(cluster)) as prometheus:
+        backup(cluster.members[0])
+        wait_for(lambda: prometheus.query("sum(up) == 4"), "all targets are scraped", 120)
+        for trouble in (hosts_misbehave, disks_misbehave, quota_fills, members_die):
+            trouble(cluster, prometheus)
+        prometheus.silent(*ALERTS)
+        for query in dashboard_queries():
+            wait_for(functools.partial(prometheus.query, query), f"{query} has data")
+        data_rots(cluster, prometheus)
+        assert prometheus.fired == ALERTS, ALERTS - prometheus.fired
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,67 @@
+#!/usr/bin/python3
+"""The cross-built arm64 packages under QEMU: a member leads native ones, and each architecture
+starts from the other's data directory.
+
+    arm64_test.py BUILD
+"""
+import platform
+import tempfile
+from pathlib import Path
+
+from harness.cluster import Cluster
+from harness.verdict import skip
+from harness.waiting import wait_for
+from integration.manual.ledger import own_commands
+
+from ops_common import ETCD, ROOT, add_tls_listener, ctl, id_of, leader_of, need, run
+
+
+def unpack(work):
+    """Makes the packages, and for each program a script that runs it emulated."""
+    for command in "".join(own_commands()).splitlines():
+        run("sh", "-c", command + ' "$0"', work, cwd=ROOT, timeout=1800)  # into `work` instead of dist/
+    for name in ("coracle", "libcoracle1", "libcoracle-dev"):
+        deb = next(work.glob(f"{name}_*_arm64.deb"))
+        assert name.endswith("-dev") or "libuv1" in run("dpkg-deb", "-f", deb, "Depends").stdout
+        run("dpkg-deb", "-x", deb, work)
+    sysroot = run(ROOT / "scripts/sysroot-arm64.sh").stdout.strip()
+    libraries = work / "usr/lib/aarch64-linux-gnu"
+    run("aarch64-linux-gnu-gcc", f"--sysroot={sysroot}", f"-I{work}/usr/include", ROOT / "examples/lock.c",
+        f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-lcoracle", "-o", work / "usr/bin/lock")
+    for program in (work / "usr/bin").iterdir():
+        (work / program.name).write_text(f'#!/bin/sh\nexec qemu-aarch64 -L "{sysroot}" "{program}" "$@"\n')
+        (work / program.name).chmod(0o755)
+
+
+def check_cluster(work):
+    cluster = Cluster([str(work / "etcd"), ETCD, ETCD], flags=["--election-timeout", "3000"])
+    arm, native, _ = cluster.members
+    tls = [work / "etcdctl", "--endpoints", add_tls_listener(arm), "--cacert", f"{cluster.dir}/ca.crt",
+           "--dial-timeout=60s", "--command-timeout=60s"]
+    with cluster:
+        ctl(leader_of(cluster), "move-leader", id_of(arm))
+        for size in (1, 100, 5000, 400000):
+            run(*tls, "put", f"ключ/{size}", input="é" * size)
+        assert run(work / "lock", env={"ETCDCTL_ENDPOINTS": arm.client}).stdout == "1\n"
+        everything = ctl(native, "get", "", "--prefix")
+        assert everything.count("é") == 405101
+        run(*tls, "snapshot", "save", work / "saved.db")
+        status = ["snapshot", "status", work / "saved.db"]
+        assert run(work / "etcdutl", *status).stdout == run("etcdutl", *status).stdout
+
+        arm.binary, native.binary = native.binary, arm.binary
+        for member in (arm, native):
+            member.kill()
+            member.start().wait_healthy(120)
+            assert ctl(member, "get", "", "--prefix") == everything
+        wait_for(lambda: len({ctl(m, "endpoint", "hashkv").split(", ")[1] for m in cluster.members}) == 1,
+                 "equal hashes")
+
+
+if __name__ == "__main__":
+    if platform.machine() != "x86_64":
+        skip("the cross build starts from x86-64")
+    need("aarch64-linux-gnu-gcc", "qemu-aarch64", "dpkg-deb")
+    with tempfile.TemporaryDirectory(prefix="coracle-arm64-") as folder:
+        unpack(Path(folder))
+        check_cluster(Path(folder))

@@ -1,0 +1,59 @@
+#!/usr/bin/python3
+"""The rules and the dashboard use only metrics that members serve, the manual explains every
+alert, and promtool (if installed) accepts all queries. alerts.py makes the alerts fire."""
+import json
+import re
+import shutil
+from pathlib import Path
+
+from harness.cluster import Cluster, http_get
+from harness.waiting import wait_for
+
+from ops_common import ETCD, ROOT, add_tls_listener, ctl, id_of, run
+
+RULES = ROOT / "packaging/monitoring/alerts.yml"
+ALERTS = set(re.findall(r"- alert: (\w+)", RULES.read_text()))
+MANUAL = (ROOT / "docs/monitoring.md").read_text()
+# This metric appears with the first alarm.
+NOT_SERVED_YET = {"etcd_debugging_server_alarms"}
+
+
+def dashboard_queries():
+    panels = json.loads(RULES.with_name("dashboard.json").read_text())["panels"]
+    return [target["expr"].replace("$job", "etcd").replace("$__rate_interval", "1h")
+            for panel in panels for target in panel.get("targets", [])]
+
+
+def metric_names(text):
+    return set(re.findall(r"\b(?:etcd|coracle|process|grpc_server)_\w+", text))
+
+
+def check_with_promtool(work):
+    queries = [{"record": f"panel:{n}", "expr": query} for n, query in enumerate(dashboard_queries())]
+    (work / "queries.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": queries}]}))
+    run("promtool", "check", "rules", RULES, work / "queries.yml")
+    example = re.search(r"<<END\n(.*?)END", MANUAL, re.S)[1]
+    (work / "prometheus.yml").write_text(example.replace("/usr/share/coracle", str(ROOT / "packaging")))
+    run("promtool", "check", "config", work / "prometheus.yml")
+
+
+def main():
+    assert ALERTS == set(re.findall(r"^\| `(Etcd\w+)`", MANUAL, re.M))
+    cluster = Cluster(ETCD, 2)
+    member, peer = cluster.members
+    add_tls_listener(member)
+    with cluster:
+        ctl(member, "put", "key", "value")
+        served = http_get(f"http://{member.client}/metrics", 30)[1] + (ROOT / "packaging/etcd-backup").read_text()
+        unknown = metric_names(RULES.read_text() + " ".join(dashboard_queries())) - metric_names(served)
+        assert unknown <= NOT_SERVED_YET, unknown
+        lag = 'coracle_peer_lag_entries{To="%s"}' % id_of(peer)
+        wait_for(lambda: member.metric(lag) == 0, "the peer has caught up", 60)
+        peer.kill()
+        wait_for(lambda: member.metric(lag) == -1, "the lag of a dead peer is unknown", 60)
+        if shutil.which("promtool"):
+            check_with_promtool(Path(cluster.dir))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,87 @@
+#!/usr/bin/python3
+"""etcd gateway: members that go and come back, clients that are slow, and flags that are wrong."""
+import random
+import socket
+import threading
+
+from harness.cluster import Cluster, free_ports, http_get
+from harness.proxies import Proxy, run_cases, wait_log, write_through_outages
+
+
+def connect(proxy):
+    host, port = proxy.client.split(":")
+    return socket.create_connection((host, int(port)), 60)
+
+
+def outages(etcd):
+    """Members that come back are used long before the retry delay is over."""
+    with Cluster(etcd, 3) as cluster, Proxy(cluster, "--retry-delay=1h", kind="gateway") as gateway:
+        def clients_are_turned_away():
+            with connect(gateway) as client:
+                assert client.recv(1) == b""
+            wait_log(gateway, "deactivated endpoint", 3)
+        write_through_outages(cluster, gateway, clients_are_turned_away)
+
+
+def probes(etcd):
+    cluster = Cluster(etcd)
+    by_name = "--endpoints=http://" + cluster.endpoints().replace("127.0.0.1", "localhost")
+    with Proxy(cluster, "--retry-delay=50ms", by_name, kind="gateway") as gateway:
+        assert http_get("http://%s/version" % gateway.client, 30)[0] == 0
+        wait_log(gateway, "failed to activate endpoint")
+        with cluster:
+            wait_log(gateway, '"activated"')
+            assert http_get("http://%s/version" % gateway.client, 30)[0] == 200
+
+
+def slow_client(etcd):
+    """The server is held back while its client does not read, and others are served meanwhile. A
+    client that has shut its sending side gets every byte."""
+    data = random.Random(1).randbytes(1 << 20) * 64
+    port, = free_ports(1)
+    with socket.create_server(("127.0.0.1", port)) as server, \
+            Proxy(Cluster(etcd), "--endpoints=127.0.0.1:%d" % port, kind="gateway") as gateway:
+        slow = connect(gateway)
+        slow.sendall(b"request")
+        slow.shutdown(socket.SHUT_WR)
+        sender, sent = server.accept()[0], 0
+        assert sender.recv(100, socket.MSG_WAITALL) == b"request"
+        sender.settimeout(0.3)
+        try:
+            while sent < len(data):
+                sent += sender.send(memoryview(data)[sent:])
+        except TimeoutError:
+            sender.settimeout(60)
+        assert sent < len(data), "the gateway has taken all"
+
+        with connect(gateway) as other, server.accept()[0] as served:
+            served.sendall(b"!")
+            assert other.recv(1) == b"!"
+
+        def send_rest():
+            with sender:
+                sender.sendall(data[sent:])
+        threading.Thread(target=send_rest, daemon=True).start()
+        assert slow.makefile("rb").read() == data
+
+
+def refusals(etcd):
+    cluster = Cluster(etcd)
+    port, = free_ports(1)
+    own = "127.0.0.1:%d" % port
+    with socket.create_server(("127.0.0.1", port)):
+        for flags, text in [
+            (["--endpoints=localhost"], 'error parsing endpoint "localhost"'),
+            (["--endpoints="], "no endpoints found"),
+            (["--listen-addr=nonsense"], "failed to validate listen address: nonsense"),
+            (["--listen-addr=" + own], "listen tcp %s: bind: address already in use" % own),
+            (["--listen-addr=" + own, "--endpoints=" + own], "should not resolve to the gateway listen addr"),
+            (["--listen-addr=:%d" % port, "--endpoints=" + own], "should not resolve to the gateway listen addr"),
+            (["--nonsense"], "Error: unknown flag: --nonsense"),
+        ]:
+            said = Proxy(cluster, *flags, kind="gateway").refusal()
+            assert text in said, (flags, said)
+
+
+if __name__ == "__main__":
+    run_cases([outages, probes, slow_client, refusals])

@@ -1,0 +1,154 @@
+#!/usr/bin/python3
+"""DNS SRV records for members, etcdctl and the proxies.
+
+The test moves into a network and a mount namespace of its own. There /etc/resolv.conf names the
+test's name server on loopback, and no question can leave the machine."""
+import os
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+
+from harness.cluster import Cluster
+from harness.pki import Cert
+from harness.proxies import Proxy, ctl, must_ctl, run_cases, wait_log
+from harness.raw import STATUS, Side, number_of
+from harness.tls_rig import CA, Server, pair
+from harness.verdict import skip
+
+from discovery_test import assert_refused, published_members, seekers
+
+A, SRV = 1, 33
+SERVER_FAILURE, NO_SUCH_NAME = 2, 3
+DOMAIN = "--discovery-srv=etcd.test"
+zone = {}  # name: [(priority, weight, port, target)]; every name that begins with "host" is 127.0.0.1
+
+
+def encode_name(name):
+    return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".") if label) + b"\0"
+
+
+def answer(question):
+    at, labels = 12, []
+    while question[at]:
+        labels.append(question[at + 1:at + 1 + question[at]].decode())
+        at += 1 + question[at]
+    name, kind = ".".join(labels).lower(), struct.unpack_from("!H", question, at + 1)[0]
+    code, records = 0, []
+    if name.startswith("host"):
+        records = [socket.inet_aton("127.0.0.1")] if kind == A else []
+    elif name in zone and kind == SRV:
+        records = [struct.pack("!3H", *record[:3]) + encode_name(record[3]) for record in zone[name]]
+    else:
+        code = SERVER_FAILURE if name.startswith("failing") else NO_SUCH_NAME
+    return (question[:2] + struct.pack("!5H", 0x8580 | code, 1, len(records), 0, 0) + question[12:at + 5]
+            + b"".join(struct.pack("!3HIH", 0xC00C, kind, 1, 0, len(data)) + data for data in records))
+
+
+def serve(server):
+    while True:
+        question, sender = server.recvfrom(4096)
+        server.sendto(answer(question), sender)
+
+
+def isolate():
+    if not os.environ.get("SRV_TEST_ISOLATED"):
+        unshare = ["unshare", "--net", "--mount"] + (["--map-root-user"] if os.getuid() else [])
+        if subprocess.run(unshare + ["mount", "--bind", "/dev/null", "/etc/resolv.conf"]).returncode:
+            skip("no namespaces can be made")
+        os.execvpe("unshare", unshare + [sys.executable] + sys.argv, dict(os.environ, SRV_TEST_ISOLATED="1"))
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    for path, text in (("/etc/resolv.conf", "nameserver 127.0.0.1\n"), ("/etc/nsswitch.conf", "hosts: files dns\n")):
+        with tempfile.NamedTemporaryFile("w") as own:
+            print(text, file=own, flush=True)
+            subprocess.run(["mount", "--bind", own.name, path], check=os.path.exists(path))
+    server = socket.socket(type=socket.SOCK_DGRAM)
+    server.bind(("127.0.0.1", 53))
+    threading.Thread(target=serve, args=(server,), daemon=True).start()
+
+
+def record(address, priority=0, target="host.etcd.test"):
+    return priority, 0, int(address.rsplit(":", 1)[1]), target
+
+
+def members(etcd):
+    """Members advertise addresses, and the records hold names. Useless records are left out."""
+    cluster = seekers([etcd] * 3, DOMAIN, "--discovery-srv-name=blue")
+    cluster.members[0].name = "0"  # as the others are called at first
+    good = [record(m.peer_url, target="host%d.etcd.test" % i) for i, m in enumerate(cluster.members)]
+    zone.clear()
+    zone["_etcd-server-blue._tcp.etcd.test"] = good + [(0, 0, 1, t) for t in ("gone.etcd.test", "host,x=y", ".")]
+    with cluster:
+        found = {m["name"]: m["peerURLs"] for m in published_members(etcd, cluster.members[2])}
+        assert found == {m.name: ["http://%s:%d" % (r[3], r[2])] for m, r in zip(cluster.members, good)}, found
+        zone.clear()
+        cluster.members[0].kill()
+        cluster.members[0].start().wait_healthy()
+
+
+def refusals(etcd):
+    zone.clear()
+    cluster = seekers([etcd], DOMAIN)
+    own = record(cluster.members[0].peer_url)
+    assert_refused(cluster, "error querying DNS SRV records for _etcd-server")
+    zone["_etcd-server-ssl._tcp.etcd.test"] = [own]
+    assert_refused(cluster, r"cannot find local etcd member \"m0\" in SRV records")
+    zone["_etcd-server._tcp.etcd.test"] = [own, (0, 0, 1, "failing.etcd.test")]
+    assert_refused(cluster, "lookup failing.etcd.test: the name server failed")
+    done = ctl(etcd, DOMAIN, "get", "a")
+    assert done.returncode == 1 and "dns lookup errors: lookup _etcd-client-ssl._tcp.etcd.test" in done.stderr, done
+    assert "dns lookup errors" in Proxy(cluster, DOMAIN, kind="gateway").refusal()
+
+
+def member_id(endpoint):
+    return number_of(number_of(Side(endpoint).must(STATUS, b"", 60), 1), 2)
+
+
+def clients(etcd):
+    with Cluster(etcd, flags=["--enable-v2"]) as near, Cluster(etcd) as far:
+        zone.clear()
+        zone["_etcd-client._tcp.etcd.test"] = [record(near.endpoints(), priority=1)]
+        must_ctl(etcd, "-d", "etcd.test", "put", "a", "near")
+        assert must_ctl(etcd, "--endpoints", near.endpoints(), "get", "a") == "a\nnear\n"
+        done = ctl(etcd, DOMAIN, "--insecure-discovery=false", "--endpoints", far.endpoints(), "get", "a")
+        assert not done.stdout and 'ignoring discovered insecure endpoint "http://host.' in done.stderr, done
+        done = ctl(etcd, DOMAIN, "--insecure-discovery", "--timeout=60s", "--total-timeout=60s", "set", "a", "b",
+                   env=dict(os.environ, ETCDCTL_API="2"))
+        assert done.stdout == "b\n", done
+
+        zone["_etcd-client._tcp.etcd.test"].insert(0, record(far.endpoints(), priority=2))
+        assert "has no https records" in Proxy(far, DOMAIN, kind="gateway").refusal()
+        with Proxy(far, DOMAIN, "--insecure-discovery", "--retry-delay=50ms", kind="gateway") as gateway:
+            assert {member_id(gateway.client) for _ in range(4)} == {member_id(near.endpoints())}
+            near.members[0].kill()
+            assert member_id(gateway.client) == member_id(far.endpoints())
+            near.start()
+            wait_log(gateway, '"activated"')
+            assert member_id(gateway.client) == member_id(near.endpoints())
+
+
+def forged_records(etcd):
+    """A certificate for the target proves nothing, because whoever forges a record chooses the target."""
+    trust = "--cacert=" + CA.file
+    with Server(**pair(Cert("true", CA, ["etcd.test", "127.0.0.1"]))) as true, \
+            Server(**pair(Cert("forged", CA, ["host.etcd.test"]))) as forged:
+        def gateway():
+            return Proxy(true.cluster, DOMAIN, "--trusted-ca-file=" + CA.file, kind="gateway")
+        zone.clear()
+        zone["_etcd-client-ssl._tcp.etcd.test"] = [record(forged.at["client"])]
+        must_ctl(etcd, DOMAIN, trust, "put", "a", "forged")
+        assert "not etcd.test" in ctl(etcd, DOMAIN, trust, "--insecure-discovery=false", "get", "a").stderr
+        assert "no endpoint has shown a certificate for etcd.test" in gateway().refusal()
+
+        zone["_etcd-client-ssl._tcp.etcd.test"].append(record(true.at["client"], priority=1))
+        must_ctl(etcd, DOMAIN, trust, "--insecure-discovery=false", "put", "a", "true")
+        with gateway() as tcp, Proxy(true.cluster, DOMAIN, trust) as grpc:
+            for endpoint in ["https://" + tcp.client, "http://" + grpc.client] * 2:
+                assert must_ctl(etcd, "--endpoints", endpoint, trust, "get", "a") == "a\ntrue\n"
+
+
+if __name__ == "__main__":
+    isolate()
+    run_cases([members, refusals, clients, forged_records])

@@ -1,0 +1,15 @@
+# The running member: its start, settings, resources, log and stop.
+process_tests += [
+  ['runtime-stop', 'ordinary', [files('stop_test.py'), etcd_exe, disk_fault]],
+  ['runtime-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
+  ['runtime-kept-format', 'quick', [files('kept_format_test.py'), etcd_exe], {'fronts': 1}],
+  ['runtime-descriptors', 'ordinary', [files('descriptors_test.py'), etcd_exe], {'fronts': 2}],
+  ['runtime-old-kernel', 'ordinary', [files('old_kernel_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe],
+    {'build': 'plain'}],
+  ['runtime-idle', 'ordinary', [files('idle_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
+  ['runtime-threads', 'ordinary', [files('threads_test.py'), etcd_exe, '--seconds', '8'], {'build': 'threads'}],
+  ['runtime-disk', 'long-faults', [files('disk_test.py'), etcd_exe, disk_fault]],
+  ['runtime-logs', 'long-faults', [files('logs_test.py'), etcd_exe, disk_fault], {'fronts': 2}],
+  ['runtime-clients', 'long-large', [files('clients_test.py'), etcd_exe], {'build': 'plain'}],
+  ['runtime-catchup', 'long-large', [files('catchup_test.py'), etcd_exe], {'build': 'plain'}],
+]

@@ -1,0 +1,225 @@
+#!/usr/bin/python3
+"""Backups as people's files: what exits 0 can be restored, also where two save to one name; files
+that the tools did not make stay as they are; links lead to what they name; what root makes for a
+service belongs to it; what was killed is no hindrance.
+
+    files_test.py ETCD ETCDCTL ETCDUTL
+"""
+import os
+import shutil
+import subprocess
+import sys
+import threading
+
+from harness.cluster import Cluster, free_ports
+from harness.waiting import wait_for
+
+ETCD, ETCDCTL, ETCDUTL = (os.path.abspath(path) for path in sys.argv[1:4])
+SERVICE = 65534  # nobody: a user that is everywhere
+
+
+def run(*args, api="3", fails=False, **options):
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
+    environment["ETCDCTL_API"] = api
+    done = subprocess.run([str(a) for a in args], capture_output=True, text=True, timeout=60,
+                          env=environment, **options)
+    assert (done.returncode != 0) == fails, (args, done.returncode, done.stdout, done.stderr)
+    return done.stdout + done.stderr
+
+
+def restore(snapshot, data, *more):
+    return run(ETCDUTL, "snapshot", "restore", snapshot, "--data-dir", data, *more)
+
+
+def check_saves_to_one_name(member, folder):
+    """Under writes, so that each gets other bytes."""
+    path = os.path.join(folder, "one.db")
+    stop = threading.Event()
+
+    def write():
+        n = 0
+        while not stop.is_set():
+            n += 1
+            run(ETCDCTL, "--endpoints", member.client, "put", "k%d" % (n % 50), "v%d" % n * 500)
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        for i in range(4):
+            saves = [subprocess.Popen([ETCDCTL, "--endpoints", member.client, "snapshot", "save", path],
+                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                     for _ in range(4)]
+            assert [s.wait(60) for s in saves] == [0] * 4
+            data = os.path.join(folder, "restored-%d" % i)
+            restore(path, data)
+            shutil.rmtree(data)
+    finally:
+        stop.set()
+        writer.join()
+    assert os.listdir(folder) == ["one.db"], "nothing else is left"
+    return path
+
+
+def check_no_plain_file(member, folder):
+    target = os.path.join(folder, "pipe")
+    os.mkfifo(target)
+    text = run(ETCDCTL, "--endpoints", member.client, "snapshot", "save", target, fails=True)
+    assert "not a plain file" in text, text
+    os.unlink(target)
+
+
+def check_links(snapshot, folder):
+    link = os.path.join(folder, "latest.db")
+    os.symlink(os.path.basename(snapshot), link)
+    assert run(ETCDUTL, "snapshot", "status", link) == run(ETCDUTL, "snapshot", "status", snapshot)
+    restore(link, os.path.join(folder, "linked"))
+
+
+def check_backup(member, folder):
+    """The v2 tool's: beside a snapshot of the same name, with a slash, below a folder that is new."""
+    copy = os.path.join(folder, "copy")
+    with open(copy + ".db", "w") as file:
+        file.write("somebody's")
+    command = [ETCDCTL, "backup", "--data-dir", member.dir, "--backup-dir"]
+    assert member.alive()
+    run(*command, copy, api="2", fails=True)
+    assert not os.path.exists(copy), "a refusal leaves nothing"
+    member.stop()
+    for target in (copy, copy + "-2/", os.path.join(folder, "new", "folder")):
+        run(*command, target, api="2")
+        assert os.listdir(target) == ["member"] and "store" in os.listdir(target + "/member")
+    assert open(copy + ".db").read() == "somebody's"
+
+
+def owners(root):
+    return {os.lstat(os.path.join(where, name)).st_uid
+            for where, folders, files in os.walk(root) for name in folders + files}
+
+
+def check_owner(member, snapshot, folder):
+    """As root, on the directory of a service."""
+    if os.geteuid() != 0:
+        return
+    os.chown(folder, SERVICE, SERVICE)
+    restore(snapshot, os.path.join(folder, "data"), "--wal-dir", os.path.join(folder, "wal"))
+    assert owners(folder) == {SERVICE}
+    for where, folders, files in os.walk(member.dir):
+        for name in [where] + [os.path.join(where, n) for n in files]:
+            os.chown(name, SERVICE, SERVICE)
+    run(ETCDUTL, "export", "--data-dir", member.dir)
+    assert owners(member.dir) == {SERVICE}
+    run(ETCDUTL, "export", "--data-dir", member.dir, "--remove-store")
+    run(ETCDUTL, "defrag", "--data-dir", member.dir)
+    assert owners(member.dir) == {SERVICE}
+
+
+def check_killed_restores(snapshot, folder):
+    """With a log directory of its own, killed once that is there."""
+    data, wal = os.path.join(folder, "data"), os.path.join(folder, "wal")
+    command = [ETCDUTL, "snapshot", "restore", snapshot, "--data-dir", data, "--wal-dir", wal]
+    killed = 0
+    for _ in range(100):
+        process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        while process.poll() is None and not os.path.exists(wal):
+            pass
+        process.kill()
+        process.wait()
+        left_over = os.path.exists(wal) and not os.path.exists(data + "/member")
+        killed += left_over
+        if not left_over:
+            shutil.rmtree(data, ignore_errors=True)
+            shutil.rmtree(wal, ignore_errors=True)
+        if killed == 3:
+            break
+    run(*command)
+    assert os.listdir(data) == ["member"] and "wal-dir" not in os.listdir(data + "/member")
+    with open(os.path.join(wal, "mine"), "w"):
+        pass
+    shutil.rmtree(data)
+    run(*command, fails=True)
+    assert os.path.exists(os.path.join(wal, "mine")), "what is somebody's stays"
+    print("%d restores were killed with their log there" % killed)
+
+    # The mark of a killed restore names a directory that has since become another member's.
+    shutil.rmtree(wal)
+    run(*command, "--initial-cluster-token", "another")
+    os.rename(data + "/member", data + "/member.restoring")
+    with open(data + "/member.restoring/wal-dir", "w") as mark:
+        mark.write(wal)
+    run(*command, fails=True)
+    assert os.listdir(wal), "the other member's log stays"
+    os.mkdir(wal + "/lost+found")  # as on a volume of its own
+    run(*command, "--initial-cluster-token", "another")
+
+
+def check_blanks(snapshot, folder):
+    """--initial-cluster as people write it: what is restored starts."""
+    client, peer = free_ports(2)
+    data, url = os.path.join(folder, "blanks"), "http://127.0.0.1:%d" % peer
+    members = "a=http://127.0.0.1:1, b=%s" % url
+    common = ["--data-dir", data, "--initial-advertise-peer-urls", url, "--initial-cluster"]
+    restore(snapshot, data, "--name", "b", *common[2:], members)
+    log = os.path.join(folder, "log")
+    with open(log, "wb") as out:
+        process = subprocess.Popen(
+            [ETCD, "--name", "b", "--listen-peer-urls", url, "--listen-client-urls",
+             "http://127.0.0.1:%d" % client, "--advertise-client-urls",
+             "http://127.0.0.1:%d" % client] + common + [members],
+            stdout=out, stderr=out, stdin=subprocess.DEVNULL)
+    try:
+        wait_for(lambda: "now serving peer/client/metrics" in open(log).read() or
+                 process.poll() is not None, "it has started", 20)
+        assert process.poll() is None, open(log).read()[-2000:]
+    finally:
+        process.terminate()
+        process.wait(20)
+
+
+def check_time_limit(folder):
+    """Without a limit a save waits for its member; the variable sets one as the flag does."""
+    path = os.path.join(folder, "x.db")
+    for arguments, variables in ((["--command-timeout=1s"], {}), ([], {"ETCDCTL_COMMAND_TIMEOUT": "1s"})):
+        done = subprocess.run([ETCDCTL, "--endpoints", "127.0.0.1:1", "snapshot", "save", path] +
+                              arguments, env=variables, capture_output=True, text=True, timeout=20)
+        assert done.returncode == 5 and os.listdir(folder) == [], done
+
+
+def check_nightly(member, folder):
+    """The packaged script: of several endpoints the first that answers; only this host's are removed."""
+    script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../packaging/etcd-backup")
+    host = os.uname().nodename
+    others = "etcd-snapshot-20230101-another%s.db" % host
+    names = ["etcd-snapshot-202301%02d-%s.db" % (day, host) for day in range(1, 12)]
+    for name in names + [others]:
+        open(os.path.join(folder, name), "w").close()
+    environment = {"PATH": os.path.dirname(ETCDCTL) + ":" + os.environ["PATH"], "BACKUP_DIR": folder,
+                   "BACKUP_KEEP": "08", "ETCDCTL_ENDPOINTS": "127.0.0.1:1," + member.client,
+                   "ETCDCTL_DIAL_TIMEOUT": "1s"}
+    done = subprocess.run(["sh", script], env=environment, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done.stderr
+    kept = sorted(os.listdir(folder))
+    assert others in kept and len(kept) == 9 and names[4:] == [n for n in kept if n in names], kept
+    restore(os.path.join(folder, kept[-1]), os.path.join(folder, "restored"))
+
+
+def main():
+    with Cluster(ETCD) as cluster:
+        member, folders = cluster.members[0], iter(range(99))
+
+        def folder():
+            path = os.path.join(cluster.dir, "folder-%d" % next(folders))
+            os.mkdir(path)
+            return path
+        snapshot = check_saves_to_one_name(member, folder())
+        check_no_plain_file(member, folder())
+        check_time_limit(folder())
+        check_nightly(member, folder())
+        check_links(snapshot, os.path.dirname(snapshot))
+        check_killed_restores(snapshot, folder())
+        check_blanks(snapshot, folder())
+        check_backup(member, folder())
+        check_owner(member, snapshot, folder())
+    print("ok")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,14 @@
+# Snapshots: for clients, in files, and between members.
+process_tests += [
+  ['snapshot-stream', 'ordinary', [files('stream_test.py'), etcd_exe]],
+  ['snapshot-stall', 'long-large', [files('stream_test.py'), etcd_exe, '--stall'], {'build': 'plain'}],
+  ['snapshot-tools', 'ordinary', [files('tools_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 2}],
+  ['snapshot-files', 'ordinary', [files('files_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 0}],
+  ['snapshot-damage', 'ordinary', [files('damage_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 1}],
+  ['snapshot-damage-1000', 'long-crashes', [files('damage_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--files',
+    '1000', '--kills', '200'], {'build': 'plain'}],
+  ['snapshot-large', 'long-large', [files('large_test.py'), etcd_exe, etcdctl_exe, bench_exe, '--keys', '1000000'],
+    {'build': 'plain', 'alone': true}],
+  ['snapshot-transfer', 'ordinary', [files('transfer_test.py'), etcd_exe, bench_exe, '--quick']],
+  ['snapshot-transfer-kills', 'long-kills', [files('transfer_test.py'), etcd_exe, bench_exe], {'build': 'plain'}],
+]

@@ -1,0 +1,137 @@
+"""Clients that are silent, slow or broken hold nobody up. MUTATIONS and SEED in the environment steer the last case."""
+import contextlib
+import os
+import random
+import resource
+import socket
+import ssl
+import struct
+
+from harness.tls_rig import CA, Https, Server, both_sides, client_context, main, outcome, pair, tcp
+
+SETTINGS = both_sides(trusted_ca_file=CA.file, **pair())
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def grown_kib(server, before_kib):
+    with open("/proc/%d/maps" % server.process.pid) as maps:
+        return 0 if "san.so" in maps.read() else server.memory_kib() - before_kib  # sanitizers keep what is freed
+
+
+class Client:
+    """TLS whose bytes pass through the test's hands."""
+
+    def __init__(self, context):
+        self.input, self.output = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self.input, self.output, server_hostname="localhost")
+
+    def flights(self, connection):
+        """What it would send, turn by turn. The last turn is a request."""
+        while True:
+            try:
+                self.tls.do_handshake()
+                break
+            except ssl.SSLWantReadError:
+                if self.output.pending:
+                    yield self.output.read()
+                answer = connection.recv(1 << 16)
+                assert answer, "closed during a good handshake"
+                self.input.write(answer)
+        if self.output.pending:
+            yield self.output.read()
+        self.tls.write(b"GET /version HTTP/1.1\r\n")
+        self.tls.write(b"Host: x\r\nConnection: close\r\n\r\n")
+        yield self.output.read()
+
+
+def until_closed(connection):
+    received = b""
+    with contextlib.suppress(ConnectionResetError):
+        while piece := connection.recv(1 << 16):
+            received += piece
+    return received
+
+
+def silent_and_slow():
+    """GHSA-6vch-q96h-7gc3: in etcd a silent client held its connection for ever."""
+    with Server(["client", "peer"], **SETTINGS) as server:
+        at = server.at["client"]
+        settled = Https(at)
+        assert settled.ask()[0] == 200
+        before_kib = server.memory_kib()
+        silent = [tcp(server.at[port]) for port in ("client", "peer") for _ in range(500)]
+        assert outcome(at) == "200" and outcome(server.at["peer"], path="/version") == "200"
+        assert grown_kib(server, before_kib) < 3 * len(silent)
+
+        slow = [tcp(at) for _ in range(560)]  # more than there are places for handshakes
+        for connection in slow:
+            connection.sendall(b"\x16\x03")
+        assert outcome(at) == "200"
+        server.wait_line("too slow while others waited")
+        assert not any(until_closed(connection) for connection in silent + slow)
+        assert settled.ask()[0] == 200
+
+
+def in_small_pieces():
+    """The client also ends its half without close_notify, and still gets its answer."""
+    with Server(**SETTINGS) as server, tcp(server.at["client"]) as connection:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client = Client(client_context())
+        for flight in client.flights(connection):
+            for byte in flight:
+                connection.sendall(bytes([byte]))
+        connection.shutdown(socket.SHUT_WR)
+        client.input.write(until_closed(connection))
+        assert b"etcdserver" in b"".join(iter(client.tls.read, b""))  # b"" is the server's close_notify
+
+
+def stop_during_handshakes():
+    hello = next(Client(client_context()).flights(None))
+    with Server(["client", "peer"], **SETTINGS) as server:
+        connections = [tcp(server.at[port]) for port in ("client", "peer") for _ in range(100)]
+        for connection in connections:
+            connection.sendall(hello)
+        assert connections[0].recv(1)
+
+
+def mutate(rng, data):
+    data = bytearray(data)
+    for _ in range(rng.choice((1, 1, 2, 4))):
+        at, way = rng.randrange(min(len(data), rng.choice((16, 256, 1 << 16)))), rng.randrange(5)
+        if way < 2:
+            data[at] ^= rng.choice((1, 0x80, 0xff, rng.randrange(1, 256)))
+        elif way == 2:
+            data[at:at] = rng.randbytes(rng.randrange(1, 40))
+        elif way == 3:
+            del data[at + 1:at + rng.randrange(2, 400)]
+        else:
+            data += data[:rng.randrange(len(data)) + 1]
+    return data
+
+
+def mutations():
+    rng, count = random.Random(int(os.environ.get("SEED", 1))), int(os.environ.get("MUTATIONS", 2000))
+    contexts = [client_context(version=version) for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)]
+    hellos = [next(Client(context).flights(None)) for context in contexts + [client_context(alpn=["h2", "http/1.1"])]]
+    with Server(["client", "peer"], log_level="error", **SETTINGS) as server:
+        before_kib = server.memory_kib()
+        for turn in range(count):
+            with tcp(server.at[rng.choice(("client", "peer"))]) as connection:
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                flight = rng.choice(hellos)
+                if turn % 20 == 0:  # the certificate's turn, or the records behind the handshake
+                    flights = Client(rng.choice(contexts)).flights(connection)
+                    for _ in range(rng.choice((1, 2))):
+                        connection.sendall(next(flights))
+                    flight = next(flights)
+                connection.sendall(mutate(rng, flight))
+                with contextlib.suppress(OSError):
+                    connection.shutdown(socket.SHUT_WR)
+                until_closed(connection)
+            if turn % 1000 == 999:
+                assert grown_kib(server, before_kib) < 32 << 10
+        assert outcome(server.at["client"]) == "200"
+
+
+main(silent_and_slow, in_small_pieces, stop_during_handshakes, mutations)

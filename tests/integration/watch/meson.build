@@ -1,0 +1,12 @@
+# Watches.
+process_tests += [
+  ['watch-history', 'quick', [files('history_test.py'), etcd_exe, '--seed', '1', '--rounds', '15']],
+  ['watch-history-one-thread', 'ordinary', [files('history_test.py'), etcd_exe, '--seed', '2', '--rounds', '10'],
+    {'fronts': 0}],
+  ['watch-live', 'ordinary', [files('live_test.py'), etcd_exe, 'failover', 'no_leader', 'timed_progress',
+    'many_watchers', 'gateway', 'others'], {'fronts': 4}],
+  ['watch-promises', 'ordinary', [files('promises_test.py'), etcd_exe], {'fronts': 2}],
+  ['watch-promises-one-thread', 'ordinary', [files('promises_test.py'), etcd_exe], {'fronts': 0}],
+  ['watch-slow-clients', 'long-large', [files('live_test.py'), etcd_exe, 'slow_clients'], {'build': 'plain'}],
+  ['watch-million', 'long-large', [files('live_test.py'), etcd_exe, 'million'], {'build': 'plain', 'alone': true}],
+]

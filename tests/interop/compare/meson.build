@@ -1,0 +1,23 @@
+# The same calls and files for etcd 3.7 and for Coracle.
+wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [storage_dep])
+canonical_tool = executable('canonical_tool', 'canonical_tool.c', dependencies: [state_dep])
+process_tests += [
+  ['compare-wal', 'ordinary', [files('wal_test.py'), wal_tool, go_programs]],
+  ['compare-canonical', 'ordinary', [files('canonical_test.py'), canonical_tool, go_programs]],
+  ['compare-ctl', 'ordinary', [files('ctl_test.py'), etcdctl_exe, go_programs,
+    files('../../integration/ctl/compare_test.py'), files('../../integration/ctl/streams_test.py')]],
+  ['compare-members', 'ordinary', [files('members_test.py'), etcd_exe, go_programs,
+    files('../../integration/members/compare_test.py')], {'fronts': 0, 'alone': true}],
+  ['compare-peer-port', 'ordinary', [files('peer_port_test.py'), etcd_exe, go_programs], {'fronts': 1}],
+  ['compare-kv', 'ordinary', [files('kv_test.py'), etcd_exe, go_programs, '--calls', '3000']],
+  ['compare-kv-long-2', 'long-seeds', [files('kv_test.py'), etcd_exe, go_programs, '--seed', '2', '--calls', '20000',
+    '--hostile', '10000']],
+  ['compare-kv-long-3', 'long-seeds', [files('kv_test.py'), etcd_exe, go_programs, '--seed', '3', '--calls', '20000',
+    '--hostile', '10000'], {'fronts': 0}],
+  ['compare-services', 'ordinary', [files('services_test.py'), etcd_exe, proto_descriptor_set, go_programs, '--calls',
+    '600'], {'fronts': 2}],
+  ['compare-services-long', 'long-seeds', [files('services_test.py'), etcd_exe, proto_descriptor_set, go_programs,
+    '--seed', '2', '--calls', '3000', '--seconds', '600']],
+  ['compare-snapshot', 'ordinary', [files('../../integration/snapshot/tools_test.py'), etcd_exe, etcdctl_exe,
+    etcdutl_exe, '--go', go_programs], {'fronts': 2}],
+]

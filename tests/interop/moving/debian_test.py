@@ -1,0 +1,185 @@
+"""Our package and our tarball on hosts where etcd runs with data. Each host is a throw-away copy of
+this machine with systemd (article/hosts.py); Debian's package is rebuilt from its installed files.
+
+    debian_test.py BUILD SCRIPTS [SCENARIO...]
+"""
+import os
+import subprocess
+import sys
+import tempfile
+
+from harness.cluster import debian_etcd
+from harness.hosts import Network, need
+from harness.verdict import skip
+
+from moving import eventually
+
+APT = ("DEBIAN_FRONTEND=noninteractive apt-get -y --no-install-recommends -o Dir::Etc::SourceList=/dev/null "
+       "-o Dir::Etc::SourceParts=/none -o DPkg::Options::=--force-confold ")
+INSTALL = APT + "install /root/coracle_1.0_*.deb"
+SETTINGS = 'ETCD_ENABLE_V2=true\nDAEMON_ARGS="--max-txn-ops 77"\n'
+REPACK = r"""set -e
+mkdir -p /tmp/deb/DEBIAN; cd /tmp/deb
+dpkg -L etcd-server | tail -n +2 | grep -vx /lib | tar -c --no-recursion --ignore-failed-read -T - | tar -x
+for name in preinst postinst prerm postrm conffiles; do cp /var/lib/dpkg/info/etcd-server.$name DEBIAN/$name; done
+dpkg -s etcd-server | grep -E '^(Package|Version|Architecture|Maintainer|Description):' >DEBIAN/control
+dpkg-deb -Znone -b . /root/etcd-server.deb
+"""
+OWN_UNIT = """[Service]
+Type=notify
+ExecStart=/usr/local/bin/etcd \\
+  --data-dir /srv/etcd --enable-v2
+[Install]
+WantedBy=multi-user.target
+"""
+
+
+class Data:
+    """Keys of both APIs that grow with each step, and the member that holds them."""
+
+    def __init__(self, host):
+        self.host, self.step = host, 0
+        self.member = self.ask("etcdctl member list")
+        self.write()
+
+    def ask(self, command):
+        return eventually(lambda: self.host.sh(command))
+
+    def write(self):
+        self.step += 1
+        self.ask("etcdctl put step %d && ETCDCTL_API=2 etcdctl set /step %d" % (self.step, self.step))
+
+    def served_by(self, version):
+        assert ", %s." % version in self.ask("etcdctl endpoint status"), self.host.log()[-3000:]
+        assert self.ask("etcdctl member list") == self.member
+        assert self.ask("etcdctl get step --print-value-only") == "%d\n" % self.step
+        assert self.ask("ETCDCTL_API=2 etcdctl get /step") == "%d\n" % self.step
+        assert self.host.sh("systemctl is-enabled etcd") == "enabled\n"
+        self.write()
+
+
+def start_debians(host):
+    host.write("/etc/default/etcd", SETTINGS)
+    host.sh("systemctl enable --now etcd")
+    return Data(host)
+
+
+def start_is_refused(host, *texts):
+    assert host.try_sh("systemctl reset-failed etcd; systemctl restart etcd")[0] != 0
+    host.sh("systemctl stop etcd; systemctl reset-failed etcd; true")
+
+    def logged():
+        assert any(all(text in line for text in texts) for line in host.log().splitlines()), host.log()[-2000:]
+    eventually(logged)
+
+
+def there_and_back(host):
+    host.sh(REPACK)
+    data = start_debians(host)
+    host.sh(INSTALL)
+    data.served_by("3.7")
+    assert "--max-txn-ops" in host.sh("cat /proc/%d/cmdline" % host.main_pid())
+    host.sh(APT + "install /root/coracle_1.1_*.deb")
+    pid = host.main_pid()
+    host.sh(APT + "purge etcd-server")
+    assert host.main_pid() == pid and host.read("/etc/default/etcd") == SETTINGS
+    host.sh("systemctl restart etcd")
+    data.served_by("3.7")
+    assert "apt remove coracle" in host.sh(APT + "install /root/etcd-server.deb 2>&1")
+    host.sh(APT + "purge etcd-server")
+    data.served_by("3.7")
+    host.sh(APT + "install /root/etcd-server.deb coracle-")
+    data.served_by("3.4")
+    host.sh(INSTALL)
+    data.served_by("3.7")
+    host.sh(APT + "purge coracle")
+    data.served_by("3.4")
+    host.sh("test ! -e /var/lib/coracle")
+
+
+def obstacles(host):
+    host.sh("mount -t tmpfs -o size=200m,mode=700,uid=$(id -u etcd) tmpfs /var/lib/etcd")
+    data = start_debians(host)
+    pid = host.main_pid()
+
+    def refused(text):
+        code, out, error = host.try_sh(INSTALL)
+        assert code and text in out + error, out + error
+        assert host.main_pid() == pid and "coracle" not in host.sh("dpkg-divert --list; ls /var/lib")
+    refused("MiB of free disk room")
+    host.sh("mount -o remount,size=1g /var/lib/etcd")
+    host.write("/etc/default/etcd", 'DAEMON_ARGS="--debug"\n')
+    refused("uses --debug")
+    host.write("/etc/default/etcd", SETTINGS)
+    host.sh("cd /usr/bin; mv etcd /root; printf '#!/bin/sh\necho etcd Version: 3.8.0' >etcd; chmod +x etcd")
+    refused("etcd 3.8")
+    host.sh("mv /root/etcd /usr/bin")
+    data.served_by("3.4")
+    host.sh("etcdctl user add root:pw && etcdctl auth enable", ETCDCTL_API="2")
+    host.sh(INSTALL)
+    data.ask("ETCDCTL_API=2 etcdctl -u root:pw auth disable")
+    data.served_by("3.7")
+
+
+def ours_first(host):
+    host.sh(REPACK)
+    host.sh("dpkg --purge etcd-server && " + INSTALL + " && systemctl enable --now etcd")
+    data = Data(host)
+    host.sh(APT + "install /root/etcd-server.deb coracle-")
+    start_is_refused(host, "/var/lib/etcd/default", "etcdutl export", "ETCD_DATA_DIR=/var/lib/etcd")
+    host.sh("cp /etc/etcd/etcd.conf /etc/default/etcd && systemctl start etcd")
+    data.served_by("3.4")
+
+
+def tarball(host):
+    host.sh("cp /usr/bin/etcd /usr/local/bin && dpkg --purge etcd-server")
+    host.write("/etc/systemd/system/etcd.service", OWN_UNIT)
+    host.sh("systemctl daemon-reload && systemctl enable --now etcd")
+    data = Data(host)
+    pid = host.main_pid()
+    assert "left alone" in host.sh(INSTALL + " 2>&1 && " + APT + "purge coracle")
+    assert host.main_pid() == pid
+    host.sh("cd /root && tar -xf etcd-v*.tar.gz && install -b etcd-v*/etcd* /usr/local/bin && systemctl restart etcd")
+    data.served_by("3.7")
+    host.sh("systemctl stop etcd && etcdutl export --data-dir /srv/etcd --target-version 3.4 && "
+            "mv /usr/local/bin/etcd~ /usr/local/bin/etcd && systemctl start etcd")
+    data.served_by("3.4")
+
+    install = ("cd /root/etcd-v*/ && install etcd* /usr/bin && cp -r share/system/. / && cp -rn share/settings/. / && "
+               "systemd-sysusers && systemctl daemon-reload && systemctl enable etcd")
+    host.sh("systemctl disable --now etcd && rm /etc/systemd/system/etcd.service && " + install)
+    host.sh("mkdir -p /var/lib/etcd && mv /srv/etcd /var/lib/etcd/default && chown -R etcd: /var/lib/etcd")
+    start_is_refused(host, "/var/lib/etcd is empty", "/var/lib/etcd/default holds")
+    edited = "ETCD_ENABLE_V2=true\nETCD_DATA_DIR=/var/lib/etcd/default\n"
+    host.write("/etc/etcd/etcd.conf", edited.replace("ETCD_DATA", "export ETCD_DATA"))
+    start_is_refused(host, "/etc/etcd/etcd.conf, line 2", "ETCD_DATA_DIR")
+    host.write("/etc/etcd/etcd.conf", edited)
+    host.sh(install + " && systemctl start etcd")
+    assert host.read("/etc/etcd/etcd.conf") == edited
+    data.served_by("3.7")
+
+
+def main():
+    build, scripts, *chosen = sys.argv[1:]
+    debian_etcd()
+    need("apt-get", "dpkg-deb", "systemd-sysusers")
+    with tempfile.TemporaryDirectory(prefix="coracle-debian-") as work, Network() as network:
+        for script, *version in (["deb", "1.0"], ["deb", "1.1"], ["tarball"]):
+            subprocess.run(["%s/package-%s.sh" % (scripts, script), work, os.path.abspath(build), *version], check=True,
+                           env=dict(os.environ, DPKG_DEB_COMPRESSOR_LEVEL="0"))
+        for n, scenario in enumerate([there_and_back, obstacles, ours_first, tarball]):
+            if chosen and scenario.__name__ not in chosen:
+                continue
+            host = network.host("host%d" % n, "192.168.0.11")
+            if not host.systemd:
+                skip("systemd does not run in hosts here")
+            subprocess.run(["cp", "-r", work + "/.", host.outside("/root")], check=True)
+            # As on an ordinary host, packages start and stop services.
+            host.sh("rm -rf /usr/sbin/policy-rc.d /var/lib/etcd/* /var/lib/man-db/auto-update")
+            scenario(host)
+            host.remove()
+            print(scenario.__name__, flush=True)
+
+
+if __name__ == "__main__":
+    main()

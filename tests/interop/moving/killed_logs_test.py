@@ -1,0 +1,35 @@
+"""Our log's writer is killed at a random moment while it cuts, releases and recycles small segments.
+etcd's own code then starts on the log, writes into new segments, and reads it all again.
+
+    killed_logs_test.py WAL_TOOL GO_DIR COUNT
+"""
+import random
+import subprocess
+import sys
+import tempfile
+import time
+
+from harness import golang
+
+from moving import PATIENCE_S
+
+
+def main():
+    tool, go_dir, count = sys.argv[1:4]
+    reader = golang.build_or_skip("etcd37", "walread", go_dir)
+    for seed in range(int(count)):
+        rng = random.Random(seed)
+        with tempfile.TemporaryDirectory(prefix="coracle-killed-") as work:
+            with subprocess.Popen([tool, "churn", work + "/wal"], stdout=subprocess.PIPE, text=True) as writer:
+                durable = [int(writer.stdout.readline()) for _ in range(rng.randint(1, 20))]
+                time.sleep(rng.random() * 0.003)
+                writer.kill()
+                durable += map(int, writer.stdout)
+            done = subprocess.run([reader, "resume", work + "/wal"], capture_output=True, text=True, timeout=PATIENCE_S)
+            assert done.returncode == 0, (seed, done.stderr)
+            assert int(done.stdout) >= durable[-1], (seed, done.stdout, durable[-1])
+    print(count, "logs read")
+
+
+if __name__ == "__main__":
+    main()
