@@ -4,9 +4,9 @@ import os
 import subprocess
 import tempfile
 
-from measure import ROOT, Bench, Cluster, Figures, Group, Row
+from measure import Bench, Cluster, Figures, Group, Row
 
-from harness import golang
+from harness import foreign
 
 ROWS = [
     Row("clients_rate", "etcd's Go client, everything at once: calls answered", "/s"),
@@ -15,7 +15,6 @@ ROWS = [
     Row("go_puts_rate", "… throughput", "/s"),
 ]
 
-BUILD = os.path.join(ROOT, "build", "bench")
 SEED = 1
 
 
@@ -32,15 +31,8 @@ def answered(journal: str) -> int:
     return count
 
 
-def go_program(name: str) -> str:
-    os.makedirs(BUILD, exist_ok=True)
-    program, reason = golang.build("client37", name, BUILD)
-    assert program, reason
-    return str(program)
-
-
 def group_go_puts(binary: str, bench: Bench, quick: bool) -> Figures:
-    program = go_program("client")
+    program = foreign.program("go-client")
     with Cluster(binary, 3) as cluster:
         def put_for(seconds: int) -> int:
             done = subprocess.run([program, cluster.endpoints(), "puts", "1000", str(seconds)],
@@ -56,7 +48,7 @@ def group_go_puts(binary: str, bench: Bench, quick: bool) -> Figures:
 
 
 def group_clients(binary: str, bench: Bench, quick: bool) -> Figures:
-    program = go_program("gauntlet")
+    program = foreign.program("go-gauntlet")
     seconds = 10 if quick else 30
     with tempfile.TemporaryDirectory() as folder, Cluster(binary, 1) as cluster:
         journal = os.path.join(folder, "journal")

@@ -29,7 +29,7 @@ import users
 import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
 
-from harness import golang
+from harness import foreign
 
 MODULES = [
     plain,
@@ -70,8 +70,10 @@ def cpu_model() -> str:
 
 def newest_etcd() -> str:
     """etcd 3.7 if Go can build it, else Debian's."""
-    os.makedirs(clients.BUILD, exist_ok=True)
-    return str(golang.build("etcd37", "member", clients.BUILD)[0] or "/usr/bin/etcd")
+    try:
+        return str(foreign.build("etcd-3.7"))
+    except foreign.Unavailable:
+        return "/usr/bin/etcd"
 
 
 def figure(value: float | None, unit: str) -> str:

@@ -9,7 +9,7 @@
     history       writers whose every change is compared with members and backups
     faults        disks that stall, fail or fill up; wrong clocks
     certificates  TLS for a cluster
-    golang        builds etcd's own members and clients
+    foreign       etcd's own programs, clients in other languages, our older releases
 
 The other modules serve a few topics each, and say so in their first line.
 

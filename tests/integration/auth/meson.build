@@ -9,6 +9,6 @@ process_tests += [
 ]
 foreach version, tier : etcd_tiers
   process_tests += [
-    ['auth-with-etcd-' + version, tier, [files('with_etcd_test.py'), etcd_exe, etcdutl_exe, go_programs, version]],
+    ['auth-with-etcd-' + version, tier, [files('with_etcd_test.py'), etcd_exe, etcdutl_exe, version]],
   ]
 endforeach

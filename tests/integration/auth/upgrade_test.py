@@ -2,25 +2,19 @@
 
     upgrade_test.py restored ETCD ETCDUTL   two of three members are restored from a snapshot without users
     upgrade_test.py rolling ETCD            three members of the first release are upgraded under load
-
-The first release is taken from $CORACLE_FIRST_RELEASE (its etcd), or built from the repository's history.
 """
 import itertools
-import os
-import subprocess
 import sys
-import tempfile
 import threading
 
+from harness import foreign
 from harness.cluster import Cluster
 from harness.raw import number_of
-from harness.verdict import leave, skip
+from harness.verdict import leave
 from harness.waiting import wait_for
 
 from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up, password_of, run
 
-FIRST_RELEASE = "cedb421"
-SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
 
 
 def wait_repaired(cluster):
@@ -53,19 +47,6 @@ def restored(etcd, etcdutl):
         check_team(member)
 
 
-def first_release(folder):
-    if "CORACLE_FIRST_RELEASE" in os.environ:
-        return os.environ["CORACLE_FIRST_RELEASE"]
-    archive = subprocess.run(["git", "-C", SOURCE, "archive", FIRST_RELEASE], capture_output=True)
-    if archive.returncode:
-        skip("the repository's history is not here")
-    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    os.symlink(os.path.join(SOURCE, ".deps"), os.path.join(folder, ".deps"))
-    subprocess.run(["meson", "setup", "build", "-Doptimization=0"], cwd=folder, check=True)
-    subprocess.run(["ninja", "-C", "build", "src/cmd/etcd"], cwd=folder, check=True)
-    return os.path.join(folder, "build/src/cmd/etcd")
-
-
 def write(member, stop, acknowledged):
     caller = Caller(member)
     for number in itertools.count():
@@ -77,7 +58,7 @@ def write(member, stop, acknowledged):
 
 
 def rolling(etcd):
-    with tempfile.TemporaryDirectory() as folder, Cluster(first_release(folder), 3) as cluster:
+    with Cluster(foreign.program("coracle-cedb421") + "/etcd", 3) as cluster:
         stop, acknowledged = threading.Event(), set()
         writers = [threading.Thread(target=write, args=(m, stop, acknowledged), daemon=True) for m in cluster.members]
         for writer in writers:

@@ -1,16 +1,16 @@
 """Authentication in a cluster of etcd and ours, and in data that moves from one to the other.
 
-    with_etcd_test.py ETCD ETCDUTL BUILD_DIR VERSION
+    with_etcd_test.py ETCD ETCDUTL VERSION
 """
 import os
 import shutil
 import sys
 
+from harness import foreign
 from harness.cluster import Cluster, http_get
 from harness.raw import number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
-from interop.mixed.calls_test import binary_of
 
 from callers import DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, message, move_leader, run
 
@@ -125,8 +125,8 @@ def there_and_back(ours, etcdutl, theirs, version):
         restart(member, ours).log_in("later")
 
 
-def main(ours, etcdutl, build_dir, version):
-    theirs = binary_of(version, ours, build_dir)
+def main(ours, etcdutl, version):
+    theirs = foreign.etcd(version)
     one_cluster(ours, theirs, version)
     if version != "3.7":
         checks_that_etcd_has_changed(ours, theirs, version)

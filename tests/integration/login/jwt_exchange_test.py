@@ -2,14 +2,14 @@
 """For each family of signatures, etcd 3.7 accepts our tokens and we accept etcd's. The key files
 come in the forms that openssl writes.
 
-    jwt_exchange_test.py ETCD BUILD_DIR
+    jwt_exchange_test.py ETCD
 """
 import os
 import subprocess
 import sys
 import tempfile
 
-from harness import golang
+from harness import foreign
 from harness.cluster import Cluster
 from harness.verdict import leave
 
@@ -30,7 +30,7 @@ USER = 'zoë <"z">'
 
 
 def main():
-    programs = [os.path.abspath(sys.argv[1]), golang.build_or_skip("etcd37", "member", sys.argv[2])]
+    programs = [os.path.abspath(sys.argv[1]), foreign.etcd("3.7")]
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         for command in KEY_COMMANDS:

@@ -11,9 +11,9 @@ import json
 import sys
 import tempfile
 
-from harness import golang
+from harness import foreign
 from harness.cluster import Cluster
-from harness.verdict import leave
+from harness.verdict import leave, skip_part
 
 from calls import METHODS, Gateway, Grpc, facts, load_schema, name_of
 from common import CHEAP_PASSWORDS, equal
@@ -150,12 +150,15 @@ def main():
     equal(sorted(EXPECTED), sorted(METHODS), "each method needs a row in auth_matrix.tsv")
     load_schema(build_dir)
     ours = run(program)
-    etcd, reason = golang.build("etcd37", "member", build_dir)
-    if etcd:
-        differences = ["%s: ours %s, etcd's %s" % (case, ours[case], theirs)
-                       for case, theirs in run(etcd).items() if ours[case] != theirs]
-        assert not differences, "\n".join(differences)
-    print(len(ours), "cases;", "the same as in etcd 3.7" if etcd else "not compared with etcd: " + reason)
+    try:
+        theirs = run(foreign.build("etcd-3.7"))
+    except foreign.Unavailable as reason:
+        skip_part("the comparison with etcd 3.7: %s" % reason)
+        return
+    differences = ["%s: ours %s, etcd's %s" % (case, ours[case], theirs[case])
+                   for case in theirs if ours[case] != theirs[case]]
+    assert not differences, "\n".join(differences)
+    print(len(ours), "cases, the same as in etcd 3.7")
 
 
 if __name__ == "__main__":

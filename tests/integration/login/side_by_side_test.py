@@ -5,7 +5,7 @@ import collections
 import random
 import tempfile
 
-from harness import golang
+from harness import foreign
 from harness.cluster import Cluster
 from harness.verdict import leave
 
@@ -189,7 +189,7 @@ def main():
     parser.add_argument("--requests", type=int, default=3000, help="half with simple tokens, half with JWT")
     options = parser.parse_args()
     load_schema(options.build_dir)
-    etcd = golang.build_or_skip("etcd37", "member", options.build_dir)
+    etcd = foreign.etcd("3.7")
     rng = random.Random(options.seed)
     with tempfile.NamedTemporaryFile(buffering=0) as secret:
         secret.write(b"the secret of this test")

@@ -8,7 +8,7 @@ import subprocess
 
 from harness import raw
 from harness.cluster import Cluster
-from harness.golang import find_go
+from harness.foreign import find_go
 from harness.waiting import wait_for
 
 from common import ETCD, ask, b64, every, post, run

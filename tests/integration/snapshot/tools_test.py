@@ -3,7 +3,7 @@
 files of the other's members, and what starts from them has equal HashKV at every readable
 revision, equal members and leases.
 
-    tools_test.py ETCD ETCDCTL ETCDUTL [--go BUILD_DIR]
+    tools_test.py ETCD ETCDCTL ETCDUTL [--go]
 
 Beside Debian's etcd and etcdctl 3.4; with --go beside 3.7's member and etcdutl, built there.
 """
@@ -290,10 +290,9 @@ def main():
     ours = Tools(etcd, ctl, utl)
     go = "--go" in sys.argv
     if go:
-        from harness import golang
-        build_dir = sys.argv[sys.argv.index("--go") + 1]
-        other = Tools(golang.build_or_skip("etcd37", "member", build_dir), ctl,
-                      golang.build_or_skip("etcdutl", ".", build_dir))
+        from harness import foreign
+        other = Tools(foreign.etcd("3.7"), ctl,
+                      foreign.program("etcdutl-3.7"))
     else:
         if not (os.path.exists("/usr/bin/etcd") and os.path.exists("/usr/bin/etcdctl")):
             skip("Debian's etcd-server and etcd-client are not installed")

@@ -22,8 +22,11 @@ process_tests += [
     '--rounds', '5']],
   ['tls-members', 'long-faults', [files('over_tls.py'), etcdutl_exe, files('../members/changes_test.py'), etcd_exe,
     'joins_by_snapshot', 'debians_cluster']],
-  ['tls-mixed-joining', 'long-versions', [files('over_tls.py'), etcdutl_exe, files('joining_test.py'), etcd_exe,
-    go_programs]],
-  ['tls-mixed-snapshots', 'long-versions', [files('over_tls.py'), etcdutl_exe,
-    files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe, go_programs]],
+  ['tls-mixed-joining', 'long-versions', [files('over_tls.py'), etcdutl_exe, files('joining_test.py'), etcd_exe]],
 ]
+foreach version, _ : etcd_tiers
+  process_tests += [
+    ['tls-mixed-snapshots-' + version, 'long-versions', [files('over_tls.py'), etcdutl_exe,
+      files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe, version]],
+  ]
+endforeach

@@ -3,10 +3,10 @@
 against ours. What they were told is held against each store's history; ours must do nothing wrong
 that etcd did not do in the same run.
 
-    gauntlet_test.py OURS BUILD_DIR [--seconds N] [--members N] [--seed N] [--only go,…] [--no-theirs]
+    gauntlet_test.py OURS [--seconds N] [--members N] [--seed N] [--only go,…] [--no-theirs]
 
 A client program takes ENDPOINT,… NAME SEED SECONDS JOURNAL and writes its journal in the form of
-gauntlet_history.py. Languages that cannot be had here are named and left out.
+gauntlet_history.py. Languages that cannot be had here count as skipped parts.
 """
 import argparse
 import base64
@@ -22,14 +22,20 @@ import subprocess
 import threading
 import time
 
-from harness import golang
-from harness.cluster import Cluster, debian_etcd
-from harness.verdict import leave
+from harness import foreign
+from harness.cluster import Cluster
+from harness.verdict import leave, skip, skip_part
 from harness.waiting import wait_for
 
-from gauntlet_clients import LANGUAGES
 from gauntlet_history import Checker, History, Report
 
+LANGUAGES = {
+    "go": lambda: [foreign.build("go-gauntlet")],
+    "python": lambda: ["/usr/bin/python3", foreign.SOURCES / "gauntlet.py"],
+    "node": lambda: ["node", foreign.build("node") + "/gauntlet.js"],
+    "java": lambda: ["java", "-Xmx512m", "-cp", "{0}:{0}/lib/*".format(foreign.build("java")), "Gauntlet"],
+    "rust": lambda: [foreign.build("rust")],
+}
 QUOTA = ["--quota-backend-bytes", str(8 << 30)]
 LOCK_WAIT_S = 20  # a lock that nobody holds comes at once; one of a client that is gone after 60 s
 
@@ -38,17 +44,14 @@ def text(data):
     return base64.b64encode(data).decode()
 
 
-def commands(build, only):
-    found, skipped = {}, []
+def commands(only):
+    found = {}
     for name in only:
-        command, reason = LANGUAGES[name](build)
-        if command:
-            found[name] = command
-        else:
-            skipped.append("%s: %s" % (name, reason))
-    print("%d languages, %d skipped%s" % (
-        len(found), len(skipped), "".join("; " + s for s in skipped)), flush=True)
-    return found
+        try:
+            found[name] = LANGUAGES[name]()
+        except foreign.Unavailable as reason:
+            skip_part("the client in %s: %s" % (name, reason))
+    return found or skip("no client can be had")
 
 
 class Load:
@@ -188,7 +191,6 @@ def run(label, binary, args, languages):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
-    parser.add_argument("build")
     parser.add_argument("--seconds", type=float, default=10)
     parser.add_argument("--members", type=int, default=1)
     parser.add_argument("--seed", type=int, default=1)
@@ -197,11 +199,10 @@ def main():
     parser.add_argument("--no-theirs", action="store_true")
     parser.add_argument("--keep", action="store_true", help="leave directories and journals")
     args = parser.parse_args()
-    languages = commands(args.build, args.only.split(","))
+    languages = commands(args.only.split(","))
     theirs = {}
     if not args.no_theirs:
-        binary = golang.build("etcd37", "member", args.build)[0] or debian_etcd()
-        theirs = run("theirs", binary, args, languages)
+        theirs = run("theirs", foreign.etcd("3.7"), args, languages)
     ours = run("ours", args.ours, args, languages)
     ours_alone = sorted(set(ours) - set(theirs))
     for what in ours_alone:

@@ -2,7 +2,7 @@
 """etcd's own Go client, its concurrency package included, against members of ours: every call, and
 sessions, locks, elections and leases kept alive while members are killed or stand still.
 
-    go_test.py OURS BUILD_DIR [--clients N]
+    go_test.py OURS [--clients N]
 """
 import argparse
 import random
@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from harness import golang
+from harness import foreign
 from harness.cluster import Cluster
 
 CALLS = "kv,watch,lease,maintenance,cluster,session,stm"
@@ -57,10 +57,9 @@ def under_kills(program, cluster, part, pause_s, clients, rng):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
-    parser.add_argument("build")
     parser.add_argument("--clients", type=int, default=60)
     args = parser.parse_args()
-    program = golang.build_or_skip("client37", "client", args.build)
+    program = foreign.program("go-client")
     with Cluster(args.ours, members=3) as cluster:
         finish(start(program, cluster, CALLS, args.clients, 0), "calls")
         finish(start(program, cluster, LOAD, args.clients, 4), "load")

@@ -1,19 +1,19 @@
 #!/usr/bin/python3
 """What a request becomes on its way into the log and out of it, ours against etcd's own libraries.
 
-    canonical_test.py TOOL BUILD_DIR [--count N] [--seed N]
+    canonical_test.py TOOL VERSION [--count N] [--seed N]
 
 For the requests of hostile.py and N random ones:
 - what we put into the log is what etcd 3.7 puts there, without the fields that nobody knows; what it
   refuses we refuse (its library writes a comparison's union behind the field of number 64, ours in
   order of number, as that of 3.6 does);
-- what etcd 3.6 and 3.7 put there we read as they do themselves.
+- what etcd 3.6 or 3.7 puts there we read as it does itself.
 """
 import argparse
 import itertools
 import subprocess
 
-from harness import golang, odd_requests, raw
+from harness import foreign, odd_requests, raw
 from harness.client import rpc
 from harness.verdict import leave
 
@@ -39,12 +39,11 @@ def is_same(field, got, expected):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("tool")
-    parser.add_argument("build_dir")
+    parser.add_argument("version", choices=("3.6", "3.7"))
     parser.add_argument("--count", type=int, default=20000)
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
-    newer = golang.build_or_skip("etcd37", "canonical", args.build_dir)
-    older = golang.build_or_skip("etcd36", "canonical", args.build_dir)
+    program = foreign.program("canonical-" + args.version)
     cases = [(name, FIELDS[path], request.hex())
              for name, path, request in itertools.chain(
                  odd_requests.cases(), odd_requests.random_cases(args.seed, args.count))
@@ -61,19 +60,15 @@ def main():
                 print("%s, %s\n  request  %s\n  ours     %s\n  theirs   %s" % (
                     what, case[0], case[2], got, expected))
 
-    counts = {}
-    for version, program in (("3.7", newer), ("3.6", older)):
-        theirs = [answer.split(" ") for answer in lines_through(program, asked)]
-        taken = [n for n, answer in enumerate(theirs) if answer[0] != "refused"]
-        read = lines_through(args.tool, ["log %d %s" % (cases[n][1], theirs[n][0]) for n in taken])
-        for n, got in zip(taken, read):
-            expect("read from the log of " + version, cases[n], got, theirs[n][1])
-        counts[version] = len(taken)
-        if version == "3.7":
-            for n, case in enumerate(cases):
-                expect("put into the log", case, ours[n], theirs[n][-1])
-    print("%d requests, taken by 3.7: %d, by 3.6: %d; %d differ" % (
-        len(cases), counts["3.7"], counts["3.6"], wrong))
+    theirs = [answer.split(" ") for answer in lines_through(program, asked)]
+    taken = [n for n, answer in enumerate(theirs) if answer[0] != "refused"]
+    read = lines_through(args.tool, ["log %d %s" % (cases[n][1], theirs[n][0]) for n in taken])
+    for n, got in zip(taken, read):
+        expect("read from the log", cases[n], got, theirs[n][1])
+    if args.version == "3.7":
+        for n, case in enumerate(cases):
+            expect("put into the log", case, ours[n], theirs[n][-1])
+    print("%d requests, %d taken by etcd; %d differ" % (len(cases), len(taken), wrong))
     return 1 if wrong else 0
 
 

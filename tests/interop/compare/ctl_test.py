@@ -3,18 +3,18 @@
 well.
 Skipped where there is no Go >= 1.24 or its modules cannot be had.
 
-usage: ctl_test.py OURS BUILD_DIR COMPARISON...
+usage: ctl_test.py OURS COMPARISON...
 """
 import subprocess
 import sys
 
-from harness import golang
+from harness import foreign
 
 
 def main():
-    ours, build = sys.argv[1:3]
-    newest = golang.build_or_skip("etcdctl", ".", build)
-    failed = [c for c in sys.argv[3:] if subprocess.run(
+    ours = sys.argv[1]
+    newest = foreign.program("etcdctl-3.7")
+    failed = [c for c in sys.argv[2:] if subprocess.run(
         ["/usr/bin/python3", c, ours, "--newest", newest]).returncode]
     return 1 if failed else 0
 

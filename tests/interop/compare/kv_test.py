@@ -3,14 +3,14 @@
 field of every answer, those that older stubs do not know too; every error's code and text; hashes
 at each revision; ranges as streams.
 
-    kv_test.py ETCD BUILD_DIR [--seed N] [--calls N] [--hostile N]
+    kv_test.py ETCD [--seed N] [--calls N] [--hostile N]
 
 Then the requests of hostile.py, and N random ones like them, on the same two.
 """
 import argparse
 import itertools
 
-from harness import golang, odd_requests, raw
+from harness import foreign, odd_requests, raw
 from harness.client import rpc
 from harness.cluster import Cluster
 from harness.kv_calls import History, settle_ties
@@ -146,12 +146,11 @@ def run_hostile(pair, seed, count):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
-    parser.add_argument("build_dir")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--calls", type=int, default=4000)
     parser.add_argument("--hostile", type=int, default=1000)
     args = parser.parse_args()
-    other = golang.build_or_skip("etcd37", "member", args.build_dir)
+    other = foreign.etcd("3.7")
     with Cluster(other) as theirs, Cluster(args.ours) as ours:
         pair = Pair(theirs, ours)
         try:

@@ -2,7 +2,7 @@
 """What a member says to those who reach its peer port: etcd 3.7 and ours, asked the same things with
 right and wrong headers, answer with the same status, headers and text.
 
-    peer_port_test.py ETCD BUILD_DIR
+    peer_port_test.py ETCD
 
 What is answered otherwise on purpose is named below, with its reason.
 """
@@ -11,7 +11,7 @@ import json
 import re
 import sys
 
-from harness import golang, raw
+from harness import foreign, raw
 from harness.client import rpc
 from harness.cluster import Cluster
 from harness.verdict import leave
@@ -107,8 +107,8 @@ OTHERWISE = {"a message for another": 412, "a message of nobody": 404, "a snapsh
 
 
 def main():
-    ours, build_dir = sys.argv[1:3]
-    other = golang.build_or_skip("etcd37", "member", build_dir)
+    ours = sys.argv[1]
+    other = foreign.etcd("3.7")
     failed = 0
     with Cluster(other) as theirs, Cluster(ours) as own:
         sides = [Asked(theirs), Asked(own)]

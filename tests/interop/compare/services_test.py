@@ -3,7 +3,7 @@
 and to one of ours. Answers, status codes and error texts must be equal, except where docs/differences.md
 says otherwise.
 
-    services_test.py ETCD SCHEMA BUILD_DIR [--seed N] [--calls N] [--seconds S] [--rate N]
+    services_test.py ETCD SCHEMA [--seed N] [--calls N] [--seconds S] [--rate N]
 
 A round is --calls requests on two new members. Rounds with the next seeds follow until --seconds are over.
 """
@@ -17,7 +17,7 @@ import time
 
 from google.protobuf import json_format
 
-from harness import golang, raw, schema
+from harness import foreign, raw, schema
 from harness.cluster import Cluster, free_ports, http_get
 from harness.verdict import leave
 from harness.waiting import wait_for
@@ -283,7 +283,7 @@ def run_round(args, seed, methods, clusters, peer_url, counts):
 
 def main():
     parser = argparse.ArgumentParser()
-    for name in ("ours", "schema", "build_dir"):
+    for name in ("ours", "schema"):
         parser.add_argument(name)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--calls", type=int, default=1000)
@@ -293,7 +293,7 @@ def main():
     args = parser.parse_args()
     methods = schema.methods(args.schema)
     WEIGHTS.update({name: 0 for name in methods if not re.match(args.only, name)})
-    other = golang.build_or_skip("etcd37", "member", args.build_dir)
+    other = foreign.etcd("3.7")
     clusters = [Cluster(other, flags=FLAGS), Cluster(args.ours, flags=FLAGS)]
     peer_url = "http://127.0.0.1:%d" % free_ports(1)[0]
     counts, agreed, begin = collections.Counter(), [], time.monotonic()

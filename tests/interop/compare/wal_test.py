@@ -1,34 +1,26 @@
 #!/usr/bin/env python3
 """Logs cross the border between etcd and us in both directions.
 
-Our logs are read, and written on, by etcd's own code (a small Go program); logs of Debian's etcd
-are read by us. Each half is skipped, and said to be, where its tools are missing; with neither the
-test is skipped.
+Our logs are read, and written on, by etcd's own code (a small Go program). We read the logs of Debian's etcd.
 
-usage: wal_test.py WAL_TOOL BUILD_DIR
+    wal_test.py WAL_TOOL
 """
-
-import base64
-import json
 import os
-import shutil
-import signal
+import random
 import subprocess
 import sys
 import tempfile
-import time
-import urllib.request
 
-from harness import golang
-from harness.cluster import free_ports
+from harness import foreign
+from harness.client import Client
+from harness.cluster import Cluster
+from harness.verdict import leave
 
-SKIP = 77
-TOOL, BUILD_DIR = sys.argv[1:3]
+TOOL = sys.argv[1]
 
 
 def fail(text):
-    print("FAIL:", text)
-    sys.exit(1)
+    raise AssertionError(text)
 
 
 def run(*command, timeout_s=60):
@@ -80,66 +72,28 @@ def etcd_reads_ours(reader, root):
                  int(index))
 
 
-def put(port, key, value):
-    body = json.dumps({"key": base64.b64encode(key).decode(),
-                       "value": base64.b64encode(value).decode()}).encode()
-    with urllib.request.urlopen("http://127.0.0.1:%d/v3/kv/put" % port, body, timeout=10) as answer:
-        answer.read()
-
-
-def we_read_debians(reader, root):
-    data = os.path.join(root, "debian")
-    client, peer = free_ports(2)
-    client_url, peer_url = "http://127.0.0.1:%d" % client, "http://127.0.0.1:%d" % peer
-    log = open(os.path.join(root, "etcd.log"), "w")
-    etcd = subprocess.Popen(
-        ["etcd", "--data-dir", data, "--name", "a", "--snapshot-count", "100",
-         "--listen-client-urls", client_url, "--advertise-client-urls", client_url,
-         "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url,
-         "--initial-cluster", "a=" + peer_url], stdout=log, stderr=log)
-    try:
-        deadline = time.monotonic() + 30
-        while True:
-            try:
-                put(client, b"ready", b"yes")
-                break
-            except OSError:
-                if time.monotonic() > deadline or etcd.poll() is not None:
-                    fail("Debian's etcd did not start")
-                time.sleep(0.1)
+def we_read_debians(reader):
+    cluster, chance = Cluster(foreign.etcd("3.4"), flags=["--snapshot-count=100"]).start(), random.Random(1)
+    member, = cluster.members
+    with Client(member) as client:
         for i in range(300):
-            put(client, b"key%d" % i, os.urandom(1 + i * 7 % 900))
-    finally:
-        etcd.send_signal(signal.SIGKILL)
-        etcd.wait()
-        log.close()
-    wal = os.path.join(data, "member", "wal")
+            client.put(b"key%d" % i, chance.randbytes(1 + i * 7 % 900))
+    member.kill()
+    wal = os.path.join(member.dir, "member", "wal")
     ours = run(TOOL, "dump", wal)
     entries = split(ours)["entry"]
     if len(entries) < 300 or not any("key299".encode().hex() in e for e in entries):
         fail("entries of Debian's etcd are missing")
     print("Debian's log: %d entries read" % len(entries))
-    if reader:
-        assert_equal("Debian's log read by both", ours, run(reader, "read", wal, "0", "0"))
+    assert_equal("Debian's log read by both", ours, run(reader, "read", wal, "0", "0"))
 
 
 def main():
-    reader, reason = golang.build("etcd37", "walread", BUILD_DIR)
-    if not reader:
-        print("skipped:", reason)
-    debian = shutil.which("etcd")
-    if debian and "3.4." not in subprocess.run([debian, "--version"], capture_output=True,
-                                               text=True).stdout:
-        debian = None
-    if not debian:
-        print("skipped: Debian's etcd 3.4 is not installed")
-    if not reader and not debian:
-        sys.exit(SKIP)
+    reader = foreign.program("walread-3.7")
     with tempfile.TemporaryDirectory(prefix="coracle-wal-") as root:
-        if reader:
-            etcd_reads_ours(reader, root)
-        if debian:
-            we_read_debians(reader, root)
+        etcd_reads_ours(reader, root)
+    we_read_debians(reader)
 
 
-main()
+if __name__ == "__main__":
+    leave(main())

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Members of ours beside members of real etcd, in one cluster of three.
 
-    calls_test.py ETCD BUILD_DIR KINDS [--calls N] [--hostile N] [--rounds N] [--seed N]
+    calls_test.py ETCD KINDS [--calls N] [--hostile N] [--rounds N] [--seed N]
 
 KINDS names who stands in it, such as "3.7,ours,ours" or "3.6,3.7,ours"; 3.4 is Debian's. In each
 round every kind leads in turn, and under each leader: writes, linearizable reads and leases through
@@ -14,9 +14,9 @@ import itertools
 import json
 import random
 
-from harness import golang, odd_requests, raw
+from harness import foreign, odd_requests, raw
 from harness.client import rpc
-from harness.cluster import Cluster, debian_etcd, http_get
+from harness.cluster import Cluster, http_get
 from harness.kv_calls import History
 from harness.verdict import leave
 from harness.waiting import wait_for
@@ -32,12 +32,8 @@ APPLIED_INDEX = 7  # of StatusResponse; older stubs do not know it
 PASSING = ("UNAVAILABLE", "DEADLINE_EXCEEDED")
 
 
-def binary_of(kind, ours, build_dir):
-    if kind == "ours":
-        return ours
-    if kind == "3.4":
-        return debian_etcd()
-    return golang.build_or_skip("etcd" + kind.replace(".", ""), "member", build_dir)
+def binary_of(kind, ours):
+    return ours if kind == "ours" else foreign.etcd(kind)
 
 
 class Mixed:
@@ -326,7 +322,6 @@ def run_turn(mixed, histories, leader, number, args):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
-    parser.add_argument("build_dir")
     parser.add_argument("kinds")
     parser.add_argument("--calls", type=int, default=200)
     parser.add_argument("--hostile", type=int, default=50)
@@ -334,7 +329,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
     kinds = args.kinds.split(",")
-    binaries = [binary_of(kind, args.ours, args.build_dir) for kind in kinds]
+    binaries = [binary_of(kind, args.ours) for kind in kinds]
     with Cluster(binaries) as cluster:
         mixed = Mixed(cluster, kinds)
         lowest = lowest_version(kinds)

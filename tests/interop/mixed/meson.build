@@ -1,25 +1,26 @@
 # Members of both kinds in one cluster. Which versions may stand together: docs/mixed-clusters.md.
 process_tests += [
-  ['mixed-upkeep', 'ordinary', [files('upkeep_test.py'), etcd_exe, go_programs], {'fronts': 2}],
+  ['mixed-upkeep-3.6', 'long-versions', [files('upkeep_test.py'), etcd_exe, '3.6']],
+  ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7'], {'fronts': 2}],
 ]
 foreach kinds, tier : {'3.4,ours,ours': 'ordinary', '3.5,ours,ours': 'long-versions',
                        '3.6,3.7,ours': 'long-versions', '3.7,ours,ours': 'ordinary'}
   process_tests += [
-    ['mixed-calls-' + kinds, tier, [files('calls_test.py'), etcd_exe, go_programs, kinds, '--calls', '100', '--hostile',
+    ['mixed-calls-' + kinds, tier, [files('calls_test.py'), etcd_exe, kinds, '--calls', '100', '--hostile',
       '20']],
   ]
 endforeach
 foreach kinds : ['3.7,ours,ours', '3.7,3.7,ours', '3.6,ours,ours', '3.6,3.6,ours', '3.6,3.7,ours',
                  '3.5,ours,ours', '3.5,3.5,ours', '3.5,3.6,ours', '3.4,ours,ours', '3.4,3.4,ours']
   process_tests += [
-    ['mixed-calls-long-' + kinds, 'long-versions', [files('calls_test.py'), etcd_exe, go_programs, kinds, '--calls', '500',
+    ['mixed-calls-long-' + kinds, 'long-versions', [files('calls_test.py'), etcd_exe, kinds, '--calls', '500',
       '--hostile', '500', '--rounds', '3', '--seed', '2']],
   ]
 endforeach
 foreach version, tier : etcd_tiers
   process_tests += [
-    ['mixed-snapshots-' + version, tier, [files('snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe, go_programs,
+    ['mixed-snapshots-' + version, tier, [files('snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe,
       version], {'fronts': 2}],
-    ['mixed-rolling-' + version, tier, [files('rolling_test.py'), etcd_exe, go_programs, version], {'fronts': 1}],
+    ['mixed-rolling-' + version, tier, [files('rolling_test.py'), etcd_exe, version], {'fronts': 1}],
   ]
 endforeach

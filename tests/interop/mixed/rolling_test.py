@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A running cluster of etcd becomes one of ours, one member at a time, and goes back the same way.
 
-    rolling_test.py ETCD BUILD_DIR KIND
+    rolling_test.py ETCD KIND
 
 Each step takes one member out, adds one of the other kind with an empty directory, which the rest
 bring up to date with a snapshot, and then checks: equal hashes, all keys, a linearizable read
@@ -95,11 +95,10 @@ def check(mixed, what):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
-    parser.add_argument("build_dir")
     parser.add_argument("kind")
     args = parser.parse_args()
     version = args.kind
-    theirs = binary_of(args.kind, args.ours, args.build_dir)
+    theirs = binary_of(args.kind, args.ours)
     kinds = [args.kind] * 3
     binaries = {args.kind: theirs, "ours": args.ours}
     with Cluster([theirs] * 3, flags=flags_of(args.kind, version)) as cluster:

@@ -1,35 +1,24 @@
 """Snapshots between members of ours and of another etcd, either way: a member of the one that is far
 behind gets the state of the other, goes on, and all have equal hashes.
 
-    snapshots_test.py ETCD BENCH ETCDCTL BUILD_DIR [VERSION…]     3.4 (Debian's), 3.5, 3.6, 3.7
+    snapshots_test.py ETCD BENCH ETCDCTL VERSION     3.4 (Debian's), 3.5, 3.6, 3.7
 """
 import json
 import os
 import subprocess
 import sys
-import time
 import urllib.request
 
+from harness import foreign
 from harness.cluster import Cluster
-from harness.golang import build
-from harness.verdict import skip
 from harness.waiting import wait_for
 
-ETCD, BENCH, CTL, BUILD_DIR = sys.argv[1:5]
-VERSIONS = sys.argv[5:] or ["3.4", "3.5", "3.6", "3.7"]
+ETCD, BENCH, CTL, VERSION = sys.argv[1:5]
 VALUE_BYTES = 32 << 10
 PUTS = 5500  # of ours, three segments of the log
 KEYS = 800
 SMALL_PUTS = 16000  # more than 3.4 keeps for those that are behind
 MEGABYTE = 1 << 20
-
-
-def binary_of(version):
-    """(path, "") or (None, why)."""
-    if version == "3.4":
-        path = "/usr/bin/etcd"
-        return (path, "") if os.path.exists(path) else (None, "Debian's etcd is not installed")
-    return build("etcd" + version.replace(".", ""), "member", BUILD_DIR)
 
 
 def put_many(members, total, value_bytes, keys=KEYS):
@@ -137,20 +126,5 @@ def one_each_way(version, theirs):
     print("%s: ours goes on from its snapshot" % version)
 
 
-def main():
-    tried = 0
-    for version in VERSIONS:
-        theirs, why = binary_of(version)
-        if not theirs:
-            print("%s: skipped: %s" % (version, why))
-            continue
-        begin = time.monotonic()
-        one_each_way(version, theirs)
-        print("%s: %.1f s" % (version, time.monotonic() - begin))
-        tried += 1
-    if not tried:
-        skip("no other etcd can be had")
-
-
 if __name__ == "__main__":
-    main()
+    one_each_way(VERSION, foreign.etcd(VERSION))

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Members of etcd 3.6 and ours in one cluster: leases of either kept alive through either, and the
+"""Members of etcd and ours in one cluster: leases of either kept alive through either, and the
 hashes of compactions and of everything agree, whichever kind leads and compares.
 
-    upkeep_test.py OURS BUILD_DIR
+    upkeep_test.py OURS VERSION
 """
 import random
 import sys
@@ -10,7 +10,7 @@ import time
 
 from etcd3 import etcdrpc as rpc
 
-from harness import golang
+from harness import foreign
 from harness.cluster import Cluster
 from harness.corruption import Patient, corrupt_members, log_of, member_id, values
 from harness.waiting import wait_for
@@ -65,8 +65,8 @@ def compared(clients, leader, ours):
 
 
 def main():
-    ours, build = sys.argv[1:3]
-    theirs = golang.build_or_skip("etcd36", "member", build)
+    ours, version = sys.argv[1:3]
+    theirs = foreign.etcd(version)
     for members in ([theirs, theirs, ours], [ours, ours, theirs]):
         with Cluster(members, flags=FLAGS) as cluster:
             clients = [Patient(m) for m in cluster.members]

@@ -1,7 +1,7 @@
 """Our log's writer is killed at a random moment while it cuts, releases and recycles small segments.
 etcd's own code then starts on the log, writes into new segments, and reads it all again.
 
-    killed_logs_test.py WAL_TOOL GO_DIR COUNT
+    killed_logs_test.py WAL_TOOL COUNT
 """
 import random
 import subprocess
@@ -9,14 +9,14 @@ import sys
 import tempfile
 import time
 
-from harness import golang
+from harness import foreign
 
 from moving import PATIENCE_S
 
 
 def main():
-    tool, go_dir, count = sys.argv[1:4]
-    reader = golang.build_or_skip("etcd37", "walread", go_dir)
+    tool, count = sys.argv[1:]
+    reader = foreign.program("walread-3.7")
     for seed in range(int(count)):
         rng = random.Random(seed)
         with tempfile.TemporaryDirectory(prefix="coracle-killed-") as work:

@@ -2,21 +2,21 @@
 moving_programs = build_root / 'src/cmd'
 moving_scripts = meson.project_source_root() / 'scripts'
 process_tests += [
-  ['moving-directories', 'ordinary', [files('directories_test.py'), moving_programs, go_programs], {'fronts': 0}],
-  ['moving-downgrade', 'ordinary', [files('downgrade_test.py'), moving_programs, go_programs], {'fronts': 1}],
-  ['moving-killed-logs', 'ordinary', [files('killed_logs_test.py'), wal_tool, go_programs, '60']],
-  ['moving-killed-logs-1000', 'long-kills', [files('killed_logs_test.py'), wal_tool, go_programs, '1000'],
+  ['moving-directories', 'ordinary', [files('directories_test.py'), moving_programs], {'fronts': 0}],
+  ['moving-downgrade', 'long-versions', [files('downgrade_test.py'), moving_programs], {'fronts': 1}],
+  ['moving-killed-logs', 'ordinary', [files('killed_logs_test.py'), wal_tool, '60']],
+  ['moving-killed-logs-1000', 'long-kills', [files('killed_logs_test.py'), wal_tool, '1000'],
     {'build': 'plain'}],
-  ['moving-v2-keys-3.4', 'ordinary', [files('v2_keys_test.py'), moving_programs, go_programs, '3.4'], {'fronts': 2}],
-  ['moving-v2-keys-3.5', 'long-versions', [files('v2_keys_test.py'), moving_programs, go_programs, '3.5', '--seed', '2']],
+  ['moving-v2-keys-3.4', 'ordinary', [files('v2_keys_test.py'), moving_programs, '3.4'], {'fronts': 2}],
+  ['moving-v2-keys-3.5', 'long-versions', [files('v2_keys_test.py'), moving_programs, '3.5', '--seed', '2']],
   ['moving-debian', 'ordinary', [files('debian_test.py'), build_root, moving_scripts, 'there_and_back'], {'build': 'plain'}],
   ['moving-debian-all', 'long-packages', [files('debian_test.py'), build_root, moving_scripts], {'build': 'plain'}],
 ]
 foreach version, tier : etcd_tiers + {'3.5.1': 'long-versions', '3.5.19': 'long-versions'}
   process_tests += [
-    ['moving-matrix-' + version, tier, [files('matrix_test.py'), moving_programs, go_programs, version], {'fronts': 2}],
-    ['moving-matrix-all-' + version, 'long-versions', [files('matrix_test.py'), moving_programs, go_programs, version, '--all'],
+    ['moving-matrix-' + version, tier, [files('matrix_test.py'), moving_programs, version], {'fronts': 2}],
+    ['moving-matrix-all-' + version, 'long-versions', [files('matrix_test.py'), moving_programs, version, '--all'],
       {'build': 'plain'}],
-    ['moving-live-' + version, tier, [files('live_test.py'), moving_programs, go_programs, version]],
+    ['moving-live-' + version, tier, [files('live_test.py'), moving_programs, version]],
   ]
 endforeach

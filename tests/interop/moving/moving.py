@@ -8,24 +8,18 @@ import os
 import subprocess
 import urllib.parse
 
-from harness import golang
-from harness.cluster import Cluster, Member, debian_etcd, free_ports
+from harness import foreign
+from harness.cluster import Cluster, Member, free_ports
 from harness.waiting import wait_for
 
-MODULES = {"3.5.1": "etcd35_1", "3.5.19": "etcd35_19", "3.5": "etcd35", "3.6": "etcd36", "3.7": "etcd37"}
-VERSIONS = ["3.4", *MODULES]
+VERSIONS = ["3.4", "3.5.1", "3.5.19", "3.5", "3.6", "3.7"]
 PATIENCE_S = 90
 
 
 def parser():
     made = argparse.ArgumentParser()
     made.add_argument("programs", help="the folder with our etcd, etcdctl and etcdutl")
-    made.add_argument("go_dir", help="where Go programs are built")
     return made
-
-
-def program_of(version, go_dir):
-    return debian_etcd() if version == "3.4" else golang.build_or_skip(MODULES[version], "member", go_dir)
 
 
 def b64(text):
@@ -133,7 +127,7 @@ class MovingCluster(Cluster):
         super().__init__([], flags=["--strict-reconfig-check=false", "--heartbeat-interval=50",
                                     "--election-timeout=500", *flags])
         self.programs, self.ours = args.programs, os.path.join(args.programs, "etcd")
-        self.theirs, self.minor = program_of(version, args.go_dir), version[:3]
+        self.theirs, self.minor = foreign.etcd(version), version[:3]
         self.has_v2 = self.minor < "3.6"
         self.our_flags, self.password, self.made = [], None, size
         self.members = [MovingMember(self, "m%d" % n, "new") for n in range(size)]

@@ -1,6 +1,6 @@
 """python3-etcd3's part of the gauntlet; what it takes and writes is in gauntlet_history.py.
 
-    client.py ENDPOINT,… NAME SEED SECONDS JOURNAL
+    gauntlet.py ENDPOINT,… NAME SEED SECONDS JOURNAL
 """
 import collections
 import os

@@ -1,6 +1,6 @@
 // npm's etcd3 in the gauntlet; gauntlet_history.py tells what it takes and writes.
 //
-//     node client.js ENDPOINT,… NAME SEED SECONDS JOURNAL
+//     node gauntlet.js ENDPOINT,… NAME SEED SECONDS JOURNAL
 'use strict';
 const fs = require('node:fs');
 const zlib = require('node:zlib');

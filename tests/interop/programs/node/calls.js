@@ -1,4 +1,4 @@
-// npm's etcd3 against a cluster: node client.js ENDPOINT,ENDPOINT,… [CLIENTS]
+// npm's etcd3 against a cluster: node calls.js ENDPOINT,ENDPOINT,… [CLIENTS]
 'use strict';
 const assert = require('node:assert');
 const { Etcd3, EtcdLockFailedError } = require('etcd3');

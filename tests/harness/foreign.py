@@ -1,0 +1,226 @@
+"""Programs that others wrote, and our own older releases: what tests compare with.
+
+    python3 -m harness.foreign ordinary|all|NAME...     builds them ahead of the tests
+
+They lie in .deps/foreign/, which all build folders share. A program's folder is named after a hash of its
+sources, so a changed source gives a new build and an existing folder is current. A test builds what it lacks.
+If a program's tools or packages cannot be had, the test is skipped; if it fails to compile, the test fails.
+"""
+import collections
+import fcntl
+import functools
+import hashlib
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import zipfile
+from pathlib import Path
+
+from harness.cluster import debian_etcd
+from harness.verdict import skip
+
+ROOT = Path(__file__).resolve().parents[2]
+SOURCES = ROOT / "tests/interop/programs"
+STORE = ROOT / ".deps/foreign"
+BUILD_TIMEOUT_S = 1800
+
+# What go says if the modules are out of reach. Any other failure is an error of ours.
+GO_IS_OFFLINE = ("dial tcp", "lookup ", "disabled by GOPROXY", "no such host", "i/o timeout", "requires go >=",
+                 "toolchain not available")
+MAVEN_COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy"
+PROTOBUF = "3.25.5"
+
+# build(folder) fills an empty folder; `result` is the path in it that tests use; `key` returns bytes to hash.
+Recipe = collections.namedtuple("Recipe", "build result key ordinary")
+
+
+class Unavailable(Exception):
+    """This machine lacks a tool, or cannot reach a package."""
+
+
+def failure_of(command, folder, **environment):
+    """What a command says if it fails, else ""."""
+    done = subprocess.run(command, cwd=folder, env=os.environ | environment, text=True, stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=BUILD_TIMEOUT_S)
+    return (done.stdout[-3000:] or "failed") if done.returncode else ""
+
+
+def compile_with(command, folder, **environment):
+    failure = failure_of(command, folder, **environment)
+    assert not failure, "%s: %s" % (command, failure)
+
+
+def fetch(what, command, folder):
+    failure = failure_of(command, folder)
+    if failure:
+        raise Unavailable("%s cannot be fetched: %s" % (what, failure.strip().splitlines()[0]))
+
+
+def require(*tools):
+    for tool in tools:
+        if not shutil.which(tool):
+            raise Unavailable(tool + " is not installed")
+
+
+def contents(*patterns):
+    """A recipe's key: the files below SOURCES that match."""
+    return lambda: b"".join(path.name.encode() + path.read_bytes() for pattern in patterns
+                            for path in sorted(SOURCES.glob(pattern)) if path.is_file())
+
+
+def find_go():
+    """A Go that can build etcd, or None."""
+    for go in (os.environ.get("GO"), shutil.which("go"), "/usr/local/go/bin/go"):
+        if go and os.path.exists(go):
+            version = subprocess.run([go, "env", "GOVERSION"], capture_output=True, text=True).stdout
+            match = re.match(r"go1\.(\d+)", version)
+            if match and int(match[1]) >= 24:
+                return go
+    return None
+
+
+def go_program(module, package, ordinary=False):
+    """The modules of one etcd release name the same versions, so they share Go's cache of compiled packages."""
+    def build(folder):
+        go = find_go()
+        if not go:
+            raise Unavailable("Go 1.24 or later is not installed")
+        failure = failure_of([go, "build", "-buildvcs=false", "-ldflags=-s -w", "-o", folder / "program", "./" + package],
+                             SOURCES / module, GOFLAGS="-mod=readonly", GOWORK="off", CGO_ENABLED="0")
+        if any(sign in failure for sign in GO_IS_OFFLINE):
+            raise Unavailable("etcd's Go modules cannot be fetched")
+        assert not failure, "go build of %s/%s: %s" % (module, package, failure)
+    return Recipe(build, "program", contents(module + "/go.*", os.path.join(module, package, "*.go")), ordinary)
+
+
+def build_node(folder):
+    require("node", "npm")
+    if failure_of(["node", "-e", "require('zlib').crc32('')"], folder):
+        raise Unavailable("node is older than 20.15")
+    shutil.copytree(SOURCES / "node", folder, dirs_exist_ok=True)
+    fetch("npm's etcd3", ["npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--ignore-scripts"], folder)
+
+
+def build_java(folder):
+    require("java", "javac", "mvn")
+    fetch("jetcd", ["mvn", "-q", "-B", "-f", SOURCES / "java/pom.xml", MAVEN_COPY + "-dependencies",
+                    "-DoutputDirectory=%s/lib" % folder], folder)
+    compile_with(["javac", "-cp", "lib/*", "-d", ".", SOURCES / "java/Gauntlet.java"], folder)
+
+
+def find_protoc(folder):
+    """Rust's etcd-client makes its stubs when it is built. Returns what cargo's environment needs for that."""
+    if shutil.which("protoc"):
+        return {}
+    require("mvn")
+    machine = {"aarch64": "aarch_64"}.get(platform.machine(), platform.machine())
+    for artifact in ("protoc:%s:exe:linux-%s" % (PROTOBUF, machine), "protobuf-java:" + PROTOBUF):
+        fetch("protoc", ["mvn", "-q", "-B", MAVEN_COPY, "-Dartifact=com.google.protobuf:" + artifact,
+                         "-DoutputDirectory=%s" % folder], folder)
+    protoc, = folder.glob("protoc-*.exe")
+    protoc.chmod(0o755)
+    with zipfile.ZipFile(folder / ("protobuf-java-%s.jar" % PROTOBUF)) as jar:
+        jar.extractall(folder / "include", [name for name in jar.namelist() if name.endswith(".proto")])
+    return {"PROTOC": str(protoc), "PROTOC_INCLUDE": str(folder / "include")}
+
+
+def build_rust(folder):
+    require("cargo")
+    with tempfile.TemporaryDirectory(dir=folder) as work:
+        protoc = find_protoc(Path(work))
+        fetch("etcd-client", ["cargo", "fetch", "--locked"], SOURCES / "rust")
+        compile_with(["cargo", "build", "--locked", "--offline"], SOURCES / "rust", CARGO_TARGET_DIR=work,
+                     CARGO_PROFILE_DEV_DEBUG="0", **protoc)
+        shutil.move(Path(work, "debug/gauntlet"), folder / "program")
+
+
+def our_release(commit):
+    """A folder with the etcd, etcdctl and etcdutl of that commit."""
+    def build(folder):
+        require("git")
+        archive = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True)
+        if archive.returncode:
+            raise Unavailable("the repository's history lacks commit " + commit)
+        targets = ["src/cmd/" + name for name in ("etcd", "etcdctl", "etcdutl")]
+        with tempfile.TemporaryDirectory(dir=folder) as work:
+            subprocess.run(["tar", "-x", "-C", work], input=archive.stdout, check=True)
+            os.symlink(STORE.parent, Path(work, ".deps"))
+            compile_with(["meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"], work)
+            compile_with(["ninja", "-C", "build", *targets], work)
+            for target in targets:
+                shutil.move(Path(work, "build", target), folder)
+    return Recipe(build, ".", commit.encode, False)
+
+
+RECIPES = {
+    "etcd-3.7": go_program("etcd37", "member", ordinary=True),
+    "etcdctl-3.7": go_program("etcdctl", "", ordinary=True),
+    "etcdutl-3.7": go_program("etcdutl", "", ordinary=True),
+    "walread-3.7": go_program("etcd37", "walread", ordinary=True),
+    "canonical-3.7": go_program("etcd37", "canonical", ordinary=True),
+    "go-client": go_program("client37", "client", ordinary=True),
+    "go-gauntlet": go_program("client37", "gauntlet", ordinary=True),
+    "node": Recipe(build_node, ".", contents("node/*"), True),
+    "java": Recipe(build_java, ".", contents("java/*"), True),
+    "go-crowd": go_program("client37", "crowd"),
+    "etcd-3.6": go_program("etcd36", "member"),
+    "canonical-3.6": go_program("etcd36", "canonical"),
+    "etcd-3.5": go_program("etcd35", "member"),
+    "etcd-3.5.19": go_program("etcd35_19", "member"),
+    "etcd-3.5.1": go_program("etcd35_1", "member"),
+    "rust": Recipe(build_rust, "program", contents("rust/Cargo.*", "rust/src/*"), False),
+    "coracle-cedb421": our_release("cedb421"),
+    "coracle-8ee299e": our_release("8ee299e"),
+}
+
+
+@functools.cache
+def build(name):
+    """The program's path. Raises Unavailable."""
+    recipe = RECIPES[name]
+    folder = STORE / ("%s-%s" % (name, hashlib.sha256(recipe.key()).hexdigest()[:12]))
+    if not folder.exists():
+        STORE.mkdir(parents=True, exist_ok=True)
+        with open(STORE / (name + ".lock"), "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not folder.exists():  # else another process has built it meanwhile
+                print("building", name, file=sys.stderr, flush=True)
+                unfinished = STORE / (name + ".unfinished")
+                shutil.rmtree(unfinished, ignore_errors=True)
+                unfinished.mkdir()
+                recipe.build(unfinished)
+                unfinished.rename(folder)
+    return str(folder / recipe.result)
+
+
+def program(name):
+    """The path of one of RECIPES. Skips the test if it cannot be had."""
+    try:
+        return build(name)
+    except Unavailable as reason:
+        skip("%s: %s" % (name, reason))
+
+
+def etcd(version):
+    """The server of etcd 3.4, 3.5.1, 3.5.19, 3.5, 3.6 or 3.7."""
+    return debian_etcd() if version == "3.4" else program("etcd-" + version)
+
+
+def main(words):
+    groups = {"all": list(RECIPES), "ordinary": [name for name, recipe in RECIPES.items() if recipe.ordinary]}
+    names = [name for word in words for name in groups.get(word, [word])]
+    if not names or not set(names) <= RECIPES.keys():
+        sys.exit("usage: python3 -m harness.foreign ordinary|all|NAME...\nnames: " + " ".join(RECIPES))
+    for name in names:
+        try:
+            build(name)
+        except Unavailable as reason:
+            print("%s: %s; its tests will be skipped" % (name, reason), file=sys.stderr)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
