@@ -16,7 +16,8 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
 static_packages="nasm make ca-certificates"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
-long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap"
+long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
+    llvm-14"
 
 wanted=$build_packages
 case "${1:-}" in

@@ -1,13 +1,30 @@
 #!/bin/sh
-# Runs every gate over the tree, and shows for each that it fails on a bad
-# sample, so that none can rot silently. --budget=S bounds clang-tidy.
+# Runs every gate over the tree, and shows for each that it fails on a bad sample, so that none can
+# rot silently. clang-tidy reads what has changed (scripts/changed.sh).
+#   --quick  the slow gates read only uncommitted files
+#   --all    clang-tidy reads all of src
 # Ends with `N passed, N failed, N skipped`.
 set -u
 cd "$(dirname "$0")/.."
-budget=3600
 case "${1:-}" in
---budget=*) budget=${1#--budget=} ;;
-esac
+"") changed=$(scripts/changed.sh) ;;
+--quick) changed=$(scripts/changed.sh --uncommitted) ;;
+--all) changed=$(find src -name '*.c') ;;
+*)
+    echo "usage: scripts/gates.sh [--quick | --all]" >&2
+    exit 2
+    ;;
+esac || exit 2
+# Tests are held to clang-tidy from their first commit on; older ones are not.
+new_tests=$(scripts/changed.sh --added | grep '^tests/.*\.c$' | grep -v '^tests/gates/')
+[ "${1:-}" != --quick ] || new_tests=$(echo "$new_tests" | grep -xF "$changed")
+to_tidy=$(
+    echo "$changed" | sed -n 's|^\(src/.*\)\.[ch]$|\1.c|p' | sort -u | xargs -r ls 2>/dev/null
+    echo "$new_tests"
+)
+c_files="" # means all, so the list of the quick run always has one file
+[ "${1:-}" != --quick ] ||
+    c_files="src/base/check.h $(echo "$changed" | grep '\.[ch]$' | grep -v '^tests/gates/')"
 passed=0
 failed=0
 skipped=0
@@ -48,12 +65,12 @@ refuses() { # name, text that it says, command...
 
 warnings="-Wall -Wextra -Wconversion -Wno-sign-conversion -Wshadow -Wvla -Wmissing-prototypes -Wswitch-enum -Werror"
 
-holds "format: the tree" scripts/format.sh --check
+holds "format: the tree" scripts/format.sh --check $c_files
 refuses "format: a bad sample" clang-format-violations scripts/format.sh --check tests/gates/bad_format.c
 holds "includes: the tree" scripts/includes.sh
 refuses "includes: an upward include" "base may not see raft" scripts/includes.sh tests/gates/upward
 refuses "includes: a way around" "goes around" scripts/includes.sh tests/gates/upward
-holds "banned calls: the tree" scripts/banned.sh
+holds "banned calls: the tree" scripts/banned.sh $c_files
 refuses "banned calls: a bad sample" "bad_call.c:8:" scripts/banned.sh tests/gates/bad_call.c
 holds "python types: the tree" scripts/python.sh types
 refuses "python types: a bad sample" no-untyped-def scripts/python.sh types tests/gates/bad_python.py
@@ -67,12 +84,8 @@ else
     refuses "python lint: a bad sample" "imported but unused" scripts/python.sh lint tests/gates/bad_python.py
 fi
 refuses "warnings: a bad sample" conversion gcc $warnings -fsyntax-only tests/gates/bad_warning.c
-holds "tidy: the tree" scripts/tidy.sh --budget="$budget"
-left_out=$(grep -c '^left out' "$output")
-if [ "$left_out" -gt 0 ]; then
-    skipped=$((skipped + 1))
-    echo "skip  tidy: $left_out files after $budget s"
-fi
+holds "warnings: clang's build" scripts/build-for-tests.sh clang
+[ -z "$to_tidy" ] || holds "tidy: $(echo $to_tidy | wc -w) files" scripts/tidy.sh $to_tidy
 refuses "tidy: a bad sample" "after it is freed" scripts/tidy.sh --alone tests/gates/bad_tidy.c
 rm -rf build-clang/gate # the bad samples of an earlier run
 holds "symbols: the tree" scripts/symbols.sh build-clang
@@ -96,6 +109,13 @@ refuses "calls: a circle" "in a circle" scripts/calls.sh "$samples/circle"
 rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
     clang-14 -fsyntax-only -Ibuild-clang/inc/base tests/gates/upward/src/base/up.c
+holds "tiers: the tree" /usr/bin/python3 -B scripts/tiers.py build-clang
+samples=$(mktemp -d)
+meson setup "$samples" tests/gates/tiers >/dev/null
+for finding in "forgotten is not in exactly one tier" "unlisted_test.py is in no tier" "listed_test.py imports a test"; do
+    refuses "tiers: $finding" "$finding" /usr/bin/python3 -B scripts/tiers.py "$samples" tests/gates/tiers
+done
+rm -rf "$samples"
 
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" = 0 ]

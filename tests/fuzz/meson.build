@@ -42,7 +42,7 @@ foreach name : ['rpc_client', 'rpc_framing', 'rpc_http1', 'rpc_http2']
 endforeach
 
 fuzz_mutations = 20000
-fuzz_seconds = 10
+fuzz_seconds = 60
 fuzz_driver = files('replay.c')
 foreach name, target : fuzz_targets
   corpus = meson.current_source_dir() / 'corpus' / name
@@ -54,11 +54,11 @@ foreach name, target : fuzz_targets
     seeds = run_command('find', corpus, '-maxdepth', '0', check: false).returncode() == 0 ? [corpus] : []
     dict = meson.current_source_dir() / 'dict' / name
     words = run_command('test', '-f', dict, check: false).returncode() == 0 ? ['-dict=' + dict] : []
-    test('fuzz-' + name, exe, suite: 'fuzz', timeout: fuzz_seconds + 60,
+    test('fuzz-' + name, exe, suite: ['fuzz', 'ordinary'], timeout: fuzz_seconds + 60,
       args: words + ['-max_total_time=@0@'.format(fuzz_seconds), '-rss_limit_mb=2048', '-timeout=10', new] + seeds)
   else
     exe = executable('fuzz_' + name, target[0] + fuzz_driver, dependencies: target[1] + [base_dep])
-    test('fuzz-' + name, exe, suite: 'fuzz', timeout: 120,
+    test('fuzz-' + name, exe, suite: ['fuzz', 'ordinary'], timeout: 120,
       args: [corpus, fuzz_mutations.to_string()])
   endif
 endforeach

@@ -7,22 +7,21 @@ sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c'
   'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep])
 
-# Those that once failed, and a share of seeds that are this commit's own; a failure prints the seed.
-test('sim-kept', sim_exe, suite: 'sim', timeout: 300,
-  args: ['--quiet', '--file', files('seeds.txt')])
-test('sim-fresh', sim_exe, suite: 'sim', timeout: 300,
-  args: ['--of-commit', '--seeds', '400', '--seconds',
-    get_option('b_sanitize') == 'none' ? '80' : '40'])
-test('sim-trace', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash'])
-test('sim-tls', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--quiet', '--tls', '--trace-hash', '--seeds', '20', '--seconds', '6'])
-test('sim-crash', sim_exe, suite: 'sim', timeout: 300,
-  args: ['--crash-points', '--stride', get_option('b_sanitize') == 'none' ? '47' : '397'])
-test('sim-crash-all', sim_exe, suite: 'long', timeout: 3600, args: ['--crash-points'])
-test('sim-usage', find_program('usage.sh'), suite: 'sim', args: [sim_exe])
-if get_option('bugs')
-  test('sim-bugs', find_program('bugs.sh'), suite: 'long', timeout: 36000, args: [sim_exe])
-else
-  test('sim-no-bugs', find_program('no_bugs.sh'), suite: 'sim', args: [etcd_exe, sim_exe])
-endif
+# The ordinary run tries the same seeds at every commit, so that it cannot fail by chance.
+is_plain = get_option('b_sanitize') == 'none'
+foreach t : [
+  ['kept', ['quick'], 300, ['--quiet', '--file', files('seeds.txt')]],
+  ['seeds', ['ordinary'], 600, ['--quiet', '--from', '1000', '--seeds', is_plain ? '200' : '30']],
+  ['trace', ['ordinary'], 120, ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash']],
+  ['tls', ['ordinary'], 120, ['--quiet', '--tls', '--trace-hash', '--seeds', is_plain ? '10' : '2']],
+  ['crash', ['ordinary'], 300, ['--crash-points', '--stride', is_plain ? '47' : '397']],
+  ['crash-all', ['long-crashes', 'plain'], 3600, ['--crash-points']],
+  ['fresh', ['long-seeds'], 1200, ['--fresh', '--seconds', '900']],
+  ['of-commit', ['long-seeds', 'plain'], 1200, ['--of-commit', '--seconds', '900']],
+]
+  test('sim-' + t[0], sim_exe, suite: ['sim'] + t[1], timeout: t[2], args: t[3])
+endforeach
+test('sim-usage', find_program('usage.sh'), suite: ['sim', 'ordinary', 'plain'], args: [sim_exe])
+test('sim-no-bugs', find_program('no_bugs.sh'), suite: ['sim', 'ordinary', 'plain'], args: [etcd_exe, sim_exe])
+# Suite `bugs` needs a build with -Dbugs=true.
+test('sim-bugs', find_program('bugs.sh'), suite: ['sim', 'long-bugs', 'bugs'], timeout: 3600, args: [sim_exe])

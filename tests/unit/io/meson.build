@@ -4,7 +4,7 @@ foreach name : ['bulk', 'file', 'loop']
     dependencies: [io_dep, cmocka_dep]), suite: 'unit')
 endforeach
 test('io-silence', executable('io_silence_test', 'silence_test.c',
-  dependencies: [io_dep, cmocka_dep]), suite: 'long', timeout: 120)
+  dependencies: [io_dep, cmocka_dep]), suite: ['unit', 'long-faults'], timeout: 120)
 
 # A disk that can lose its power, for the tests of stages.
 memory_disk_src = files('memory_disk.c')

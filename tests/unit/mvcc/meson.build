@@ -21,6 +21,7 @@ foreach name : [
   threaded = name in ['index_slab_test', 'store_threads_test', 'tail_test', 'watch_threads_test']
   test('mvcc_' + name, exe, suite: threaded ? ['unit', 'threads'] : ['unit'])
   if name == 'watch_model_test'
-    test('mvcc_watch_model_long', exe, args: ['1000', '40', '20000'], suite: 'long', timeout: 600)
+    test('mvcc_watch_model_long', exe, args: ['1000', '40', '20000'], suite: ['unit', 'long-seeds'],
+      timeout: 600)
   endif
 endforeach

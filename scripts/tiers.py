@@ -1,0 +1,103 @@
+"""Which test runs when, and against which build. As a program, the gate that leaves no test out.
+
+Meson's suites say both. A test has one tier: `quick`, `ordinary` or `long-SHARD`. Unit tests and
+transcripts that name none are quick. The ordinary run includes the quick tests.
+
+Usage: tiers.py BUILD_FOLDER [TESTS_FOLDER]
+"""
+import collections
+import dataclasses
+import json
+import re
+import sys
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parent.parent
+
+# Shards that consist of tests with the suite `long-SHARD`.
+TEST_SHARDS = ("bugs", "seeds", "crashes", "faults", "kills", "threads", "large", "clients", "versions",
+               "packages", "manual")
+# The others repeat the ordinary run's tests or gates with another tool.
+SHARDS = TEST_SHARDS + ("fuzz", "tidy", "coverage")
+TIERS = frozenset(["quick", "ordinary"] + ["long-" + shard for shard in TEST_SHARDS])
+IMPORT_OF_TEST = re.compile(r"^\s*(from|import) [\w., ]*_test\b", re.MULTILINE)
+
+
+@dataclasses.dataclass(frozen=True)
+class Test:
+    name: str
+    suites: frozenset[str]
+    command: tuple[str, ...]
+    targets: tuple[str, ...]  # for ninja
+    timeout_s: int
+    is_parallel: bool
+
+    def tiers(self) -> frozenset[str]:
+        named = frozenset(s for s in self.suites if s in TIERS or s.startswith("long"))
+        return frozenset(["quick"]) if not named and self.suites & {"unit", "transcripts"} else named
+
+    def starts_members(self) -> bool:
+        return bool(self.suites & {"integration", "interop"})
+
+    def builds(self) -> frozenset[str]:
+        """The kinds of build (scripts/build-for-tests.sh) in which the test runs."""
+        if "bugs" in self.suites:
+            return frozenset(["bugs"])
+        if "plain" in self.suites:
+            return frozenset(["plain"])
+        if self.starts_members():
+            return frozenset(["tsan" if "threads" in self.suites else "asan"])
+        return frozenset(["plain", "asan"] + (["tsan"] if "threads" in self.suites else []))
+
+
+def introspect(build: Path, what: str) -> list[dict[str, Any]]:
+    return json.loads((build / "meson-info" / f"intro-{what}.json").read_text())
+
+
+def tests_of(build: Path) -> list[Test]:
+    folder = str(build.resolve()) + "/"
+    files = {target["id"]: target["filename"][0].removeprefix(folder) for target in introspect(build, "targets")}
+    return [Test(name=test["name"],
+                 suites=frozenset(suite.partition(":")[2] for suite in test["suite"]),
+                 command=tuple(test["cmd"]),
+                 targets=tuple(files[target] for target in test["depends"] if target in files),
+                 timeout_s=test["timeout"],
+                 is_parallel=test["is_parallel"])
+            for test in introspect(build, "tests")]
+
+
+def files_in_use(build: Path, tests: list[Test]) -> set[Path]:
+    """The scripts that tests run, and the sources of the programs that they run."""
+    words = {word for test in tests for word in test.command}
+    sources = {source for target in introspect(build, "targets") if words & set(target["filename"])
+               for group in target["target_sources"] for source in group.get("sources", [])}
+    return {(build / word).resolve() for word in words | sources}
+
+
+def findings(build: Path, tests_folder: Path) -> list[str]:
+    tests = tests_of(build)
+    found = [f"{test.name} is not in exactly one tier: {' '.join(sorted(test.suites))}"
+             for test in tests if len(test.tiers()) != 1 or not test.tiers() <= TIERS]
+    found += [f"{count} tests are called {name}"
+              for name, count in collections.Counter(test.name for test in tests).items() if count > 1]
+    in_use = files_in_use(build, tests)
+    for path in sorted(tests_folder.rglob("*")):
+        is_sample = tests_folder / "gates" in path.parents
+        is_test = path.name.endswith(("_test.py", "_test.c")) or (
+            path.parent.name == "fuzz" and path.suffix == ".c")
+        if is_test and not is_sample and path.resolve() not in in_use:
+            found.append(f"{path} is in no tier: no meson.build runs it")
+        if path.suffix == ".py" and not is_sample and IMPORT_OF_TEST.search(path.read_text()):
+            found.append(f"{path} imports a test; what tests share belongs in tests/harness")
+    return found
+
+
+def main() -> int:
+    found = findings(Path(sys.argv[1]), Path(sys.argv[2]) if len(sys.argv) > 2 else ROOT / "tests")
+    print("\n".join(found), end="\n" if found else "")
+    return 1 if found else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

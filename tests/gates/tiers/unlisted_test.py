@@ -1,0 +1,1 @@
+"""No meson.build names this file."""
