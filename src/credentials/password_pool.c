@@ -14,6 +14,7 @@
 #include "base/crc.h"
 #include "credentials/fair_queue.h"
 #include "io/background.h"
+#include "io/resources.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -298,16 +299,10 @@ static void *dispatcher_main(void *ctx)
 
 /* ---- the owner and the loops ------------------------------------------------------------ */
 
-static unsigned core_count(void)
-{
-    cpu_set_t cores;
-    return sched_getaffinity(0, sizeof(cores), &cores) == 0 ? (unsigned)CPU_COUNT(&cores) : 1;
-}
-
 struct password_pool *password_pool_new(unsigned workers_max, unsigned jobs_max)
 {
     if (workers_max == 0)
-        workers_max = core_count();
+        workers_max = io_resources_read().cpus;
     if (workers_max > WORKERS_MAX)
         workers_max = WORKERS_MAX;
     struct password_pool *self = calloc(1, sizeof(*self) + workers_max * sizeof(struct worker));

@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#define RESTING_STEP_BYTES ((size_t)16 << 10)
+
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
 bool admission_has_credit(struct front *front)
 {
@@ -18,18 +20,19 @@ bool admission_has_credit(struct front *front)
         front_guard_leave(front);
     }
     return front->admission.ready && front->admission.request_count < FRONT_REQUESTS_MAX &&
-           front->admission.request_bytes < FRONT_REQUEST_BYTES_MAX;
+           front->admission.request_bytes < front->config.bounds->request_bytes;
 }
 
 bool admission_may_read(struct client_conn *base)
 {
     const struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
     struct admission *admission = &conn->front->admission;
+    const struct bounds *bounds = conn->front->config.bounds;
     /* A connection without requests is always read, however much the others have sent. */
-    bool room = admission->waiting_bytes < FRONT_WAITING_BYTES_MAX || conn->request_bytes == 0;
+    bool room = admission->waiting_bytes < bounds->waiting_bytes || conn->request_bytes == 0;
     admission->held_back |= !room;
     return room && conn->request_count < CONN_REQUESTS_MAX &&
-           conn->request_bytes < CONN_REQUEST_BYTES_MAX;
+           conn->request_bytes < bounds->conn_request_bytes;
 }
 
 static void count_of_conn(struct request *self, int sign)
@@ -71,11 +74,22 @@ static void count(struct request *self, int sign)
     }
 }
 
+/* Only large changes are reported, so that fronts seldom write to the counter that they share. */
+static void report_resting(struct front *front)
+{
+    struct admission *self = &front->admission;
+    if (self->resting_bytes > self->resting_reported_bytes + RESTING_STEP_BYTES ||
+        self->resting_reported_bytes > self->resting_bytes + RESTING_STEP_BYTES)
+        shared_bound_report(&front->config.bounds->resting, &self->resting_reported_bytes,
+                            self->resting_bytes);
+}
+
 void request_set_credit(struct request *self, enum request_credit credit)
 {
     count(self, -1);
     self->credit = credit;
     count(self, 1);
+    report_resting(self->front);
 }
 
 void request_count_as(struct request *self, enum request_credit credit)
@@ -85,13 +99,20 @@ void request_count_as(struct request *self, enum request_credit credit)
     self->bytes = REQUEST_BYTES + self->arena.used_bytes + self->held.len +
                   (self->kept ? self->message_bytes : 0);
     count(self, 1);
+    report_resting(self->front);
 }
 
 err request_rest(struct request *self)
 {
     if (self->credit == CREDIT_RESTS)
         return OK;
-    if (self->front->admission.resting_bytes + self->bytes > FRONT_RESTING_BYTES_MAX)
+    const struct admission *admission = &self->front->admission;
+    const struct shared_bound *bound = &self->front->config.bounds->resting;
+    request_count_as(self, self->credit); /* its handler may have copied the message */
+    size_t used =
+        admission->resting_bytes + shared_bound_others(bound, admission->resting_reported_bytes);
+    /* While half of the bound is free, a request of any size passes. */
+    if (used + self->bytes > bound->max_bytes && used > bound->max_bytes / 2)
         return ERR_REQUEST_TOO_MANY_REQUESTS;
     request_set_credit(self, CREDIT_RESTS);
     return OK;

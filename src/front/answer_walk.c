@@ -194,7 +194,7 @@ void answer_walk_forget(struct answer *self, struct answer_walk *walk)
 static bool walk_remembers(struct answer *self, struct answer_walk *walk, size_t count)
 {
     struct front *front = self->request->front;
-    if (count == KEPT_MAX && front->remembering_walks < FRONT_REMEMBERING_WALKS_MAX) {
+    if (count == KEPT_MAX && front->remembering_walks < front->config.bounds->remembering_walks) {
         front->remembering_walks++;
         walk->remembers = true;
     } else if (count == SEQS_MAX) {

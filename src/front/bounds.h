@@ -1,32 +1,62 @@
-/* Bounds on the memory and time that clients can take from one front (docs/limits.md). */
+/* Bounds on the memory and time that clients can take (docs/limits.md).
+ *
+ * The bounds on memory hold for the process, and shrink to fit half of a container's limit. Where a
+ * bound makes clients wait, each front gets an equal part, so no front has to wake another. Where a
+ * bound ends a stream or a connection, the fronts count together, because one client may rightly
+ * need most of it at one front.
+ * Thread: any, after bounds_init. */
 #pragma once
 
+#include <stdatomic.h>
 #include <stddef.h>
+#include <stdint.h>
 
-/* Requests being worked on, and their bytes. Further calls wait undecoded. */
-#define FRONT_REQUESTS_MAX      16384
-#define FRONT_REQUEST_BYTES_MAX ((size_t)256 << 20)
-/* Messages of calls that wait. Above this, only connections without such requests are read. */
-#define FRONT_WAITING_BYTES_MAX ((size_t)256 << 20)
-/* Streams and lock waiters, which may stay open for ever. Above this, new ones fail. */
-#define FRONT_RESTING_BYTES_MAX ((size_t)256 << 20)
-/* Memory for large requests that have arrived only in part, shared by all connections. */
-#define FRONT_LARGE_BYTES_MAX ((size_t)64 << 20)
-/* Output that waits for slow clients. Above this, those with the most output are disconnected. */
-#define FRONT_UNSENT_BYTES_MAX ((size_t)512 << 20)
-/* Items that sorted ranges collect before they can answer. Above this, further ones wait. */
-#define FRONT_SORT_BYTES_MAX ((size_t)256 << 20)
-/* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones walk
- * the index again. */
-#define FRONT_REMEMBERING_WALKS_MAX 128
+/* Memory that all fronts count together. Each front reports its own part now and then. */
+struct shared_bound {
+    size_t max_bytes;
+    _Atomic size_t used_bytes;
+};
 
-/* One connection's requests that wait or are worked on. At these limits the front stops reading
- * from the connection, so that one client cannot take all of the front's credit. */
-#define CONN_REQUESTS_MAX      4096 /* below the backlog at which writes are refused */
-#define CONN_REQUEST_BYTES_MAX ((size_t)64 << 20)
-/* One connection's answered requests whose answers the client has not read. Above this, its new
- * calls wait. The connection is still read, because its window updates let the answers out. */
-#define CONN_UNREAD_BYTES_MAX ((size_t)64 << 20)
+struct bounds {
+    /* ── Of each front. However small they are, one request or answer of any size passes. ── */
+    size_t request_bytes; /* requests being worked on; further calls wait undecoded */
+    size_t waiting_bytes; /* their messages; above it only connections without any are read */
+    size_t large_bytes;   /* large requests that have arrived only in part */
+    size_t arriving_bytes, bodies_bytes, unsent_bytes; /* see rpc/limits.h */
+    size_t sort_bytes; /* items that sorted ranges collect before they answer; further ones wait */
+    /* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones
+     * walk the index again. */
+    unsigned remembering_walks;
+
+    /* ── Of each connection ── */
+    /* Requests that wait or are worked on. At this limit the front stops reading from the
+     * connection, so that one client cannot take all of the front's credit. */
+    size_t conn_request_bytes;
+    /* Answered requests whose answers the client has not read. Above this, its new calls wait. The
+     * connection is still read, because its window updates let the answers out. */
+    size_t conn_unread_bytes;
+
+    /* ── Of all fronts together ── */
+    /* Streams and lock waiters, which may stay open for ever. Above this, new ones fail. */
+    struct shared_bound resting;
+    /* Output that waits for slow clients. Above this, those with the most are disconnected. */
+    struct shared_bound unsent;
+};
+
+/* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
+void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes);
+
+/* A front now uses `bytes`. *reported_bytes is the front's own note of its last report. */
+void shared_bound_report(struct shared_bound *self, size_t *reported_bytes, size_t bytes);
+/* What the other fronts have reported. */
+size_t shared_bound_others(const struct shared_bound *self, size_t reported_bytes);
+
+/* bounds.unsent before it shrinks. A client that is the only slow one may always hold this much. */
+#define UNSENT_BYTES_FULL ((size_t)512 << 20)
+
+/* As bounds.request_bytes and bounds.conn_request_bytes, but by number. */
+#define FRONT_REQUESTS_MAX 16384
+#define CONN_REQUESTS_MAX  4096 /* below the backlog at which writes are refused */
 
 /* How long one stage may run before the loop moves on. */
 #define FRONT_SLICE_NS 1000000

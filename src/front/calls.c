@@ -20,7 +20,7 @@ static const struct method *conn_method(struct front_conn *self, const struct rp
 static bool call_room(void *ctx)
 {
     const struct front_conn *conn = ctx;
-    return conn->unread_bytes <= CONN_UNREAD_BYTES_MAX;
+    return conn->unread_bytes <= conn->front->config.bounds->conn_unread_bytes;
 }
 
 static void call_begin(void *ctx, struct rpc_call *call)
@@ -238,7 +238,8 @@ void calls_admit_waiting(struct front *self)
         serve_message(request, request->raw);
         client_conn_has_output(&conn->base);
     }
-    if (!self->admission.held_back || self->admission.waiting_bytes > FRONT_WAITING_BYTES_MAX / 2)
+    if (!self->admission.held_back ||
+        self->admission.waiting_bytes > self->config.bounds->waiting_bytes / 2)
         return;
     self->admission.held_back = false;
     client_conns_resume(&self->conns);

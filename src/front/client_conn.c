@@ -109,6 +109,5 @@ void client_conn_close(struct client_conn *self)
         io_socket_close(&self->socket);
     list_remove(&self->node);
     list_remove(&self->output_node);
-    atomic_fetch_sub(&self->set->count, 1);
     self->set->config.closed(self);
 }

@@ -69,7 +69,6 @@ err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int 
                                                                       : RPC_PLAIN;
     conn->rpc = rpc_conn_new(self->pool, transport, &self->config.handler, conn);
     list_push(&self->all, &conn->node);
-    atomic_fetch_add(&self->count, 1);
     if (self->shutting_down)
         rpc_conn_shutdown(conn->rpc);
     return OK;

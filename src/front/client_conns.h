@@ -18,6 +18,7 @@
 struct client_conns_config {
     struct io_loop *loop;
     struct rpc_limits limits;
+    struct bounds *bounds; /* borrowed; shared with the other loops of the process */
     /* Its ctx is the struct client_conn. conn_active is filled in here. */
     struct rpc_handler handler;
     /* The connection and its calls have ended: the owner frees it. */
@@ -44,8 +45,7 @@ struct client_conns {
     struct list all;
     struct list output;
     struct list sockets_ready;
-    _Atomic unsigned count;      /* of all; any thread may read it */
-    _Atomic uint64_t read_count; /* reads of bytes or of a connection's end; for any thread too */
+    _Atomic uint64_t read_count; /* reads of bytes or of a connection's end; for any thread */
     bool shutting_down;
     struct large_messages large;
     struct slow_clients slow;

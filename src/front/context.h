@@ -42,8 +42,9 @@ struct admission {
     unsigned request_count; /* CREDIT_TAKEN */
     size_t request_bytes;
     size_t waiting_bytes, resting_bytes;
-    bool held_back; /* some connections are not read, because of waiting_bytes */
-    bool ready;     /* replica_view_is_ready has been true */
+    size_t resting_reported_bytes; /* to bounds.resting */
+    bool held_back;                /* some connections are not read, because of waiting_bytes */
+    bool ready;                    /* replica_view_is_ready has been true */
 };
 
 struct front {
@@ -64,6 +65,7 @@ struct front {
     unsigned remembering_walks;
     struct buf scratch;                 /* for small answers */
     void *service_states[SERVICES_MAX]; /* in the order of registration */
+    atomic_uint conn_count;             /* open or expected; for any thread */
     struct client_conns conns;
 };
 

@@ -114,8 +114,14 @@ static void conn_closed(struct client_conn *base)
     struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
     while (!list_empty(&conn->requests))
         LIST_ENTRY(list_pop(&conn->requests), struct request, conn_node)->conn = NULL;
+    atomic_fetch_sub(&conn->front->conn_count, 1);
     free(conn->audit_address);
     free(conn);
+}
+
+void front_expect(struct front *self)
+{
+    atomic_fetch_add(&self->conn_count, 1);
 }
 
 void front_accept(struct front *self, int fd, struct tls_session *session, enum front_kind kind)
@@ -126,7 +132,7 @@ void front_accept(struct front *self, int fd, struct tls_session *session, enum 
     conn->kind = kind;
     list_init(&conn->requests);
     if (client_conns_adopt(&self->conns, &conn->base, fd, session).code)
-        free(conn);
+        conn_closed(&conn->base);
     else
         audit_connection(conn);
 }
@@ -141,6 +147,13 @@ static struct rpc_limits front_limits(const struct front_config *config)
     limits.ping_policing = true;
     limits.ping_min_ms = config->keepalive_min_ms;
     limits.body_bytes_max = config->max_request_bytes * 2 + (512 << 10);
+    limits.arriving_bytes_max = config->bounds->arriving_bytes;
+    limits.unsent_bytes_max = config->bounds->unsent_bytes;
+    limits.conn_unsent_bytes_max = config->bounds->conn_unread_bytes;
+    /* One body of the largest size must fit, and a piece more, which makes it too large (413). */
+    size_t one_body = limits.body_bytes_max + IO_READ_BYTES_MAX;
+    limits.bodies_bytes_max =
+        config->bounds->bodies_bytes > one_body ? config->bounds->bodies_bytes : one_body;
     return limits;
 }
 
@@ -157,10 +170,11 @@ err front_new(const struct front_config *config, struct front **ret_front)
     if (!self)
         return ERR_LIMIT;
     self->config = *config;
-    self->sort_room.max_bytes = FRONT_SORT_BYTES_MAX;
+    self->sort_room.max_bytes = config->bounds->sort_bytes;
     const struct client_conns_config conns = {
         .loop = config->loop,
         .limits = front_limits(config),
+        .bounds = config->bounds,
         .handler = calls_handler,
         .closed = conn_closed,
         .may_read = admission_may_read,
@@ -222,7 +236,7 @@ struct front_inbox *front_inbox(struct front *self)
 
 unsigned front_conn_count(const struct front *self)
 {
-    return atomic_load(&self->conns.count);
+    return atomic_load(&self->conn_count);
 }
 
 uint64_t front_read_count(const struct front *self)

@@ -15,6 +15,7 @@
  * Thread: the loop's; any thread may post to the inbox. Owns: connections, requests. */
 #pragma once
 
+#include "front/bounds.h"
 #include "front/core_queue.h"
 #include "front/identity.h"
 #include "io/address.h"
@@ -61,6 +62,7 @@ struct front_config {
     struct mvcc_pins *pins;
     struct core_inbox *core;
     struct request_ids *ids;
+    struct bounds *bounds; /* shared by all fronts */
     uint64_t cluster_id, member_id;
     uint64_t max_request_bytes;
     uint64_t max_txn_ops;
@@ -97,9 +99,12 @@ void front_close(struct front *self);
 void front_free(struct front *self);
 struct front_inbox *front_inbox(struct front *self);
 
-/* Takes descriptor and session (NULL: a plain connection). Thread: the front's. */
+/* Counts a connection that is on its way to front_accept. Thread: any. */
+void front_expect(struct front *self);
+/* After front_expect. Takes descriptor and session (NULL: a plain connection).
+ * Thread: the front's. */
 void front_accept(struct front *self, int fd, struct tls_session *session, enum front_kind kind);
-/* Connections open, for whoever hands sockets to the emptiest front. Thread: any. */
+/* Connections that are open or expected. Thread: any. */
 unsigned front_conn_count(const struct front *self);
 /* Grows whenever a client sends something or leaves. Thread: any. */
 uint64_t front_read_count(const struct front *self);

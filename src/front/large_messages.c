@@ -14,7 +14,7 @@ static uint64_t now_ms(const struct client_conns *set)
 
 static bool fits(const struct large_messages *self, size_t bytes)
 {
-    return self->bytes == 0 || self->bytes + bytes <= FRONT_LARGE_BYTES_MAX;
+    return self->bytes == 0 || self->bytes + bytes <= self->max_bytes;
 }
 
 /* Beyond its first message a connection takes no more than it leaves: whoever comes later finds
@@ -22,8 +22,7 @@ static bool fits(const struct large_messages *self, size_t bytes)
 static bool within_share(const struct large_messages *self, const struct client_conn *conn,
                          size_t bytes)
 {
-    return conn->large_bytes == 0 ||
-           conn->large_bytes + bytes + self->bytes <= FRONT_LARGE_BYTES_MAX;
+    return conn->large_bytes == 0 || conn->large_bytes + bytes + self->bytes <= self->max_bytes;
 }
 
 static struct large_message *first_granted(const struct large_messages *self)
@@ -162,6 +161,7 @@ static void end_slow(void *ctx)
 
 void large_messages_init(struct client_conns *set)
 {
+    set->large.max_bytes = set->config.bounds->large_bytes;
     list_init(&set->large.waiting);
     list_init(&set->large.granted);
     io_timer_init(&set->large.timer, end_slow, set);

@@ -1,5 +1,5 @@
 /* Memory for large requests (longer than a stream's window) that have arrived only in part. All
- * connections share FRONT_LARGE_BYTES_MAX; otherwise many clients that send at once could fill the
+ * connections share bounds.large_bytes; otherwise many clients that send at once could fill the
  * process's memory. Connections take turns, and none takes more than it leaves to the others. A
  * call that holds memory but sends almost nothing fails once others have waited for five seconds.
  * Thread: the loop's.  Owns: nothing. */
@@ -11,6 +11,7 @@ struct large_messages {
     struct list waiting; /* connections, by large_node, in turn */
     struct list granted; /* messages, oldest first */
     size_t bytes;        /* granted */
+    size_t max_bytes;
     uint64_t waiting_since_ms;
     struct io_timer timer;
 };

@@ -7,6 +7,7 @@ front_src = files(
   'answer_json.c',
   'answer_walk.c',
   'audit.c',
+  'bounds.c',
   'call_metrics.c',
   'call_trace.c',
   'calls.c',

@@ -131,7 +131,7 @@ void request_set_header(struct request *request, Etcdserverpb__ResponseHeader *h
  * Fails: with the error for the client. */
 MUST err request_admissible(struct request *self, const struct replica_view *view);
 /* Moves a request that may stay for ever to CREDIT_RESTS, so that it holds up no others.
- * Idempotent. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above FRONT_RESTING_BYTES_MAX. */
+ * Idempotent. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above bounds.resting. */
 MUST err request_rest(struct request *self);
 /* Overwrites received bytes that hold a password, once nothing reads them any more. */
 void request_wipe_input(const struct request *self, struct bytes input);

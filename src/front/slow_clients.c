@@ -58,12 +58,27 @@ static size_t add_up(struct client_conns *set, bool *ret_any, struct client_conn
     return all;
 }
 
+/* Reports the loop's output, and says whether `largest` must go. */
+static bool is_too_much(struct client_conns *set, size_t own, const struct client_conn *largest)
+{
+    struct bounds *bounds = set->config.bounds;
+    shared_bound_report(&bounds->unsent, &set->slow.reported_bytes, own);
+    size_t all = own + shared_bound_others(&bounds->unsent, own);
+    if (!largest || own <= bounds->unsent_bytes)
+        return false;
+    /* One large answer must pass in a small container too. */
+    return all > (all == unsent_bytes(largest) ? UNSENT_BYTES_FULL : bounds->unsent.max_bytes);
+}
+
 static void look(void *ctx)
 {
     struct client_conns *set = ctx;
     bool any;
     struct client_conn *largest;
-    while (add_up(set, &any, &largest) > FRONT_UNSENT_BYTES_MAX && largest) {
+    while (true) {
+        size_t own = add_up(set, &any, &largest);
+        if (!is_too_much(set, own, largest))
+            break;
         client_conn_has_output(largest); /* where it is freed */
         largest->closing = true;
     }
@@ -79,5 +94,6 @@ void slow_clients_init(struct client_conns *set)
 
 void slow_clients_done(struct client_conns *set)
 {
+    shared_bound_report(&set->config.bounds->unsent, &set->slow.reported_bytes, 0);
     io_loop_timer_stop(set->config.loop, &set->slow.timer);
 }

@@ -1,6 +1,6 @@
 /* Bounds the output that waits for slow clients, over all connections (rpc bounds only each one).
- * Above FRONT_UNSENT_BYTES_MAX, clients that have been slow for ten seconds are disconnected, the
- * one with the most output first.
+ * Above bounds.unsent, the loops that hold more than their part disconnect clients that have been
+ * slow for ten seconds, the one with the most output first.
  * Thread: the loop's. */
 #pragma once
 
@@ -9,6 +9,7 @@
 struct slow_clients {
     struct io_timer timer;
     bool armed;
+    size_t reported_bytes; /* to bounds.unsent */
 };
 
 void slow_clients_init(struct client_conns *set);

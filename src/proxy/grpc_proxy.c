@@ -22,6 +22,7 @@ enum { STAGE_READ = -1, STAGE_WRITE = 1 };
 
 struct grpc_proxy {
     struct proxy_context context;
+    struct bounds bounds;
     struct client_conns conns;
     struct io_stage read_stage, write_stage;
     struct proxy_pages *pages;
@@ -217,8 +218,12 @@ err grpc_proxy_new(struct io_loop *loop, const struct grpc_proxy_config *config,
     context->relay = relay_new(loop, &config->members, log_endpoint);
     context->forwarder = forwarder_new();
     context->watches = watch_streams_new(context);
-    const struct client_conns_config conns = {
-        .loop = loop, .limits = config->limits, .handler = handler, .closed = conn_free};
+    bounds_init(&self->bounds, 1, UINT64_MAX);
+    const struct client_conns_config conns = {.loop = loop,
+                                              .limits = config->limits,
+                                              .bounds = &self->bounds,
+                                              .handler = handler,
+                                              .closed = conn_free};
     client_conns_init(&self->conns, &conns);
     add_stage(self, &self->read_stage, STAGE_READ, run_read);
     add_stage(self, &self->write_stage, STAGE_WRITE, run_write);

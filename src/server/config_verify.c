@@ -266,6 +266,8 @@ err config_verify(struct config *self, const char **ret_reason)
         return refuse(ret_reason, "--cluster-version-max must be 3.0 to 3.7");
     if (self->max_request_bytes == 0 || self->max_request_bytes > 64 << 20)
         return refuse(ret_reason, "--max-request-bytes must be between 1 and 67108864");
+    if (self->client_threads < -1 || self->client_threads > 8)
+        return refuse(ret_reason, "--client-threads must be between 0 and 8, or -1");
     add_defaults(self);
     return OK;
 }

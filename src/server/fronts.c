@@ -2,32 +2,35 @@
 
 #include "api/tracing.h"
 #include "base/check.h"
+#include "io/resources.h"
 #include "server/event_log.h"
 #include "server/trace_export.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 /* Readers only wait for the disk, so their number does not depend on the processors. */
 #define READERS 8
 
-/* CORACLE_FRONTS=N sets the number of front threads. With 0, the front runs on the core's
- * thread. */
-static unsigned fronts_wanted(void)
+/* With 0, the front runs on the core's thread. Two processors are left to the core and the disk. */
+static unsigned threads_wanted(const struct config *config, unsigned cpus)
 {
+    if (config->client_threads >= 0)
+        return (unsigned)config->client_threads;
     const char *chosen = getenv("CORACLE_FRONTS");
-    if (chosen && chosen[0] >= '0' && chosen[0] <= '8' && chosen[1] == '\0')
+    if (chosen && chosen[0] >= '0' && chosen[0] <= '0' + FRONTS_MAX && chosen[1] == '\0')
         return (unsigned)(chosen[0] - '0');
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    if (cores <= 2)
+    if (cpus <= 2)
         return 0;
-    return cores - 2 > FRONTS_MAX ? FRONTS_MAX : (unsigned)(cores - 2);
+    return cpus - 2 > FRONTS_MAX ? FRONTS_MAX : cpus - 2;
 }
 
-void fronts_init(struct fronts *self)
+void fronts_init(struct fronts *self, const struct config *config)
 {
-    unsigned wanted = fronts_wanted();
+    struct io_resources resources = io_resources_read();
+    unsigned wanted = threads_wanted(config, resources.cpus);
+    CHECK(wanted <= FRONTS_MAX);
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};
+    bounds_init(&self->bounds, self->count, resources.memory_bytes);
 }
 
 /* ── Making ─────────────────────────────────────────────────────────────────────────────────── */
@@ -66,6 +69,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .pins = shared->pins,
         .core = shared->core,
         .ids = shared->ids,
+        .bounds = &self->bounds,
         .cluster_id = shared->cluster_id,
         .member_id = shared->member_id,
         .max_request_bytes = config->max_request_bytes,
@@ -149,6 +153,7 @@ void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enu
     for (unsigned i = 1; i < self->count; i++)
         if (front_conn_count(self->items[i]) < front_conn_count(self->items[best]))
             best = i;
+    front_expect(self->items[best]);
     if (!self->apart) {
         front_accept(self->items[best], fd, session, kind);
         return;

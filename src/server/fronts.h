@@ -30,6 +30,7 @@ struct fronts {
     struct io_workers *readers;  /* fetch cold values for all fronts */
     struct trace_export *traces; /* NULL: tracing is off */
     const char **cors, **hosts;
+    struct bounds bounds;
 };
 
 /* What all of them share; borrowed until fronts_free. */
@@ -48,8 +49,8 @@ struct fronts_config {
     uint64_t seed;
 };
 
-/* Chooses how many there will be, and where. */
-void fronts_init(struct fronts *self);
+/* Chooses how many there will be, where, and how much memory their clients get. */
+void fronts_init(struct fronts *self, const struct config *config);
 /* Fails: ERR_LIMIT. */
 MUST err fronts_open(struct fronts *self, const struct fronts_config *config);
 /* Starts the threads. Fails: ERR_LIMIT. */

@@ -1,6 +1,7 @@
 #include "server/listeners.h"
 
 #include "base/check.h"
+#include "io/resources.h"
 
 #include <limits.h>
 #include <sys/resource.h>
@@ -132,8 +133,8 @@ err listeners_add(struct listeners *self, const struct url_list *urls, const str
 /* Half of the cores at most, so that a flood of handshakes leaves room for requests. */
 static unsigned client_handshake_threads(void)
 {
-    long half = sysconf(_SC_NPROCESSORS_ONLN) / 2;
-    return half < 1 ? 1 : half > HANDSHAKE_THREADS_MAX ? HANDSHAKE_THREADS_MAX : (unsigned)half;
+    unsigned half = io_resources_read().cpus / 2;
+    return half < 1 ? 1 : half > HANDSHAKE_THREADS_MAX ? HANDSHAKE_THREADS_MAX : half;
 }
 
 static err start_tls(struct listeners *self, struct listener *listener,

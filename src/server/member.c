@@ -634,7 +634,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(self->reopens ? boot_reopen(&self->boot, &boot, ret_reason)
                       : startup_open(&self->boot, &startup, ret_reason));
     request_ids_init(&self->ids, self->boot.member_id, clock_wall_ns() / 1000000);
-    fronts_init(&self->fronts);
+    fronts_init(&self->fronts, self->config);
     TRY(make_replica(self, ret_reason));
     *ret_reason = "out of descriptors or threads";
     TRY(open_peer_bridge(self));

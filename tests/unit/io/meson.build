@@ -1,5 +1,5 @@
 # unit tests of src/io
-foreach name : ['bulk', 'file', 'loop']
+foreach name : ['bulk', 'file', 'loop', 'resources']
   test('io-' + name, executable('io_@0@_test'.format(name), name + '_test.c',
     dependencies: [io_dep, cmocka_dep]), suite: 'unit')
 endforeach

@@ -1,0 +1,44 @@
+/* The bounds on memory hold for the process, whatever the number of its fronts. */
+#include "front/bounds.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define MIB ((uint64_t)1 << 20)
+
+static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
+{
+    struct bounds b;
+    bounds_init(&b, fronts, memory_bytes);
+    assert_true(b.conn_request_bytes > 0 && b.conn_request_bytes < b.request_bytes);
+    return b.resting.max_bytes + b.unsent.max_bytes +
+           fronts * (b.request_bytes + b.waiting_bytes + b.large_bytes + b.arriving_bytes +
+                     b.bodies_bytes + b.sort_bytes);
+}
+
+static void more_fronts_get_no_more_memory(void **state)
+{
+    for (unsigned fronts = 1; fronts <= 8; fronts++)
+        assert_in_range(sum_of_bounds(fronts, UINT64_MAX), 2111 * MIB, 2112 * MIB);
+}
+
+static void clients_get_half_of_a_containers_memory(void **state)
+{
+    for (unsigned fronts = 1; fronts <= 8; fronts++) {
+        for (uint64_t memory = 256 * MIB; memory <= 4096 * MIB; memory *= 2)
+            assert_in_range(sum_of_bounds(fronts, memory), memory * 49 / 100, memory / 2);
+        assert_int_equal(sum_of_bounds(fronts, 65536 * MIB), sum_of_bounds(fronts, UINT64_MAX));
+        assert_in_range(sum_of_bounds(fronts, 1), MIB, 32 * MIB);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(more_fronts_get_no_more_memory),
+        cmocka_unit_test(clients_get_half_of_a_containers_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
