@@ -1,4 +1,9 @@
-"""Calls to members through Debian's gRPC library, and the questions that many tests ask of a cluster."""
+"""Calls to members, through Debian's gRPC library or in JSON, and the questions that many tests ask of a cluster."""
+import base64
+import json
+import urllib.error
+import urllib.request
+
 from harness.verdict import skip
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -58,6 +63,9 @@ class Client:
         answer = self.maintenance.HashKV(rpc.HashKVRequest(revision=revision), timeout=timeout)
         return answer.hash, answer.header.revision, answer.compact_revision
 
+    def member_id(self):
+        return self.status().header.member_id
+
     def alarms(self):
         """[(member ID, kind)]"""
         answer = self.maintenance.Alarm(rpc.AlarmRequest(action=rpc.AlarmRequest.GET), timeout=PATIENCE_S)
@@ -100,19 +108,43 @@ def wait_leader(members):
 
 
 def wait_same(members, timeout_s=PATIENCE_S):
-    """Waits until all members have the same hash at the first one's revision, and returns that revision. Writes
-    may go on meanwhile."""
+    """Waits until all members have the same hash at the newest revision, and returns that revision. Writes may go on
+    meanwhile."""
     seen = []
 
-    def same():
+    def ask(revision):
         seen.clear()
-        revision = 0
         for member in members:
             with Client(member) as client:
-                answer, error = attempt(client.hash, revision, timeout=10)
-            seen.append(error or answer)
-            if error:
-                return None
-            revision = revision or answer[1]
-        return len({(digest, compacted) for digest, _, compacted in seen}) == 1 and revision
+                seen.append(attempt(client.hash, revision, timeout=20))
+        return [answer for answer, _ in seen] if not any(error for _, error in seen) else []
+
+    def same():
+        answers = ask(0)
+        revisions = {revision for _, revision, _ in answers}
+        if len(revisions) > 1:
+            answers = ask(max(revisions))
+        return len({(digest, compacted) for digest, _, compacted in answers}) == 1 and max(revisions)
     return wait_for(same, lambda: "the same hash on all members: %s" % seen, timeout_s)
+
+
+def b64(data):
+    return base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
+
+
+def try_post(member, path, body=(), headers=()):
+    """(HTTP status, answer) of a call in JSON. `path` is what follows /v3/, such as "kv/put"."""
+    request = urllib.request.Request("http://%s/v3/%s" % (member.client, path), json.dumps(dict(body)).encode(),
+                                     dict(headers))
+    try:
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
+            return answer.status, json.load(answer)
+    except urllib.error.HTTPError as e:
+        return e.code, json.load(e)
+
+
+def post(member, path, body=(), headers=()):
+    """The answer of a call in JSON that must succeed."""
+    status, answer = try_post(member, path, body, headers)
+    assert status == 200, (path, status, answer)
+    return answer

@@ -22,9 +22,12 @@ import urllib.error
 import urllib.request
 
 from harness.certificates import tls_flags
+from harness.programs import clean_environment
 from harness.verdict import fail, skip
 from harness.waiting import PATIENCE_S, lines_with, wait_for, wait_for_line
 
+# For tests that count on who leads: a busy machine can silence a member for longer than the default second.
+STEADY_LEADER = ["--election-timeout=4000"]
 FIRST_PORT = 10000
 secure_ports = {}  # the https address of each member with TLS, by its plain one
 port_locks = []  # held while this process lives
@@ -58,7 +61,7 @@ def free_ports(count):
     return ports
 
 
-def http_get(url, timeout_s=2.0):
+def http_get(url, timeout_s=20.0):
     """(status, body text); (0, reason) where nothing answers."""
     try:
         with urllib.request.urlopen(url, timeout=timeout_s) as answer:
@@ -110,6 +113,7 @@ class Member:
         self.log_path = os.path.join(cluster.dir, name + ".log")
         self.process = None
         self.theirs = False  # whether its last run was etcd's program
+        self.flags = []  # beyond the cluster's
         self.environment = {}  # beyond ours
         self.allowed_statuses = set()
 
@@ -126,16 +130,15 @@ class Member:
             "--initial-cluster", cluster.initial_cluster(),
             "--initial-cluster-token", cluster.token,
             "--initial-cluster-state", "new",
-        ] + (tls_flags(self.tls) if self.tls else []) + cluster.flags
+        ] + (tls_flags(self.tls) if self.tls else []) + cluster.flags + self.flags
 
     def start(self, output=None, **more):
         """Its output goes to its log file, unless `output` is a descriptor. The other arguments are Popen's."""
         assert not self.alive()
         self._judge()
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")} | self.environment
         with open(self.log_path, "ab") as log:
             output = log if output is None else output
-            self.process = Process(self.args(), stdout=output, stderr=output, env=environment,
+            self.process = Process(self.args(), stdout=output, stderr=output, env=clean_environment() | self.environment,
                                    **{"stdin": subprocess.DEVNULL} | more)
         self.theirs = is_go_program(self.binary)
         if self not in started:
@@ -196,7 +199,7 @@ class Member:
         return self.process is not None and self.process.poll() is None
 
     def healthy(self):
-        status, body = http_get("http://%s/health" % self.client)
+        status, body = http_get("http://%s/health" % self.client, 5)
         try:
             return status == 200 and json.loads(body).get("health") == "true"
         except ValueError:
@@ -244,14 +247,15 @@ class Member:
                     return int(line.split()[1])
         return 0
 
-    def metric(self, name):
-        """The value of one that has no labels."""
-        status, body = http_get("http://%s/metrics" % self.client, 20)
+    def metrics(self):
+        """{name with its labels, as printed: value}"""
+        status, body = http_get("http://%s/metrics" % self.client, PATIENCE_S)
         assert status == 200, body
-        for line in body.splitlines():
-            if line.startswith(name + " "):
-                return float(line.split()[1])
-        raise AssertionError("no metric " + name)
+        samples = (line.rsplit(" ", 1) for line in body.splitlines() if line and line[0] != "#")
+        return {name: float(value) for name, value in samples}
+
+    def metric(self, name):
+        return self.metrics()[name]
 
     def cpu_seconds(self):
         clock = ctypes.c_int()

@@ -1,12 +1,9 @@
 """Messages and stubs of etcd's services for locks and elections, which python3-etcd3 lacks."""
-from harness.verdict import skip
+from harness.client import attempt, channel_to, rpc
+from harness.waiting import PATIENCE_S
 
-try:
-    import grpc
-    from etcd3 import etcdrpc
-    from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-except ImportError:
-    skip("python3-etcd3 is not installed")
+# After harness.client, which skips the test if the libraries are missing.
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 HEADER = ".etcdserverpb.ResponseHeader"
 KV = ".mvccpb.KeyValue"
@@ -35,8 +32,8 @@ def make_classes():
     pool = descriptor_pool.Default()
     file = descriptor_pb2.FileDescriptorProto(
         name="contend.proto", package="contend", syntax="proto3",
-        dependency=[etcdrpc.ResponseHeader.DESCRIPTOR.file.name,
-                    etcdrpc.RangeResponse.DESCRIPTOR.fields_by_name["kvs"].message_type.file.name])
+        dependency=[rpc.ResponseHeader.DESCRIPTOR.file.name,
+                    rpc.RangeResponse.DESCRIPTOR.fields_by_name["kvs"].message_type.file.name])
     for name, fields in MESSAGES.items():
         message = file.message_type.add(name=name)
         for number, (key, kind) in enumerate(fields, 1):
@@ -59,7 +56,7 @@ class Contend:
     classes = make_classes()
 
     def __init__(self, endpoint):
-        self.channel = grpc.insecure_channel(endpoint, options=[("grpc.use_local_subchannel_pool", 1)])
+        self.channel = channel_to(endpoint)
         self.methods = {}
         for service, names in METHODS.items():
             for name, prefix in names:
@@ -75,18 +72,15 @@ class Contend:
     def request_of(name):
         return name + "Request"
 
-    def begin(self, method, timeout=20, **fields):
+    def begin(self, method, timeout=PATIENCE_S, **fields):
         request = self.classes[self.request_of(method)](**fields)
         return self.methods[method].future(request, timeout=timeout)
 
     @staticmethod
     def end(future):
-        try:
-            return future.result(), None
-        except grpc.RpcError as e:
-            return None, (e.code().name, e.details())
+        return attempt(future.result)
 
-    def call(self, method, timeout=20, **fields):
+    def call(self, method, timeout=PATIENCE_S, **fields):
         return self.end(self.begin(method, timeout, **fields))
 
     def observe(self, name):

@@ -69,4 +69,4 @@ class Fault(Orders):
 
     def __init__(self, member, library, part=""):
         super().__init__(os.path.join(member.cluster.dir, member.name + ".fault"), library, part)
-        member.environment = self.environment
+        member.environment = member.environment | self.environment

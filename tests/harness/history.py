@@ -11,32 +11,20 @@ import tempfile
 import threading
 import time
 
-from harness.client import grpc, rpc
+from harness.client import Client, grpc, rpc, wait_same
+from harness.programs import etcdctl
 from harness.waiting import wait_for
 
-OPTIONS = [("grpc.initial_reconnect_backoff_ms", 20), ("grpc.max_reconnect_backoff_ms", 100),
-           ("grpc.use_local_subchannel_pool", 1), ("grpc.max_receive_message_length", -1)]
 PREFIX = b"history/"
 PAGE = 20000
 
 
-class Stubs:
-    def __init__(self, address):
-        self.channel = grpc.insecure_channel(address, options=OPTIONS)
-        self.kv = rpc.KVStub(self.channel)
-        self.maintenance = rpc.MaintenanceStub(self.channel)
-
-    def hash(self, revision=0):
-        answer = self.maintenance.HashKV(rpc.HashKVRequest(revision=revision), timeout=20)
-        return answer.hash, answer.header.revision, answer.compact_revision
-
-    def keys(self):
-        """(revision, {key: revision of its last change}), as of one revision."""
-        seen, key, revision = {}, PREFIX, 0
+def keys_at(address):
+    """(revision, {key: revision of its last change}), as of one revision."""
+    seen, key, revision = {}, PREFIX, 0
+    with Client(address) as client:
         while True:
-            page = self.kv.Range(rpc.RangeRequest(
-                key=key, range_end=PREFIX[:-1] + b"0", keys_only=True, limit=PAGE, revision=revision),
-                timeout=20, wait_for_ready=True)
+            page = client.get(key, end=PREFIX[:-1] + b"0", keys_only=True, limit=PAGE, revision=revision, wait=True)
             revision = revision or page.header.revision
             seen.update((kv.key, kv.mod_revision) for kv in page.kvs)
             if not page.more:
@@ -77,10 +65,10 @@ class Writer(threading.Thread):
                        rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key)))
         return rpc.TxnRequest(success=ops)
 
-    def write(self, stubs):
+    def write(self, clients):
         wanted = self.pick()
         try:
-            answer = self.random.choice(stubs).kv.Txn(self.request(wanted), timeout=3)
+            answer = self.random.choice(clients).kv.Txn(self.request(wanted), timeout=3)
         except grpc.RpcError as e:
             self.failed += 1
             self.history.note(e)
@@ -100,25 +88,28 @@ class Writer(threading.Thread):
         return key in self.changes and self.changes[key][-1][1]
 
     def run(self):
-        stubs = [Stubs(address) for address in self.history.addresses]
+        clients = [Client(address) for address in self.history.addresses]
         while not self.history.stopping.is_set():
             self.busy = True
             if self.history.going.is_set():
-                self.write(stubs)
+                self.write(clients)
+                time.sleep(self.history.pause_s)
                 continue
             self.busy = False
             self.history.going.wait(0.1)
 
 
 class History:
-    """keys: so many are there at most of each writer; ops: in one transaction at most."""
+    """keys: so many are there at most of each writer; ops: in one transaction at most; pause_s: after each."""
 
-    def __init__(self, members, seed, writers=4, keys=300, ops=12, value_bytes=32000):
+    def __init__(self, members, seed, writers=4, keys=300, ops=12, value_bytes=32000, pause_s=0):
+        self.pause_s = pause_s
         self.addresses = [m.client for m in members]
         self.seed, self.keys, self.ops, self.value_bytes = seed, keys, ops, value_bytes
         self.stopping, self.going = threading.Event(), threading.Event()
         self.revision = 0
         self.errors = {}
+        self.upkeep = []
         self.writers = [Writer(self, n) for n in range(writers)]
 
     def start(self):
@@ -134,10 +125,19 @@ class History:
     def acknowledged(self):
         return sum(w.acknowledged for w in self.writers)
 
+    def wait_more(self, count, what="writes go on"):
+        goal = self.acknowledged() + count
+        wait_for(lambda: self.acknowledged() >= goal, lambda: "%s: %s" % (what, self.errors))
+
+    def check_all(self, members):
+        """The members are equal, and hold just what was acknowledged. The writers must rest."""
+        wait_same(members)
+        return [self.check(member.client, member.name) for member in members][0]
+
     def rest(self):
         """Until resume no writer has anything under way."""
         self.going.clear()
-        wait_for(lambda: not any(w.busy for w in self.writers), "writers rest", 20)
+        wait_for(lambda: not any(w.busy for w in self.writers + self.upkeep), "writers rest")
 
     def resume(self):
         self.going.set()
@@ -167,7 +167,7 @@ class History:
         return found
 
     def check(self, address, what):
-        revision, keys = Stubs(address).keys()
+        revision, keys = keys_at(address)
         wrong = self.wrong(revision, keys)
         assert not wrong, "%s at revision %d, %d wrong: %s" % (
             what, revision, len(wrong), "; ".join(wrong[:8]))
@@ -183,6 +183,8 @@ class Upkeep(threading.Thread):
         self.history, self.tools, self.member, self.backups = history, tools, member, backups
         self.random = random.Random("%s/%s" % (member.name, seed))
         self.compactions = self.cleanings = self.refused = 0
+        self.busy = False
+        history.upkeep.append(self)
         self.fresh()
 
     def fresh(self):
@@ -191,40 +193,34 @@ class Upkeep(threading.Thread):
 
     def save(self):
         path = os.path.join(self.folder, "%d.db" % (len(self.good) + self.refused))
-        try:
-            self.good.append(self.tools.save(self.member, path))
-        except AssertionError:  # the member ended, say: the tool has told so
-            self.refused += 1
+        # Without a limit the tool would wait for a member that stays down while the writers rest.
+        if etcdctl(self.tools.ctl, self.member, "--command-timeout=30s", "snapshot", "save", path, status=None).returncode:
+            self.refused += 1  # the member ended, say: the tool has told so
+        else:
+            self.good.append(path)
 
     def once(self):
-        stubs = Stubs(self.member.client)
+        client = Client(self.member)
         what = self.random.random()
         try:
             if what < 0.6:
                 behind = self.random.choice((0, 0, 20, 200))
-                stubs.kv.Compact(rpc.CompactionRequest(revision=max(1, self.history.revision - behind),
+                client.kv.Compact(rpc.CompactionRequest(revision=max(1, self.history.revision - behind),
                                                        physical=what < 0.2), timeout=3)
                 self.compactions += 1
             elif what < 0.9:
-                stubs.maintenance.Defragment(rpc.DefragmentRequest(), timeout=5)
+                client.maintenance.Defragment(rpc.DefragmentRequest(), timeout=5)
                 self.cleanings += 1
         except grpc.RpcError:
             pass  # compacted already, or the member is gone
-        stubs.channel.close()
+        client.channel.close()
         if what >= 0.9 and self.backups:
             self.save()
 
     def run(self):
         while not self.history.stopping.is_set():
-            if self.history.going.wait(0.1):
+            self.busy = True
+            if self.history.going.is_set():
                 self.once()
-                time.sleep(self.random.uniform(0, 0.1))  # the pace of upkeep
-
-
-def hashes(members):
-    """What all members have in common, or None while they differ or are not there."""
-    try:
-        seen = {Stubs(m.client).hash() for m in members}
-    except grpc.RpcError:
-        return None
-    return seen.pop() if len(seen) == 1 else None
+            self.busy = False
+            time.sleep(self.random.uniform(0, 0.1))  # the pace of upkeep

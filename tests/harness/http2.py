@@ -3,6 +3,8 @@ import random
 import socket
 import struct
 
+from harness.waiting import PATIENCE_S
+
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, \
@@ -99,7 +101,7 @@ def http1(method, path, headers=(), body=b"", host="127.0.0.1"):
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1") + body
 
 
-def connect(address, timeout_s=5.0):
+def connect(address, timeout_s=PATIENCE_S):
     host, port = address.rsplit(":", 1)
     s = socket.create_connection((host, int(port)), timeout=timeout_s)
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

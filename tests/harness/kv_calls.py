@@ -1,24 +1,17 @@
 """Random calls of the KV service, and what makes the answers of two servers comparable."""
 import random
 
-from harness.client import grpc, rpc
+from harness.client import Client, attempt, rpc
+from harness.waiting import PATIENCE_S
 
 
-class Side:
-    """One server and its stubs."""
-
-    def __init__(self, endpoint):
-        self.channel = grpc.insecure_channel(endpoint, options=[
-            ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1)])
-        self.kv = rpc.KVStub(self.channel)
-        self.maintenance = rpc.MaintenanceStub(self.channel)
+class Side(Client):
+    """One of the servers that are compared."""
 
     def call(self, name, request):
-        stub = self.maintenance if name in ("HashKV", "Hash") else self.kv
-        try:
-            return getattr(stub, name)(request, timeout=10), None
-        except grpc.RpcError as e:
-            return None, (e.code().name, e.details())
+        """(answer, None) or (None, (code, text))"""
+        stub = self.maintenance if name in ("HashKV", "Hash") else self.lease if name.startswith("Lease") else self.kv
+        return attempt(getattr(stub, name), request, timeout=PATIENCE_S)
 
 
 def plain(response):

@@ -1,16 +1,10 @@
 """Members come and go, with Debian's etcdctl at the controls."""
-import json
-import os
-import subprocess
-import threading
-import time
 
-from harness.client import grpc, rpc
+from harness.client import wait_same
 from harness.cluster import Cluster, Member, debian_etcdctl, free_ports
-from harness.waiting import wait_for
-
-CTL = debian_etcdctl()
-HEALTHY_S = 5.0  # a connection that stands for so long counts as healthy
+from harness.load import Load
+from harness.programs import etcdctl
+from harness.waiting import PATIENCE_S, wait_for
 
 
 class Joiner(Member):
@@ -24,9 +18,7 @@ class Joiner(Member):
 
 def ctl(member, *args):
     """(exit code, output, the error's text) of Debian's etcdctl."""
-    endpoints = member if isinstance(member, str) else member.client
-    done = subprocess.run([CTL, "--endpoints", endpoints, *args], capture_output=True, text=True,
-                          env=dict(os.environ, ETCDCTL_API="3"), timeout=60)
+    done = etcdctl(debian_etcdctl(), member, "--dial-timeout=20s", "--command-timeout=20s", *args, status=None)
     errors = [line for line in done.stderr.splitlines() if line.startswith("Error: ")]
     return done.returncode, done.stdout.strip(), errors[-1][7:] if errors else ""
 
@@ -47,7 +39,7 @@ def new_member(cluster, name, binary, kind=Joiner):
     return kind(cluster, name, binary, *free_ports(2))
 
 
-def settled(call, what, done=lambda: False, timeout_s=60.0):
+def settled(call, what, done=lambda: False, timeout_s=2 * PATIENCE_S):
     """Retries what is refused while members have not been connected for long enough. What ended
     without an answer, as when its leader was killed, may have been done all the same."""
     def attempt():
@@ -75,105 +67,20 @@ def remove(cluster, asked, member):
     return gone
 
 
-def leader_of(members):
-    for member in members:
-        code, out, _ = ctl(member, "endpoint", "status", "-w", "json")
-        if code == 0:
-            status = json.loads(out)[0]["Status"]
-            if status["leader"] == status["header"]["member_id"]:
-                return member
-    return None
-
-
-def stub(member):
-    channel = grpc.insecure_channel(member.client, options=[
-        ("grpc.initial_reconnect_backoff_ms", 50), ("grpc.max_reconnect_backoff_ms", 200),
-        ("grpc.use_local_subchannel_pool", 1)])
-    return rpc.KVStub(channel), rpc.MaintenanceStub(channel)
-
-
-def same_everywhere(members):
-    """Hashes at one revision, which all have: writes may go on."""
-    def check():
-        seen = set()
-        revision = 0
-        for member in members:
-            try:
-                answer = stub(member)[1].HashKV(rpc.HashKVRequest(revision=revision), timeout=5)
-            except grpc.RpcError:
-                return False
-            revision = revision or answer.header.revision
-            seen.add(answer.hash)
-        return len(seen) == 1
-    wait_for(check, "the same on all members")
-
-
-class Load(threading.Thread):
-    """Writes keys one after the other, through whichever of the members answers."""
-
-    def __init__(self, cluster):
-        super().__init__(daemon=True)
-        self.cluster = cluster
-        self.stopping = threading.Event()
-        self.acknowledged = []
-        self.longest_s = 0.0  # between two acknowledged writes
-        self.timeout_s = 1.0
-        self.writes_min = 100
-
-    def run(self):
-        stubs = {}
-        number, turn = 0, 0
-        last = time.monotonic()
-        while not self.stopping.is_set():
-            members = list(self.cluster.members)
-            member = members[turn % len(members)]
-            kv = stubs.setdefault(member.client, stub(member))[0]
-            try:
-                kv.Put(rpc.PutRequest(key=b"load/%d" % number, value=b"v"), timeout=self.timeout_s,
-                       wait_for_ready=True)
-            except grpc.RpcError:
-                turn += 1
-                continue
-            self.acknowledged.append(number)
-            number += 1
-            now = time.monotonic()
-            self.longest_s = max(self.longest_s, now - last)
-            last = now
-
-    def mark(self):
-        self.longest_s = 0.0
-
-    def finish(self, member):
-        self.stopping.set()
-        self.join()
-        def read():
-            try:
-                return stub(member)[0].Range(
-                    rpc.RangeRequest(key=b"load/", range_end=b"load0", keys_only=True), timeout=20,
-                    wait_for_ready=True)
-            except grpc.RpcError:
-                return None  # between two leaders, say
-        keys = {kv.key for kv in wait_for(read, "the keys").kvs}
-        missing = [n for n in self.acknowledged if b"load/%d" % n not in keys]
-        assert not missing, "acknowledged and gone: %s" % missing[:10]
-        assert len(self.acknowledged) > self.writes_min, len(self.acknowledged)
-
-
 def mixed(base, joiner):
     """Two members of the one kind join one of the other, and go on without it."""
     with Cluster(base, 1) as cluster:
         first = cluster.members[0]
-        load = Load(cluster)
-        load.start()
+        load = Load(cluster.members, threads=1).start()
         for name in ("j0", "j1"):
             member = new_member(cluster, name, joiner)
             add(cluster, first, member)
             member.start()
             member.wait_healthy()
             wait_for(lambda: ids(first)[member.peer_url][1], "%s has started" % name)
-        same_everywhere(cluster.members)
+        wait_same(cluster.members)
         remove(cluster, cluster.members[1], first)
         first.wait_exit(0)
         load.finish(cluster.members[0])
-        same_everywhere(cluster.members)
-        return len(load.acknowledged)
+        wait_same(cluster.members)
+        return load.done()

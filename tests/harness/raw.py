@@ -1,10 +1,6 @@
 """gRPC calls whose messages are bytes: requests that no stub would write, answers as they came."""
-from harness.verdict import skip
-
-try:
-    import grpc
-except ImportError:
-    skip("python3-grpcio is not installed")
+from harness.client import channel_to, grpc
+from harness.waiting import PATIENCE_S
 
 VARINT, FIXED64, BYTES, FIXED32 = 0, 1, 2, 5
 
@@ -103,12 +99,9 @@ class Side:
 
     def __init__(self, endpoint):
         self.endpoint = endpoint
-        self.channel = grpc.insecure_channel(endpoint, options=[
-            ("grpc.initial_reconnect_backoff_ms", 50), ("grpc.max_reconnect_backoff_ms", 200),
-            ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1),
-            ("grpc.use_local_subchannel_pool", 1)])
+        self.channel = channel_to(endpoint)
 
-    def call(self, path, request=b"", timeout_s=10.0):
+    def call(self, path, request=b"", timeout_s=PATIENCE_S):
         """(answer, None) or (None, (code, text)). Waits for a connection: this library connects
         only while some call polls."""
         try:
@@ -117,7 +110,7 @@ class Side:
         except grpc.RpcError as e:
             return None, error_of(e)
 
-    def stream(self, path, request, timeout_s=10.0):
+    def stream(self, path, request, timeout_s=PATIENCE_S):
         """([answers], None or the error that ended it)."""
         answers = []
         try:
@@ -128,7 +121,7 @@ class Side:
             return answers, error_of(e)
         return answers, None
 
-    def stream_of_one(self, path, request, timeout_s=10.0):
+    def stream_of_one(self, path, request, timeout_s=PATIENCE_S):
         """One request up a stream of both ways; ([its first answer], None) or ([], the error)."""
         try:
             answers = self.channel.stream_stream(path)(
@@ -137,7 +130,7 @@ class Side:
         except grpc.RpcError as e:
             return [], error_of(e)
 
-    def must(self, path, request=b"", timeout_s=10.0):
+    def must(self, path, request=b"", timeout_s=PATIENCE_S):
         answer, error = self.call(path, request, timeout_s)
         if error:
             raise AssertionError("%s of %s: %s" % (path, self.endpoint, error))

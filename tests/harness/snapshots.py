@@ -1,9 +1,8 @@
 """Saves snapshots with the tools, and starts clusters from them."""
 import json
-import os
-import subprocess
 
 from harness.cluster import Cluster
+from harness.programs import run
 
 
 class Tools:
@@ -13,10 +12,7 @@ class Tools:
         self.etcd, self.ctl, self.utl = etcd, ctl, utl
 
     def __call__(self, tool, *args, fails=False):
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-        environment["ETCDCTL_API"] = "3"
-        done = subprocess.run([tool] + [str(a) for a in args], capture_output=True, text=True,
-                              env=environment, timeout=60)
+        done = run(tool, *args, status=None, environment={"ETCDCTL_API": "3"})
         if (done.returncode != 0) != fails:
             raise AssertionError("%s %s: %d\n%s%s" % (
                 tool, args, done.returncode, done.stdout, done.stderr))

@@ -6,6 +6,7 @@ import secrets
 import sys
 import tempfile
 import threading
+import time
 import traceback
 
 SKIP = 77  # the exit status that the test runner counts as skipped
@@ -45,6 +46,17 @@ def leave(status=0):
     and then one of them crashes."""
     atexit._run_exitfuncs()
     _exit(status or 0)
+
+
+def run_cases(cases, *args, only=()):
+    """Calls each function with the arguments, or those that `only` names."""
+    unknown = set(only) - {case.__name__ for case in cases}
+    assert not unknown, "no such cases: %s" % sorted(unknown)
+    for case in cases:
+        if not only or case.__name__ in only:
+            begin = time.monotonic()
+            result = case(*args)
+            print("ok %s (%.1f s)" % (case.__name__, time.monotonic() - begin), result or "", flush=True)
 
 
 def install():

@@ -5,7 +5,7 @@ import threading
 import time
 
 from harness.raw import field, fields, grpc, number_of
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 WATCH = "/etcdserverpb.Watch/Watch"
 NO_PUT, NO_DELETE = 0, 1
@@ -115,7 +115,7 @@ class Stream:
     def send(self, request):
         self.requests.put(request)
 
-    def create(self, *args, timeout_s=20.0, **kwargs):
+    def create(self, *args, timeout_s=PATIENCE_S, **kwargs):
         """The response to it."""
         before = sum(r.created for r in self.responses)
         self.send(create(*args, **kwargs))
@@ -130,7 +130,7 @@ class Stream:
     def events(self, watch_id):
         return [e for r in self.of(watch_id) for e in r.events]
 
-    def wait_events(self, watch_id, count, timeout_s=20.0):
+    def wait_events(self, watch_id, count, timeout_s=PATIENCE_S):
         wait_for(lambda: self.error or len(self.events(watch_id)) >= count,
                  "watcher %d has %d events" % (watch_id, count), timeout_s)
         assert not self.error, self.error

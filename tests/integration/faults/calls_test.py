@@ -7,9 +7,9 @@ A member goes on, or it ends itself and says why; it starts again once all is we
 acknowledged is missing, nothing deleted is there, and all members have the same hash. A backup that
 a tool called good holds just what was there.
 
-    calls_test.py ETCD FAULT_LIBRARY ETCDCTL ETCDUTL [--seed N] [--seconds S | --all] [--only TEXT]
+    calls_test.py ETCD FAULT_LIBRARY ETCDCTL ETCDUTL [--seed N] [--blows N | --part I/N] [--only TEXT]
 
---all walks through everything; otherwise the seed chooses, for so many seconds. --only: those with
+The seed chooses so many blows; --part walks through the Ith of N parts of all. --only: those with
 this in their name, as "run pwritev64 forgotten" or "EIO".
 """
 import argparse
@@ -22,7 +22,8 @@ import time
 
 from harness.cluster import Cluster
 from harness.faults import FAILS, IS_FORGOTTEN, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, Fault, Orders, calls_of
-from harness.history import History, Stubs, Upkeep, hashes
+from harness.history import History, Upkeep
+from harness.programs import clean_environment
 from harness.snapshots import Restored, Tools
 from harness.verdict import leave
 from harness.waiting import wait_for
@@ -147,7 +148,7 @@ class Calls:
             member.start()
             return False
         wait_for(is_back, lambda: "%s is healthy after %s; %s" % (
-            member.name, name_of(blow), member.log_tail()), 60)
+            member.name, name_of(blow), member.log_tail()))
 
     def forgotten(self, member):
         """Whether it has heard of it or not: the bytes are gone with the process."""
@@ -164,8 +165,7 @@ class Calls:
         orders = Orders(os.path.join(self.cluster.dir, "tool.fault"), self.args.library, "tool/")
         phase, call, how, number, count = blow
         orders.strike(call, how, number, self.chance.randrange(4), count)
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-        done = subprocess.run(command, env=dict(environment, ETCDCTL_API="3", **orders.environment),
+        done = subprocess.run(command, env=clean_environment(ETCDCTL_API="3", **orders.environment),
                               capture_output=True, text=True, timeout=60)
         struck = orders.get("blow_struck")
         self.counts["struck" if struck else "not met"] += 1
@@ -202,32 +202,29 @@ class Calls:
             self.history.check(cluster.members[0].client, "the backup of " + what)
             self.history.resume()
 
-    def settle(self, blow):
-        done = self.history.acknowledged()
-        wait_for(lambda: self.history.acknowledged() > done + 3, "writes go on after " + name_of(blow), 40)
+    def settle(self, member, blow):
+        self.history.wait_more(4, "writes go on after " + name_of(blow))
+        self.come_back(member, blow)
 
     def verify(self):
         self.history.rest()
-        wait_for(lambda: hashes(self.members), lambda: "equal hashes: %s" % [
-            Stubs(m.client).hash() for m in self.members])
-        for member in self.members:
-            self.history.check(member.client, member.name)
+        self.history.check_all(self.members)
         self.history.resume()
         self.counts["verified"] += 1
 
     def blows(self):
         every = [blow for blow in all_blows() if self.args.only in name_of(blow)]
-        if self.args.all:
-            yield from every
+        if self.args.part:
+            part, parts = map(int, self.args.part.split("/"))
+            yield from every[part - 1::parts]
             return
-        end = time.monotonic() + self.args.seconds
-        while time.monotonic() < end:
+        for _ in range(self.args.blows):
             phase = self.chance.choice(PHASES)
             yield self.chance.choice([blow for blow in every if blow[0] == phase] or every)
 
     def run(self):
         begin = time.monotonic()
-        self.history = History(self.members, self.args.seed, writers=3, value_bytes=30000).start()
+        self.history = History(self.members, self.args.seed, writers=3, value_bytes=30000, pause_s=0.03).start()
         upkeep = Upkeep(self.history, self.tools, self.members[0], self.args.seed, backups=False)
         upkeep.start()
         wait_for(lambda: self.history.acknowledged() > 10, "writes")
@@ -235,13 +232,15 @@ class Calls:
             if blow[0] in (SAVING, RESTORING):
                 self.strike_tool(blow)
             else:
-                self.strike(self.chance.choice(self.members), blow)
-                self.settle(blow)
+                member = self.chance.choice(self.members)
+                self.strike(member, blow)
+                self.settle(member, blow)
             if number % CHECK_AFTER == 0:
                 self.verify()
         self.verify()
         self.history.stop()
         upkeep.join()
+        assert self.counts["struck"], "no call was struck"
         print("%s in %.0f s; %d transactions acknowledged, %d failed" % (
             ", ".join("%s %d" % item for item in self.counts.items()), time.monotonic() - begin,
             self.history.acknowledged(), sum(w.failed for w in self.history.writers)))
@@ -254,8 +253,8 @@ def main():
     parser.add_argument("etcdctl")
     parser.add_argument("etcdutl")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--seconds", type=float, default=25)
-    parser.add_argument("--all", action="store_true")
+    parser.add_argument("--blows", type=int, default=12)
+    parser.add_argument("--part")
     parser.add_argument("--only", default="")
     args = parser.parse_args()
     assert calls_of(args.library) == list(ERRORS), "the library strikes other calls"

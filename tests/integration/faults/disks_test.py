@@ -15,13 +15,13 @@ import shutil
 import subprocess
 
 from harness.cluster import Cluster, http_get
-from harness.history import History, hashes
-from harness.verdict import leave, skip
+from harness.history import History
+from harness.verdict import leave, skip, skip_part
 from harness.waiting import wait_for
 
 MIB = 1 << 20
 DISK_MIB = 512
-FREE_MIB = 40   # that are left before the load goes on
+FREE_MIB = 20   # that are left before the load goes on
 MKFS = {"ext4": ["mkfs.ext4", "-q", "-F"], "xfs": ["mkfs.xfs", "-q", "-f"],
         "btrfs": ["mkfs.btrfs", "-q", "-f", "-m", "single"]}
 
@@ -96,6 +96,7 @@ class Disks:
     def back(self):
         """Started again, if it has ended, until it stays and has noticed that there is room."""
         if not self.victim.alive():
+            self.victim.wait_exit(1)
             self.victim.start()
         return self.victim.healthy() and self.has_room()
 
@@ -105,13 +106,11 @@ class Disks:
 
     def same(self, what):
         wait_for(self.back, lambda: "%s is back after %s; %s" % (
-            self.victim.name, what, self.victim.log_tail()), 60)
-        done = self.history.acknowledged()
-        wait_for(lambda: self.history.acknowledged() > done + 10, "writes go on after " + what, 60)
+            self.victim.name, what, self.victim.log_tail()))
+        self.history.wait_more(10, "writes go on after " + what)
         self.history.rest()
-        wait_for(lambda: hashes(self.cluster.members) and self.has_room(), "equal hashes and room after " + what, 60)
-        for member in self.cluster.members:
-            self.history.check(member.client, member.name)
+        wait_for(self.has_room, "room after " + what)
+        self.history.check_all(self.cluster.members)
         self.history.resume()
 
     def says(self):
@@ -120,14 +119,13 @@ class Disks:
 
     def fills_up(self):
         self.disk.fill(FREE_MIB)
-        wait_for(self.says, "%s says that its disk is full" % self.victim.name, 90)
+        wait_for(self.says, "%s says that its disk is full" % self.victim.name, 180)
         self.disk.empty()
         self.same("a full disk")
 
     def breaks(self):
         self.disk.breaks()
-        wait_for(lambda: not self.victim.alive(), "%s ends when its disk fails" % self.victim.name, 90)
-        self.victim.wait_exit(1)
+        self.victim.wait_exit(1, timeout_s=180)
         print("fails:", self.victim.log_tail().splitlines()[-1][:250])
         self.disk.is_mended()
         self.same("a failing disk")
@@ -138,6 +136,7 @@ def run_kind(args, kind):
     disk = Disk(kind, os.path.join(cluster.dir, "under"), cluster.members[2].dir)
     if not disk.permitted:
         cluster.stop()
+        skip_part("%s: it cannot be mounted here" % kind)
         return "not permitted"
     try:
         with cluster, cluster.logs_on_failure():
@@ -168,7 +167,7 @@ def main():
         if args.only not in (None, kind):
             continue
         if kind not in known or not shutil.which(command[0]):
-            print("%s: not here" % kind)
+            skip_part("%s: not on this machine" % kind)
             continue
         outcome = run_kind(args, kind)
         ran += outcome != "not permitted"

@@ -3,7 +3,7 @@
 backups and starts. After each round no acknowledged change is missing, no deleted key is there, all
 members have the same hash, and so has what is restored from a backup.
 
-    kills_test.py ETCD ETCDCTL ETCDUTL [--kills N] [--seconds S] [--seed N] [--members N] [--base-mib N]
+    kills_test.py ETCD ETCDCTL ETCDUTL [--kills N] [--seed N] [--members N] [--base-mib N]
 
 --base-mib writes so much first that stays: above 512 MiB the store goes over to larger segments.
 """
@@ -13,12 +13,12 @@ import random
 import shutil
 import time
 
-from harness.client import grpc, rpc
+from harness.client import Client, grpc, rpc
 from harness.cluster import Cluster
-from harness.history import History, Stubs, Upkeep, hashes
+from harness.history import History, Upkeep
 from harness.snapshots import Restored, Tools
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 KILLS_A_ROUND = 6
 BASE_VALUE = b"b" * 65536
@@ -28,11 +28,11 @@ MASS_SPAN = {"key": b"mass/", "range_end": b"mass0"}
 
 def fill(member, mib):
     """Keys that stay, outside of the history."""
-    kv = Stubs(member.client).kv
+    kv = Client(member).kv
     for i in range(0, mib * 16, 8):
         kv.Txn(rpc.TxnRequest(success=[
             rpc.RequestOp(request_put=rpc.PutRequest(key=b"base/%08d" % (i + n), value=BASE_VALUE))
-            for n in range(8)]), timeout=20, wait_for_ready=True)
+            for n in range(8)]), timeout=PATIENCE_S, wait_for_ready=True)
 
 
 class Kills:
@@ -46,14 +46,14 @@ class Kills:
 
     def delete_mass(self, member):
         """Leaves the member with tombstones to write."""
-        stubs = Stubs(member.client)
+        stubs = Client(member)
         with stubs.channel, contextlib.suppress(grpc.RpcError):
             stubs.kv.Txn(self.mass_puts, timeout=3)
             self.mass_deleted = stubs.kv.DeleteRange(rpc.DeleteRangeRequest(**MASS_SPAN), timeout=3).header.revision
 
     def check_mass(self, member):
         """The keys are all gone, or all put again since."""
-        left = Stubs(member.client).kv.Range(rpc.RangeRequest(limit=1, **MASS_SPAN), timeout=20, wait_for_ready=True)
+        left = Client(member).kv.Range(rpc.RangeRequest(limit=1, **MASS_SPAN), timeout=PATIENCE_S, wait_for_ready=True)
         assert left.count == 0 or (left.count == MASS_KEYS and left.kvs[0].create_revision > self.mass_deleted), left
 
     def kill(self):
@@ -76,14 +76,14 @@ class Kills:
                 self.killed += 1
                 member.start()
         for member in victims:
-            member.wait_healthy(60)
+            member.wait_healthy()
 
     def restore(self, path, what, expected=None):
         with Restored(self.tools, path) as cluster:
             member = cluster.members[0]
             self.history.check(member.client, what)
             if expected:
-                found = Stubs(member.client).hash()
+                found = Client(member).hash()
                 assert found[0] == expected[0], "%s: hash %s, the members' is %s" % (
                     what, found, expected)
         self.restored += 1
@@ -91,13 +91,12 @@ class Kills:
     def verify(self):
         members = self.cluster.members
         self.history.rest()
-        newest = Stubs(members[0].client)
+        newest = Client(members[0])
         # All that was deleted may go now, and must not come back.
         wait_for(lambda: self.compact(newest), "a compaction")
-        expected = wait_for(lambda: hashes(members), lambda: "equal hashes: %s" % [
-            Stubs(m.client).hash() for m in members], 30)
+        self.keys = self.history.check_all(members)
+        expected = newest.hash()
         for member in members:
-            self.keys = self.history.check(member.client, member.name)
             self.check_mass(member)
         path = self.tools.save(self.chance.choice(members), self.upkeep[0].folder + "/last.db")
         self.restore(path, "the backup of round %d" % self.rounds, expected)
@@ -112,7 +111,7 @@ class Kills:
     def compact(self, stubs):
         try:
             stubs.kv.Compact(rpc.CompactionRequest(revision=self.history.revision, physical=True),
-                             timeout=20)
+                             timeout=PATIENCE_S)
         except grpc.RpcError as e:
             return e.code() == grpc.StatusCode.OUT_OF_RANGE  # it was compacted there already
         return True
@@ -121,13 +120,13 @@ class Kills:
         begin = time.monotonic()
         if self.args.base_mib:
             fill(self.cluster.members[0], self.args.base_mib)
-        self.history = History(self.cluster.members, self.args.seed).start()
+        self.history = History(self.cluster.members, self.args.seed, pause_s=self.args.pause).start()
         self.upkeep = [Upkeep(self.history, self.tools, member, self.args.seed)
                        for member in self.cluster.members]
         for upkeep in self.upkeep:
             upkeep.start()
         wait_for(lambda: self.history.acknowledged() > 20, "writes")
-        while self.killed < self.args.kills and time.monotonic() - begin < self.args.seconds:
+        while self.killed < self.args.kills:
             self.rounds += 1
             until = self.killed + KILLS_A_ROUND
             while self.killed < until:
@@ -148,9 +147,9 @@ def main():
     parser.add_argument("etcd")
     parser.add_argument("etcdctl")
     parser.add_argument("etcdutl")
-    parser.add_argument("--kills", type=int, default=1000000)
-    parser.add_argument("--seconds", type=float, default=1000000)
+    parser.add_argument("--kills", type=int, default=12)
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--pause", type=float, default=0, help="seconds after each write")
     parser.add_argument("--members", type=int, default=3)
     parser.add_argument("--base-mib", type=int, default=0)
     args = parser.parse_args()

@@ -10,49 +10,24 @@ Needs root, network namespaces and /dev/net/tun; where they are not permitted it
 import argparse
 import os
 import random
-import sys
 
-from harness.client import grpc, rpc
+from harness.client import Client, leader_of, rpc
 from harness.cluster import Cluster
-from harness.history import History, Stubs
+from harness.history import History
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 from namespaces import FarMember, Orders, again_inside, net_up
 
 
-# ---- the test -----------------------------------------------------------------------------------
-
 def serves(member, key):
     """All kinds of calls that need the leader or a quorum."""
-    stubs = Stubs(member.client)
-    lease = rpc.LeaseStub(stubs.channel)
-    stubs.kv.Put(rpc.PutRequest(key=key, value=b"v"), timeout=10, wait_for_ready=True)
-    for _ in range(3):
-        answer = stubs.kv.Range(rpc.RangeRequest(key=key), timeout=10)
-        assert answer.kvs[0].value == b"v"
-    granted = lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=60), timeout=10)
-    kept = next(lease.LeaseKeepAlive(iter([rpc.LeaseKeepAliveRequest(ID=granted.ID)]), timeout=10))
-    assert kept.TTL >= 50, kept
-    stubs.channel.close()
-
-
-def leader_of(members):
-    for member in members:
-        try:
-            status = Stubs(member.client).maintenance.Status(rpc.StatusRequest(), timeout=2)
-        except grpc.RpcError:
-            continue
-        if status.leader == status.header.member_id:
-            return member
-    return None
-
-
-def hashes_equal(members):
-    try:
-        return len({Stubs(m.client).hash() for m in members}) == 1
-    except grpc.RpcError:
-        return False
+    with Client(member) as client:
+        client.put(key, wait=True)
+        for _ in range(3):
+            assert client.get(key).kvs[0].value == b"v"
+        renewal = rpc.LeaseKeepAliveRequest(ID=client.grant(600))
+        assert next(client.lease.LeaseKeepAlive(iter([renewal]), timeout=PATIENCE_S)).TTL == 600
 
 
 def inside(args):
@@ -62,15 +37,14 @@ def inside(args):
     cluster.members = [FarMember(cluster, i, args.etcd, args.inside) for i in range(3)]
     with cluster:
         members = cluster.members
-        history = History(members, args.seed, writers=6).start()
+        history = History(members, args.seed, writers=6, pause_s=0.1).start()
         wait_for(lambda: history.acknowledged() > 20, "writes")
         orders.set_all(3, delay_ms=args.delay_ms, jitter_ms=20)
         for member in members:
             serves(member, b"far/" + member.name.encode())
         print("%d ms each way: writes, reads and leases at each member" % args.delay_ms)
         orders.set_all(3, delay_ms=40, jitter_ms=20, lost_permille=30)
-        done = history.acknowledged()
-        wait_for(lambda: history.acknowledged() > done + 30, "writes over links that lose 3 in 100")
+        history.wait_more(30, "writes over links that lose 3 in 100")
         leader = wait_for(lambda: leader_of(members), "a leader")
         hears = chance.random() < 0.5  # the leader hears the others, or they hear it
         orders.set_all(3, delay_ms=5)
@@ -79,14 +53,11 @@ def inside(args):
             if other is not leader:
                 orders.set(*pair, cut=1)
         rest = [m for m in members if m is not leader]
-        wait_for(lambda: leader_of(rest), "another leader", 40)
+        wait_for(lambda: leader_of(rest), "another leader")
         orders.set_all(3)
-        done = history.acknowledged()
-        wait_for(lambda: history.acknowledged() > done + 30, "writes go on", 40)
+        history.wait_more(30)
         history.rest()
-        wait_for(lambda: hashes_equal(members), "equal hashes")
-        for member in members:
-            history.check(member.client, member.name)
+        history.check_all(members)
         history.stop()
         print("%d transactions acknowledged, %d failed" % (
             history.acknowledged(), sum(w.failed for w in history.writers)))
@@ -109,4 +80,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    leave(main())

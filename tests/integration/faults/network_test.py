@@ -14,17 +14,16 @@ import os
 import random
 import shutil
 import signal
-import sys
-import threading
 import time
 
-from harness.client import rpc
+from harness.client import Client, error_of, leader_of, rpc
 from harness.cluster import Cluster
 from harness.faults import SYNC, WRITE, Fault
+from harness.verdict import leave, skip_part
 from harness.waiting import wait_for
 
 from namespaces import FarMember, Orders, again_inside, net_up, run
-from registers import Client, Writer, hashes, leader_of
+from registers import Registers
 
 
 class NetMember(FarMember):
@@ -37,14 +36,13 @@ class Chaos:
     def __init__(self, cluster, chance, orders):
         self.cluster, self.chance, self.orders = cluster, chance, orders
         self.members = cluster.members
-        self.client = Client(self.members)
         self.counts = {}
 
     def count(self, what):
         self.counts[what] = self.counts.get(what, 0) + 1
 
     def victim(self):
-        leader = leader_of(self.client, self.members)
+        leader = leader_of(self.members)
         return leader if leader and self.chance.random() < 0.7 else self.chance.choice(self.members)
 
     def drop(self, out, into):
@@ -78,7 +76,7 @@ class Chaos:
         victim = self.victim()
         victim.fault.set(fail_with=errno.EIO, spare=self.chance.randrange(40),
                          fail=self.chance.choice((WRITE, SYNC)))
-        wait_for(lambda: not victim.alive(), "%s ends at a failed call" % victim.name)
+        victim.wait_exit(1)
         victim.fault.clear()
         victim.start()
 
@@ -98,7 +96,7 @@ class Chaos:
             os.rmdir(victim.dir)
             os.rename(held, victim.dir)
             victim.start()
-            self.count("not permitted: mount")
+            skip_part("a full disk: no tmpfs can be mounted here")
             return
         atexit.register(run, "umount", "-l", victim.dir)
         shutil.copytree(held, victim.dir, dirs_exist_ok=True)
@@ -112,22 +110,17 @@ class Chaos:
                     filler.write(b"x" * (1 << 20))
             except OSError:
                 pass
-        time.sleep(2.0)
+        time.sleep(2.0)  # the fault itself: how long the disk is full
         os.unlink(os.path.join(victim.dir, "filler"))
         if not victim.alive():  # no room for what it had begun: it ends, and comes back
-            victim.process.wait()
+            victim.wait_exit(1)
             victim.start()
 
     def disarm(self):
-        for stub in self.client.maintenance:
-            try:
-                for alarm in stub.Alarm(rpc.AlarmRequest(action=0), timeout=2).alarms:
-                    stub.Alarm(rpc.AlarmRequest(action=2, memberID=alarm.memberID, alarm=alarm.alarm),
-                               timeout=2)
-                return True
-            except Exception:  # pylint: disable=broad-except
-                continue
-        return False
+        def lower(client):
+            for member_id, kind in client.alarms():
+                client.maintenance.Alarm(rpc.AlarmRequest(action=2, memberID=member_id, alarm=kind), timeout=10)
+        return any(not error_of(lower, Client(member)) for member in self.members)
 
     def all_healthy(self):
         for member in self.members:
@@ -146,44 +139,21 @@ class Chaos:
         what, do = kinds[number % len(kinds)]
         do()
         self.count(what)
-        wait_for(self.all_healthy, "round %d (%s): all healthy" % (number, what), 60)
+        wait_for(self.all_healthy, "round %d (%s): all healthy" % (number, what))
 
 
 def inside(args):
     chance = random.Random(args.seed)
-    stop = threading.Event()
     cluster = Cluster(args.etcd, members=3)
     cluster.members = [NetMember(cluster, i, args.etcd, args.inside, args.library) for i in range(3)]
     with cluster:
         chaos = Chaos(cluster, chance, Orders(args.orders))
-        writers = [Writer(i, cluster.members, stop) for i in range(4)]
-        for writer in writers:
-            writer.start()
+        registers = Registers(cluster.members, 4)
         for number in range(args.rounds):
             chaos.round(number)
-            if stop.is_set():
-                break
-            done = sum(w.acknowledged for w in writers)
-            wait_for(lambda: stop.is_set() or sum(w.acknowledged for w in writers) > done + 10,
-                     "round %d: writes go on" % number, 60)
-        stop.set()
-        for writer in writers:
-            writer.join()
-        errors = [w.error for w in writers if w.error]
-        wait_for(lambda: hashes(chaos.client, cluster.members), "equal hashes on all members", 60)
-        missing = 0
-        for writer in writers:
-            there = chaos.client.kv[0].Range(rpc.RangeRequest(
-                key=writer.prefix, range_end=writer.prefix[:-1] + b"0", keys_only=True), timeout=10)
-            keys = {kv.key for kv in there.kvs}
-            missing += sum(1 for n in writer.kept if writer.prefix + b"%d" % n not in keys)
-        print("%s; %d writes acknowledged, %d reads checked, %d calls failed, %d acknowledged missing" % (
-            ", ".join("%s %d" % item for item in sorted(chaos.counts.items())),
-            sum(len(w.kept) for w in writers), sum(w.reads for w in writers),
-            sum(w.failed for w in writers), missing))
-        for error in errors:
-            print("stale or lost:", error)
-        return 1 if missing or errors else 0
+            registers.wait_more("round %d" % number)
+        registers.finish()
+        print(chaos.counts)
 
 
 def main():
@@ -203,4 +173,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    leave(main())

@@ -15,13 +15,14 @@ import sys
 from harness.client import Client, error_of, leader_of, rpc
 from harness.cluster import Cluster
 from harness.faults import IS_UNREADABLE, WRITE, Fault, Orders
+from harness.programs import run
 from harness.snapshots import Tools
-from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.verdict import leave, run_cases, skip_part
+from harness.waiting import PATIENCE_S, wait_for
 
 
 def put(member, key=b"k", value=b"v"):
-    wait_for(lambda: not error_of(lambda: Client(member).put(key, value, timeout=10)), "a put", 30)
+    wait_for(lambda: not error_of(lambda: Client(member).put(key, value)), "a put")
 
 
 def full_store(tools, library):
@@ -33,7 +34,7 @@ def full_store(tools, library):
         full = next(m for m in cluster.members if m is not leader)
         stubs, requests = Client(full), queue.Queue()
         requests.put(rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"k")))
-        watch = rpc.WatchStub(stubs.channel).Watch(iter(requests.get, None), timeout=30)
+        watch = rpc.WatchStub(stubs.channel).Watch(iter(requests.get, None), timeout=PATIENCE_S)
         assert next(watch).created
         faults[full].set(fail_with=errno.ENOSPC, fail=WRITE)
         put(leader)
@@ -50,7 +51,7 @@ def nearly_full_disk(tools, library):
     os.mkdir(member.dir)
     small_disk = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=120m none "$0" && exec "$@"', member.dir]
     if subprocess.run(small_disk + ["true"]).returncode:
-        print("no small disk can be mounted here")
+        skip_part("a nearly full disk: no small one can be mounted here")
         return
     args = small_disk + member.args()
     member.args = lambda: args
@@ -62,9 +63,9 @@ def nearly_full_disk(tools, library):
         wait_for(lambda: len(glob.glob(disk + "/member/store/*/*.seg")) >= 4, "the store is written")
         with open(disk + "/filler", "wb") as f:
             os.posix_fallocate(f.fileno(), 0, shutil.disk_usage(disk).free - (9 << 20))
-        deleted = stubs.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"k"), timeout=30)
-        stubs.kv.Compact(rpc.CompactionRequest(revision=deleted.header.revision), timeout=30)
-        wait_for(lambda: shutil.disk_usage(disk).free > 10 << 20, "room is given back", 60)
+        deleted = stubs.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"k"), timeout=PATIENCE_S)
+        stubs.kv.Compact(rpc.CompactionRequest(revision=deleted.header.revision), timeout=PATIENCE_S)
+        wait_for(lambda: shutil.disk_usage(disk).free > 10 << 20, "room is given back")
 
 
 def unreadable_value(tools, library):
@@ -86,20 +87,16 @@ def unreadable_value(tools, library):
                 [tools.utl, "snapshot", "status", db],
                 [tools.utl, "defrag", "--data-dir", member.dir],
                 member.args()):
-            done = subprocess.run(command, env=dict(os.environ, **orders.environment), timeout=60,
-                                  capture_output=True, text=True)
-            assert done.returncode == 1, done
+            done = run(*command, status=1, environment=orders.environment)
         assert "the disk cannot read it" in done.stderr, done
         member.start().wait_healthy()
-        assert Client(member).get(b"k", timeout=30).kvs[0].value == value
+        assert Client(member).get(b"k", timeout=PATIENCE_S).kvs[0].value == value
 
 
 def main():
     etcd, library, etcdctl, etcdutl, *wanted = sys.argv[1:]
-    for check in (full_store, nearly_full_disk, unreadable_value):
-        if not wanted or check.__name__ in wanted:
-            check(Tools(etcd, etcdctl, etcdutl), os.path.abspath(library))
-            print("ok", check.__name__, flush=True)
+    run_cases([full_store, nearly_full_disk, unreadable_value], Tools(etcd, etcdctl, etcdutl), os.path.abspath(library),
+              only=wanted)
 
 
 if __name__ == "__main__":

@@ -3,25 +3,14 @@ import random
 import threading
 import time
 
-from harness.client import grpc, rpc
+from harness.client import Client, attempt, grpc, rpc, wait_same
+from harness.verdict import fail
+from harness.waiting import wait_for
 
-CALL_TIMEOUT_S = 2.0
+PAUSE_S = 0.02  # after each write and read
 # Calls wait for a connection: a channel of this library connects only while some call polls it, so
 # calls that fail at once would never let it.
-CALL = {"timeout": CALL_TIMEOUT_S, "wait_for_ready": True}
-
-
-class Client:
-    """Stubs to every member, reconnecting quickly."""
-
-    def __init__(self, members):
-        options = [("grpc.initial_reconnect_backoff_ms", 50), ("grpc.max_reconnect_backoff_ms", 200),
-                   ("grpc.use_local_subchannel_pool", 1)]
-        self.kv, self.maintenance = [], []
-        for member in members:
-            channel = grpc.insecure_channel(member.client, options=options)
-            self.kv.append(rpc.KVStub(channel))
-            self.maintenance.append(rpc.MaintenanceStub(channel))
+CALL = {"timeout": 3, "wait_for_ready": True}
 
 
 class Writer(threading.Thread):
@@ -29,7 +18,7 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.register = b"register/%d" % number
         self.prefix = b"kept/%d/" % number
-        self.client = Client(members)
+        self.clients = [Client(member) for member in members]
         self.random = random.Random(number)
         self.stop = stop
         self.revision = 0   # of the register, as the last of its writes left it
@@ -38,7 +27,6 @@ class Writer(threading.Thread):
         self.kept = []      # numbers whose key must be there
         self.reads = 0
         self.failed = 0
-        self.error = None
 
     def as_it_was(self, revision):
         return rpc.Compare(result=rpc.Compare.EQUAL, target=rpc.Compare.MOD, key=self.register,
@@ -52,7 +40,7 @@ class Writer(threading.Thread):
         request = rpc.TxnRequest(compare=[self.as_it_was(self.revision)], success=[
             rpc.RequestOp(request_put=rpc.PutRequest(key=self.register, value=value)),
             rpc.RequestOp(request_put=rpc.PutRequest(key=self.prefix + value, value=value))])
-        kv = self.random.choice(self.client.kv)
+        kv = self.random.choice(self.clients).kv
         try:
             answer = kv.Txn(request, **CALL)
         except grpc.RpcError:
@@ -71,7 +59,7 @@ class Writer(threading.Thread):
         """After an unknown outcome the write is still in flight, or has happened. A write of what is
         there gives the register another revision, so that from then on it cannot happen."""
         while not self.stop.is_set():
-            kv = self.random.choice(self.client.kv)
+            kv = self.random.choice(self.clients).kv
             try:
                 seen = kv.Range(rpc.RangeRequest(key=self.register), **CALL)
                 revision = seen.kvs[0].mod_revision if seen.kvs else 0
@@ -89,7 +77,7 @@ class Writer(threading.Thread):
                 time.sleep(0.05)  # the pace of retries; what is waited for is the fence above
 
     def fail(self, error):
-        self.error = error
+        fail(error)
         self.stop.set()
 
     def check(self, seen):
@@ -98,7 +86,7 @@ class Writer(threading.Thread):
                 self.register, seen, self.acknowledged, self.tried))
 
     def read(self):
-        kv = self.random.choice(self.client.kv)
+        kv = self.random.choice(self.clients).kv
         try:
             answer = kv.Range(rpc.RangeRequest(key=self.register), **CALL)
         except grpc.RpcError:
@@ -111,26 +99,36 @@ class Writer(threading.Thread):
         while not self.stop.is_set():
             self.write()
             self.read()
+            time.sleep(PAUSE_S)
 
 
-def leader_of(client, members):
-    for i, member in enumerate(members):
-        try:
-            status = client.maintenance[i].Status(rpc.StatusRequest(), timeout=1)
-        except grpc.RpcError:
-            continue
-        if status.leader == status.header.member_id:
-            return member
-    return None
+class Registers:
+    """Its writers start at once. A stale read or a lost write fails the test, and sets `stop`."""
 
+    def __init__(self, members, count):
+        self.members, self.stop = members, threading.Event()
+        self.writers = [Writer(number, members, self.stop) for number in range(count)]
+        for writer in self.writers:
+            writer.start()
 
-def hashes(client, members):
-    """Equal (hash, revision) of all members, or None while they differ or lag."""
-    seen = set()
-    for i in range(len(members)):
-        try:
-            answer = client.maintenance[i].HashKV(rpc.HashKVRequest(), timeout=5)
-        except grpc.RpcError:
-            return None
-        seen.add((answer.hash, answer.header.revision, answer.compact_revision))
-    return seen.pop() if len(seen) == 1 else None
+    def written(self):
+        return sum(len(writer.kept) for writer in self.writers)
+
+    def wait_more(self, what):
+        goal = self.written() + 20
+        wait_for(lambda: self.stop.is_set() or self.written() >= goal, "writes go on after " + what)
+        assert not self.stop.is_set(), "a writer has found a fault after " + what
+
+    def finish(self):
+        self.stop.set()
+        for writer in self.writers:
+            writer.join()
+        wait_same(self.members)
+        client = Client(self.members[0])
+        listed = wait_for(lambda: attempt(client.get, b"kept/", end=b"kept0", keys_only=True)[0], "a list")
+        missing = {w.prefix + b"%d" % n for w in self.writers for n in w.kept} - {kv.key for kv in listed.kvs}
+        assert not missing, "acknowledged and gone: %s" % sorted(missing)[:10]
+        reads = sum(writer.reads for writer in self.writers)
+        assert reads
+        print("%d writes acknowledged, %d reads checked, %d calls failed" % (
+            self.written(), reads, sum(writer.failed for writer in self.writers)))

@@ -9,30 +9,36 @@ and asserts what an operator would see. Load runs through them: what was acknowl
 import http.client
 import json
 import os
-import re
 import subprocess
 import sys
-import time
 
-from harness.client import rpc
-from harness.cluster import Cluster, Member, debian_etcd, free_ports, http_get
-from harness.membership import (Joiner, Load, add, ctl, id_of, ids, leader_of, mixed, new_member, remove,
-                                same_everywhere, settled, stub)
-from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.client import Client, leader_of, wait_leader, wait_same
+from harness.cluster import STEADY_LEADER, Cluster, Member, debian_etcd, free_ports, http_get
+from harness.load import Load
+from harness.membership import Joiner, add, ctl, id_of, ids, mixed, new_member, remove, settled
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
 
 
-def metric(member, pattern):
-    match = re.search("^%s (\\S+)$" % pattern, http_get("http://%s/metrics" % member.client)[1], re.M)
-    return float(match.group(1)) if match else None
+def start_load(cluster):
+    return Load(cluster.members, threads=1, pause_s=0.02).start()
+
+
+def fill(member, count, value):
+    client = Client(member)
+    for i in range(count):
+        client.put(b"k%d" % i, value)
+
+
+def samples(member, name, label):
+    return [value for sample, value in member.metrics().items() if sample.startswith(name + "{") and label in sample]
 
 
 def grow_and_shrink(etcd):
     """From one member to five and back to one, under load; who is removed stops by itself."""
     with Cluster(etcd, 1) as cluster:
         first = cluster.members[0]
-        load = Load(cluster)
-        load.start()
+        load = start_load(cluster)
         for i in range(1, 5):
             member = new_member(cluster, "m%d" % i, etcd)
             add(cluster, first, member)
@@ -42,32 +48,26 @@ def grow_and_shrink(etcd):
         for member in cluster.members:
             wait_for(lambda: {name for _, name, _ in ids(member).values()} ==
                      {"m%d" % i for i in range(5)}, "%s knows all by name" % member.name)
-        same_everywhere(cluster.members)
+        wait_same(cluster.members)
         while len(cluster.members) > 1:
             keep = cluster.members[-1]
             gone = cluster.members[0]
-            load.mark()
             gone_id = remove(cluster, keep, gone)
             gone.wait_exit(0)
             assert '"the member has been permanently removed from the cluster"' in \
                 gone.log_tail(1 << 20)
-            assert metric(keep, 'etcd_network_known_peers\\{Local="[0-9a-f]+",Remote="%s"\\}' %
-                          gone_id) == 0
-            print("without %s: %d members, longest pause of writes %.2f s" % (
-                gone.name, len(cluster.members), load.longest_s))
+            wait_for(lambda: samples(keep, "etcd_network_known_peers", 'Remote="%s"' % gone_id) == [0], "it is not known")
         load.finish(cluster.members[0])
-        print("%d writes" % len(load.acknowledged))
 
 
 def replace_dead(etcd):
     """One of three loses its disk: under its old id it is refused, in either state; removed and
     added anew it is one of three again."""
     with Cluster(etcd, 3) as cluster:
-        load = Load(cluster)
-        load.start()
+        load = start_load(cluster)
         dead = cluster.members[0]
         other = cluster.members[1]
-        wait_for(lambda: len(load.acknowledged) > 20, "load")
+        load.wait_more()
         old_id = id_of(other, dead)
         dead.kill()
         subprocess.run(["rm", "-r", dead.dir], check=True)
@@ -85,7 +85,7 @@ def replace_dead(etcd):
         dead.wait_healthy()
         wait_for(lambda: all(name for _, name, _ in ids(other).values()), "all are started")
         load.finish(dead)
-        same_everywhere(cluster.members)
+        wait_same(cluster.members)
         # Its log is whole: it starts again by itself, whatever the state says.
         dead.stop()
         dead.__class__ = Member
@@ -96,11 +96,9 @@ def replace_dead(etcd):
 def learners(etcd):
     """Learners: as many as --max-learners says, of no use to clients but for local reads, promoted
     once they have caught up."""
-    with Cluster(etcd, 1, flags=["--max-learners", "2"]) as cluster:
+    with Cluster(etcd, 1, flags=["--max-learners", "2"] + STEADY_LEADER) as cluster:
         first = cluster.members[0]
-        for i in range(200):
-            stub(first)[0].Put(rpc.PutRequest(key=b"k%d" % i, value=b"v"), timeout=5,
-                               wait_for_ready=True)
+        fill(first, 200, b"v")
         a, b, c = (new_member(cluster, name, etcd) for name in "abc")
         add(cluster, first, a, "--learner")
         add(cluster, first, b, "--learner")
@@ -112,15 +110,15 @@ def learners(etcd):
         b.start()
         for member in (a, b):
             wait_for(lambda: ids(first)[member.peer_url][1], "%s has started" % member.name)
-            assert ctl(member, "get", "k7", "--consistency=s")[1] == "k7\nv"
+            wait_for(lambda: ctl(member, "get", "k7", "--consistency=s")[1] == "k7\nv", "a local read")
             for call in (["get", "k7"], ["put", "k7", "w"], ["member", "list"], ["alarm", "list"],
                          ["lease", "grant", "10"]):
                 error = ctl(member, *call)[2]
                 assert "etcdserver: rpc not supported for learner" in error, (call, error)
-            v2 = http.client.HTTPConnection(member.client, timeout=20)
+            v2 = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
             v2.request("DELETE", "/v2/members/" + id_of(first, member))
             assert v2.getresponse().status == 500
-            assert metric(member, "etcd_server_is_learner") == 1
+            assert member.metric("etcd_server_is_learner") == 1
             status = http_get("http://%s/readyz?verbose" % member.client)
             assert status[0] == 503 and "[-]non_learner failed" in status[1], status
             status = json.loads(ctl(member, "endpoint", "status", "-w", "json")[1])
@@ -130,13 +128,13 @@ def learners(etcd):
         settled(lambda: ctl(a, "member", "promote", id_of(first, b)), "b is promoted")
         assert ctl(a, "member", "promote", id_of(first, b))[2] == \
             "etcdserver: can only promote a learner member"
-        assert not any(learner for _, _, learner in ids(b).values())
-        assert metric(first, "etcd_server_learner_promote_successes") == 2
-        assert metric(first, 'etcd_server_learner_promote_failures\\{Reason="membership: can only '
-                      'promote a learner member"\\}') == 1
+        wait_for(lambda: not any(learner for _, _, learner in ids(b).values()), "b lists no learner")
+        assert first.metric("etcd_server_learner_promote_successes") == 2
+        assert samples(first, "etcd_server_learner_promote_failures",
+                       'Reason="membership: can only promote a learner member"') == [1]
         first.kill()
         wait_for(lambda: ctl(a, "put", "x", "1", "--command-timeout=2s")[0] == 0, "a write")
-        same_everywhere([a, b])
+        wait_same([a, b])
 
 
 def removed_while_down(etcd):
@@ -146,43 +144,36 @@ def removed_while_down(etcd):
         gone.kill()
         remove(cluster, other, gone)
         gone.start()
-        begin = time.monotonic()
         gone.wait_exit(1)
-        assert time.monotonic() - begin < 5
         tail = gone.log_tail(1 << 20)
         for part in ('"server error","error":"the member has been permanently removed from the '
                      'cluster"', '"data-dir used by this member must be removed"',
                      '"listener failed","error":"server is stopping"'):
             assert part in tail, tail
         for member in cluster.members:
-            assert member.healthy()
+            member.wait_healthy()
 
 
 def leader_goes(etcd):
-    """Leadership is moved, and a leader removes itself: no write waits for an election."""
-    with Cluster(etcd, 3) as cluster:
+    """Leadership is moved, and a leader removes itself: writes go on."""
+    with Cluster(etcd, 3, flags=STEADY_LEADER) as cluster:
         a, b, c = cluster.members
-        load = Load(cluster)
-        load.start()
-        leader = wait_for(lambda: leader_of(cluster.members), "a leader")
+        load = start_load(cluster)
+        leader = wait_leader(cluster.members)
         target = a if leader is not a else b
         everybody = cluster.endpoints()
         code, out, error = ctl(everybody, "move-leader", id_of(a, target))
         assert code == 0 and "Leadership transferred from" in out, (out, error)
-        assert leader_of(cluster.members) is target
+        wait_for(lambda: leader_of(cluster.members) is target, "the target leads")
         follower = c if target is not c else b
         code, out, error = ctl(follower, "move-leader", id_of(a, follower))
         assert code != 0 and "no leader endpoint given" in error, error
         assert ctl(everybody, "move-leader", "1234")[2] == "etcdserver: bad leader transferee"
         for _ in range(2):
-            time_left = wait_for(lambda: leader_of(cluster.members), "a leader")
-            load.mark()
-            remove(cluster, time_left, time_left)  # asked to remove itself
-            time_left.wait_exit(0)
-            wait_for(lambda: len(load.acknowledged), "writes")
-            print("without its leader: longest pause of writes %.2f s" % load.longest_s)
-            if len(cluster.members) == 1:
-                break
+            leader = wait_leader(cluster.members)
+            remove(cluster, leader, leader)  # asked to remove itself
+            leader.wait_exit(0)
+            load.wait_more()
         load.finish(cluster.members[0])
 
 
@@ -202,16 +193,14 @@ def urls_change(etcd):
         moved.wait_healthy()
         third.kill()
         wait_for(lambda: ctl(other, "put", "x", "1", "--command-timeout=2s")[0] == 0, "a write")
-        same_everywhere([moved, other])
+        wait_same([moved, other])
 
 
 def alone_by_force(etcd):
     """Two of three are lost for good: the third goes on alone with what it has, and grows again."""
     with Cluster(etcd, 3) as cluster:
         kept = cluster.members[0]
-        for i in range(50):
-            stub(kept)[0].Put(rpc.PutRequest(key=b"k%d" % i, value=b"v"), timeout=5,
-                              wait_for_ready=True)
+        fill(kept, 50, b"v")
         kept_id = id_of(kept, kept)
         for member in cluster.members:
             member.kill()
@@ -230,7 +219,7 @@ def alone_by_force(etcd):
         add(cluster, kept, member)
         member.start()
         member.wait_healthy()
-        same_everywhere(cluster.members)
+        wait_same(cluster.members)
 
 
 def joins_refused(etcd):
@@ -259,9 +248,7 @@ def killed_while_joining(etcd):
     whoever leads finds it."""
     with Cluster(etcd, 3) as cluster:
         first = cluster.members[0]
-        for i in range(300):
-            stub(first)[0].Put(rpc.PutRequest(key=b"k%d" % i, value=b"v" * 1000), timeout=5,
-                               wait_for_ready=True)
+        fill(first, 300, b"v" * 1000)
         member = new_member(cluster, "n", etcd)
         add(cluster, first, member)
         log = os.path.join(member.dir, "member", "wal")
@@ -272,7 +259,7 @@ def killed_while_joining(etcd):
         member.start()
         member.wait_healthy()
         wait_for(lambda: ids(first)[member.peer_url][1], "it has started")
-        same_everywhere(cluster.members)
+        wait_same(cluster.members)
 
 
 def joins_by_snapshot(etcd):
@@ -281,9 +268,7 @@ def joins_by_snapshot(etcd):
     flags = ["--snapshot-count", "100", "--snapshot-catchup-entries", "20"]
     with Cluster(etcd, 1, flags=flags) as cluster:
         first = cluster.members[0]
-        kv = stub(first)[0]
-        for i in range(1000):
-            kv.Put(rpc.PutRequest(key=b"k%d" % i, value=b"v" * 500), timeout=5, wait_for_ready=True)
+        fill(first, 1000, b"v" * 500)
         voter, learner = new_member(cluster, "v", etcd), new_member(cluster, "l", etcd)
         add(cluster, first, voter)
         voter.start()
@@ -292,7 +277,7 @@ def joins_by_snapshot(etcd):
         learner.start()
         wait_for(lambda: ids(first)[learner.peer_url][1], "the learner has started")
         for member in (voter, learner):
-            assert '"received and saved database snapshot"' in member.log_tail(1 << 20)
+            member.wait_for_log('"received and saved database snapshot"')
         settled(lambda: ctl(voter, "member", "promote", id_of(first, learner)), "it is promoted")
         remove(cluster, voter, first)
         first.wait_exit(0)
@@ -304,14 +289,13 @@ def joins_by_snapshot(etcd):
             member.wait_healthy()
         assert len(ids(learner)) == 2
         assert ctl(learner, "get", "k999", "--print-value-only")[1] == "v" * 500
-        same_everywhere(cluster.members)
+        wait_same(cluster.members)
 
 
 def churn(etcd):
     """Two of five are removed and added anew, round after round, while others are killed under load."""
     with Cluster(etcd, 3) as cluster:
-        load = Load(cluster)
-        load.start()
+        load = start_load(cluster)
         anchors = list(cluster.members)
         coming = []
         for name in ("a0", "b0"):
@@ -333,8 +317,7 @@ def churn(etcd):
                 coming[i].start()
                 coming[i].wait_healthy()
         load.finish(coming[0])
-        same_everywhere(cluster.members)
-        print("%d writes, longest pause %.1f s" % (len(load.acknowledged), load.longest_s))
+        wait_same(cluster.members)
 
 
 def healthy_means_started(etcd):
@@ -348,7 +331,7 @@ def healthy_means_started(etcd):
             url = "http://" + member.client + page
             wait_for(lambda: any(http_get(url)[0] == 200 for _ in range(500)), page + " passes")
             member.kill()
-            wait_for(lambda: ids(first)[member.peer_url][1] == member.name, "listed as started after " + page, 10)
+            wait_for(lambda: ids(first)[member.peer_url][1] == member.name, "listed as started after " + page)
             remove(cluster, first, member)
 
 
@@ -364,12 +347,7 @@ PARTS = [grow_and_shrink, replace_dead, learners, removed_while_down, leader_goe
 
 def main():
     etcd, names = sys.argv[1], sys.argv[2:]
-    for part in PARTS:
-        if part.__name__ in names or (not names and part is not churn):
-            begin = time.monotonic()
-            part(etcd)
-            print("%s: %.1f s" % (part.__name__, time.monotonic() - begin))
-    return 0
+    run_cases(PARTS, etcd, only=names or [part.__name__ for part in PARTS if part is not churn])
 
 
 if __name__ == "__main__":

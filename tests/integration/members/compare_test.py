@@ -7,76 +7,45 @@ answers.
 OTHER is Debian's etcd where none is named. What a version of etcd before 3.7 does not have, or answers
 otherwise by its own documentation, is left out for it.
 """
+import functools
 import subprocess
 import sys
 import time
 
-from harness.cluster import Cluster, debian_etcd
+from harness import raw
+from harness.cluster import STEADY_LEADER, Cluster, debian_etcd
 from harness.membership import Joiner, new_member
-from harness.verdict import leave, skip
+from harness.verdict import leave, skip_part
 from harness.waiting import wait_for
-
-try:
-    import grpc
-except ImportError:
-    skip("python3-grpcio is not installed")
 
 CLUSTER, MAINTENANCE = "/etcdserverpb.Cluster/", "/etcdserverpb.Maintenance/"
 VALIDATE, ENABLE, CANCEL = 0, 1, 2
+HEALTHY_S = 5  # a connection that stands for so long counts as healthy
 
 
 # ---- Messages, field by field: the stubs that Debian has are older than the calls ----
 
-def varint(n):
-    out = b""
-    while n > 127:
-        out += bytes([n & 127 | 128])
-        n >>= 7
-    return out + bytes([n])
+
+def number(place, n):
+    return raw.field(place, n) if n else b""
 
 
-def number(field, n):
-    return varint(field << 3) + varint(n) if n else b""
+def text(place, value):
+    return raw.field(place, value.encode())
 
 
-def text(field, value):
-    raw = value.encode()
-    return varint(field << 3 | 2) + varint(len(raw)) + raw
+def fields(message):
+    return [(place, value) for place, value, _ in raw.fields(message)]
 
 
 def texts(field, values):
     return b"".join(text(field, value) for value in values)
 
 
-def fields(raw):
-    """[(number, value)] of a message: ints and bytes."""
-    out, at = [], 0
-
-    def take():
-        nonlocal at
-        value = shift = 0
-        while True:
-            byte = raw[at]
-            at += 1
-            value |= (byte & 127) << shift
-            if byte < 128:
-                return value
-            shift += 7
-    while at < len(raw):
-        key = take()
-        if key & 7 == 0:
-            out.append((key >> 3, take()))
-        else:
-            size = take()
-            out.append((key >> 3, raw[at:at + size]))
-            at += size
-    return out
-
-
-def members_in(raw, field):
+def members_in(message, field):
     """(named, peer URLs, client URLs, learner) of each: what is alike in two clusters."""
     found = []
-    for key, value in fields(raw):
+    for key, value in fields(message):
         if key != field or not isinstance(value, bytes):
             continue
         keys = [k for k, _ in fields(value)]
@@ -89,20 +58,15 @@ class Side:
 
     def __init__(self, binary):
         self.binary = binary
-        self.cluster = Cluster(binary, 1)
+        self.cluster = Cluster(binary, 1, STEADY_LEADER)
         self.cluster.start()
-        self.channels = {}
+        self.side_of = functools.cache(raw.Side)
         self.ids = {}
 
     def call(self, at, path, body):
         member = self.cluster.members[at]
-        channel = self.channels.setdefault(member.client, grpc.insecure_channel(
-            member.client, options=[("grpc.max_reconnect_backoff_ms", 200),
-                                    ("grpc.initial_reconnect_backoff_ms", 50)]))
-        try:
-            return 0, "", channel.unary_unary(path)(body, timeout=10, wait_for_ready=True)
-        except grpc.RpcError as e:
-            return e.code().value[0], e.details(), b""
+        answer, error = self.side_of(member.client).call(path, body)
+        return *(error or ("OK", "")), answer or b""
 
     def refresh(self):
         """Ids by peer URL."""
@@ -243,12 +207,16 @@ def two(c):
     by_id(c, "the first before the second", "MemberRemove", of(0))
     at_once = []
     for side in c.sides:  # asked as soon as it has come: connected for less than five seconds
+        begin = time.monotonic()
         start_second(side)
-        third = texts(1, ["http://127.0.0.1:9"])
-        at_once.append((c.answer(side, CLUSTER + "MemberAdd", third, field=3),
-                        c.answer(side, CLUSTER + "MemberRemove", number(1, side.id(1)))))
-    for at, what in enumerate(("add a third at once", "remove the second at once")):
-        c.compare(what, [answers[at] for answers in at_once])
+        if time.monotonic() - begin < HEALTHY_S / 2:
+            at_once.append((c.answer(side, CLUSTER + "MemberAdd", texts(1, ["http://127.0.0.1:9"]), field=3),
+                            c.answer(side, CLUSTER + "MemberRemove", number(1, side.id(1)))))
+    if len(at_once) == 2:
+        for at, what in enumerate(("add a third at once", "remove the second at once")):
+            c.compare(what, [answers[at] for answers in at_once])
+    else:
+        skip_part("changes beside a member that has just come: this machine was too slow to ask in time")
     move(c, "asked of who does not lead", of(1), at=1)
     by_id(c, "nobody, asked of the other", "MemberPromote", 77, at=1)
     c.step("list at the other", CLUSTER + "MemberList", b"", at=1)
@@ -260,8 +228,8 @@ def two(c):
 
         def attempt():
             code, details, _ = side.call(0, CLUSTER + "MemberRemove", number(1, gone[side]))
-            assert code == 0 or "unhealthy" in details, details
-            return code == 0
+            assert code == "OK" or "unhealthy" in details, details
+            return code == "OK"
         wait_for(attempt, "the second is removed")
         side.cluster.members[1].wait_exit(0)
         del side.cluster.members[1]

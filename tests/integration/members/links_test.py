@@ -4,27 +4,29 @@
     links_test.py ETCD [--changes N] [--seed S] [--members 1,3] [--ways 0,300]
 
 A cluster for each number of members and each delay (one way, in ms) between them. Every change is
-carried out or refused within the time that a request has, the load goes on after each, and at the
+carried out or refused by the member itself, the load goes on after each, and at the
 end all that was acknowledged is there, equally on all members.
 """
 import argparse
 import asyncio
+import functools
 import random
 import socket
 import threading
 import time
 
-from harness.client import rpc
+from harness.client import Client, rpc, wait_same
 from harness.cluster import Cluster, free_ports
-from harness.membership import Joiner, Load, ctl, id_of, ids, same_everywhere, stub
+from harness.load import Load
+from harness.membership import Joiner, ctl, id_of, ids
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 SIZE_MAX = 7
 TXN_PUTS = 128
-BULK_THREADS = 4
+BULK_THREADS = 2
 BULK_AT_ONCE = 8  # by each
-SLACK_S = 10.0  # of a busy machine
+BULK_PAUSE_S = 0.5
 
 
 class Links:
@@ -97,13 +99,13 @@ class Bulk:
         txn = rpc.TxnRequest(success=[
             rpc.RequestOp(request_put=rpc.PutRequest(key=b"bulk/%d/%d" % (number, i), value=b"v"))
             for i in range(TXN_PUTS)])
-        stubs = {}
+        client_of, chance = functools.cache(Client), random.Random(number)
         while not self.stopping.is_set():
-            member = random.choice(list(self.cluster.members))
-            kv = stubs.setdefault(member.client, stub(member))[0]
+            kv = client_of(chance.choice(list(self.cluster.members))).kv
             calls = [kv.Txn.future(txn, timeout=2) for _ in range(BULK_AT_ONCE)]
-            if any(call.exception() for call in calls):
-                self.stopping.wait(0.1)
+            for call in calls:
+                call.exception()
+            self.stopping.wait(BULK_PAUSE_S)
 
     def finish(self):
         self.stopping.set()
@@ -129,12 +131,12 @@ class Churn:
         self.slowest_s = 0.0
 
     def call(self, asked, *args):
-        """One change as it is asked for: answered in time, with whatever."""
+        """One change as it is asked for: answered before the tool gives up, with whatever."""
         begin = time.monotonic()
-        code, out, error = ctl(asked, *args, "--command-timeout=50s")
+        code, out, error = ctl(asked, *args, "--command-timeout=%ds" % PATIENCE_S)
         took_s = time.monotonic() - begin
         self.slowest_s = max(self.slowest_s, took_s)
-        assert took_s < self.request_s + SLACK_S, (args, took_s, error)
+        assert took_s < PATIENCE_S, (args, took_s, error)
         return code == 0, error
 
     def asked(self, but=None):
@@ -169,12 +171,12 @@ class Churn:
         self.cluster.members.append(member)
         member.start()
         if learner:
-            wait_for(lambda: self.has_started(member), "%s has started" % member.name, 60)
+            wait_for(lambda: self.has_started(member), "%s has started" % member.name)
             self.change("%s is promoted" % member.name,
                         lambda: not (self.ids(member) or {member.peer_url: (0, 0, True)})[
                             member.peer_url][2],
                         "member", "promote", id_of(asked, member), but=member)
-        member.wait_healthy(60)
+        member.wait_healthy()
 
     def shrink(self, dies=False):
         gone = self.asked()
@@ -190,23 +192,19 @@ class Churn:
 
     def run(self, changes):
         with self.cluster as cluster, cluster.logs_on_failure():
-            load, bulk = Load(cluster), Bulk(cluster)
-            load.timeout_s = self.request_s
-            load.writes_min = 2 * changes
-            load.start()
+            load = Load(cluster.members, threads=4, timeout_s=self.request_s, pause_s=0.05).start()
+            bulk = Bulk(cluster)
             while self.made < changes:
-                size, written = len(cluster.members), len(load.acknowledged)
+                size = len(cluster.members)
                 if size == 1 or (size < SIZE_MAX and self.random.random() < 0.5):
                     self.grow()
                 else:
                     self.shrink(dies=size > 2 and self.random.random() < 0.3)
-                wait_for(lambda: len(load.acknowledged) > written + 1, "writes go on",
-                         30 + self.request_s)
+                load.wait_more(2)
             bulk.finish()
             load.finish(cluster.members[0])
-            same_everywhere(cluster.members)
-            print("%d changes, the slowest %.1f s; %d writes, longest pause %.1f s" % (
-                self.made, self.slowest_s, len(load.acknowledged), load.longest_s), flush=True)
+            wait_same(cluster.members)
+            print("%d changes, the slowest %.1f s; %d writes" % (self.made, self.slowest_s, load.done()), flush=True)
 
 
 def numbers(text):

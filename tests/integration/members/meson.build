@@ -5,6 +5,8 @@ process_tests += [
   ['members-compare', 'ordinary', [files('compare_test.py'), etcd_exe], {'fronts': 0}],
   ['members-links', 'ordinary', [files('links_test.py'), etcd_exe, '--members', '1', '--ways', '0,200', '--changes',
     '3'], {'fronts': 1}],
-  ['members-links-many', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '1,2,3,5,7', '--ways',
-    '0,50,150,300', '--changes', '25'], {'build': 'plain'}],
+  ['members-links-near', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '1,2,3,5,7', '--ways', '0,50',
+    '--changes', '15']],
+  ['members-links-far', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '2,5', '--ways', '150,300',
+    '--changes', '10'], {'fronts': 2}],
 ]

@@ -7,8 +7,8 @@ import shutil
 import socket
 import subprocess
 
+from harness.client import leader_of
 from harness.cluster import Cluster
-from harness.membership import leader_of
 from harness.waiting import wait_for
 
 from common import ETCD, ask, b64, ctl, post, refusal, run, tool, wait_log

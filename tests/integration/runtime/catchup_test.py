@@ -5,14 +5,14 @@ files; the leader does not hold them in memory.
     catchup_test.py ETCD [--entries N] [--bytes N]
 """
 import argparse
-import struct
-import sys
 import threading
 import time
 
-from harness.client import Client, leader_of, rpc
-from harness.cluster import Cluster
-from harness.connection import END_STREAM, HEADERS, WINDOW_UPDATE, RawConnection
+from harness.client import Client, attempt, leader_of, rpc, wait_same
+from harness.cluster import STEADY_LEADER, Cluster
+from harness.connection import RawConnection
+from harness.http2 import END_STREAM, HEADERS
+from harness.verdict import leave
 from harness.waiting import wait_for
 
 PUT = b"/etcdserverpb.KV/Put"
@@ -25,7 +25,7 @@ def put_many(member, count, value):
     batch = min(5000, BATCH_BYTES // len(value))
     for begin in range(0, count, batch):
         connection = RawConnection(member)
-        connection.send(connection.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 0x7fff0000)))
+        connection.open_window()
         calls = b"".join(
             connection.call_bytes(PUT, rpc.PutRequest(key=b"key/%d" % (i % KEYS), value=value))
             for i in range(begin, min(begin + batch, count)))
@@ -33,7 +33,7 @@ def put_many(member, count, value):
         sender.start()
         ended = 0
         while ended < min(batch, count - begin):
-            kind, flags, _, _ = connection.read_frame(30)
+            kind, flags, _, _ = connection.read_frame()
             ended += bool(kind == HEADERS and flags & END_STREAM)
         sender.join()
         connection.close()
@@ -63,20 +63,14 @@ def absence(cluster, count, value):
     def caught_up():
         nonlocal peak
         peak = max(peak, leader.memory_kib())
-        try:
-            return Client(away).status(timeout=1).raftIndex >= target
-        except Exception:  # not up yet
-            return False
-    wait_for(caught_up, "caught up", 60)
+        status, _ = attempt(Client(away).status)
+        return status and status.raftIndex >= target
+    wait_for(caught_up, "caught up")
     print("%d entries of %d B written in %.1f s; caught up in %.1f s; leader's memory %d KiB, "
           "while it serves them %+d KiB" % (
               written, len(value), took, time.monotonic() - begin, base, peak - base))
     assert peak - base <= 48 << 10, peak - base
-
-    def hashes_equal():
-        return len({Client(m).maintenance.HashKV(rpc.HashKVRequest(), timeout=10).hash
-                    for m in members}) == 1
-    wait_for(hashes_equal, "equal hashes")
+    wait_same(members)
     for member in members:
         member.wait_healthy()
 
@@ -87,11 +81,11 @@ def main():
     parser.add_argument("--entries", type=int, default=200000)
     parser.add_argument("--bytes", type=int, default=100 << 20)
     args = parser.parse_args()
-    with Cluster(args.etcd, members=3) as cluster:
+    with Cluster(args.etcd, members=3, flags=STEADY_LEADER) as cluster:
         absence(cluster, args.entries, b"v" * 16)
         absence(cluster, args.bytes // 15000, b"v" * 15000)
     return 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    leave(main())

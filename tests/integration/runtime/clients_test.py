@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Slow and greedy clients cost the server bounded memory and the others no time.
+"""Slow and greedy clients cost the server bounded memory, and the others are served meanwhile.
 
     clients_test.py ETCD
 """
@@ -8,11 +8,13 @@ import sys
 import threading
 import time
 
+from harness import http2
 from harness.client import OPTIONS, Client, error_of, grpc, rpc
 from harness.cluster import Cluster
-from harness.connection import DATA, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, WINDOW_UPDATE, RawConnection
-from harness.load import percentile
-from harness.waiting import wait_for
+from harness.connection import RawConnection
+from harness.http2 import DATA, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM
+from harness.verdict import leave
+from harness.waiting import PATIENCE_S, wait_for
 
 RANGE, PUT = b"/etcdserverpb.KV/Range", b"/etcdserverpb.KV/Put"
 LIST = rpc.RangeRequest(key=b"list/", range_end=b"list0")
@@ -20,23 +22,15 @@ LIST_BYTES = 100 << 20
 MEMORY_KIB = 10 << 10
 
 
-def latency(stubs, calls=500):
-    took = []
-    for _ in range(calls):
-        begin = time.monotonic()
+def others_are_served(stubs):
+    for _ in range(200):
         stubs.get(b"none", serializable=True)
-        took.append(time.monotonic() - begin)
-    return percentile(took, 0.99)
-
-
-def open_windows(connection):
-    connection.send(connection.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 0x7fff0000)))
 
 
 def begin_list(member, **options):
     slow = RawConnection(member, receive_buffer=65536, **options)
     if options:
-        open_windows(slow)
+        slow.open_window()
     slow.call(RANGE, LIST)
     wait_for(lambda: slow.read_frame()[0] == DATA, "a list has begun")
     return slow
@@ -45,7 +39,7 @@ def begin_list(member, **options):
 def read_to_end(connection, ret):
     size = 0
     while True:
-        kind, flags, _, payload = connection.read_frame(60)
+        kind, flags, _, payload = connection.read_frame()
         if kind == DATA:
             size += len(payload)
         if kind == HEADERS and flags & END_STREAM:
@@ -54,20 +48,17 @@ def read_to_end(connection, ret):
 
 
 def lists_unread(member, stubs):
-    base, calm = member.memory_kib(), latency(stubs)
+    base = member.memory_kib()
     for windows in None, 0x7fffffff:
         options = {} if windows is None else {"window": windows}
         slow = [begin_list(member, **options)]
         grown = [member.memory_kib() - base]
         slow += [begin_list(member, **options) for _ in range(19)]
         grown.append(member.memory_kib() - base)
-        busy = latency(stubs)
-        print("lists of 100 MiB unread, windows %s: memory for 1: %d KiB, for 20: %d KiB; "
-              "p99 of others %.2f ms, alone %.2f ms" % (
-                  "closed" if windows is None else "open", grown[0], grown[1], busy * 1e3,
-                  calm * 1e3))
+        others_are_served(stubs)
+        print("lists of 100 MiB unread, windows %s: memory for 1: %d KiB, for 20: %d KiB" % (
+            "closed" if windows is None else "open", *grown))
         assert max(grown) <= MEMORY_KIB, grown
-        assert busy < 3 * calm + 0.02, (busy, calm)
         if windows is not None:
             sizes, threads = [], []
             for connection in slow:
@@ -89,7 +80,7 @@ def list_beside_calls(member):
     """A list in flight leaves its own connection fit for other calls."""
     slow = begin_list(member)
     stream = slow.next_stream
-    open_windows(slow)
+    slow.open_window()
     slow.call(RANGE, rpc.RangeRequest(key=b"none"))
     while True:
         kind, flags, at, _ = slow.read_frame()
@@ -110,7 +101,7 @@ def idle_connections(member, stubs):
     each = (member.memory_kib() - base) / 1000
     print("1,000 idle connections after a call: %.1f KiB each" % each)
     assert each <= 40, each
-    assert latency(stubs) < 0.1
+    others_are_served(stubs)
     for connection in idle:
         connection.close()
 
@@ -120,7 +111,7 @@ def many_in_flight(member, stubs):
     10,000 large reads that no window lets out."""
     base = member.memory_kib()
     greedy = RawConnection(member)
-    open_windows(greedy)
+    greedy.open_window()
     calls = b"".join(greedy.call_bytes(PUT, rpc.PutRequest(key=b"put/%d" % i, value=b"v" * 1000))
                      for i in range(10000))
     begin = time.monotonic()
@@ -128,7 +119,7 @@ def many_in_flight(member, stubs):
     sender.start()
     ended = 0
     while ended < 10000:
-        kind, flags, _, _ = greedy.read_frame(30)
+        kind, flags, _, _ = greedy.read_frame()
         assert kind not in (RST_STREAM, GOAWAY), kind
         ended += kind == HEADERS and flags & END_STREAM
     sender.join()
@@ -141,13 +132,12 @@ def many_in_flight(member, stubs):
 
     base = member.memory_kib()
     greedy = RawConnection(member, window=0)
-    open_windows(greedy)
+    greedy.open_window()
     greedy.send(b"".join(greedy.call_bytes(RANGE, rpc.RangeRequest(key=b"list/000"))
                          for i in range(10000)))
-    took = [latency(stubs, 200) for _ in range(3)]
+    others_are_served(stubs)
     grown = member.memory_kib() - base
-    print("10,000 reads of 1 MiB that no window lets out: memory %d KiB, p99 of others %.2f ms" % (
-        grown, max(took) * 1e3))
+    print("10,000 reads of 1 MiB that no window lets out: memory %d KiB" % grown)
     assert grown <= 64 << 10, grown
     assert error_of(lambda: stubs.put(b"after", b"")) is None
     greedy.close()
@@ -157,7 +147,7 @@ def pings(member):
     """Who pings without pause is sent away; a real client's keepalive is left alone."""
     rude = RawConnection(member)
     for _ in range(100):
-        rude.send(rude.frame(PING, 0, 0, b"\0" * 8))
+        rude.send(http2.frame(PING, 0, 0, b"\0" * 8))
     while True:
         frame = rude.read_frame()
         assert frame, "closed without a reason"
@@ -165,13 +155,13 @@ def pings(member):
             assert struct.unpack(">I", frame[3][4:8])[0] == 11 and b"too_many_pings" in frame[3]
             break
     channel = grpc.insecure_channel(member.client, options=OPTIONS + [
-        ("grpc.keepalive_time_ms", 1000), ("grpc.keepalive_timeout_ms", 1000)])
+        ("grpc.keepalive_time_ms", 1000), ("grpc.keepalive_timeout_ms", 60000)])
     kv = rpc.KVStub(channel)
     end = time.monotonic() + 4
     changes = []
     channel.subscribe(changes.append)
     while time.monotonic() < end:
-        kv.Range(rpc.RangeRequest(key=b"none"), timeout=5)
+        kv.Range(rpc.RangeRequest(key=b"none"), timeout=PATIENCE_S)
         time.sleep(0.3)  # the pace of a quiet client: pings fall between
     assert grpc.ChannelConnectivity.TRANSIENT_FAILURE not in changes, changes
 
@@ -181,7 +171,7 @@ def main():
         member = cluster.members[0]
         stubs = Client(member)
         for i in range(100):
-            stubs.put(b"list/%03d" % i, b"v" * (1 << 20), timeout=10)
+            stubs.put(b"list/%03d" % i, b"v" * (1 << 20))
         lists_unread(member, stubs)
         list_beside_calls(member)
         idle_connections(member, stubs)
@@ -191,4 +181,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    leave(main())

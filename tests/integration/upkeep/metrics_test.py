@@ -12,9 +12,9 @@ import time
 import urllib.request
 
 from harness.checking import Client
-from harness.client import grpc, rpc
+from harness.client import grpc, leader_of, rpc
 from harness.cluster import Cluster, http_get
-from harness.membership import add, ctl, id_of, leader_of, new_member
+from harness.membership import add, ctl, id_of, new_member
 from harness.waiting import wait_for
 
 

@@ -37,7 +37,7 @@ class Joiner(Member):
     def args(self):
         line = [a for a in super().args()]
         line[line.index("--initial-cluster-state") + 1] = "existing"
-        return line + self.flags
+        return line
 
 
 def flags_of(kind, version):
