@@ -2,7 +2,6 @@
 process_tests += [
   ['runtime-stop', 'ordinary', [files('stop_test.py'), etcd_exe, disk_fault]],
   ['runtime-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
-  ['runtime-kept-format', 'quick', [files('kept_format_test.py'), etcd_exe], {'fronts': 1}],
   ['runtime-descriptors', 'ordinary', [files('descriptors_test.py'), etcd_exe], {'fronts': 2}],
   ['runtime-old-kernel', 'ordinary', [files('old_kernel_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe],
     {'build': 'plain'}],

@@ -1,0 +1,4 @@
+# Restores, backups and takeovers, and what operators do wrong with them.
+process_tests += [
+  ['restore-kept', 'quick', [files('kept_test.py'), etcd_exe], {'fronts': 1}],
+]
