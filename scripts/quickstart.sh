@@ -125,8 +125,12 @@ stop)
     ;;
 clean)
     stop
-    rm -rf "$data"
+    for member in $members; do
+        rm -rf "${data:?}/${member%%:*}" "$data/${member%%:*}.log"
+    done
+    rm -rf "$certs"
     echo "stopped, and the data is removed"
+    [ ! -d "$data" ] || rmdir "$data" 2>/dev/null || echo "$data is kept: it holds other files too"
     exit
     ;;
 *)

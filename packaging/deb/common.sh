@@ -17,6 +17,18 @@ say() {
     echo "coracle: $*" >&2
 }
 
+# File by file, because an operator may keep data or backups in a folder of this name.
+forget_hand_back() {
+    rm -rf $STATE/tool
+    rm -f $DROP_INS/zz-coracle-hand-back.conf $STATE/hand-back $STATE/etcdutl $STATE/data-dir
+}
+
+forget_state() {
+    forget_hand_back
+    rm -f $STATE/debian-settings
+    [ ! -d $STATE ] || rmdir $STATE 2>/dev/null || say "$STATE is kept: it holds files that are not ours"
+}
+
 has_systemd() {
     [ -d /run/systemd/system ]
 }

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 #include <uv.h>
@@ -147,6 +148,14 @@ static const char *unix_path(const struct io_address *address)
     return ((const struct sockaddr_un *)&address->storage)->sun_path;
 }
 
+/* A plain file refuses connections too, so a mistyped path must not cost that file. */
+static void unix_remove(const struct io_address *address)
+{
+    struct stat there;
+    if (lstat(unix_path(address), &there) == 0 && S_ISSOCK(there.st_mode))
+        (void)unlink(unix_path(address));
+}
+
 static err bind_error(int number)
 {
     switch (number) {
@@ -174,7 +183,7 @@ static err fd_bind(int fd, const struct io_listener_config *config)
     int r = bind(fd, (const struct sockaddr *)&address->storage, address->len);
     if (r && errno == EADDRINUSE && address->storage.ss_family == AF_UNIX &&
         !unix_is_alive(address)) {
-        (void)unlink(unix_path(address));
+        unix_remove(address);
         r = bind(fd, (const struct sockaddr *)&address->storage, address->len);
     }
     if (r)
@@ -249,7 +258,7 @@ void io_listener_free(struct io_listener *self)
     if (self->waiting >= 0)
         (void)close(self->waiting);
     if (self->address.storage.ss_family == AF_UNIX)
-        (void)unlink(unix_path(&self->address));
+        unix_remove(&self->address);
     uv_close((uv_handle_t *)&self->poll, on_closed);
 }
 

@@ -112,9 +112,8 @@ struct storage_log_bootstrap {
 
 /* Whether there is a log (a directory with a segment in it). Fails: ERR_ACCESS, ERR_IO. */
 MUST err storage_log_exists(const struct io_fs *fs, const char *dir, bool *ret_exists);
-/* Makes dir's parent's `dir`.tmp, fills it, syncs it and renames it to dir. An unfinished one of
- * an earlier try is removed. Fails: ERR_EXISTS there is a log; ERR_DISK_FULL; ERR_ACCESS;
- * ERR_IO. */
+/* Makes dir if it is missing, and gives the first segment its name once it is synced.
+ * Fails: ERR_EXISTS there is a log; ERR_DISK_FULL; ERR_ACCESS; ERR_IO. */
 MUST err storage_log_create(const struct storage_log_config *config,
                             const struct storage_log_bootstrap *bootstrap);
 /* Whether the directory holds no more than storage_log_create, finished or not, leaves there for

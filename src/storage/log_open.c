@@ -64,26 +64,6 @@ err storage_log_exists(const struct io_fs *fs, const char *dir, bool *ret_exists
 /* ---- creation -----------------------------------------------------------------------------------
  */
 
-/* A directory of plain files and all that is in it; absent is fine. */
-static err directory_remove(const struct io_fs *fs, int parent, const char *name)
-{
-    int dir;
-    err e = io_open(fs, parent, name, IO_READ | IO_DIRECTORY, 0, &dir);
-    if (err_is(e, ERR_NOT_FOUND))
-        return OK;
-    TRY(e);
-    struct io_names names;
-    e = io_list(fs, dir, &names);
-    if (err_ok(e)) {
-        for (size_t i = 0; err_ok(e) && i < names.count; i++)
-            e = io_unlink(fs, dir, names.names[i].text);
-        io_names_done(&names);
-    }
-    io_close(fs, dir);
-    TRY(e);
-    return io_rmdir(fs, parent, name);
-}
-
 static err bootstrap_plan(struct wal_plan *plan, const struct storage_log_bootstrap *bootstrap)
 {
     const struct wal_snapshot none = {0};
@@ -151,11 +131,6 @@ static err create_in(const struct storage_log_config *config, int parent, const 
                      struct wal_plan *plan)
 {
     const struct io_fs *fs = config->fs;
-    char temporary[IO_NAME_BYTES_MAX + 1];
-    int n = snprintf(temporary, sizeof(temporary), "%s.tmp", name);
-    if (n < 0 || (size_t)n >= sizeof(temporary))
-        return ERR_LIMIT;
-    TRY(directory_remove(fs, parent, temporary)); /* etcd makes its log under this name */
     /* Keep an existing directory. It may be a mount point, which cannot be replaced, and hold a
      * lost+found. */
     err e = io_mkdir(fs, parent, name, 0700);
@@ -520,8 +495,8 @@ static err tail_prepare(struct storage_log *self)
     return io_sync(fs, last->file);
 }
 
-/* Removes temporary files except the spare, which is zeroed again before use. Also removes released
- * segments that a power cut left before a gap, because etcd cannot read past the gap. */
+/* Removes unfinished segments, ours and etcd's; the spare is zeroed again before use. Also removes
+ * released segments that a power cut left before a gap, because etcd cannot read past the gap. */
 static err leftovers_remove(struct storage_log *self)
 {
     const struct io_fs *fs = self->config.fs;
@@ -530,12 +505,12 @@ static err leftovers_remove(struct storage_log *self)
     err e = OK;
     for (size_t i = 0; err_ok(e) && i < names.count; i++) {
         const char *text = names.names[i].text;
-        size_t len = strlen(text);
         struct wal_name name;
-        bool is_temporary = len > 4 && strcmp(text + len - 4, ".tmp") == 0;
+        bool is_temporary = strcmp(text, LOG_NEXT_NAME) == 0 || strcmp(text, "0.tmp") == 0 ||
+                            strcmp(text, "1.tmp") == 0;
         bool is_released =
             wal_name_parse(text, &name) && name.sequence < self->held[0].name.sequence;
-        if (is_released || (is_temporary && strcmp(text, LOG_SPARE_NAME) != 0))
+        if (is_released || is_temporary)
             e = io_unlink(fs, self->dir, text);
     }
     io_names_done(&names);

@@ -67,10 +67,10 @@ def life(host, first, second):
     assert host.sh("etcdctl get kept --print-value-only") == "value\n"
     assert host.read("/etc/etcd/etcd.conf") == settings, "settings are the operator's"
     # The nightly snapshot, and that old ones go.
-    host.sh("mkdir /backups; for day in 01 02 03; do touch /backups/etcd-snapshot-202301$day.db; done")
+    host.sh("mkdir /backups; for day in 01 02 03; do touch /backups/etcd-snapshot-202301$day-$(uname -n).db; done")
     host.sh("/usr/libexec/etcd-backup", BACKUP_KEEP="2")
     kept = host.sh("ls /backups").split()
-    assert len(kept) == 2 and "etcd-snapshot-20230103.db" in kept, kept
+    assert len(kept) == 2 and kept[0].startswith("etcd-snapshot-20230103-"), kept
     host.sh("dpkg -r coracle")
     wait_for(lambda: host.try_sh("systemctl is-active etcd")[0] == 3, "stopped with its package")
     assert host.try_sh("test -e /usr/bin/etcdctl")[0] != 0

@@ -82,7 +82,7 @@ def check_emptied_cluster(backups):
 
 def check_snapshot_from_the_future(backups, path):
     """It must neither silence the alert about old backups, nor leave today's snapshot unprotected."""
-    future = path.rename(path.with_name("etcd-snapshot-29990101.db"))
+    future = path.rename(path.with_name(f"etcd-snapshot-29990101-{os.uname().nodename}.db"))
     os.utime(future, (0, time.time() + 10**7))
     backups.run(BACKUP_KEEP="0")
     assert backups.metric("last_success_timestamp_seconds") == int(path.stat().st_mtime)

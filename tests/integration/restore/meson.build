@@ -1,4 +1,5 @@
 # Restores, backups and takeovers, and what operators do wrong with them.
 process_tests += [
   ['restore-kept', 'quick', [files('kept_test.py'), etcd_exe], {'fronts': 1}],
+  ['restore-others-files', 'ordinary', [files('others_files_test.py'), etcd_exe], {'fronts': 0}],
 ]
