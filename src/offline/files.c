@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <libgen.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -67,6 +68,20 @@ static err owned_mkdir(void *ctx, int dir, const char *name, unsigned mode)
     return e;
 }
 
+static _Atomic uint64_t written_bytes;
+
+static err counted_write(void *ctx, int file, struct iovec *iov, size_t count, uint64_t offset)
+{
+    for (size_t i = 0; i < count; i++)
+        written_bytes += iov[i].iov_len;
+    return io_fs_real.write(ctx, file, iov, count, offset);
+}
+
+uint64_t offline_fs_written_bytes(void)
+{
+    return written_bytes;
+}
+
 static struct io_fs owned_fs;
 
 static void owned_fs_init(void)
@@ -74,6 +89,7 @@ static void owned_fs_init(void)
     owned_fs = io_fs_real;
     owned_fs.open = owned_open;
     owned_fs.mkdir = owned_mkdir;
+    owned_fs.write = counted_write;
 }
 
 const struct io_fs *offline_fs(void)

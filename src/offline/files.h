@@ -12,6 +12,9 @@ const struct io_fs *offline_fs(void);
 /* From now on, everything that root makes through offline_fs gets this owner instead. */
 void offline_fs_set_owner(struct owner owner);
 
+/* The bytes written through offline_fs so far. Thread: any. */
+uint64_t offline_fs_written_bytes(void);
+
 /* As the stages' configs want it: says what failed on stderr and ends the program. */
 __attribute__((noreturn)) void offline_disk_failed(void *ctx, const char *what, const char *file,
                                                    err e);

@@ -1,29 +1,30 @@
 /* restore: puts a member back from a backup with what is known of it on its host, so that the same
  * line serves on every host of a cluster.
  *
- *     a setting is that of its flag, else of its ETCD_ variable, else of the service's settings
- * file
- *
- * Where the service would use another data directory, or the cluster has no member of this name,
- * nothing is restored. */
+ * A setting comes from its flag, else from its ETCD_ variable, else from the service's settings
+ * file. If the service would use another directory for its data or its log, or the cluster has no
+ * member of this name, nothing is restored. */
+#include "etcdctl/restoring.h"
 #include "etcdctl/snapshot.h"
+#include "etcdctl/snapshot_folder.h"
 #include "server/config.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define SETTINGS_FILE      "/etc/etcd/etcd.conf"
+#define SERVICE_HOME       "/var/lib/etcd" /* its WorkingDirectory */
 #define SETTINGS_BYTES_MAX ((size_t)1 << 20)
 #define NAME_CHARS         "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 #define O struct restore_command_options
 const struct flag restore_flags[] = {
     STRING_FLAG(O, backup_dir, "backup-dir", "",
-                "the backup: a snapshot, or a folder that has one"),
+                "the backup: a snapshot, or a folder of snapshots"),
     STRING_FLAG(O, data_dir, "data-dir", "", "where to make the data directory"),
     STRING_FLAG(O, wal_dir, "wal-dir", "", "where to make the write-ahead log, if apart"),
     STRING_FLAG(O, name, "name", "", "this member's name"),
@@ -136,54 +137,85 @@ static const char *setting(const char *flag, const char *name, const char *setti
     return variable && variable[0] ? variable : find_setting(settings, name, arena);
 }
 
-/* ── The backup ─────────────────────────────────────────────────────────────────────────────── */
+/* ── Directories ────────────────────────────────────────────────────────────────────────────── */
 
-/* The newest file of a folder, by when it was last written; NULL: there is none. */
-static const char *newest_file(const char *folder, struct arena *arena)
+/* An absolute path with a slash after each part, so that a folder is a prefix of all that it holds.
+ */
+static const char *comparable(const char *path, struct arena *arena)
 {
-    DIR *dir = opendir(folder);
-    if (!dir)
-        return NULL;
-    const char *newest = NULL;
-    struct timespec when = {0, 0};
-    for (struct dirent *entry = readdir(dir); entry; entry = readdir(dir)) {
-        struct stat info;
-        if (entry->d_name[0] == '.' || fstatat(dirfd(dir), entry->d_name, &info, 0) != 0 ||
-            !S_ISREG(info.st_mode))
-            continue;
-        bool newer = info.st_mtim.tv_sec > when.tv_sec ||
-                     (info.st_mtim.tv_sec == when.tv_sec && info.st_mtim.tv_nsec > when.tv_nsec);
-        if (!newest || newer) {
-            newest = arena_printf(arena, "%s/%s", folder, entry->d_name);
-            when = info.st_mtim;
-        }
-    }
-    (void)closedir(dir);
-    return newest;
+    char here[PATH_MAX];
+    if (path[0] != '/' && getcwd(here, sizeof(here)))
+        path = arena_printf(arena, "%s/%s", here, path);
+    char *rest = arena_copy_str(arena, bytes_str(path));
+    const char *whole = "/";
+    for (const char *part; (part = strsep(&rest, "/"));)
+        if (part[0] && strcmp(part, ".") != 0)
+            whole = arena_printf(arena, "%s%s/", whole, part);
+    return whole;
 }
 
-static int find_backup(const char *path, struct arena *arena, const char **ret_snapshot)
+/* The packaged service reads a relative path in its own working directory, not in ours. */
+static const char *service_dir(const char *name, const char *settings_path, const char *settings,
+                               struct arena *arena)
+{
+    const char *variable = setting("", name, "", arena);
+    if (variable[0])
+        return variable;
+    const char *dir = find_setting(settings, name, arena);
+    bool is_relative = dir[0] && dir[0] != '/' && strcmp(settings_path, SETTINGS_FILE) == 0;
+    return is_relative ? arena_printf(arena, SERVICE_HOME "/%s", dir) : dir;
+}
+
+/* A flag may name the service's directory or a folder that holds it: guides pair
+ * ETCD_DATA_DIR=/var/lib/etcd/data.etcd with --data-dir /var/lib/etcd. */
+static int choose_dir(const char *flag, const char *given, const char *name, const char *used,
+                      struct arena *arena, const char **ret_dir)
+{
+    const char *outer = comparable(given, arena), *inner = comparable(used, arena);
+    if (given[0] && (!used[0] || strcmp(outer, inner) == 0)) {
+        *ret_dir = given;
+        return CTL_OK;
+    }
+    if (given[0] && !bytes_has_prefix(bytes_str(inner), bytes_str(outer)))
+        return ctl_fail(CTL_ERROR,
+                        "%s is %s, but the service uses %s (%s); name that one, or change the "
+                        "setting first",
+                        flag, given, used, name);
+    if (given[0])
+        (void)fprintf(stderr, "Using %s within %s, because the service does (%s)\n", used, given,
+                      name);
+    *ret_dir = used;
+    return CTL_OK;
+}
+
+static int resolve_dirs(const struct restore_command_options *options, const char *settings,
+                        struct arena *arena, struct restore_options *restore)
+{
+    const char *data = service_dir("ETCD_DATA_DIR", options->settings, settings, arena);
+    const char *wal = service_dir("ETCD_WAL_DIR", options->settings, settings, arena);
+    int code = choose_dir("--data-dir", options->data_dir, "ETCD_DATA_DIR", data, arena,
+                          &restore->data_dir);
+    if (code == CTL_OK)
+        code = choose_dir("--wal-dir", options->wal_dir, "ETCD_WAL_DIR", wal, arena,
+                          &restore->wal_dir);
+    if (code == CTL_OK && !restore->data_dir[0])
+        code = ctl_fail(CTL_BAD_ARGS, "restore requires --data-dir");
+    return code;
+}
+
+/* ── The command ────────────────────────────────────────────────────────────────────────────── */
+
+static int find_backup(const char *path, struct arena *arena, struct restore_options *restore)
 {
     struct stat info;
     if (!path[0])
         return ctl_fail(CTL_BAD_ARGS, "restore requires --backup-dir");
     if (stat(path, &info) != 0)
         return ctl_fail(CTL_ERROR, "cannot open backup %s: %s", path, strerror(errno));
-    *ret_snapshot = S_ISDIR(info.st_mode) ? newest_file(path, arena) : path;
-    return *ret_snapshot ? CTL_OK : ctl_fail(CTL_ERROR, "there is no snapshot in %s", path);
-}
-
-/* ── The command ────────────────────────────────────────────────────────────────────────────── */
-
-/* As paths are compared by people: without slashes at the end. */
-static bool same_path(const char *a, const char *b)
-{
-    size_t a_len = strlen(a), b_len = strlen(b);
-    while (a_len > 1 && a[a_len - 1] == '/')
-        a_len--;
-    while (b_len > 1 && b[b_len - 1] == '/')
-        b_len--;
-    return a_len == b_len && memcmp(a, b, a_len) == 0;
+    if (S_ISDIR(info.st_mode))
+        return snapshot_folder_choose(path, restore->skip_hash_check, arena, &restore->snapshot);
+    restore->snapshot = path;
+    return CTL_OK;
 }
 
 static int resolve(const struct restore_command_options *options, struct arena *arena,
@@ -202,17 +234,10 @@ static int resolve(const struct restore_command_options *options, struct arena *
         setting(options->token, "ETCD_INITIAL_CLUSTER_TOKEN", settings, arena);
     restore->advertise_peer_urls =
         setting(options->advertise_peer_urls, "ETCD_INITIAL_ADVERTISE_PEER_URLS", settings, arena);
-    restore->wal_dir = setting(options->wal_dir, "ETCD_WAL_DIR", settings, arena);
-    const char *used = setting("", "ETCD_DATA_DIR", settings, arena);
-    restore->data_dir = options->data_dir[0] ? options->data_dir : used;
     restore->skip_hash_check = options->skip_hash_check;
-    if (!restore->data_dir[0])
-        return ctl_fail(CTL_BAD_ARGS, "restore requires --data-dir");
-    if (used[0] && !same_path(used, restore->data_dir))
-        return ctl_fail(CTL_ERROR,
-                        "--data-dir is %s, but the service uses %s (ETCD_DATA_DIR); name that one, "
-                        "or change the setting first",
-                        restore->data_dir, used);
+    int code = resolve_dirs(options, settings, arena, restore);
+    if (code)
+        return code;
     if (!restore->initial_cluster[0])
         return ctl_fail(CTL_ERROR,
                         "the cluster's members are not known: give --initial-cluster, or "
@@ -232,17 +257,15 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
     const struct restore_command_options *options = opaque;
     struct restore_options restore = {
         .snapshot = "", .data_dir = "", .wal_dir = "", .for_service = true};
-    const char *why = NULL;
     if (args.count)
         return ctl_fail(CTL_BAD_ARGS, "restore takes no arguments");
     int code = resolve(options, &ctl->arena, &restore);
     if (code == CTL_OK)
-        code = find_backup(options->backup_dir, &ctl->arena, &restore.snapshot);
-    if (code)
-        return code;
-    err e = restore_run(&restore, &ctl->arena, &why);
-    if (e.code)
-        return ctl_fail(CTL_ERROR, "%s", why);
-    (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot, restore.data_dir);
-    return CTL_OK;
+        code = find_backup(options->backup_dir, &ctl->arena, &restore);
+    if (code == CTL_OK)
+        code = restoring_run(&restore, false, &ctl->arena);
+    if (code == CTL_OK)
+        (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot,
+                     restore.data_dir);
+    return code;
 }

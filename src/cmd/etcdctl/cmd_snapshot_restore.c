@@ -1,6 +1,6 @@
 #include "etcdctl/snapshot.h"
 
-#include "etcdctl/tool_log.h"
+#include "etcdctl/restoring.h"
 
 #define O struct snapshot_restore_options
 const struct flag snapshot_restore_flags[] = {
@@ -31,7 +31,6 @@ const struct flag snapshot_restore_flags[] = {
 int command_run_snapshot_restore(struct ctl *ctl, const void *opaque, struct strings args)
 {
     const struct snapshot_restore_options *options = opaque;
-    const char *why = NULL;
     if (args.count != 1)
         return ctl_fail(CTL_BAD_ARGS, "snapshot restore requires exactly one argument");
     if (options->bump_revision < 0)
@@ -52,8 +51,5 @@ int command_run_snapshot_restore(struct ctl *ctl, const void *opaque, struct str
         .bump_revision = (uint64_t)options->bump_revision,
         .for_etcd = options->for_etcd,
     };
-    tool_log_begin(LOG_CONSOLE);
-    err e = restore_run(&restore, &ctl->arena, &why);
-    log_done();
-    return e.code ? ctl_fail(CTL_ERROR, "%s", why) : CTL_OK;
+    return restoring_run(&restore, true, &ctl->arena);
 }

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/size.h"
+#include "etcdctl/progress.h"
 #include "etcdctl/tool_log.h"
 #include "etcdserverpb.pb-c.h"
 #include "io/background.h"
@@ -36,6 +37,7 @@ static void on_piece(void *ctx, const ProtobufCMessage *message)
     snapshot_digest_take(&self->digest, blob);
     self->error = io_bulk_write(&io_fs_real, &self->output.file, blob, self->offset);
     self->offset += blob.len;
+    progress_set(self->offset, self->offset + piece->remaining_bytes);
     if (piece->version && strlen(piece->version) < sizeof(self->version))
         memcpy(self->version, piece->version, strlen(piece->version) + 1);
 }
@@ -83,12 +85,14 @@ static const char *save(struct saving *self)
     TOOL_LOG(LOG_JSON, LOG_INFO, "created temporary db file",
              LOG_STR("path", self->output.scratch));
     TOOL_LOG(LOG_JSON, LOG_INFO, "fetching snapshot", LOG_STR("endpoint", endpoint));
+    progress_step("Saving");
     const char *why = receive(self);
     if (!why)
         why = check(self);
     if (why)
         return why;
     TOOL_LOG(LOG_JSON, LOG_INFO, "fetched snapshot", LOG_STR("endpoint", endpoint));
+    progress_step("Reading the file back");
     err e = snapshot_output_check(&self->output, self->offset, &self->ctl->arena, &self->revision);
     if (err_is(e, ERR_MISMATCH))
         return arena_printf(&self->ctl->arena,
@@ -130,6 +134,7 @@ int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strin
         return ctl_fail(CTL_INTERRUPTED, "could not open %s: %s", saving.path,
                         err_is(e, ERR_USAGE) ? "not a plain file" : err_text(e));
     const char *why = snapshot_digest_init(&saving.digest) ? save(&saving) : "no SHA-256";
+    progress_end();
     snapshot_output_done(&saving.output);
     snapshot_digest_done(&saving.digest);
     if (why)

@@ -372,11 +372,13 @@ static const struct command commands[] = {
     {.name = "restore",
      .use = "restore --backup-dir PATH [options] [flags]",
      .brief = "Puts this host's member back from a backup",
-     .more = "The backup is a snapshot, or a folder whose newest file is one. What no flag says "
-             "comes from the\n"
-             "ETCD_ variables, else from the service's settings file. Run it on each host of the "
-             "cluster, with\n"
-             "the service stopped and an empty data directory.",
+     .more = "The backup is a snapshot, or a folder: then the snapshot with the newest data is "
+             "taken, and none\n"
+             "if that is not clear. What no flag says comes from the ETCD_ variables, else from "
+             "the service's\n"
+             "settings file. Run it on each host of the cluster with the same snapshot, with the "
+             "service\n"
+             "stopped and an empty data directory.",
      .group = GROUP_CLUSTER,
      .flags = restore_flags,
      .options_bytes = sizeof(struct restore_command_options),

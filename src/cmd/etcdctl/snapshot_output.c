@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/seed.h"
+#include "etcdctl/progress.h"
 #include "etcdctl/snapshot_digest.h"
 #include "offline/files.h"
 
@@ -107,6 +108,7 @@ static err digest_of(struct snapshot_output *self, uint64_t bytes, struct snapsh
             snapshot_digest_take(digest, bytes_of(piece, len));
         (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, at, len).code;
         at += len;
+        progress_set(at, bytes);
     }
     free(piece);
     return e;

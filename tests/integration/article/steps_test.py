@@ -24,7 +24,7 @@ from harness.waiting import wait_for
 ADDRESSES = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
 CONF = """\
 #[Member]
-ETCD_DATA_DIR="/var/lib/etcd"
+ETCD_DATA_DIR="/var/lib/etcd/data.etcd"
 ETCD_LISTEN_PEER_URLS="http://{address}:2380"
 ETCD_LISTEN_CLIENT_URLS="http://{address}:2379,http://127.0.0.1:2379"
 ETCD_NAME="{name}"
@@ -209,12 +209,12 @@ class Article:
                  "healthy after the restore", MINUTE_S)
         assert self.say(self.third, "etcdctl get /message --print-value-only") == "Hello\n"
         assert self.hash_kv() == hashes, "what was restored is what was saved"
-        owner = self.first.sh("stat -c %U /var/lib/etcd /var/lib/etcd/member")
+        owner = self.first.sh("stat -c %U /var/lib/etcd/data.etcd /var/lib/etcd/data.etcd/member")
         assert owner == "etcd\netcd\n", owner
 
     def copy_of(self, host):
         """The v2 tool's backup: a directory that a cluster of one starts from."""
-        self.say(host, "etcdctl backup --data-dir /var/lib/etcd --backup-dir /backups/copy",
+        self.say(host, "etcdctl backup --data-dir /var/lib/etcd/data.etcd --backup-dir /backups/copy",
                  ETCDCTL_API="2")
         urls = "http://127.0.0.1:12379"
         host.sh("etcd --data-dir /backups/copy --force-new-cluster --enable-v2 "

@@ -1,5 +1,6 @@
 # Restores, backups and takeovers, and what operators do wrong with them.
 process_tests += [
   ['restore-kept', 'quick', [files('kept_test.py'), etcd_exe], {'fronts': 1}],
+  ['restore-choice', 'ordinary', [files('choice_test.py'), etcd_exe, disk_fault], {'fronts': 1}],
   ['restore-others-files', 'ordinary', [files('others_files_test.py'), etcd_exe], {'fronts': 0}],
 ]

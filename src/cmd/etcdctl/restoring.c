@@ -1,0 +1,72 @@
+#include "etcdctl/restoring.h"
+
+#include "etcdctl/ctl.h"
+#include "etcdctl/progress.h"
+#include "etcdctl/tool_log.h"
+#include "offline/files.h"
+#include "offline/snapshot_file.h"
+#include "server/cluster_list.h"
+#include "state/origin.h"
+
+#include <inttypes.h>
+
+/* In the words that the members' logs use for it. */
+static const char *describe_origin(const struct restore_options *options, struct arena *arena)
+{
+    struct snapshot_file file;
+    struct origin origin = ORIGIN_UNKNOWN;
+    const char *unused;
+    if (err_ok(snapshot_file_glance(&file, options->snapshot, arena, &unused)))
+        (void)origin_of_file(&file.bolt, options->bump_revision, &origin).code;
+    snapshot_file_close(&file);
+    return origin_describe(origin, arena_alloc(arena, ORIGIN_TEXT_BYTES));
+}
+
+static void tell_other_hosts(const struct restore_options *options, struct arena *arena)
+{
+    struct cluster_list list;
+    const char *unused, *others = "";
+    const char *cluster = config_list_text(arena, options->initial_cluster);
+    if (cluster_list_parse(arena, cluster, &list, &unused).code || list.count < 2)
+        return;
+    for (size_t i = 0; i < list.count; i++)
+        if (strcmp(list.members[i].name, options->name) != 0)
+            others =
+                arena_printf(arena, "%s%s%s", others, *others ? ", " : "", list.members[i].name);
+    (void)fprintf(stderr,
+                  "Restore %s from a copy of this very file, not from their own backups, with:\n"
+                  "  --initial-cluster %s --initial-cluster-token %s",
+                  others, cluster, options->initial_cluster_token);
+    if (options->bump_revision)
+        (void)fprintf(stderr, " --bump-revision %" PRIu64 " --mark-compacted",
+                      options->bump_revision);
+    (void)fputc('\n', stderr);
+}
+
+int restoring_run(const struct restore_options *options, bool with_log, struct arena *arena)
+{
+    const char *why = NULL;
+    if (with_log)
+        tool_log_begin(LOG_CONSOLE);
+    progress_step_polled("Restoring", offline_fs_written_bytes);
+    err e = restore_run(options, arena, &why);
+    progress_end();
+    if (with_log)
+        log_done();
+    if (e.code) {
+        int code = ctl_fail(CTL_ERROR, "%s", why);
+        if (err_is(e, ERR_EXISTS))
+            (void)fputs(
+                "A restore deletes nothing. Stop the member, move its old data and its old "
+                "log away, and restore again.\n",
+                stderr);
+        return code;
+    }
+    (void)fprintf(stderr, "%s begins with %s, from %s\n", options->name,
+                  describe_origin(options, arena), options->snapshot);
+    tell_other_hosts(options, arena);
+    if (options->wal_dir[0])
+        (void)fprintf(stderr, "The member must start with --wal-dir %s (ETCD_WAL_DIR)\n",
+                      options->wal_dir);
+    return CTL_OK;
+}

@@ -1,0 +1,9 @@
+/* A restore as its operator sees it, for `restore` and `snapshot restore`: progress, a refusal with
+ * its remedy, and what the other hosts must be given. All of it goes to stderr.
+ * Thread: the program's. */
+#pragma once
+
+#include "offline/restore.h"
+
+/* with_log: also writes the log lines of etcd's tool. Returns an exit code. */
+int restoring_run(const struct restore_options *options, bool with_log, struct arena *arena);

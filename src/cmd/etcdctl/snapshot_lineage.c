@@ -1,0 +1,130 @@
+#include "etcdctl/snapshot_lineage.h"
+
+#include "state/snapshot_load.h"
+
+#define REVISION_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
+
+err snapshot_position_read(const struct snapshot_file *file, struct snapshot_position *ret_position)
+{
+    struct snapshot_facts facts;
+    int64_t changed;
+    TRY(snapshot_facts_read(&file->bolt, &facts, NULL));
+    TRY(snapshot_file_revision(file, &changed));
+    int64_t compacted = facts.scheduled > facts.finished ? facts.scheduled : facts.finished;
+    int64_t revision = changed > compacted ? changed : compacted;
+    *ret_position = (struct snapshot_position){.revision = revision > 1 ? revision : 1,
+                                               .compact_revision = compacted,
+                                               .index = facts.index,
+                                               .term = facts.term};
+    return OK;
+}
+
+int snapshot_position_compare(const struct snapshot_position *a, const struct snapshot_position *b)
+{
+    if (a->revision != b->revision)
+        return a->revision < b->revision ? -1 : 1;
+    return (a->index > b->index) - (a->index < b->index);
+}
+
+/* ── Walking a bucket ───────────────────────────────────────────────────────────────────────── */
+
+struct walk {
+    struct bolt_cursor cursor;
+    struct bytes key, value;
+    bool found;
+};
+
+/* The file was checked, so a cursor fails only on a missing bucket, which counts as empty. */
+static void walk_next(struct walk *self)
+{
+    if (bolt_cursor_next(&self->cursor, &self->key, &self->value, &self->found, NULL).code)
+        self->found = false;
+}
+
+static void walk_begin(struct walk *self, const struct snapshot_file *file, const char *bucket)
+{
+    self->found = false;
+    if (err_ok(bolt_cursor_open(&self->cursor, &file->bolt, bytes_str(bucket), NULL)))
+        walk_next(self);
+}
+
+/* ── Members ────────────────────────────────────────────────────────────────────────────────── */
+
+static bool shares_a_key(const struct snapshot_file *a, const char *a_bucket,
+                         const struct snapshot_file *b, const char *b_bucket)
+{
+    struct walk left, right;
+    walk_begin(&left, a, a_bucket);
+    walk_begin(&right, b, b_bucket);
+    while (left.found && right.found && !bytes_equal(left.key, right.key))
+        walk_next(bytes_compare(left.key, right.key) < 0 ? &left : &right);
+    return left.found && right.found;
+}
+
+/* A cluster remembers the members that it has removed. */
+static bool knows_a_member(const struct snapshot_file *earlier, const struct snapshot_file *later)
+{
+    return shares_a_key(earlier, "members", later, "members") ||
+           shares_a_key(earlier, "members", later, "members_removed");
+}
+
+/* ── History ────────────────────────────────────────────────────────────────────────────────── */
+
+static bool is_up_to(const struct walk *change, int64_t revision)
+{
+    return change->found && change->key.len >= REVISION_BYTES &&
+           (int64_t)bytes_get_be64(change->key.data) <= revision;
+}
+
+/* Up to the earlier revision, both must hold the same changes. A change may be missing only from a
+ * file that was compacted at or after it. */
+static bool histories_agree(const struct snapshot_file *earlier,
+                            const struct snapshot_position *from, const struct snapshot_file *later,
+                            const struct snapshot_position *to)
+{
+    struct walk old, new;
+    walk_begin(&old, earlier, "key");
+    walk_begin(&new, later, "key");
+    while (is_up_to(&old, from->revision) || is_up_to(&new, from->revision)) {
+        int order = !is_up_to(&old, from->revision)   ? 1
+                    : !is_up_to(&new, from->revision) ? -1
+                                                      : bytes_compare(old.key, new.key);
+        bool agrees = order < 0   ? is_up_to(&old, to->compact_revision)
+                      : order > 0 ? is_up_to(&new, from->compact_revision)
+                                  : bytes_equal(old.value, new.value);
+        if (!agrees)
+            return false;
+        if (order <= 0)
+            walk_next(&old);
+        if (order >= 0)
+            walk_next(&new);
+    }
+    return true;
+}
+
+/* A restore begins a new log at term 1, and keeps the revision. Within one log, each revision takes
+ * an entry, and terms and compactions never go back. etcd 3.4 stores no term. */
+static bool is_same_log(const struct snapshot_position *from, const struct snapshot_position *to)
+{
+    return to->index >= from->index &&
+           to->index - from->index >= (uint64_t)(to->revision - from->revision) &&
+           (to->term == 0 || to->term >= from->term) &&
+           to->compact_revision >= from->compact_revision;
+}
+
+const char *snapshot_lineage_break(const struct snapshot_file *earlier,
+                                   const struct snapshot_file *later)
+{
+    struct snapshot_position from, to;
+    if (snapshot_position_read(earlier, &from).code || snapshot_position_read(later, &to).code)
+        return "one of them has changed while it was read";
+    if (!knows_a_member(earlier, later))
+        return "they have no member in common, so they come from different clusters";
+    if (!histories_agree(earlier, &from, later, &to))
+        return "they hold different changes for the same revision, so the cluster was restored or "
+               "founded anew between them";
+    if (!is_same_log(&from, &to))
+        return "their places in the log do not fit their revisions, so the cluster was restored "
+               "between them";
+    return NULL;
+}

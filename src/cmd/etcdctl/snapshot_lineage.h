@@ -1,0 +1,26 @@
+/* Whether one snapshot continues another. A snapshot holds no time and no cluster ID, and a restore
+ * with the old token gives the old member IDs. So this looks for anything that one cluster, running
+ * on without a restore, could not have done between the two.
+ *
+ * Thread: any. */
+#pragma once
+
+#include "offline/snapshot_file.h"
+
+/* Where a snapshot stands in its cluster's life. */
+struct snapshot_position {
+    int64_t revision;
+    int64_t compact_revision; /* -1: none */
+    uint64_t index, term;
+};
+
+/* Of a file that has passed bolt_file_check. Fails: ERR_CORRUPT, ERR_NOT_FOUND. */
+MUST err snapshot_position_read(const struct snapshot_file *file,
+                                struct snapshot_position *ret_position);
+/* By revision, then by index: leases, users and members change without a revision. */
+int snapshot_position_compare(const struct snapshot_position *a, const struct snapshot_position *b);
+
+/* Why `later` is no later state of `earlier`, for people; NULL if nothing speaks against it. Both
+ * files must have passed snapshot_file_open, and `later` must not stand before `earlier`. */
+const char *snapshot_lineage_break(const struct snapshot_file *earlier,
+                                   const struct snapshot_file *later);
