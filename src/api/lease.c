@@ -161,6 +161,7 @@ static void lease_keep_alive(struct request *request, const ProtobufCMessage *me
         CHECK(self);
         request->data = self;
         request->release = keep_alive_release;
+        request->outlives_store = request_outlives_always;
         request->on_half_closed = keep_alive_half_closed;
         request->on_writable = keep_alive_writable;
     }

@@ -136,6 +136,13 @@ void lock_queue_release(struct request *request)
         take_key_away(request);
 }
 
+/* Between two searches a contender knows only keys and revisions. */
+static bool outlives_store(const struct request *request)
+{
+    const struct contender *self = request->data;
+    return !self->searching;
+}
+
 void lock_queue_init(struct contender *self, struct request *request, struct bytes name,
                      int64_t lease)
 {
@@ -153,6 +160,7 @@ void lock_queue_init(struct contender *self, struct request *request, struct byt
     self->lease = lease;
     request->data = self;
     request->release = lock_queue_release;
+    request->outlives_store = outlives_store;
     request->hides_codes = true;
 }
 

@@ -304,6 +304,13 @@ static void client_release(struct request *request)
     free(self);
 }
 
+/* The parts of a response are read from the store. */
+static bool client_outlives_store(const struct request *request)
+{
+    const struct watch_client *self = request->data;
+    return !self->parts;
+}
+
 static void client_lost(struct watch_owner *owner, err why)
 {
     struct request *request = ((struct watch_client *)owner)->request;
@@ -345,6 +352,7 @@ static struct watch_client *client_new(struct request *request)
     watch_owner_init(&self->owner, watch_front_of(request->front));
     request->data = self;
     request->release = client_release;
+    request->outlives_store = client_outlives_store;
     request->on_writable = client_writable;
     request->on_half_closed = client_half_closed;
     if (request->call)

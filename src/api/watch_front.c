@@ -288,10 +288,26 @@ static void free_spares(void *state)
         replace_hub(self);
 }
 
+static void leave_store(void *state)
+{
+    struct watch_front *self = state;
+    watch_hub_leave_store(self->hub);
+}
+
+static void enter_store(void *state)
+{
+    struct watch_front *self = state;
+    struct front *front = self->front;
+    watch_hub_enter_store(self->hub, front->config.pins, front_view(front)->mvcc,
+                          io_loop_now_ms(front->config.loop));
+}
+
 const struct service watch_hub_service = {
     .register_metrics = watch_metrics_init,
     .open = watch_front_new,
     .close = watch_front_free,
+    .leave_store = leave_store,
+    .enter_store = enter_store,
     .view_changed = view_changed,
     .leader_wanted = want_views,
     .free_spares = free_spares,

@@ -7,6 +7,7 @@
 #include "api/watch_internal.h"
 
 #include "base/check.h"
+#include "front/store_source.h"
 
 #include <stdlib.h>
 
@@ -198,6 +199,7 @@ static void send_source(struct request *request, const struct watch_reader *read
     struct rpc_data_source source = {
         .len = self->head_len + bytes, .ops = &source_ops, .ctx = self};
     call_metrics_message(request->method, true);
+    source = store_source_wrap(request->front, &source);
     rpc_call_send_source(request->call, &source);
 }
 

@@ -13,7 +13,7 @@
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
 bool admission_has_credit(struct front *front)
 {
-    if (!front->admission.ready) {
+    if (!front->admission.ready && !front->to_core.holds) {
         front_guard_enter(front);
         const struct replica_view *view = front_view(front);
         front->admission.ready = replica_view_is_ready(view, io_loop_now_ms(front->config.loop));

@@ -67,6 +67,8 @@ static bool run_waiting(void *ctx)
 {
     struct front *self = ctx;
     front_guard_enter(self);
+    if (self->to_core.holds)
+        store_switch_look_for_leader(self);
     calls_admit_waiting(self);
     run_jobs(self);
     front_guard_leave(self);
@@ -80,7 +82,7 @@ static bool run_output(void *ctx)
     bool more = client_conns_write(&self->conns);
     front_guard_leave(self);
     to_core_flush(self);
-    if (!self->admission.ready && !list_empty(&self->admission.waiting))
+    if (self->to_core.holds || (!self->admission.ready && !list_empty(&self->admission.waiting)))
         io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
     return more || has_work(self); /* asked last, because writing resumes jobs and frees credit */
 }
@@ -189,6 +191,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     identity_init(&self->identity, &config->identity);
     list_init(&self->admission.waiting);
     list_init(&self->jobs);
+    list_init(&self->store_sources);
     buf_init(&self->scratch, 0);
     io_timer_init(&self->ready_timer, poll_ready, self);
     add_stage(self, &self->input_stage, FRONT_STAGE_INPUT, run_input);
@@ -211,7 +214,7 @@ void front_close(struct front *self)
     identity_done(&self->identity);
     front_guard_leave(self);
     (void)to_core_take_replies(self); /* what is the core's goes back to it */
-    to_core_flush(self);
+    to_core_let_go(self);
     io_loop_timer_stop(self->config.loop, &self->ready_timer);
     io_loop_stage_remove(self->config.loop, &self->input_stage);
     io_loop_stage_remove(self->config.loop, &self->replies_stage);

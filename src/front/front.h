@@ -90,6 +90,16 @@ struct front_config {
     const char *const *host_whitelist; /* the same */
 };
 
+/* The fields of front_config that a received snapshot replaces. */
+struct front_store {
+    struct epoch *epoch;
+    struct epoch_slot *epoch_slot;
+    const struct replica *replica;
+    struct mvcc_pins *pins;
+    struct core_inbox *core;
+    struct io_workers *workers, *readers;
+};
+
 /* Fails: ERR_LIMIT. */
 MUST err front_new(const struct front_config *config, struct front **ret_front);
 /* Closes all connections, drops all requests and posts the core's replies back to it. The core must
@@ -112,6 +122,10 @@ uint64_t front_read_count(const struct front *self);
 void front_free_spares(struct front *self);
 /* Tells the services of a new view. Thread: the core's. */
 void front_view_changed(struct front *front, const struct replica_view *view);
+/* Lets go of everything in front_store, without waiting for any client (store_switch.c). Call it
+ * after the core's last pass. The front's loop must not run again until front_enter_store. */
+void front_leave_store(struct front *self);
+void front_enter_store(struct front *self, const struct front_store *store);
 /* GOAWAY to all; calls in flight go on. */
 void front_shutdown(struct front *self);
 /* Ends every open stream with Unavailable `server stopped`, so that watches and the like resume

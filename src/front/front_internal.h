@@ -12,6 +12,8 @@ const struct page *page_find(struct bytes path);
 void services_open(struct front *front);
 void services_free_spares(struct front *front);
 void services_close(struct front *front);
+void services_leave_store(struct front *front);
+void services_enter_store(struct front *front);
 void services_leader_wanted(struct front *front);
 
 /* ── call_trace.c ── */
@@ -71,6 +73,12 @@ void to_core_free_spares(struct front *self);
 void to_core_done(struct front *self);
 /* Sends the batch that is being filled, if there is one. */
 void to_core_flush(struct front *self);
+/* Between these two, batches stay with the front. The second sends them, and flushes. */
+void to_core_hold(struct front *self);
+void to_core_let_go(struct front *self);
+/* No reply will come from the core that was asked. Asks again if that is harmless, and otherwise
+ * replies with ERR_TIMEOUT. Inside a guard. */
+void to_core_give_up(struct request *request);
 /* The stage that takes the core's replies; ctx is the front. */
 bool to_core_take_replies(void *ctx);
 
@@ -94,3 +102,7 @@ void pages_serve(struct request *request, struct bytes body);
 extern const struct rpc_handler calls_handler;
 /* Serves calls that waited for credit, oldest first, for one slice. */
 void calls_admit_waiting(struct front *self);
+
+/* ── store_switch.c ── */
+/* While to_core holds its batches: ends that once it is time. Inside a guard. */
+void store_switch_look_for_leader(struct front *self);

@@ -27,6 +27,8 @@ front_src = files(
   'response.c',
   'service.c',
   'slow_clients.c',
+  'store_source.c',
+  'store_switch.c',
   'to_core.c',
 )
 front_lib = static_library('front', front_src, dependencies: front_deps + [front_inc])

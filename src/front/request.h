@@ -43,6 +43,13 @@ struct request_wait {
     void (*cancel)(struct request_wait *self);
 };
 
+/* What a request has asked the core, as far as it can be asked again. */
+struct core_question {
+    enum replica_reply_kind kind;
+    enum replica_lease_kind lease_kind;
+    int64_t lease_id;
+};
+
 struct request {
     struct list node; /* in front.admission.waiting, in front.jobs, or in no list */
     struct list conn_node;
@@ -83,6 +90,8 @@ struct request {
         bool has_proposed;
     } trace;
     request_reply_fn *on_reply;
+    struct core_question question; /* the last one */
+    uint32_t password_mark;        /* while the store changes (store_switch.c) */
     bool (*job)(struct request *request); /* see front_add_job */
     bool job_is_new;                      /* added since its last slice began */
 
@@ -97,8 +106,17 @@ struct request {
     struct request_wait *wait;
     /* Frees whatever the handler holds outside of the arena. */
     void (*release)(struct request *request);
+    /* True if the request holds no pin, seq or bytes of the store now, and can go on after a received
+     * snapshot. Without this hook a request goes on only if it has no release, wait or job. */
+    bool (*outlives_store)(const struct request *request);
     void *data;
 };
+
+/* For request.outlives_store. */
+static inline bool request_outlives_always(const struct request *request)
+{
+    return true;
+}
 
 /* ── Answering. At the gateway, messages are written as JSON. ── */
 

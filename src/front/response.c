@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "front/store_source.h"
 #include "wire/encode.h"
 #include "wire/json.h"
 
@@ -198,7 +199,8 @@ void request_answer_source(struct request *self, const struct rpc_data_source *s
         return;
     }
     call_metrics_message(self->method, true);
-    rpc_call_answer_source(self->call, source);
+    const struct rpc_data_source wrapped = store_source_wrap(self->front, source);
+    rpc_call_answer_source(self->call, &wrapped);
 }
 
 void request_answer_message(struct request *self, const ProtobufCMessage *message)

@@ -92,12 +92,36 @@ void services_open(struct front *front)
             front->service_states[i] = services[i]->open(front);
 }
 
+static void close_state(struct front *front, unsigned i)
+{
+    if (services[i]->close && front->service_states[i])
+        services[i]->close(front->service_states[i]);
+    front->service_states[i] = NULL;
+}
+
 void services_close(struct front *front)
 {
+    for (unsigned i = service_count; i-- > 0;)
+        close_state(front, i);
+}
+
+void services_leave_store(struct front *front)
+{
     for (unsigned i = service_count; i-- > 0;) {
-        if (services[i]->close && front->service_states[i])
-            services[i]->close(front->service_states[i]);
-        front->service_states[i] = NULL;
+        if (services[i]->leave_store)
+            services[i]->leave_store(front->service_states[i]);
+        else
+            close_state(front, i);
+    }
+}
+
+void services_enter_store(struct front *front)
+{
+    for (unsigned i = 0; i < service_count; i++) {
+        if (services[i]->enter_store)
+            services[i]->enter_store(front->service_states[i]);
+        else if (services[i]->open)
+            front->service_states[i] = services[i]->open(front);
     }
 }
 

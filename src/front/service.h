@@ -71,6 +71,10 @@ struct service {
     void *(*open)(struct front *front);
     /* Frees the state, after all requests of the front are gone. */
     void (*close)(void *state);
+    /* For a state that outlives a received snapshot; any other is closed and opened anew. The first
+     * hook lets go of the old store. The second runs inside a guard of the new one. */
+    void (*leave_store)(void *state);
+    void (*enter_store)(void *state);
     /* The core has published a view. Thread: the core's. */
     void (*view_changed)(void *state, const struct replica_view *view);
     /* A stream with wants_leader has begun. */

@@ -42,7 +42,24 @@ void to_core_flush(struct front *self)
         return;
     self->to_core.batch = NULL;
     batch_close_blob(self, batch);
-    mailbox_post(&self->config.core->batches, &batch->node);
+    mailbox_post(self->to_core.holds ? &self->to_core.held : &self->config.core->batches,
+                 &batch->node);
+}
+
+void to_core_hold(struct front *self)
+{
+    self->to_core.holds = true;
+}
+
+void to_core_let_go(struct front *self)
+{
+    struct mailbox_node *next;
+    for (struct mailbox_node *node = mailbox_take(&self->to_core.held); node; node = next) {
+        next = node->next;
+        mailbox_post(&self->config.core->batches, node);
+    }
+    self->to_core.holds = false;
+    to_core_flush(self);
 }
 
 static struct front_batch *batch_get(struct front *self)
@@ -100,8 +117,9 @@ uint8_t *front_propose_unasked(struct front *self, uint64_t request_id, size_t l
                                                     .data = bytes_of(NULL, len)});
 }
 
-static void wait_for_core(struct request *request, request_reply_fn *on_reply)
+static void wait_for_core(struct request *request, enum replica_reply_kind kind, request_reply_fn *on_reply)
 {
+    request->question.kind = kind;
     request->on_reply = on_reply;
     request->state = REQUEST_AT_CORE;
     request->asked = true;
@@ -117,7 +135,7 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
     uint8_t *at = propose(self, &proposal);
     if (request->trace.call)
         call_trace_proposal(request);
-    wait_for_core(request, on_reply);
+    wait_for_core(request, REPLY_RESULT, on_reply);
     return at;
 }
 
@@ -125,7 +143,7 @@ void front_read_barrier(struct front *self, struct request *request, request_rep
 {
     struct front_batch *batch = batch_get(self);
     batch->reads[batch->read_count++] = request_token(request);
-    wait_for_core(request, on_reply);
+    wait_for_core(request, REPLY_READ, on_reply);
 }
 
 void front_member_request(struct front *self, struct request *request,
@@ -135,7 +153,7 @@ void front_member_request(struct front *self, struct request *request,
     struct front_member_request *item = &batch->members[batch->member_count++];
     *item = *what;
     item->token = request_token(request);
-    wait_for_core(request, on_reply);
+    wait_for_core(request, REPLY_MEMBER, on_reply);
 }
 
 void front_ask_lease(struct front *self, struct request *request, enum replica_lease_kind kind,
@@ -144,14 +162,16 @@ void front_ask_lease(struct front *self, struct request *request, enum replica_l
     struct front_batch *batch = batch_get(self);
     batch->leases[batch->lease_count++] = (struct replica_lease_ask){
         .token = request_token(request), .kind = kind, .lease_id = lease_id};
-    wait_for_core(request, on_reply);
+    request->question.lease_kind = kind;
+    request->question.lease_id = lease_id;
+    wait_for_core(request, REPLY_LEASE, on_reply);
 }
 
 void front_defragment(struct front *self, struct request *request, request_reply_fn *on_reply)
 {
     struct front_batch *batch = batch_get(self);
     batch->defragments[batch->defragment_count++] = request_token(request);
-    wait_for_core(request, on_reply);
+    wait_for_core(request, REPLY_TASK, on_reply);
 }
 
 /* ── From the core ──────────────────────────────────────────────────────────────────────────── */
@@ -164,6 +184,38 @@ void front_defragment(struct front *self, struct request *request, request_reply
 static bool sends_run(const struct front *self, size_t made, size_t left)
 {
     return made >= RUN_ANSWERS && left >= RUN_ANSWERS && list_empty(&self->conns.sockets_ready);
+}
+
+static void deliver(struct request *request, const struct replica_reply *reply)
+{
+        request->state = REQUEST_OPEN;
+        if (request->trace.call)
+            call_trace_reply(request);
+        if (!request->call && !request->exchange) {
+            request_free(request); /* its client had left */
+            return;
+        }
+        bool is_page = !request->method;
+        access_deliver_reply(request, reply);
+        if (is_page && request->state == REQUEST_ANSWERED)
+            request_set_credit(request, CREDIT_UNREAD);
+}
+
+void to_core_give_up(struct request *request)
+{
+    const struct core_question question = request->question;
+    bool wanted = request->call || request->exchange;
+    if (request->state != REQUEST_AT_CORE)
+        return;
+    if (wanted && question.kind == REPLY_READ)
+        front_read_barrier(request->front, request, request->on_reply);
+    else if (wanted && question.kind == REPLY_LEASE)
+        front_ask_lease(request->front, request, question.lease_kind, question.lease_id,
+                        request->on_reply);
+    else
+        deliver(request, &(struct replica_reply){.token = request_token(request),
+                                                 .kind = question.kind,
+                                                 .result.error = ERR_TIMEOUT});
 }
 
 static void take_replies(struct front *self, struct replica_replies *replies)
@@ -182,17 +234,7 @@ static void take_replies(struct front *self, struct replica_replies *replies)
             run_conn = request->conn;
             run_begin = i;
         }
-        request->state = REQUEST_OPEN;
-        if (request->trace.call)
-            call_trace_reply(request);
-        if (!request->call && !request->exchange) {
-            request_free(request); /* its client had left */
-            continue;
-        }
-        bool is_page = !request->method;
-        access_deliver_reply(request, reply);
-        if (is_page && request->state == REQUEST_ANSWERED)
-            request_set_credit(request, CREDIT_UNREAD);
+        deliver(request, reply);
     }
     front_guard_leave(self);
     mailbox_post(&self->config.core->replies_back, &replies->node);
@@ -231,6 +273,7 @@ void to_core_init(struct front *self)
 {
     buf_init(&self->to_core.entries, 0);
     mailbox_init(&self->to_core.inbox.replies, io_loop_wake_fn, self->config.loop);
+    mailbox_init(&self->to_core.held, NULL, NULL);
     /* An empty batch is not worth a wake-up. Any later pass takes it. */
     mailbox_init(&self->to_core.inbox.batches, NULL, NULL);
     mailbox_init(&self->to_core.inbox.blobs, io_loop_wake_fn, self->config.loop);

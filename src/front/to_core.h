@@ -11,6 +11,8 @@ struct to_core {
     struct front_inbox inbox;
     struct front_batch *batch; /* being filled; NULL: none */
     struct front_batch *spare_batches;
+    bool holds; /* full batches wait in `held` */
+    struct mailbox held;
     struct buf entries; /* the batch's proposals, side by side */
     uint64_t next_id;
     unsigned ids_left;

@@ -162,6 +162,14 @@ static void set_least(struct watcher *watcher, int64_t least)
     watcher->least = (uint64_t)least & (uint64_t)WATCH_REVISION_MAX;
 }
 
+void watcher_note_told(struct watcher *watcher, int64_t revision)
+{
+    watcher->told = true;
+    watcher->ordered = false;
+    if (!BUG(watch_event_twice))
+        set_least(watcher, revision + 1);
+}
+
 static void stream_wait(struct watch_hub *hub, struct watch_stream *self, uint32_t number)
 {
     watch_numbers_push(watcher_at(hub, number)->has_turn ? &self->unserved : &self->waiting,
@@ -577,6 +585,55 @@ void watch_hub_counts(const struct watch_hub *self, struct watch_counts *ret_cou
         .events = self->events,
         .pending = watch_chunk_events(&self->live) + watch_chunk_events(&self->walks.chunk),
     };
+}
+
+/* ── Another store ───────────────────────────────────────────────────────────────────────────── */
+
+void watch_hub_leave_store(struct watch_hub *self)
+{
+    if (!watch_chunk_is_empty(&self->live))
+        watch_chunk_drop(self, &self->live);
+    if (!watch_chunk_is_empty(&self->walks.chunk))
+        watch_chunk_drop(self, &self->walks.chunk);
+    while (list_pop(&self->keeps) || list_pop(&self->kept))
+        ;
+    if (self->pins)
+        mvcc_pin_drop(self->pins, &self->pin);
+    self->pins = NULL;
+    self->log = NULL;
+}
+
+/* Seqs differ between stores, so only the watcher's revision counts. */
+static void place_anew(struct watch_hub *self, uint32_t number, int64_t revision)
+{
+    struct watcher *watcher = watcher_at(self, number);
+    if (watcher->place == WATCHER_WAITING)
+        return;
+    if (watcher->place == WATCHER_LIVE && (int64_t)watcher->least <= self->delivered)
+        set_least(watcher, self->delivered + 1);
+    if ((int64_t)watcher->least > revision) {
+        watcher_set(self, number, WATCHER_LIVE);
+    } else {
+        watcher->ordered = false;
+        watcher_set(self, number, WATCHER_WAITING);
+        stream_wait(self, stream_of(self, watcher), number);
+    }
+}
+
+void watch_hub_enter_store(struct watch_hub *self, struct mvcc_pins *pins,
+                           const struct mvcc_view *view, uint64_t now_ms)
+{
+    for (uint32_t i = 1; i < self->stream_next; i++) {
+        uint32_t place = 0, number;
+        while (self->streams[i] && watch_table_step(&self->streams[i]->table, &place, &number))
+            if (number)
+                place_anew(self, number, view->revision);
+    }
+    CHECK(self->walks.count == 0);
+    self->pins = pins;
+    self->started = false;
+    skip_ahead(self, view);
+    watch_hub_hold(self, view, now_ms);
 }
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */

@@ -29,7 +29,8 @@
  *    only watch_stream_free.
  * 3. deliver and compacted return false if the stream is full. The hub then delivers nothing to
  *    that stream until watch_stream_ready.
- * 4. A member that restarts begins with a new hub. Clients resume at the first revision that they
+ * 4. If a snapshot replaces the store, call watch_hub_leave_store and watch_hub_enter_store.
+ * 5. A member that restarts begins with a new hub. Clients resume at the first revision that they
  *    have not seen.
  * Equal calls with an equal seed give equal deliveries in equal order.
  *
@@ -111,6 +112,14 @@ bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *vi
  * another store, as after a snapshot. ERR_NOT_FOUND: a compaction dropped changes that were being
  * read. The caller then ends all streams and makes a new hub. */
 err watch_hub_fault(const struct watch_hub *self);
+
+/* Lets go of the store: the hub drops its pin and all keeps. Until watch_hub_enter_store it may only
+ * be freed, or have streams freed. */
+void watch_hub_leave_store(struct watch_hub *self);
+/* Goes on in another store with the same history. Each watcher is treated as if it had just been
+ * created for the first revision that it has not been told. */
+void watch_hub_enter_store(struct watch_hub *self, struct mvcc_pins *pins,
+                           const struct mvcc_view *view, uint64_t now_ms);
 
 /* Whether the hub holds a pin. If a compaction waits for that pin, the hub needs another run. */
 bool watch_hub_holds(const struct watch_hub *self);

@@ -461,7 +461,7 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
         stream->blocked = !taken;
     }
     if (taken) {
-        watcher->told = true;
+        watcher_note_told(watcher, pending->last_revision);
         watcher->has_turn = false;
         hub->events += share.count;
     } else if (!stream->dead) {

@@ -251,6 +251,8 @@ static inline struct watch_walk *watch_walk_at(struct watch_hub *self, unsigned 
 
 /* Moves a watcher; FREE takes it out of its stream too. */
 void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place);
+/* The watcher has had everything up to this revision. */
+void watcher_note_told(struct watcher *watcher, int64_t revision);
 /* The watcher has had everything below `least`, and waits until its stream has room. */
 void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least);
 /* Changes that the watcher needs are gone. It ends as soon as its stream can be told. */

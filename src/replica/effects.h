@@ -5,7 +5,7 @@
  *     replies     one batch for each front         → replica_replies_give_back
  *     flush       records for the store to write   → replica_flush_done
  *     snapshots   to send with the newest view     → replica_peer_report (SENT or FAILED)
- *     installed   restart from the staged store
+ *     installed   make a new replica from the staged store
  *
  * The new view is already published when replica_pass returns (replica_view_get).
  * No effect waits for another. Messages that vouch for the disk stay in the replica until their
@@ -159,7 +159,7 @@ struct replica_effects {
     bool members_changed; /* peers are to be dialled or dropped */
     bool more;            /* call again without sleeping */
     bool stopped;         /* replica_stop has done what it could */
-    /* A received snapshot has replaced the log: restart this member from the staged store on its
+    /* A received snapshot has replaced the log: make a new replica from the staged store on its
      * disk. Stays set until then. */
     bool installed;
     uint64_t deadline_ms; /* call again by then */

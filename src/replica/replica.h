@@ -15,7 +15,7 @@
  *    the leader in a round that began after the barrier arrived, and the read index is applied.
  * 5. A proposal is answered exactly once: with its entry's result or with an error. After an error
  *    the entry may still be applied, as in etcd.
- * 6. A received snapshot is installed by restarting the member within its process. The old replica
+ * 6. A received snapshot is installed by making a new replica from the disk. The old replica
  *    never acknowledges it.
  * 7. The leader's own proposals (the cluster version, revokes) are never forwarded.
  * 8. A lease never expires earlier than any leader told its client. So a leader that was paused for

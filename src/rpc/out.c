@@ -182,6 +182,25 @@ size_t rpc_slice_put(struct rpc_slice *self, struct bytes run)
     return n;
 }
 
+err rpc_data_source_copy(const struct rpc_data_source *self, uint8_t *to, size_t len)
+{
+    uint8_t scratch[16 << 10];
+    struct iovec iov[64];
+    while (len > 0) {
+        size_t room = len < sizeof(scratch) ? len : sizeof(scratch);
+        struct rpc_slice slice = {
+            .iov = iov, .max = sizeof(iov) / sizeof(iov[0]), .room = room, .scratch = scratch};
+        TRY(self->ops->produce(self->ctx, &slice));
+        if (slice.room == room)
+            return ERR_CORRUPT;
+        for (unsigned i = 0; i < slice.count; i++)
+            to = mempcpy(to, iov[i].iov_base, iov[i].iov_len);
+        self->ops->advance(self->ctx, room - slice.room);
+        len -= room - slice.room;
+    }
+    return OK;
+}
+
 static void show_zeros(struct rpc_slice *slice)
 {
     while (slice->room > 0 && slice->count < slice->max) {

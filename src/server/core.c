@@ -155,6 +155,12 @@ static void take_store(struct core *self, uint64_t now_ms)
     }
 }
 
+static void give_back(struct core *self, struct front_batch *batch)
+{
+    raft_blob_unref(batch->blob);
+    mailbox_post(&self->config.fronts[batch->front]->batches, &batch->node);
+}
+
 static void take_batch(struct core *self, struct front_batch *batch, uint64_t now_ms)
 {
     struct replica *replica = self->config.replica;
@@ -173,8 +179,17 @@ static void take_batch(struct core *self, struct front_batch *batch, uint64_t no
         replica_ask_leases(replica, batch->leases, batch->lease_count, now_ms);
     for (unsigned i = 0; i < batch->defragment_count; i++)
         defragment_ask(&self->defragment, replica, batch->defragments[i], now_ms);
-    raft_blob_unref(batch->blob);
-    mailbox_post(&self->config.fronts[batch->front]->batches, &batch->node);
+    give_back(self, batch);
+}
+
+static void take_replies_back(struct core *self)
+{
+    struct mailbox_node *next;
+    for (struct mailbox_node *node = mailbox_take(&self->inbox.replies_back); node; node = next) {
+        next = node->next;
+        replica_replies_give_back(self->config.replica,
+                                  LIST_ENTRY(node, struct replica_replies, node));
+    }
 }
 
 static void take_fronts(struct core *self, uint64_t now_ms)
@@ -184,11 +199,7 @@ static void take_fronts(struct core *self, uint64_t now_ms)
         next = node->next;
         take_batch(self, LIST_ENTRY(node, struct front_batch, node), now_ms);
     }
-    for (struct mailbox_node *node = mailbox_take(&self->inbox.replies_back); node; node = next) {
-        next = node->next;
-        replica_replies_give_back(self->config.replica,
-                                  LIST_ENTRY(node, struct replica_replies, node));
-    }
+    take_replies_back(self);
 }
 
 /* ── Effects ────────────────────────────────────────────────────────────────────────────────── */
@@ -374,7 +385,13 @@ void core_drain(struct core *self, uint64_t now_ms)
 {
     take_log(self, now_ms);
     take_store(self, now_ms);
-    take_fronts(self, now_ms);
+    take_replies_back(self);
+    /* The batches are not read: they may point into requests that are gone. */
+    struct mailbox_node *next;
+    for (struct mailbox_node *node = mailbox_take(&self->inbox.batches); node; node = next) {
+        next = node->next;
+        give_back(self, LIST_ENTRY(node, struct front_batch, node));
+    }
 }
 
 void core_settle_store(struct core *self, struct storage_store *store)

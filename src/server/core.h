@@ -39,8 +39,8 @@ struct core_config {
     void (*send)(void *ctx, const struct raft_message *messages, size_t count);
     /* A MsgSnap with the state that the newest view shows; borrowed for the call. */
     void (*send_snapshot)(void *ctx, const struct raft_message *message);
-    /* A received snapshot has replaced the log: the member must restart within its process. Called
-     * in every pass until it does. */
+    /* A received snapshot has replaced the log: this life must end (life.h). Called in every pass
+     * until it does. */
     void (*installed)(void *ctx);
     /* The membership changed: peers are to be dialled or dropped. */
     void (*members_changed)(void *ctx);
@@ -78,7 +78,8 @@ void core_stop(struct core *self);
  * *ret_deadline_ms or when something has arrived. */
 void core_attach(struct core *self, const struct core_config *config);
 bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms);
-/* Takes the remaining completions, after the threads of log and store have stopped. */
+/* Takes the remaining completions, after the threads of log and store have stopped. What fronts
+ * have asked since the last pass is dropped. */
 void core_drain(struct core *self, uint64_t now_ms);
 /* The same if no pass ever ran. Only the store can have posted anything then. */
 void core_settle_store(struct core *self, struct storage_store *store);

@@ -21,6 +21,21 @@ void ending_on_signals(void)
     (void)signal(SIGINT, handler);
 }
 
+struct ending_handlers ending_on_signals_for_now(void)
+{
+    struct ending_handlers handlers;
+    (void)sigaction(SIGTERM, NULL, &handlers.terminate);
+    (void)sigaction(SIGINT, NULL, &handlers.interrupt);
+    ending_on_signals();
+    return handlers;
+}
+
+void ending_restore(const struct ending_handlers *handlers)
+{
+    (void)sigaction(SIGTERM, &handlers->terminate, NULL);
+    (void)sigaction(SIGINT, &handlers->interrupt, NULL);
+}
+
 static void limit_reached(int number)
 {
     if (result_at_limit <= 0)

@@ -4,10 +4,18 @@
  * itself. A member in a container is process 1, so it exits with 0 where others end by a signal. */
 #pragma once
 
+#include <signal.h>
+
 /* Ends the process by this signal. A signal handler may call it. */
 void ending_by_signal(int number);
 /* From now on SIGTERM and SIGINT end the process at once. For times when no loop handles them. */
 void ending_on_signals(void);
+/* The same until ending_restore, while a loop that handles them does not run. */
+struct ending_handlers {
+    struct sigaction terminate, interrupt;
+};
+struct ending_handlers ending_on_signals_for_now(void);
+void ending_restore(const struct ending_handlers *handlers);
 /* Ends the process after this time: by the signal `result`, with 0 if that is 0, or with 1 if it is
  * negative. */
 void ending_after(unsigned limit_ms, int result);

@@ -87,11 +87,8 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
     log_line(level, NULL, __FILE__, __LINE__, peer_notice_text(notice->kind), fields, count);
 }
 
-void event_log_start(const struct config *config, struct boot *boot)
+void event_log_opened(const struct boot *boot)
 {
-    LOGI(boot->is_new ? "starting local member" : "restarting local member",
-         LOG_HEX("local-member-id", boot->member_id), LOG_HEX("cluster-id", boot->cluster_id),
-         LOG_UINT("commit-index", boot->start.hard_state.commit));
     if (boot->log_recovery.cut_bytes)
         LOGW("cut a torn end off the write-ahead log",
              LOG_UINT("bytes", boot->log_recovery.cut_bytes));
@@ -102,6 +99,13 @@ void event_log_start(const struct config *config, struct boot *boot)
         LOGI("applySnapshot: opened snapshot backend");
         LOGI("applied snapshot", LOG_UINT("incoming-leader-snapshot-index", boot->installed_index));
     }
+}
+
+void event_log_start(const struct config *config, struct boot *boot)
+{
+    LOGI(boot->is_new ? "starting local member" : "restarting local member",
+         LOG_HEX("local-member-id", boot->member_id), LOG_HEX("cluster-id", boot->cluster_id),
+         LOG_UINT("commit-index", boot->start.hard_state.commit));
     LOGI("starting etcd server", LOG_HEX("local-member-id", boot->member_id),
          LOG_STR("local-server-version", ETCD_VERSION),
          LOG_STR("cluster-version", "to_be_decided"));

@@ -13,6 +13,8 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
 
 /* The arena of boot is used. */
 void event_log_start(const struct config *config, struct boot *boot);
+/* For each store: what opening it has found and done. */
+void event_log_opened(const struct boot *boot);
 
 void event_log_disk(enum core_notice kind, const struct revlog_fault *fault);
 
@@ -34,7 +36,6 @@ struct member_watch {
     struct cluster_version version;
     bool published, ready, stalled, corrupt, no_space;
     int64_t compact_revision;
-    uint64_t stop_deadline_ms;
 };
 
 void member_watch_init(struct member_watch *self, const struct config *config, uint64_t member_id,

@@ -53,6 +53,16 @@ static uint64_t watch_progress_ms(const struct config *config)
     return ms < 100 ? 100 : (uint64_t)ms;
 }
 
+static struct front_store store_of_front(const struct fronts *self,
+                                         const struct front_store *shared)
+{
+    struct front_store store = *shared;
+    if (self->apart)
+        store.epoch_slot = epoch_register(shared->epoch);
+    store.readers = self->readers;
+    return store;
+}
+
 static err make_front(struct fronts *self, const struct fronts_config *shared, unsigned index)
 {
     const struct config *config = shared->config;
@@ -60,14 +70,15 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         TRY(io_loop_new(&self->loops[index]));
     else
         self->loops[index] = shared->loop;
+    const struct front_store store = store_of_front(self, &shared->store);
     struct front_config front = {
         .index = index,
         .loop = self->loops[index],
-        .epoch = shared->epoch,
-        .epoch_slot = self->apart ? epoch_register(shared->epoch) : shared->epoch_slot,
-        .replica = shared->replica,
-        .pins = shared->pins,
-        .core = shared->core,
+        .epoch = store.epoch,
+        .epoch_slot = store.epoch_slot,
+        .replica = store.replica,
+        .pins = store.pins,
+        .core = store.core,
         .ids = shared->ids,
         .bounds = &self->bounds,
         .cluster_id = shared->cluster_id,
@@ -85,8 +96,8 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .slow = event_log_slow_call,
         .snapshot = event_log_snapshot,
         .damaged = event_log_damage,
-        .workers = shared->workers,
-        .readers = self->readers,
+        .workers = store.workers,
+        .readers = store.readers,
         .quota_bytes = config_quota_bytes(config),
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
@@ -218,7 +229,7 @@ bool fronts_idle(const struct fronts *self)
     return true;
 }
 
-/* ── The end ────────────────────────────────────────────────────────────────────────────────── */
+/* ── Another store, and the end ──────────────────────────────────────────────────────────────── */
 
 static void run_tasks(struct fronts *self)
 {
@@ -227,15 +238,38 @@ static void run_tasks(struct fronts *self)
             io_loop_run_tasks(self->loops[i]);
 }
 
-void fronts_stop(struct fronts *self)
+static void join_threads(struct fronts *self)
 {
-    fronts_tell(self, front_end_streams);
-    self->stopped = true;
     for (unsigned i = 0; i < self->thread_count; i++)
         io_loop_stop(self->loops[i]);
     for (; self->thread_count > 0; self->thread_count--)
         CHECK(pthread_join(self->threads[self->thread_count - 1], NULL) == 0);
     run_tasks(self); /* of fronts whose thread never started */
+}
+
+void fronts_leave_store(struct fronts *self)
+{
+    join_threads(self);
+    for (unsigned i = 0; i < self->count; i++)
+        front_leave_store(self->items[i]);
+    io_workers_free(TAKE(self->readers)); /* cancelled fetches may still read the store */
+}
+
+err fronts_enter_store(struct fronts *self, const struct front_store *store)
+{
+    TRY(io_workers_new(READERS, &self->readers));
+    for (unsigned i = 0; i < self->count; i++) {
+        const struct front_store own = store_of_front(self, store);
+        front_enter_store(self->items[i], &own);
+    }
+    return OK;
+}
+
+void fronts_stop(struct fronts *self)
+{
+    fronts_tell(self, front_end_streams);
+    self->stopped = true;
+    join_threads(self);
 }
 
 void fronts_close(struct fronts *self)

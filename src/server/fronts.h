@@ -3,6 +3,8 @@
  *
  *     fronts_init, fronts_open   nothing runs yet
  *     fronts_start               from here on a front is touched only by tasks on its own loop
+ *       fronts_leave_store       for a received snapshot: the threads end as in fronts_stop,
+ *       fronts_enter_store       the connections stay, and fronts_start follows again
  *     fronts_stop                streams end; each thread runs all tasks posted so far, and is joined
  *     fronts_close               connections close. No task that uses a front is posted any more
  *     fronts_free                after replica and log have released the last entry
@@ -38,13 +40,9 @@ struct fronts_config {
     const struct config *config;
     const struct identity_config *identity;
     struct io_loop *loop; /* the core's */
-    struct epoch *epoch;
-    struct epoch_slot *epoch_slot; /* of the core's loop */
-    const struct replica *replica;
-    struct mvcc_pins *pins;
-    struct core_inbox *core;
+    struct front_store
+        store; /* the first; epoch_slot is that of the core's loop, readers is unused */
     struct request_ids *ids;
-    struct io_workers *workers;
     uint64_t cluster_id, member_id;
     uint64_t seed;
 };
@@ -63,6 +61,10 @@ void fronts_view_changed(struct fronts *self, const struct replica_view *view);
 void fronts_tell(struct fronts *self, void (*what)(struct front *front));
 /* No connection is open. */
 bool fronts_idle(const struct fronts *self);
+
+void fronts_leave_store(struct fronts *self);
+/* `store` is as in fronts_config. Fails: ERR_LIMIT. */
+MUST err fronts_enter_store(struct fronts *self, const struct front_store *store);
 
 void fronts_stop(struct fronts *self);
 void fronts_close(struct fronts *self);

@@ -178,6 +178,11 @@ err listeners_start(struct listeners *self, struct tls_monitor *const monitors[T
     return OK;
 }
 
+void listeners_drop_handshakes(struct listeners *self, enum tls_side side)
+{
+    tls_acceptor_clear(self->acceptors[side]);
+}
+
 void listeners_close(struct listeners *self)
 {
     for (unsigned i = 0; i < self->count; i++)

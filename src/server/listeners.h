@@ -57,6 +57,8 @@ void listeners_raise_limit(void);
 int listeners_client_fds(void);
 /* The same for connections to the peer port, which may use half of the rest too. */
 int listeners_peer_fds(void);
+/* Closes the connections of this side whose handshake is not finished. */
+void listeners_drop_handshakes(struct listeners *self, enum tls_side side);
 /* Closes all, and the connections whose handshake is not finished. */
 void listeners_close(struct listeners *self);
 /* Closes all and joins the threads of the handshakes; io_loop_run_tasks must follow. */

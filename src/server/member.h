@@ -4,6 +4,9 @@
  *     ≤ 2 cores   loop 0: core + front 0       │ log │ store │ 2 workers
  *     ≥ 3 cores   loop 0: core   loops 1…N: fronts, N = min(cores − 2, 8) │ log │ store │ 2 workers
  *
+ * Settings, keys, listeners, fronts and clients' connections last for the process. All that belongs
+ * to one store is a life (life.h), which a received snapshot replaces.
+ *
  * To stop, it accepts no more, sends GOAWAY and hands leadership over. Calls in flight get half a
  * second. Then streams end with Unavailable, and log and store finish their writes.
  * Thread: main. */

@@ -224,8 +224,6 @@ void member_metrics_slow_apply(void)
 static void init_features(const struct config *config)
 {
     static struct metric features[GATE_COUNT];
-    if (features[0].name)
-        return; /* already registered before a restart */
     for (unsigned g = 0; g < GATE_COUNT; g++) {
         char *label;
         int n =
@@ -284,14 +282,12 @@ void member_metrics_alarms(const struct alarms *alarms)
     }
 }
 
-void member_metrics_init(const struct config *config, const struct replica *replica,
-                         const struct mvcc_pins *pins, uint64_t member_id)
+void member_metrics_init(const struct config *config, uint64_t member_id)
 {
     char text[ID_TEXT_MAX];
     static char label[sizeof("server_id=\"\"") + ID_TEXT_MAX];
     (void)snprintf(label, sizeof(label), "server_id=\"%s\"", id_text(member_id, text));
     id.labels = label;
-    store_pins = pins;
 #define X(field, name_, help_, value) metric_register(&field);
     VIEW_GAUGES(X)
     VIEW_COUNTERS(X)
@@ -310,5 +306,10 @@ void member_metrics_init(const struct config *config, const struct replica *repl
     metric_set(&runtime, 1);
     metric_set(&id, 1);
     metric_set(&started, (int64_t)(clock_wall_ns() / 1000000000));
+}
+
+void member_metrics_use(const struct replica *replica, const struct mvcc_pins *pins)
+{
+    store_pins = pins;
     metrics_on_collect(collect, (void *)(uintptr_t)replica);
 }

@@ -7,9 +7,10 @@
 #include "replica/replica.h"
 #include "server/config.h"
 
-/* Registers; replica and pins outlive all collecting. */
-void member_metrics_init(const struct config *config, const struct replica *replica,
-                         const struct mvcc_pins *pins, uint64_t member_id);
+/* Registers, once. */
+void member_metrics_init(const struct config *config, uint64_t member_id);
+/* For each store, while no front runs. */
+void member_metrics_use(const struct replica *replica, const struct mvcc_pins *pins);
 void member_metrics_slow_apply(void);
 /* Another view's alarms. Thread: the core's. */
 void member_metrics_alarms(const struct alarms *alarms);

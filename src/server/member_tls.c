@@ -301,8 +301,6 @@ static void choose_local_address(const struct url_list *advertised, struct io_ad
 
 err member_tls_open(struct member_tls *self, const struct config *config, const char **ret_reason)
 {
-    if (self->is_open)
-        return OK;
     self->is_open = true;
     arena_init(&self->arena, 512);
     err e = open_side(self, config, peer_side(config), ret_reason);

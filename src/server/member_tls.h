@@ -1,7 +1,7 @@
 /* A member's TLS as its settings describe it: the refusals and warnings for their combinations, the
  * contexts of both sides, and the way in which other members are dialled. A side that has no use
  * for TLS reads no file and starts neither OpenSSL nor a thread.
- * Thread: the core's.  Owns: the monitors. It lasts over all lives of the member. */
+ * Thread: the core's.  Owns: the monitors. */
 #pragma once
 
 #include "peer/dialer.h"
@@ -20,7 +20,7 @@ struct member_tls {
     struct arena arena;
 };
 
-/* Does nothing if it is open. Fails: ERR_USAGE, ERR_LIMIT; *ret_reason lives in self. */
+/* Fails: ERR_USAGE, ERR_LIMIT; *ret_reason lives in self. */
 MUST err member_tls_open(struct member_tls *self, const struct config *config,
                          const char **ret_reason);
 /* Whatever the result was, once all connections are closed. */

@@ -24,6 +24,8 @@ server_src = files(
   'idle_metrics.c',
   'log_replay.c',
   'join.c',
+  'life.c',
+  'life_settings.c',
   'listeners.c',
   'member.c',
   'member_changes.c',

@@ -1,12 +1,6 @@
 #include "server/peer_bridge.h"
 
-#include "base/check.h"
-#include "base/etcd_version.h"
 #include "server/event_log.h"
-
-#include <stdlib.h>
-
-#define MIN_CLUSTER_VERSION "3.0.0"
 
 static uint64_t now_ms(const struct peer_bridge *self)
 {
@@ -147,9 +141,11 @@ void peer_bridge_send_snapshot(struct peer_bridge *self, const struct raft_messa
     peers_send_snapshot(self->peers, message, &body);
 }
 
-void peer_bridge_give_up_states(struct peer_bridge *self)
+void peer_bridge_disconnect(struct peer_bridge *self)
 {
     state_in_give_up(self->state_in);
+    peers_free(self->peers);
+    self->peers = NULL;
 }
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
@@ -173,53 +169,35 @@ static const struct peers_handler handler = {.step = step,
 
 err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *config)
 {
-    const struct config *settings = config->config;
-    size_t count = settings->advertise_peer_urls.count;
     *self = (struct peer_bridge){.loop = config->loop,
                                  .core = config->core,
                                  .replica = config->replica,
                                  .member_id = config->member_id,
                                  .front = config->front,
-                                 .urls = calloc(count + 1, sizeof(self->urls[0])),
                                  .removed = config->removed,
                                  .ctx = config->ctx};
-    CHECK(self->urls);
     identity_init(&self->identity, config->identity);
     state_out_init(&self->state_out, config->replica, config->epoch, config->pins);
-    self->state_in =
-        state_in_new(&(struct state_in_config){.loop = config->loop,
-                                               .bulk = config->bulk,
-                                               .core = config->core,
-                                               .replica = config->replica,
-                                               .build = *config->build,
-                                               .settings = store_settings_of(settings)});
-    for (size_t i = 0; i < count; i++)
-        self->urls[i] = settings->advertise_peer_urls.items[i].text;
-    struct peers_config peers = {
-        .loop = config->loop,
-        .workers = config->workers,
-        .dialer = config->dialer,
-        .bulk = config->bulk,
-        .member_id = config->member_id,
-        .cluster_id = config->cluster_id,
-        .peer_urls = self->urls,
-        .peer_url_count = count,
-        .server_version = ETCD_VERSION,
-        .min_cluster_version = MIN_CLUSTER_VERSION,
-        .dial_timeout_ms = 1000 + settings->election_timeout_ms,
-        .read_timeout_ms = (uint64_t)settings->raft_read_timeout_ns / 1000000,
-        .write_timeout_ms = (uint64_t)settings->raft_write_timeout_ns / 1000000};
+    self->state_in = state_in_new(&(struct state_in_config){.loop = config->loop,
+                                                            .bulk = config->bulk,
+                                                            .core = config->core,
+                                                            .replica = config->replica,
+                                                            .build = *config->build,
+                                                            .settings = config->settings->store});
+    struct peers_config peers = config->settings->peers;
+    peers.loop = config->loop;
+    peers.workers = config->workers;
+    peers.dialer = config->dialer;
+    peers.bulk = config->bulk;
+    peers.member_id = config->member_id;
+    peers.cluster_id = config->cluster_id;
     return peers_new(&peers, &handler, self, &self->peers);
 }
 
 void peer_bridge_close(struct peer_bridge *self)
 {
-    peers_free(self->peers);
-    self->peers = NULL;
     state_in_free(self->state_in);
     self->state_in = NULL;
     state_out_done(&self->state_out);
     identity_done(&self->identity);
-    free(self->urls);
-    self->urls = NULL;
 }

@@ -4,9 +4,9 @@
 
 #include "front/identity.h"
 #include "peer/peers.h"
-#include "server/config.h"
 #include "server/core.h"
 #include "server/corruption.h"
+#include "server/life_settings.h"
 #include "server/state_in.h"
 #include "server/state_out.h"
 
@@ -21,13 +21,12 @@ struct peer_bridge {
     struct state_in *state_in;
     uint64_t member_id;
     unsigned front; /* peers' questions use this front number in their tokens */
-    const char **urls;
     void (*removed)(void *ctx);
     void *ctx;
 };
 
 struct peer_bridge_config {
-    const struct config *config;
+    const struct life_settings *settings;
     const struct identity_config *identity;
     struct io_loop *loop;
     struct io_workers *workers;
@@ -47,8 +46,8 @@ struct peer_bridge_config {
 
 /* Fails: as peers_new. peer_bridge_close is to be called whatever the outcome. */
 MUST err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *config);
-/* Aborts snapshots in transit, so that the bulk workers can be joined. */
-void peer_bridge_give_up_states(struct peer_bridge *self);
+/* Closes all connections and aborts snapshots in transit, so that the workers can be joined. */
+void peer_bridge_disconnect(struct peer_bridge *self);
 /* After the bulk workers have ended and their jobs have come back. */
 void peer_bridge_close(struct peer_bridge *self);
 /* A MsgSnap with the state that the newest view shows. */

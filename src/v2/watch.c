@@ -147,6 +147,7 @@ void v2_watch(struct request *request, const struct v2_params *params)
     v2_count(V2_WATCH_REQUESTS, 1);
     request->data = self;
     request->release = wait_release;
+    request->outlives_store = request_outlives_always;
     struct bytes log = v2_key(&request->arena, BYTES_LIT("/"));
     const struct watch_local_spec spec = {.key = log,
                                           .range_end = v2_key_end(&request->arena, log),

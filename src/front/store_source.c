@@ -1,0 +1,85 @@
+#include "front/store_source.h"
+
+#include "base/check.h"
+#include "front/context.h"
+
+#include <stdlib.h>
+
+/* More than rpc frames ahead of the socket. A source that fails after its last byte has been framed
+ * closes the connection. */
+#define COPY_BYTES_MAX ((size_t)2 << 20)
+/* Of all copies that one front makes when it leaves a store. */
+#define COPIES_BYTES_MAX ((size_t)16 << 20)
+
+struct store_source {
+    struct list node;             /* front.store_sources, while `inner` is in use */
+    struct rpc_data_source inner; /* ops NULL: released */
+    size_t left;                  /* bytes that the socket has not taken */
+    uint8_t *copy;                /* of the rest, once inner is released; NULL: the rest is lost */
+    size_t taken, shown;          /* of the copy */
+};
+
+static err produce(void *ctx, struct rpc_slice *slice)
+{
+    struct store_source *self = ctx;
+    if (self->inner.ops)
+        return self->inner.ops->produce(self->inner.ctx, slice);
+    if (!self->copy)
+        return ERR_TIMEOUT;
+    size_t end = self->taken + self->left;
+    self->shown += rpc_slice_put(slice, bytes_of(self->copy + self->shown, end - self->shown));
+    return OK;
+}
+
+static void advance(void *ctx, size_t n)
+{
+    struct store_source *self = ctx;
+    self->left -= n;
+    if (self->inner.ops)
+        self->inner.ops->advance(self->inner.ctx, n);
+    else
+        self->shown = self->taken += n;
+}
+
+static void release_inner(struct store_source *self)
+{
+    const struct rpc_data_source_ops *ops = TAKE(self->inner.ops);
+    list_remove(&self->node);
+    if (ops)
+        ops->release(self->inner.ctx);
+}
+
+static void release(void *ctx)
+{
+    struct store_source *self = ctx;
+    release_inner(self);
+    free(self->copy);
+    free(self);
+}
+
+struct rpc_data_source store_source_wrap(struct front *front, const struct rpc_data_source *source)
+{
+    static const struct rpc_data_source_ops ops = {
+        .produce = produce, .advance = advance, .release = release};
+    struct store_source *self = malloc(sizeof(*self));
+    CHECK(self);
+    *self = (struct store_source){.inner = *source, .left = source->len};
+    list_push(&front->store_sources, &self->node);
+    return (struct rpc_data_source){.len = source->len, .ops = &ops, .ctx = self};
+}
+
+void store_sources_leave(struct front *front)
+{
+    size_t room = COPIES_BYTES_MAX;
+    LIST_FOREACH_SAFE (node, after, &front->store_sources) {
+        struct store_source *self = LIST_ENTRY(node, struct store_source, node);
+        if (self->left && self->left <= COPY_BYTES_MAX && self->left <= room) {
+            room -= self->left;
+            self->copy = malloc(self->left);
+            CHECK(self->copy);
+            if (rpc_data_source_copy(&self->inner, self->copy, self->left).code)
+                free(TAKE(self->copy));
+        }
+        release_inner(self);
+    }
+}

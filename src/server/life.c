@@ -1,0 +1,329 @@
+#include "server/life.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/seed.h"
+#include "server/event_log.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ── Failure ────────────────────────────────────────────────────────────────────────────────── */
+
+__attribute__((noreturn)) static void die(const char *what, const char *file, err e)
+{
+    LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", file ? file : ""),
+         LOG_ERR(e));
+    log_done();
+    _exit(1);
+}
+
+static void storage_fatal(void *ctx, const char *what, const char *file, err e)
+{
+    (void)ctx;
+    die(what, file, e);
+}
+
+static void core_fatal(void *ctx, const char *what, err e)
+{
+    (void)ctx;
+    die(what, NULL, e);
+}
+
+/* Changes of role and elections are logged as info, everything else as debug. */
+static void raft_trace(void *ctx, const char *line)
+{
+    (void)ctx;
+    bool news = strstr(line, " became ") || strstr(line, " is starting a new election");
+    enum log_level level = news ? LOG_INFO : LOG_DEBUG;
+    if (log_enabled(level))
+        log_line(level, "raft", __FILE__, __LINE__, line, NULL, 0);
+}
+
+/* ── The core's callbacks ────────────────────────────────────────────────────────────────────── */
+
+static void core_send(void *ctx, const struct raft_message *messages, size_t count)
+{
+    struct life *self = ctx;
+    peers_send(self->bridge.peers, messages, count);
+}
+
+static void core_ask_leader(void *ctx, const struct replica_lease_forward *asks, size_t count)
+{
+    struct life *self = ctx;
+    peers_ask_leases(self->bridge.peers, asks, count);
+}
+
+static void core_ask_promotion(void *ctx, const struct replica_promote_forward *asks, size_t count)
+{
+    struct life *self = ctx;
+    peers_ask_promotions(self->bridge.peers, asks, count);
+}
+
+static void core_promoted(void *ctx, err outcome)
+{
+    (void)ctx;
+    member_changes_promoted(outcome);
+}
+
+static void core_member_replies(void *ctx, const struct replica_replies *replies)
+{
+    struct life *self = ctx;
+    peer_bridge_reply(&self->bridge, replies);
+}
+
+static void core_members_changed(void *ctx)
+{
+    struct life *self = ctx;
+    const struct replica_view *view = replica_view_get(self->replica);
+    peers_set_members(self->bridge.peers, view->members);
+    member_changes_view(&self->changes, view);
+}
+
+static void core_notice(void *ctx, enum core_notice kind, const struct revlog_fault *fault)
+{
+    (void)ctx;
+    event_log_disk(kind, fault);
+}
+
+static void core_send_snapshot(void *ctx, const struct raft_message *message)
+{
+    struct life *self = ctx;
+    peer_bridge_send_snapshot(&self->bridge, message);
+}
+
+static void core_view_changed(void *ctx)
+{
+    struct life *self = ctx;
+    self->config.view_changed(self->config.ctx);
+    corruption_view_changed(self->corruption);
+}
+
+static void core_installed(void *ctx)
+{
+    struct life *self = ctx;
+    self->config.installed(self->config.ctx);
+}
+
+static void core_has_stopped(void *ctx)
+{
+    struct life *self = ctx;
+    self->config.stopped(self->config.ctx);
+}
+
+/* ── Start ───────────────────────────────────────────────────────────────────────────────────── */
+
+static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+                       struct raft_entry *ret_entries, size_t *ret_count)
+{
+    return storage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+}
+
+static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
+{
+    return storage_log_term(ctx, index, ret_term);
+}
+
+static uint64_t log_first_index(void *ctx)
+{
+    return storage_log_first_index(ctx);
+}
+
+static uint64_t log_first_within(void *ctx, uint64_t bytes)
+{
+    return storage_log_first_within(ctx, bytes);
+}
+
+static err make_replica(struct life *self)
+{
+    struct boot *boot = &self->boot;
+    struct replica_config replica = self->config.settings->replica;
+    replica.member_id = boot->member_id;
+    replica.cluster_id = boot->cluster_id;
+    replica.boot = boot->initial;
+    replica.clock_ns = clock_mono_ns;
+    replica.seed = seed_new();
+    replica.now_ms = io_loop_now_ms(self->config.loop);
+    replica.front_count = self->config.front_count + 1; /* the last: other members' questions */
+    replica.state = boot->store.state;
+    replica.tail = boot->store.tail;
+    replica.log =
+        (struct replica_log){boot->log, log_entries, log_term, log_first_index, log_first_within};
+    replica.start = boot->start;
+    replica.ids = self->config.ids;
+    replica.epoch = &self->epoch;
+    replica.trace = raft_trace;
+    TRY(replica_new(&replica, &self->replica));
+    boot_handed_on(boot);
+    return OK;
+}
+
+static err open_peer_bridge(struct life *self)
+{
+    const struct storage_build_config build = boot_build_config(&self->boot, &self->boot_config);
+    const struct peer_bridge_config bridge = {.settings = self->config.settings,
+                                              .identity = self->config.identity,
+                                              .loop = self->config.loop,
+                                              .workers = self->workers,
+                                              .bulk = self->bulk,
+                                              .dialer = &self->dialer,
+                                              .epoch = &self->epoch,
+                                              .pins = self->pins,
+                                              .build = &build,
+                                              .core = self->core,
+                                              .replica = self->replica,
+                                              .member_id = self->boot.member_id,
+                                              .cluster_id = self->boot.cluster_id,
+                                              .front = self->config.front_count,
+                                              .removed = self->config.removed,
+                                              .ctx = self->config.ctx};
+    return peer_bridge_open(&self->bridge, &bridge);
+}
+
+static void wake_core(void *ctx)
+{
+    struct life *self = ctx;
+    core_wake(self->core);
+}
+
+static void make_corruption_checks(struct life *self)
+{
+    struct corruption_config corruption = self->config.settings->corruption;
+    corruption.loop = self->config.loop;
+    corruption.replica = self->replica;
+    corruption.peers = self->bridge.peers;
+    corruption.pins = self->pins;
+    corruption.member_id = self->boot.member_id;
+    corruption.wake = wake_core;
+    corruption.ctx = self;
+    self->corruption = corruption_new(&corruption);
+    self->bridge.corruption = self->corruption;
+}
+
+static err make_workers(struct life *self)
+{
+    TRY(io_workers_new(2, &self->workers));
+    TRY(io_workers_new_background(2, &self->bulk));
+    return self->dialer.tls ? io_workers_new(1, &self->dialer.handshakes) : OK;
+}
+
+err life_new(const struct life_config *config, struct life **ret_life)
+{
+    struct life *self = calloc(1, sizeof(*self));
+    CHECK(self);
+    self->config = *config;
+    self->dialer = *config->dialer;
+    epoch_init(&self->epoch);
+    self->slot = epoch_register(&self->epoch);
+    self->core = core_new(config->loop);
+    err e = make_workers(self);
+    if (e.code) {
+        life_free(self);
+        return e;
+    }
+    self->boot_config =
+        (struct boot_config){.settings = config->settings->store,
+                             .fs = config->fs,
+                             .epoch = &self->epoch,
+                             .workers = self->workers,
+                             .log_completions = core_log_completions(self->core),
+                             .store_completions = core_store_completions(self->core),
+                             .seed = seed_new(),
+                             .fatal = storage_fatal};
+    *ret_life = self;
+    return OK;
+}
+
+err life_assemble(struct life *self, const char **ret_reason)
+{
+    io_loop_refresh(self->config.loop); /* opening a store may take long */
+    self->pins = mvcc_store_pins(self->boot.store.mvcc);
+    *ret_reason = "log and store contradict each other";
+    TRY(make_replica(self));
+    *ret_reason = "out of descriptors or threads";
+    TRY(open_peer_bridge(self));
+    make_corruption_checks(self);
+    TRY(storage_log_start(self->boot.log));
+    return storage_store_start(self->boot.store.storage);
+}
+
+void life_start(struct life *self, struct front_inbox *const *fronts)
+{
+    const struct core_config core = {.loop = self->config.loop,
+                                     .replica = self->replica,
+                                     .log = self->boot.log,
+                                     .store = self->boot.store.storage,
+                                     .revlog = self->boot.store.recovery.log,
+                                     .pins = self->pins,
+                                     .fronts = fronts,
+                                     .front_count = self->config.front_count,
+                                     .send = core_send,
+                                     .send_snapshot = core_send_snapshot,
+                                     .installed = core_installed,
+                                     .ask_leader = core_ask_leader,
+                                     .ask_promotion = core_ask_promotion,
+                                     .promoted = core_promoted,
+                                     .member_replies = core_member_replies,
+                                     .members_changed = core_members_changed,
+                                     .view_changed = core_view_changed,
+                                     .notice = core_notice,
+                                     .warning_apply_ns = self->config.settings->warning_apply_ns,
+                                     .stopped = core_has_stopped,
+                                     .fatal = core_fatal,
+                                     .ctx = self};
+    member_changes_init(&self->changes, self->boot.member_id, self->boot.cluster_id,
+                        state_members(self->boot.store.state));
+    event_log_opened(&self->boot);
+    peers_set_members(self->bridge.peers, replica_view_get(self->replica)->members);
+    plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->config.loop);
+    core_start(self->core, &core);
+    corruption_start(self->corruption);
+    self->started = true;
+}
+
+/* ── End ─────────────────────────────────────────────────────────────────────────────────────── */
+
+void life_stop(struct life *self)
+{
+    if (!self)
+        return;
+    core_stop(self->core);
+    plain_passwords_stop(&self->plain_passwords);
+    if (self->boot.log)
+        storage_log_stop(self->boot.log);
+    if (self->boot.store.storage)
+        storage_store_stop(self->boot.store.storage);
+}
+
+void life_free(struct life *self)
+{
+    if (!self)
+        return;
+    struct io_loop *loop = self->config.loop;
+    struct storage_store *store = self->boot.store.storage;
+    /* First, or a job that comes back would post its successor to workers that are gone. */
+    peer_bridge_disconnect(&self->bridge);
+    io_workers_free(self->dialer.handshakes);
+    io_workers_free(self->bulk);
+    io_loop_run_tasks(loop);
+    if (self->started) {
+        member_changes_done(&self->changes);
+        core_drain(self->core, io_loop_now_ms(loop));
+    } else if (store) {
+        core_settle_store(self->core, store);
+    }
+    peer_bridge_close(&self->bridge);
+    corruption_free(self->corruption);
+    if (self->replica) {
+        opened_store_state_taken(&self->boot.store);
+        replica_free(self->replica);
+    }
+    io_workers_free(self->workers);
+    io_loop_run_tasks(loop); /* cancelled lookups of names */
+    boot_done(&self->boot);
+    epoch_done(&self->epoch);
+    storage_store_free(store);
+    core_free(self->core);
+    free(self);
+}

@@ -1,0 +1,88 @@
+#include "server/life_settings.h"
+
+#include "base/check.h"
+#include "base/etcd_version.h"
+#include "server/config.h"
+
+#define NS_PER_MS           1000000
+#define MIN_CLUSTER_VERSION "3.0.0"
+/* Before 3.6, etcd hashes tombstones at the compacted revision differently. */
+#define CORRUPT_CHECK_VERSION ((struct cluster_version){3, 6})
+
+static const char **texts_of(const struct url_list *urls, struct arena *arena)
+{
+    const char **texts = ARENA_ARRAY(arena, const char *, urls->count + 1);
+    for (size_t i = 0; i < urls->count; i++)
+        texts[i] = urls->items[i].text;
+    return texts;
+}
+
+static struct cluster_version version_max_of(const struct config *config)
+{
+    struct cluster_version max = {0};
+    err e = config_version_max(config, &max);
+    CHECK(err_ok(e));
+    return max;
+}
+
+static struct replica_config replica_of(const struct config *config, struct arena *arena)
+{
+    return (struct replica_config){
+        .name = config->name,
+        .client_urls = {.items = texts_of(&config->advertise_client_urls, arena),
+                        .count = config->advertise_client_urls.count},
+        .server_version = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR},
+        .version_max = version_max_of(config),
+        .heartbeat_ms = (unsigned)config->heartbeat_interval_ms,
+        .election_ticks = (unsigned)(config->election_timeout_ms / config->heartbeat_interval_ms),
+        .pre_vote = config->pre_vote,
+        .strict_reconfig = config->strict_reconfig_check,
+        .snapshot_entries = (unsigned)config->snapshot_count,
+        .kept_entries = (unsigned)config->snapshot_catchup_entries,
+        .release_log = true,
+        .lease_checkpoints = config->feature_gates.on[GATE_LeaseCheckpoint],
+        .revoke_has_priority = config->feature_gates.on[GATE_PriorityRequest]};
+}
+
+static struct peers_config peers_of(const struct config *config, struct arena *arena)
+{
+    return (struct peers_config){
+        .peer_urls = texts_of(&config->advertise_peer_urls, arena),
+        .peer_url_count = config->advertise_peer_urls.count,
+        .server_version = ETCD_VERSION,
+        .min_cluster_version = MIN_CLUSTER_VERSION,
+        .dial_timeout_ms = 1000 + config->election_timeout_ms,
+        .read_timeout_ms = (uint64_t)config->raft_read_timeout_ns / NS_PER_MS,
+        .write_timeout_ms = (uint64_t)config->raft_write_timeout_ns / NS_PER_MS};
+}
+
+static struct corruption_config corruption_of(const struct config *config)
+{
+    int64_t full_ns = config_corrupt_check_ns(config);
+    return (struct corruption_config){
+        .compaction_check_ms = (uint64_t)(config->compact_hash_check_ns / NS_PER_MS),
+        .full_check_ms = full_ns > 0 ? (uint64_t)(full_ns / NS_PER_MS) : 0,
+        .full_check_version = config_corrupt_check_is_set(config) ? (struct cluster_version){0}
+                                                                  : CORRUPT_CHECK_VERSION};
+}
+
+err life_settings_init(struct life_settings *self, const struct config *config,
+                       const char **ret_reason)
+{
+    int64_t period_ns, revisions;
+    arena_init(&self->arena, 256);
+    TRY(config_compaction(config, &self->arena, &period_ns, &revisions, ret_reason));
+    self->store = store_settings_of(config);
+    self->replica = replica_of(config, &self->arena);
+    self->replica.compaction = (struct replica_compaction){
+        .period_ms = ((uint64_t)period_ns + NS_PER_MS - 1) / NS_PER_MS, .revisions = revisions};
+    self->peers = peers_of(config, &self->arena);
+    self->corruption = corruption_of(config);
+    self->warning_apply_ns = config->warning_apply_ns > 0 ? (uint64_t)config->warning_apply_ns : 0;
+    return OK;
+}
+
+void life_settings_done(struct life_settings *self)
+{
+    arena_done(&self->arena);
+}
