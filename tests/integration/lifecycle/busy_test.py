@@ -1,0 +1,150 @@
+"""Busy members with 1, 3 and 8 fronts are stopped and receive snapshots. None crashes, and no client gets a wrong answer.
+
+    busy_test.py ETCD ETCDUTL --stops=N --snapshots=N
+"""
+import argparse
+import collections
+import os
+import queue
+import signal
+import threading
+
+from harness.certificates import make_certificates
+from harness.client import OPTIONS, Client, grpc, rpc, wait_same
+from harness.cluster import STEADY_LEADER, Cluster
+from harness.contend import Contend
+from harness.falling_behind import FLAGS, frozen_until_snapshot, leading
+from harness.waiting import PATIENCE_S, wait_for
+
+FRONTS = [3, 8, 1]
+KEYS = 400
+
+
+def fill(member):
+    """Returns the revisions of the keys."""
+    with Client(member) as client:
+        return [client.put(b"old/%04d" % n, b"v" * 500, wait=True).header.revision for n in range(KEYS)]
+
+
+class Busy:
+    """Clients that watch from old revisions, list, and take locks, over plain and TLS connections."""
+
+    def __init__(self, member, revisions):
+        self.member, self.revisions = member, revisions
+        self.done = collections.Counter()
+        self.stopping = threading.Event()
+        self.works = [(self.watch, False), (self.watch, False), (self.watch, True), (self.list, False),
+                      (self.list, True), (self.lock, False), (self.lock, False)]
+        self.threads = [threading.Thread(target=self.repeat, args=(n,)) for n in range(len(self.works))]
+
+    def __enter__(self):
+        with Client(self.member) as client:
+            self.leases = [client.grant(600) for _ in self.works]
+        for thread in self.threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *unused):
+        self.stopping.set()
+        for thread in self.threads:
+            thread.join()
+
+    def connect(self, secure):
+        if not secure:
+            return grpc.insecure_channel(self.member.client, options=OPTIONS)
+        files = []
+        for name in "ca.crt", "root.key", "root.crt":
+            with open(os.path.join(self.member.tls, name), "rb") as f:
+                files.append(f.read())
+        return grpc.secure_channel(self.member.secure_client, grpc.ssl_channel_credentials(*files), options=OPTIONS)
+
+    def repeat(self, n):
+        work, secure = self.works[n]
+        while not self.stopping.is_set():
+            try:
+                with self.connect(secure) as channel:
+                    work(channel, n)
+                self.done[n] += 1
+            except grpc.RpcError:
+                pass  # the member stops, is frozen, or has cut the call short
+            self.stopping.wait(0.005)  # the pace
+
+    def watch(self, channel, n):
+        requests = queue.Queue()
+        requests.put(rpc.WatchRequest(create_request=rpc.WatchCreateRequest(
+            key=b"old/", range_end=b"old0", start_revision=self.revisions[0])))
+        seen = []
+        try:
+            for response in rpc.WatchStub(channel).Watch(iter(requests.get, None), timeout=PATIENCE_S):
+                seen += [event.kv.mod_revision for event in response.events]
+                assert seen == self.revisions[:len(seen)], seen
+                if len(seen) == KEYS:
+                    return
+        finally:
+            requests.put(None)
+
+    def list(self, channel, n):
+        answer = rpc.KVStub(channel).Range(rpc.RangeRequest(key=b"old/", range_end=b"old0"), timeout=PATIENCE_S)
+        assert [kv.mod_revision for kv in answer.kvs] == self.revisions
+
+    def lock(self, channel, n):
+        client = Contend(self.member.client)
+        with client.channel:
+            name = b"lock/%d" % self.leases[0]
+            held = client.begin("Lock", timeout=2, name=name, lease=self.leases[n]).result()
+            client.begin("Unlock", timeout=2, key=held.key).result()
+
+    def wait_for_all(self):
+        """Until every client has finished its work once more."""
+        before = collections.Counter(self.done)
+        wait_for(lambda: all(self.done[n] > before[n] for n in range(len(self.works))),
+                 lambda: "every client is served: %s, then %s" % (before, self.done))
+
+
+def stops(etcd, certificates, count):
+    with Cluster(etcd, tls=certificates, flags=["--unsafe-no-fsync"]) as cluster:
+        member = cluster.members[0]
+        revisions = fill(member)
+        member.stop()
+        for turn in range(count):
+            member.environment["CORACLE_FRONTS"] = str(FRONTS[turn % len(FRONTS)])
+            member.start().wait_healthy()
+            with Busy(member, revisions) as busy:
+                busy.wait_for_all()
+                member.stop()
+            member.wait_exit(-signal.SIGTERM)
+
+
+def snapshots(etcd, certificates, count):
+    with Cluster(etcd, 3, tls=certificates, flags=FLAGS + STEADY_LEADER) as cluster:
+        leader = leading(cluster.members)
+        revisions = fill(leader)
+        member = next(m for m in cluster.members if m is not leader)
+        others = [m for m in cluster.members if m is not member]
+        for turn, fronts in enumerate(FRONTS[:count]):
+            member.stop()
+            member.environment["CORACLE_FRONTS"] = str(fronts)
+            member.start().wait_healthy()
+            with Busy(member, revisions) as busy:
+                for _ in range(turn, count, len(FRONTS)):
+                    busy.wait_for_all()
+                    with frozen_until_snapshot(member, others):
+                        pass
+                busy.wait_for_all()
+        wait_same(cluster.members)
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("etcd")
+    parser.add_argument("etcdutl")
+    parser.add_argument("--stops", type=int, required=True)
+    parser.add_argument("--snapshots", type=int, required=True)
+    args = parser.parse_args()
+    certificates = make_certificates(args.etcdutl)
+    stops(args.etcd, certificates, args.stops)
+    if args.snapshots:
+        snapshots(args.etcd, certificates, args.snapshots)
+
+
+main()
