@@ -469,6 +469,7 @@ void replica_status_get(const struct replica *self, struct replica_status *ret_s
         .applied_index = self->applied_index,
         .durable_index = self->log.last,
         .last_index = raft_last_index(self->raft),
+        .recorded_index = self->appends.snapshot_recorded,
         .is_leader = self->leading,
         .proposals_pending = self->proposals.pending_count,
         .proposals_failed = self->proposals.failed_count,

@@ -21,6 +21,7 @@
 #include "server/member_tls.h"
 #include "server/services.h"
 #include "server/startup.h"
+#include "server/superseded.h"
 #include "server/supervisor.h"
 
 #include <signal.h>
@@ -57,6 +58,7 @@ struct member_run {
     struct life *life;
     struct member_watch watch;
     struct idle idle;
+    struct superseded superseded;
     struct io_timer stop_timer, ready_timer, removed_timer;
     int signal_number;
     bool serves;    /* the start is over */
@@ -273,6 +275,7 @@ static void take_down(struct member_run *self)
 {
     listeners_done(&self->listeners);
     idle_stop(&self->idle);
+    superseded_stop(&self->superseded);
     fronts_stop(&self->fronts);
     life_stop(self->life);
     fronts_close(&self->fronts);
@@ -336,6 +339,8 @@ static err run_life(struct member_run *self)
     member_metrics_use(self->life->replica, self->life->pins);
     life_start(self->life, self->fronts.inboxes);
     idle_start(&self->idle, self->loop, self->life->replica, &self->fronts);
+    superseded_start(&self->superseded, self->loop, self->life->replica, &self->fs,
+                     self->config->data_dir);
     return fronts_start(&self->fronts);
 }
 
@@ -360,6 +365,7 @@ static void install(struct member_run *self)
     LOGI("applying snapshot");
     listeners_drop_handshakes(&self->listeners, TLS_SIDE_PEER);
     idle_stop(&self->idle);
+    superseded_stop(&self->superseded);
     fronts_leave_store(&self->fronts);
     life_stop(self->life);
     life_free(TAKE(self->life));

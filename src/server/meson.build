@@ -42,6 +42,7 @@ server_src = files(
   'state_in.c',
   'state_out.c',
   'store_settings.c',
+  'superseded.c',
   'supervisor.c',
   'trace_export.c',
   'tls_monitor.c',

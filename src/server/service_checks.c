@@ -130,7 +130,7 @@ static const char *find_other_data(struct config *config)
         if (!is_home && !is_usual_name(entry->d_name))
             continue;
         const char *dir = is_home ? home : arena_printf(arena, "%s/%s", home, entry->d_name);
-        if (is_at_home ? holds_member(arena, dir) : holds(arena, dir, "member/snap/db"))
+        if (is_at_home ? holds_member(arena, dir) : holds(arena, dir, "member/snap"))
             other = dir;
     }
     (void)closedir(listing);
