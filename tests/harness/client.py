@@ -63,6 +63,11 @@ class Client:
         answer = self.maintenance.HashKV(rpc.HashKVRequest(revision=revision), timeout=timeout)
         return answer.hash, answer.header.revision, answer.compact_revision
 
+    def call(self, name, request):
+        """Any unary method by its name: (answer, None), or (None, (name of the code, text))."""
+        stub = next(stub for stub in (self.kv, self.lease, self.cluster, self.maintenance) if hasattr(stub, name))
+        return attempt(getattr(stub, name), request, timeout=PATIENCE_S, wait_for_ready=True)
+
     def member_id(self):
         return self.status().header.member_id
 

@@ -1,41 +1,31 @@
-"""Asks members what their corruption checks have found."""
-
-from harness.checking import Client
-from harness.client import rpc
+"""Gives members something to compare, and asks what their corruption checks have found."""
+from harness.client import Client, rpc
 from harness.waiting import wait_for
-
-CORRUPT = 2
 
 
 class Patient(Client):
-    """Its member may just have come back."""
+    """Its member may just have come back, or be without a leader: it repeats calls that fail for that reason."""
 
-    def call(self, stub, name, request):
-        result = None
-
+    def call(self, name, request):
         def once():
-            nonlocal result
-            result = super(Patient, self).call(stub, name, request)
-            return not result[1] or result[1][0] != "UNAVAILABLE"
-        wait_for(once, "%s is answered: %s" % (name, result), 20)
-        return result
+            answer, error = Client.call(self, name, request)
+            return (not error or error[0] != "UNAVAILABLE") and (answer, error)
+        return wait_for(once, "%s is answered" % name)
+
+    def must(self, name, request):
+        answer, error = self.call(name, request)
+        assert not error, (name, error)
+        return answer
+
+    def status(self):
+        return self.must("Status", rpc.StatusRequest())
 
 
-def values(client):
+def values(patient):
     for i in range(20):
-        assert client.put(b"/v/%02d" % i, b"value-%02d" % i) is None
+        patient.must("Put", rpc.PutRequest(key=b"/v/%02d" % i, value=b"value-%02d" % i))
 
 
-def corrupt_members(client):
-    answer, error = client.call(client.maintenance, "Alarm", rpc.AlarmRequest(action=0))
-    assert not error, error
-    return {a.memberID for a in answer.alarms if a.alarm == CORRUPT}
-
-
-def member_id(client):
-    return client.status().header.member_id
-
-
-def log_of(member):
-    with open(member.log_path, errors="replace") as f:
-        return f.read()
+def corrupt_members(patient):
+    alarms = patient.must("Alarm", rpc.AlarmRequest(action=rpc.AlarmRequest.GET)).alarms
+    return {alarm.memberID for alarm in alarms if alarm.alarm == rpc.CORRUPT}

@@ -1,17 +1,7 @@
 """Random calls of the KV service, and what makes the answers of two servers comparable."""
 import random
 
-from harness.client import Client, attempt, rpc
-from harness.waiting import PATIENCE_S
-
-
-class Side(Client):
-    """One of the servers that are compared."""
-
-    def call(self, name, request):
-        """(answer, None) or (None, (code, text))"""
-        stub = self.maintenance if name in ("HashKV", "Hash") else self.lease if name.startswith("Lease") else self.kv
-        return attempt(getattr(stub, name), request, timeout=PATIENCE_S)
+from harness.client import rpc
 
 
 def plain(response):

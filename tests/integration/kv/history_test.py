@@ -9,8 +9,9 @@ design is left out of the comparison, each with its reason below.
 """
 import argparse
 
+from harness.client import Client
 from harness.cluster import Cluster, debian_etcd
-from harness.kv_calls import AT_APPLY, History, Side, left_out, plain, settle_ties
+from harness.kv_calls import AT_APPLY, History, left_out, plain, settle_ties
 from harness.verdict import leave
 
 
@@ -24,7 +25,7 @@ def main():
     other_binary = args.other or debian_etcd()
     counts, errors = {}, {}
     with Cluster(other_binary) as theirs, Cluster(args.ours) as ours:
-        sides = [Side(theirs.members[0].client), Side(ours.members[0].client)]
+        sides = [Client(theirs.members[0].client), Client(ours.members[0].client)]
         history = History(args.seed)
         for n in range(args.calls):
             name, request = history.next()

@@ -1,35 +1,25 @@
 #!/usr/bin/python3
 """One random history of leases, transactions and keys on another etcd and on ours: equal answers
-field by field, equal errors, equal hashes. Times to live are equal up to a tolerance; the ends of
+field by field, equal errors, equal hashes. Times to live are equal but for the time that calls take; the ends of
 leases are waited for on both sides.
 
     history_test.py OURS [--other BINARY] [--seed N] [--calls N]
 """
 import argparse
+import time
 
-from harness.client import rpc
+from harness.client import Client, rpc
 from harness.cluster import Cluster, debian_etcd
-from harness.kv_calls import AT_APPLY, History, Side, left_out, plain, settle_ties
+from harness.kv_calls import AT_APPLY, History, left_out, plain, settle_ties
 from harness.verdict import leave
-from harness.waiting import wait_for
-
-TTL_TOLERANCE_S = 3
-LEASE_CALLS = ("LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "LeaseLeases")
+from harness.waiting import PATIENCE_S, wait_for
 
 
-class LeaseSide(Side):
-    def __init__(self, endpoint):
-        super().__init__(endpoint)
-        self.lease = rpc.LeaseStub(self.channel)
-
+class LeaseSide(Client):
     def call(self, name, request):
         if name == "LeaseKeepAlive":
-            return next(iter(self.lease.LeaseKeepAlive(iter([request]), timeout=10))), None
-        kv, self.kv = self.kv, self.lease if name in LEASE_CALLS else self.kv
-        try:
-            return super().call(name, request)
-        finally:
-            self.kv = kv
+            return next(self.lease.LeaseKeepAlive(iter([request]), timeout=PATIENCE_S)), None
+        return super().call(name, request)
 
     def is_gone(self, lease):
         answer, error = self.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=lease))
@@ -44,6 +34,7 @@ class LeaseHistory(History):
     def __init__(self, seed):
         super().__init__(seed)
         self.leases = {}
+        self.longest_call_s = 0
 
     def lease_id(self):
         r = self.random
@@ -59,7 +50,7 @@ class LeaseHistory(History):
 
     def grant(self):
         r = self.random
-        ttl = r.choice([100, 300, 1000, 9000000000, 9000000001, 2**62])
+        ttl = r.choice([1000, 3000, 10000, 9000000000, 9000000001, 2**62])
         lease = r.choice([r.randint(1, 40), r.randint(1, 40), -r.randint(1, 5), 2**63 - 1, -2**63])
         return rpc.LeaseGrantRequest(ID=lease, TTL=ttl)
 
@@ -128,8 +119,10 @@ def differ(n, seed, name, request, theirs, ours):
 
 
 def compare(n, seed, sides, history, name, request):
+    begin = time.monotonic()
     (their_response, their_error), (our_response, our_error) = [
         side.call(name, request) for side in sides]
+    history.longest_call_s = max(history.longest_call_s, time.monotonic() - begin)
     if left_out(name, request):
         return True
     if name == "Txn" and their_error in AT_APPLY and our_error in AT_APPLY:
@@ -144,7 +137,8 @@ def compare(n, seed, sides, history, name, request):
         same = (a.header, a.hash, a.compact_revision) == (b.header, b.hash, b.compact_revision)
     else:
         their_time, our_time = settle(name, request, a), settle(name, request, b)
-        same = a == b and (their_time is None or abs(their_time - our_time) <= TTL_TOLERANCE_S)
+        # The two got the lease at different moments, are asked at different moments, and round.
+        same = a == b and (their_time is None or abs(their_time - our_time) <= 1 + 2 * history.longest_call_s)
     history.answered(name, request, their_response)
     return same or differ(n, seed, name, request, (their_response, a), (our_response, b))
 
@@ -154,7 +148,7 @@ def let_leases_end(sides, history, seed):
     the same."""
     first = 1000
     calls = [("LeaseGrant", rpc.LeaseGrantRequest(ID=first + i, TTL=ttl))
-             for i, ttl in enumerate([2, 0, -3, 1])]
+             for i, ttl in enumerate([5, 0, -3, 1])]
     keys = [b"/short/%d" % i for i in (3, 1, 2)] + [b"/k/05"]
     calls += [("Put", rpc.PutRequest(key=key, value=b"x", lease=first)) for key in keys]
     for name, request in calls:
@@ -162,7 +156,7 @@ def let_leases_end(sides, history, seed):
             return False
     for side in sides:
         for i in range(4):
-            wait_for(lambda: side.is_gone(first + i), "lease %d ends" % (first + i), 20)
+            wait_for(lambda: side.is_gone(first + i), "lease %d ends" % (first + i))
     history.revision += 1
     checks = [("Range", rpc.RangeRequest(key=b"\0", range_end=b"\0")),
               ("LeaseLeases", rpc.LeaseLeasesRequest()), ("HashKV", rpc.HashKVRequest())]

@@ -5,41 +5,40 @@ who contend while members are killed.
     contend_test.py OURS [--other BINARY] [--clients N] [--rounds N]
 """
 import argparse
+import json
 import queue
 import random
 import threading
 import time
+import urllib.request
 
-import grpc
-from etcd3 import etcdrpc as rpc
-
-from harness.checking import Client
+from harness.client import Client, b64, grpc, rpc, try_post
 from harness.cluster import Cluster, debian_etcd
 from harness.contend import Contend
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 
-def grant(client, lease, ttl=60):
-    answer, error = client.call(client.lease, "LeaseGrant", rpc.LeaseGrantRequest(ID=lease, TTL=ttl))
+def grant(client, lease, ttl=600):
+    answer, error = client.call("LeaseGrant", rpc.LeaseGrantRequest(ID=lease, TTL=ttl))
     assert not error, error
     return answer.ID
 
 
 def keys(client, prefix):
-    answer, error = client.call(client.kv, "Range", rpc.RangeRequest(
+    answer, error = client.call("Range", rpc.RangeRequest(
         key=prefix, range_end=prefix[:-1] + bytes([prefix[-1] + 1])))
     assert not error, error
     return [(kv.key, kv.value, kv.create_revision, kv.mod_revision) for kv in answer.kvs]
 
 
 def revision(client):
-    return client.call(client.kv, "Range", rpc.RangeRequest(key=b"k"))[0].header.revision
+    return client.call("Range", rpc.RangeRequest(key=b"k"))[0].header.revision
 
 
 def waits(future, client, prefix, count):
     """Its key is there, and it is not answered."""
-    wait_for(lambda: len(keys(client, prefix)) == count, "%d keys at %r" % (count, prefix), 10)
+    wait_for(lambda: len(keys(client, prefix)) == count, "%d keys at %r" % (count, prefix))
     return not future.done()
 
 
@@ -57,14 +56,14 @@ def locks(c, client, say, ours):
     fourth = c.begin("Lock", name=b"l", lease=12)
     say("a fourth", waits(fourth, client, b"l/", 4))
     fourth.cancel()
-    wait_for(lambda: len(keys(client, b"l/")) == 3, "who gives up takes its key away", 10)
+    wait_for(lambda: len(keys(client, b"l/")) == 3, "who gives up takes its key away")
     a, error = c.call("Unlock", key=b"l/a")
     say("unlock", error, a.header.revision)
     a, error = c.end(second)
     say("the second has it", error, a.key, a.header.revision, third.done())
     a, error = c.call("Unlock", key=b"l/a")
     say("unlock what is gone", error, a.header.revision)
-    client.call(client.lease, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=11))
+    client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=11))
     a, error = c.end(third)
     say("a lease that ends unlocks", error, a.key, a.header.revision)
     say("unlock without a key", c.call("Unlock", key=b"")[1])
@@ -73,7 +72,7 @@ def locks(c, client, say, ours):
     say("no name", error, a.key)
     a, error = c.call("Lock", name=b"own", lease=0)
     lease = keys(client, b"own/")[0]
-    ttl, error2 = client.call(client.lease, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(
+    ttl, error2 = client.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(
         ID=int(a.key.split(b"/")[1], 16)))
     say("a lease of the server's", error, lease[0] == a.key, ttl.grantedTTL)
     # Whose lease ends while it waits: it hears of that when its turn comes.
@@ -82,14 +81,14 @@ def locks(c, client, say, ours):
     c.call("Lock", name=b"e", lease=13)
     waiter = c.begin("Lock", name=b"e", lease=14)
     say("it waits", waits(waiter, client, b"e/", 2))
-    client.call(client.lease, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=14))
-    client.call(client.lease, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=13))
+    client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=14))
+    client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=13))
     if ours:  # 3.4 says that it has the lock
         error = c.end(waiter)[1]
         assert error == ("UNKNOWN", "mutex: session is expired"), error
-    timed = c.begin("Lock", timeout=1, name=b"l", lease=12)
+    timed = c.begin("Lock", timeout=2, name=b"l", lease=12)
     say("out of time", c.end(timed)[1][0])
-    wait_for(lambda: len(keys(client, b"l/")) == 1, "its key is gone", 10)
+    wait_for(lambda: len(keys(client, b"l/")) == 1, "its key is gone")
     say("left", [k[0] for k in keys(client, b"l/")])
 
 
@@ -117,19 +116,19 @@ def elections(c, client, say):
     a, error = c.call("Campaign", name=b"v", lease=20, value=b"one")
     first = a.leader
     say("campaign", error, key_of(first), a.header.revision)
-    say("observed", observed.get(timeout=10)[1:])
+    say("observed", observed.get(timeout=PATIENCE_S)[1:])
     a, error = c.call("Leader", name=b"v")
     say("leader", error, a.kv.key, a.kv.value, a.header.revision)
     a, error = c.call("Campaign", name=b"v", lease=20, value=b"one")
     say("again with the same value", error, key_of(a.leader), a.header.revision)
     a, error = c.call("Campaign", name=b"v", lease=20, value=b"uno")
     say("again with another", error, key_of(a.leader), a.header.revision)
-    say("observed", observed.get(timeout=10))
+    say("observed", observed.get(timeout=PATIENCE_S))
     second = c.begin("Campaign", name=b"v", lease=21, value=b"two")
     say("a second waits", waits(second, client, b"v/", 2))
     a, error = c.call("Proclaim", leader=first, value=b"ein")
     say("proclaim", error, a.header.revision)
-    say("observed", observed.get(timeout=10))
+    say("observed", observed.get(timeout=PATIENCE_S))
     wrong = c.leader_key(name=b"v", key=first.key, rev=first.rev + 1, lease=20)
     say("proclaim who is not", c.call("Proclaim", leader=wrong, value=b"x")[1])
     a, error = c.call("Resign", leader=wrong)
@@ -138,63 +137,52 @@ def elections(c, client, say):
     third = c.begin("Campaign", name=b"v", lease=22, value=b"three")
     say("a third waits", waits(third, client, b"v/", 3))
     third.cancel()
-    wait_for(lambda: len(keys(client, b"v/")) == 2, "who gives up takes its key away", 10)
+    wait_for(lambda: len(keys(client, b"v/")) == 2, "who gives up takes its key away")
     a, error = c.call("Resign", leader=first)
     say("resign", error, a.header.revision)
     a, error = c.end(second)
     say("the second leads", error, key_of(a.leader), a.header.revision)
-    say("observed", observed.get(timeout=10)[1:])
-    client.call(client.lease, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=21))
+    say("observed", observed.get(timeout=PATIENCE_S)[1:])
+    client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=21))
     say("nobody leads", c.call("Leader", name=b"v")[1])
     a, error = c.call("Campaign", name=b"v", lease=22, value=b"")
     say("an empty value", error, key_of(a.leader))
-    say("observed", observed.get(timeout=10)[1:])
+    say("observed", observed.get(timeout=PATIENCE_S)[1:])
     say("nothing else was observed", observed.empty())
     stream.cancel()
     a, error = c.call("Campaign", name=b"w", lease=0, value=b"x")
-    ttl, error2 = client.call(client.lease, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(
+    ttl, error2 = client.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(
         ID=a.leader.lease))
     say("a lease of the server's", error, ttl.grantedTTL)
 
 
 def gateway(client, say):
     """The same by JSON."""
-    import base64
-    import json
-    import urllib.request
-
-    def post(path, **fields):
-        body = json.dumps(fields).encode()
-        try:
-            with urllib.request.urlopen("http://%s%s" % (client.member.client, path), body, 10) as r:
-                return r.status, json.loads(r.read())
-        except urllib.error.HTTPError as e:
-            return e.code, json.loads(e.read()).get("message")
-
-    def b64(text):
-        return base64.b64encode(text).decode()
+    def ask(path, **fields):
+        status, answer = try_post(client.member, path, fields)
+        return status, answer if status == 200 else answer.get("message")
     grant(client, 30)
-    status, a = post("/v3/lock/lock", name=b64(b"g"), lease=30)
+    status, a = ask("lock/lock", name=b64(b"g"), lease=30)
     say("lock", status, a["key"])
-    say("unlock", post("/v3/lock/unlock", key=a["key"])[0])
-    status, a = post("/v3/election/campaign", name=b64(b"h"), lease="30", value=b64(b"v"))
+    say("unlock", ask("lock/unlock", key=a["key"])[0])
+    status, a = ask("election/campaign", name=b64(b"h"), lease="30", value=b64(b"v"))
     say("campaign", status, a["leader"]["key"], a["leader"]["name"], a["leader"]["lease"])
-    say("proclaim", post("/v3/election/proclaim", leader=a["leader"], value=b64(b"w"))[0])
+    say("proclaim", ask("election/proclaim", leader=a["leader"], value=b64(b"w"))[0])
     url = "http://%s/v3/election/observe" % client.member.client
-    with urllib.request.urlopen(url, json.dumps({"name": b64(b"h")}).encode(), 10) as r:
+    with urllib.request.urlopen(url, json.dumps({"name": b64(b"h")}).encode(), PATIENCE_S) as r:
         say("observe", json.loads(r.readline())["result"]["kv"]["value"])
-    status, b = post("/v3/election/leader", name=b64(b"h"))
+    status, b = ask("election/leader", name=b64(b"h"))
     say("leader", status, b["kv"]["value"])
-    say("resign", post("/v3/election/resign", leader=a["leader"])[0])
-    say("no leader", post("/v3/election/leader", name=b64(b"h")))
-    say("an unknown lease", post("/v3/lock/lock", name=b64(b"g"), lease=99))
+    say("resign", ask("election/resign", leader=a["leader"])[0])
+    say("no leader", ask("election/leader", name=b64(b"h")))
+    say("an unknown lease", ask("lock/lock", name=b64(b"g"), lease=99))
     url = "http://%s/v3/lease/keepalive" % client.member.client
     for body in (b'{"ID":30}', b'{"ID":30} {"ID":"31"}\n{"ID":30}', b""):
-        with urllib.request.urlopen(url, body, 10) as r:
+        with urllib.request.urlopen(url, body, PATIENCE_S) as r:
             say("keep alive", [(a["result"]["ID"], a["result"].get("TTL"))
                                for a in map(json.loads, r.read().splitlines())])
-    say("older paths", post("/v3/kv/lease/timetolive", ID=30)[0], post("/v3/kv/lease/leases")[0],
-        post("/v3/kv/lease/revoke", ID=30)[0])
+    say("older paths", ask("kv/lease/timetolive", ID=30)[0], ask("kv/lease/leases")[0],
+        ask("kv/lease/revoke", ID=30)[0])
 
 
 def facts_of(binary, ours):
@@ -230,14 +218,10 @@ class Contender(threading.Thread):
         self.number = number
         self.at = number
         self.turns = 0
-        self.failure = None
 
     def run(self):
-        try:
-            while self.turns < self.test.rounds and not self.test.over.is_set():
-                self.turns += self.turn()
-        except BaseException as e:  # for who joins
-            self.failure = e
+        while self.turns < self.test.rounds:
+            self.turns += self.turn()
 
     def turn(self):
         test = self.test
@@ -246,12 +230,12 @@ class Contender(threading.Thread):
         answer, error = c.call("Lock", timeout=30, name=b"one", lease=test.leases[self.number])
         if error:
             self.at += 1
-            time.sleep(0.02)
+            time.sleep(0.02)  # the pace of failover
             return 0
         held = test.enter(self.number)
-        time.sleep(0.001)
+        time.sleep(0.001)  # it holds the lock
         test.leave(self.number, held)
-        while not test.over.is_set():
+        while True:
             member = test.cluster.members[self.at % len(test.cluster.members)]
             if not test.clients[member.name].call("Unlock", timeout=10, key=answer.key)[1]:
                 break
@@ -265,7 +249,6 @@ class Contention:
     def __init__(self, cluster, clients, rounds):
         self.cluster = cluster
         self.rounds = rounds
-        self.over = threading.Event()
         self.mutex = threading.Lock()
         self.holder = None
         self.order = []
@@ -293,26 +276,23 @@ def contend(ours, clients, rounds):
         for t in threads:
             t.start()
         rng = random.Random(1)
-        begin = time.monotonic()
-        kills = 0
-        while any(t.is_alive() for t in threads):
-            assert time.monotonic() < begin + 150, "%d turns, holder %s" % (
-                len(test.order), test.holder)
-            if kills < 3 and len(test.order) > (kills + 1) * clients * rounds // 5:
-                member = rng.choice(cluster.members)
-                member.kill()
-                member.start().wait_healthy()
-                kills += 1
-            time.sleep(0.01)
-        for t in threads:
-            t.join()
-            if t.failure:
-                raise t.failure
+        turns = clients * rounds
+
+        def reach(goal):
+            """The deadline is for each turn."""
+            while (done := len(test.order)) < goal:
+                wait_for(lambda: len(test.order) > done, lambda: "a turn after %d, holder %s" % (done, test.holder))
+        for kill in range(1, 4):
+            reach(kill * turns // 5)
+            member = rng.choice(cluster.members)
+            member.kill()
+            member.start().wait_healthy()
+        reach(turns)
+        wait_for(lambda: not any(t.is_alive() for t in threads), "the last one unlocks")
         assert len(test.order) == clients * rounds
         client = Client(cluster.members[0])
-        wait_for(lambda: keys(client, b"one/") == [], "all keys are gone", 10)
-        print("ok %d clients, %d turns, %d kills in %.1f s" % (
-            clients, len(test.order), kills, time.monotonic() - begin))
+        wait_for(lambda: keys(client, b"one/") == [], "all keys are gone")
+        print("ok %d clients, %d turns" % (clients, turns))
 
 
 def main():

@@ -10,16 +10,15 @@ import sys
 import time
 
 from harness import http2 as hb
-from harness.client import Client, leader_of, rpc
-from harness.cluster import Cluster
+from harness.client import Client, rpc, wait_leader
+from harness.cluster import STEADY_LEADER, Cluster
 from harness.contend import Contend
 from harness.faults import IS_SLOW, SYNC, Fault
 from harness.programs import Live
-from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, LIBRARY, ETCDCTL = map(os.path.abspath, sys.argv[1:4])
-PATIENCE_S = 60
 
 
 def alone():
@@ -99,11 +98,11 @@ def repeated_lock():
 
 def lease_beside_frozen_member():
     """A lease is renewed through another member, long before pings would give the frozen one up."""
-    with Cluster(ETCD, 3) as cluster:
-        leader = wait_for(lambda: leader_of(cluster.members), "a leader")
+    with Cluster(ETCD, 3, STEADY_LEADER) as cluster:
+        leader = wait_leader(cluster.members)
         frozen, spare = (member for member in cluster.members if member is not leader)
         spare.stop()  # so that the stream begins at the other one
-        lease = rpc.LeaseStub(Client(leader).channel).LeaseGrant(rpc.LeaseGrantRequest(TTL=10), timeout=PATIENCE_S).ID
+        lease = Client(leader).grant(15)
         keeper = Live(ETCDCTL, frozen.client + "," + spare.client,
                       ["--keepalive-time=10m", "lease", "keep-alive", "%x" % lease])
         try:
@@ -119,10 +118,7 @@ def lease_beside_frozen_member():
 
 
 def main():
-    for check in (put_after_pause, cancelled_lock, repeated_lock, lease_beside_frozen_member):
-        if check.__name__ in sys.argv[4:] or not sys.argv[4:]:
-            check()
-            print("ok", check.__name__, flush=True)
+    run_cases([put_after_pause, cancelled_lock, repeated_lock, lease_beside_frozen_member], only=sys.argv[4:])
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import socket
 import sys
 
 from harness.cluster import Cluster
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 SOFT, HARD, CLIENTS = 60, 320, 400
 
@@ -36,7 +36,7 @@ def main():
     args = member.args()
     member.args = lambda: ["prlimit", "--nofile=%d:%d" % (SOFT, HARD)] + args
     with cluster:
-        busy = http.client.HTTPConnection(member.client, timeout=30)
+        busy = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
         busy.connect()
         clients = [connect(member) for _ in range(CLIENTS)]
         wait_for(lambda: len(served(clients)) > SOFT, "more are served than the soft limit lets in")

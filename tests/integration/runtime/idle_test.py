@@ -7,18 +7,12 @@ import sys
 
 from harness.cluster import Cluster
 from harness.raw import PUT, Side, field
-from harness.verdict import leave
+from harness.verdict import leave, skip_part
 from harness.waiting import wait_for
 from harness.watching import Stream
 
 VALUES = [bytes([n]) * 100000 for n in range(150)]
 GROWTH_KIB_MAX = 10 * 1024  # the caches alone hold 23 MiB
-
-
-def is_sanitized(member):
-    """A sanitizer has its own allocator, which keeps what was freed."""
-    with open(member.binary, "rb") as f:
-        return b"san_init" in f.read()
 
 
 def put(side, value):
@@ -31,12 +25,15 @@ def main():
     first, second, late = cluster.members
     first.environment, second.environment = {"CORACLE_FRONTS": "0"}, {"CORACLE_FRONTS": "2"}
     with cluster, cluster.logs_on_failure():
-        late.stop(60)
+        late.stop()
         first.wait_healthy()
         side = Side(first.client)
         open_watch = Stream(side)
         open_watch.create(b"key", start=len(VALUES) + 2)
-        before = {m: m.memory_kib() for m in (first, second) if not is_sanitized(m)}
+        before = {m: m.memory_kib() for m in (first, second)}
+        if first.sanitized():
+            skip_part("memory figures: a sanitizer keeps what was freed")
+            before = {}
         for value in VALUES:
             put(side, value)
         wait_for(lambda: all(m.memory_kib() < kib + GROWTH_KIB_MAX for m, kib in before.items()),
@@ -47,7 +44,7 @@ def main():
         late.start()  # the leader now has its entries only on disk
         for member in cluster.members:
             history = Stream(Side(member.client))
-            history.create(b"key", start=1, timeout_s=60)
+            history.create(b"key", start=1)
             assert [e.kv[4] for e in history.wait_events(0, len(VALUES) + 1, 60)] == VALUES + [b"last"]
             history.close()
         open_watch.close()

@@ -18,11 +18,10 @@ import subprocess
 import sys
 import tempfile
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, Member
 from harness.seccomp import (ALLOW, AT_LEAST, CALL_AT, EQUAL, ERROR, KILL, LOAD, MACHINE_AT, RETURN, SECOND_AT,
                              THIRD_AT, install)
 from harness.verdict import skip
-from harness.waiting import wait_for
 
 # By machine: its number in the filter's eyes, the first call that 3.10 has not got, fcntl, madvise,
 # getrandom.
@@ -118,13 +117,11 @@ def locked(cluster):
     words = member.args()
     for flag in ("--listen-client-urls", "--listen-peer-urls"):
         words[words.index(flag) + 1] = "http://127.0.0.1:0"
-    second = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    try:
-        second.wait(3)
-    except subprocess.TimeoutExpired:  # it waits for the lock, as etcd's does
-        second.kill()
-    text = second.communicate()[0]
-    assert '"ready to serve' not in text and "lock" in text, text
+    second = Member(cluster, "second", member.binary, 0, 0).may_exit(1)  # or it waits for the lock, as etcd's does
+    second.args = lambda: words
+    second.start().wait_for_log("lock")
+    second.kill()
+    assert not second.log_lines('"ready to serve'), second.log_tail()
 
 
 def main():
@@ -151,7 +148,8 @@ def main():
         for member in cluster.members:
             member.wait_healthy()
         assert tools.run("get", "/message", "--print-value-only") == "Hello\n"
-        wait_for(lambda: "locked" not in cluster.members[0].log_tail(), "no lock is left over")
+        cluster.members[0].wait_for_log('"ready to serve', count=2)
+        assert not cluster.members[0].log_lines("locked"), "a lock was left over"
         locked(cluster)
     print("held on the calls of Linux 3.10")
 

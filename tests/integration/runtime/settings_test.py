@@ -9,13 +9,12 @@ directories' parents need not be there.
 import json
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
 
-from harness.cluster import free_ports
-from harness.waiting import wait_for
+from harness.cluster import Cluster, Member, free_ports
+from harness.programs import run
 
 ETCD = sys.argv[1]
 FOREIGN = "192.0.2.11"  # of the range for documentation: no host has it
@@ -55,16 +54,8 @@ REMARKS = [" // this host", " # this host", "\t// this host", "// this host", "#
            "//本机", "#本机"]
 
 
-def environment_of(values):
-    plain = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-    plain.update(values)
-    return plain
-
-
 def refused(values, words, data):
-    done = subprocess.run([ETCD], env=environment_of(values), capture_output=True, text=True,
-                          timeout=20, stdin=subprocess.DEVNULL)
-    assert done.returncode == 1, (values, done.returncode, done.stderr[-500:])
+    done = run(ETCD, environment=values, status=1)
     last = done.stderr.strip().splitlines()[-1]
     error = json.loads(last)["error"]
     for word in words:
@@ -75,20 +66,10 @@ def refused(values, words, data):
 
 
 def works(values, says="now serving peer/client/metrics"):
-    log = tempfile.TemporaryFile("w+")
-    process = subprocess.Popen([ETCD], env=environment_of(values), stdout=log, stderr=log,
-                               stdin=subprocess.DEVNULL)
-
-    def started():
-        log.seek(0)
-        text = log.read()
-        assert process.poll() is None, text
-        return says in text
-    try:
-        wait_for(started, "the corrected settings work", 20)
-    finally:
-        process.terminate()
-        process.wait(10)
+    with Cluster(ETCD, 0) as cluster:
+        member = Member(cluster, "by-variables", ETCD, 0, 0)
+        member.args, member.environment = lambda: [ETCD], values
+        member.start().wait_for_log(says)
 
 
 def lines_are_named(good, data):

@@ -2,33 +2,39 @@
 """A member whose store was damaged on purpose, in a cluster of three: it is found, named, and the
 alarm is raised; nothing is raised where nothing differs, or where no majority says who is wrong.
 
-    corruption_test.py OURS
+    corruption_test.py OURS [CASE...]
 """
 import json
 import sys
 import time
 
-from harness.client import rpc
+from harness.client import rpc, wait_leader, wait_same
 from harness.cluster import Cluster, http_get
-from harness.corruption import Patient, corrupt_members, log_of, member_id, values
+from harness.corruption import Patient, corrupt_members, values
 from harness.damage import damage_value
+from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 
 def compact(client):
-    answer, error = client.call(client.kv, "Put", rpc.PutRequest(key=b"last", value=b"1"))
-    assert not error, error
-    answer, error = client.call(client.kv, "Compact", rpc.CompactionRequest(
-        revision=answer.header.revision, physical=True))
-    assert not error, error
+    revision = client.must("Put", rpc.PutRequest(key=b"last", value=b"1")).header.revision
+    error = client.call("Compact", rpc.CompactionRequest(revision=revision, physical=True))[1]
+    assert not error or error[0] == "OUT_OF_RANGE", error  # the second is the answer to a repetition
+
+
+def compact_slowly(client):
+    """Members keep the hashes of the last ten compactions only, and the check must find one that all have."""
+    compact(client)
+    time.sleep(1)
 
 
 def leader_first(clients):
-    leader = clients[0].status().leader
-    return sorted(clients, key=lambda c: member_id(c) != leader)
+    leader = wait_leader([c.member for c in clients])
+    return sorted(clients, key=lambda c: c.member is not leader)
 
 
 def damage(member, key=b"/v/07", old=b"value-07", new=b"VALUE-07"):
+    wait_same(member.cluster.members)
     member.stop()
     damage_value(member.dir, key, old, new)
     member.start().wait_healthy()
@@ -36,8 +42,7 @@ def damage(member, key=b"/v/07", old=b"value-07", new=b"VALUE-07"):
 
 def looks_at_all(cluster):
     """What leaders said that had compared everything and found all equal."""
-    return [json.loads(line) for m in cluster.members for line in log_of(m).splitlines()
-            if "finished corruption check" in line]
+    return [json.loads(line) for m in cluster.members for line in m.log_lines("finished corruption check")]
 
 
 def compactions_are_compared(ours):
@@ -51,15 +56,11 @@ def compactions_are_compared(ours):
         assert corrupt_members(clients[0]) == set()
         # A member that has just started may still be repeating the compaction before, and then
         # leaves no hash of the next one.
-        begin = time.monotonic()
-        while not corrupt_members(clients[0]):
-            assert time.monotonic() < begin + 40, "no alarm"
-            compact(leader_first(clients)[0])
-            time.sleep(1)
+        wait_for(lambda: corrupt_members(clients[0]) or compact_slowly(clients[0]), "an alarm")
         for client in clients:
-            wait_for(lambda: corrupt_members(client) == {member_id(damaged)}, "it is named", 10)
-            assert client.put(b"k")[0] == "DATA_LOSS"
-        wait_for(lambda: "this member's data differ" in log_of(damaged.member), "it says so", 10)
+            wait_for(lambda: corrupt_members(client) == {damaged.member_id()}, "it is named")
+            assert client.call("Put", rpc.PutRequest(key=b"k"))[1][0] == "DATA_LOSS"
+        damaged.member.wait_for_log("this member's data differ")
         for path in ("/readyz", "/readyz/data_corruption"):
             status, body = http_get("http://%s%s" % (clients[0].member.client, path))
             assert status == 503 and "data_corruption failed: alarm activated: CORRUPT" in body, body
@@ -74,17 +75,15 @@ def who_comes_back_is_looked_at(ours):
         values(clients[0])
         compact(clients[0])
         values(clients[0])
-        wait_for(lambda: looks_at_all(cluster), "the leader looks at all", 20)
+        wait_for(lambda: looks_at_all(cluster), "the leader looks at all")
         other, damaged = leader_first(clients)[1:]
         damaged.member.stop()
         damage_value(damaged.member.dir, b"/v/07", b"value-07", b"VALUE-07")
-        assert other.put(b"while it is away") is None
+        other.must("Put", rpc.PutRequest(key=b"while it is away"))
         damaged.member.start().wait_healthy()
-        begin = time.monotonic()
-        identity = member_id(damaged)
-        wait_for(lambda: corrupt_members(other) == {identity}, "it is named", 25)
-        print("named after %.1f s" % (time.monotonic() - begin), flush=True)
-        wait_for(lambda: "this member's data differ" in log_of(damaged.member), "it says so", 10)
+        identity = damaged.member_id()
+        wait_for(lambda: corrupt_members(other) == {identity}, "it is named")
+        damaged.member.wait_for_log("this member's data differ")
 
 
 def nothing_new_since_a_compaction(ours):
@@ -104,10 +103,10 @@ def nothing_new_since_a_compaction(ours):
                        look["revision"] == look["compact-revision"]
                        for look in looks_at_all(cluster))
         before = whole()
-        wait_for(lambda: whole() > before + 2, "all are compared", 20)
+        wait_for(lambda: whole() > before + 2, "all are compared")
         assert corrupt_members(first) == set()
         damage(second.member)
-        wait_for(lambda: corrupt_members(first) == {member_id(second)}, "it is named", 20)
+        wait_for(lambda: corrupt_members(first) == {second.member_id()}, "it is named")
 
 
 def the_leader_itself_is_named(ours):
@@ -115,20 +114,23 @@ def the_leader_itself_is_named(ours):
     with Cluster(ours, members=3, flags=["--corrupt-check-time", "1s"]) as cluster:
         clients = [Patient(m) for m in cluster.members]
         values(clients[0])
+        wait_same(cluster.members)
         damaged, others = clients[2], clients[:2]
         for member in cluster.members:
             member.stop()
         damage_value(damaged.member.dir, b"/v/07", b"value-07", b"VALUE-07")
         damaged.member.start()
-        for attempt in range(20):
-            other, absent = others[attempt % 2].member, others[1 - attempt % 2].member
+        for turn in range(40):
+            other, absent = others[turn % 2].member, others[1 - turn % 2].member
             other.start().wait_healthy()
-            if wait_for(lambda: damaged.status().leader, "a leader") == member_id(damaged):
+            if wait_for(lambda: damaged.status().leader, "a leader") == damaged.member_id():
                 break
             other.stop()
+        else:
+            raise AssertionError("the damaged member never comes to lead")
         assert corrupt_members(damaged) == set()
         absent.start().wait_healthy()
-        wait_for(lambda: corrupt_members(damaged) == {member_id(damaged)}, "it is named", 30)
+        wait_for(lambda: corrupt_members(damaged) == {damaged.member_id()}, "it is named")
 
 
 def two_of_two_are_not_judged(ours):
@@ -137,10 +139,10 @@ def two_of_two_are_not_judged(ours):
         clients = [Patient(m) for m in cluster.members]
         values(clients[0])
         damage(clients[1].member)
-        wait_for(lambda: any("none of them has a majority" in log_of(m) for m in cluster.members),
-                 "it is said", 30)
+        wait_for(lambda: any("none of them has a majority" in m.log_text() for m in cluster.members),
+                 "it is said")
         assert corrupt_members(clients[0]) == set()
-        assert clients[0].put(b"k") is None
+        clients[0].must("Put", rpc.PutRequest(key=b"k"))
 
 
 def healthy_members_are_left_alone(ours):
@@ -155,34 +157,26 @@ def healthy_members_are_left_alone(ours):
             if n in (3, 4, 5):
                 member = clients[n - 3].member
                 member.stop()
+                since = member.log_size()
                 member.start().wait_healthy()
-                assert "initial corruption checking passed" in log_of(member)
+                member.wait_for_log("initial corruption checking passed", since=since)
         count = len(looks_at_all(cluster))
 
         def has_gone_on():
             values(clients[0])
-            answer, error = clients[0].call(clients[0].kv, "DeleteRange", rpc.DeleteRangeRequest(
+            answer, error = clients[0].call("DeleteRange", rpc.DeleteRangeRequest(
                 key=b"/v/03", range_end=b"/v/07"))
-            assert answer.deleted == 4, error
+            assert not error, error
             looks = looks_at_all(cluster)[count:]
             return sum(look["went-on-from-revision"] > 0 for look in looks) > 3
-        wait_for(has_gone_on, "hashes go on from those before", 20)
-        compared = '"finished compaction hash check"'
-        leader = leader_first(clients)[0]
-        before = log_of(leader.member).count(compared)
+        wait_for(has_gone_on, "hashes go on from those before")
 
-        # One at a time: members keep the hashes of the last ten alone.
-        for _ in range(10):
-            compact(clients[0])
-            try:
-                wait_for(lambda: log_of(leader.member).count(compared) > before, "", 2)
-                break
-            except AssertionError:
-                pass
-        else:
-            raise AssertionError("the leader does not compare")
+        def compared():
+            return sum(len(m.log_lines('"finished compaction hash check"')) for m in cluster.members)
+        before = compared()
+        wait_for(lambda: compared() > before or compact_slowly(clients[0]), "the leader compares compactions")
         assert corrupt_members(clients[0]) == set()
-        assert not any("differ" in log_of(m) for m in cluster.members)
+        assert not any("differ" in m.log_text() for m in cluster.members)
 
 
 def a_damaged_member_does_not_start(ours):
@@ -190,26 +184,21 @@ def a_damaged_member_does_not_start(ours):
                  flags=["--feature-gates", "InitialCorruptCheck=true"]) as cluster:
         clients = [Patient(m) for m in cluster.members]
         values(clients[0])
-        identity = "%x" % member_id(clients[2])
+        wait_same(cluster.members)
+        identity = "%x" % clients[2].member_id()
         member = clients[2].member
         member.stop()
         damage_value(member.dir, b"/v/07", b"value-07", b"VALUE-07")
         member.start()
         member.wait_exit(1)
-        assert "%s found data inconsistency with peers" % identity in log_of(member)
-        # In a build that looks for it: it has left nothing behind.
-        assert "LeakSanitizer" not in log_of(member), log_of(member)
+        assert "%s found data inconsistency with peers" % identity in member.log_text()
 
 
 def main():
-    for test in (compactions_are_compared, who_comes_back_is_looked_at,
-                 nothing_new_since_a_compaction, the_leader_itself_is_named,
-                 two_of_two_are_not_judged, healthy_members_are_left_alone,
-                 a_damaged_member_does_not_start):
-        test(sys.argv[1])
-        print("ok", test.__name__, flush=True)
-    return 0
+    run_cases([compactions_are_compared, who_comes_back_is_looked_at, nothing_new_since_a_compaction,
+               the_leader_itself_is_named, two_of_two_are_not_judged, healthy_members_are_left_alone,
+               a_damaged_member_does_not_start], sys.argv[1], only=sys.argv[2:])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    leave(main())

@@ -9,13 +9,14 @@ import signal
 import sys
 import threading
 import time
+import urllib.error
 import urllib.request
 
-from harness.checking import Client
-from harness.client import grpc, leader_of, rpc
-from harness.cluster import Cluster, http_get
+from harness.client import Client, error_of, grpc, rpc, wait_leader
+from harness.cluster import STEADY_LEADER, Cluster, http_get
 from harness.membership import add, ctl, id_of, new_member
-from harness.waiting import wait_for
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
 
 
 class Page:
@@ -91,28 +92,28 @@ def check_names(wanted, pages):
 
 def calls(member):
     client = Client(member)
-    kv, took = client.kv, "etcd_server_apply_duration_seconds_count"
+    took = "etcd_server_apply_duration_seconds_count"
     moves(member, lambda: client.put(b"a"), took, op="Put", success="true", version="v3")
-    moves(member, lambda: client.put(b"a", lease=12345), took, op="Put", success="false")
-    moves(member, lambda: client.call(client.lease, "LeaseGrant", rpc.LeaseGrantRequest(TTL=600)),
+    moves(member, lambda: error_of(client.put, b"a", lease=12345), took, op="Put", success="false")
+    moves(member, lambda: client.call("LeaseGrant", rpc.LeaseGrantRequest(TTL=600)),
           took, op="LeaseGrant", success="true")
-    moves(member, lambda: client.call(kv, "Range", rpc.RangeRequest(key=b"a")),
+    moves(member, lambda: client.call("Range", rpc.RangeRequest(key=b"a")),
           "etcd_server_range_duration_seconds_count", success="true")
-    moves(member, lambda: client.call(kv, "Range", rpc.RangeRequest(key=b"a", revision=1 << 40)),
+    moves(member, lambda: client.call("Range", rpc.RangeRequest(key=b"a", revision=1 << 40)),
           "etcd_server_range_duration_seconds_count", success="false")
     asked = "etcd_server_request_duration_seconds_count"
     moves(member, lambda: client.put(b"a"), asked, type="Put", success="true")
-    moves(member, lambda: client.call(kv, "Range", rpc.RangeRequest(key=b"a")), asked, type="Range",
+    moves(member, lambda: client.call("Range", rpc.RangeRequest(key=b"a")), asked, type="Range",
           success="true")
     read = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"a"))
     write = rpc.RequestOp(request_put=rpc.PutRequest(key=b"b", value=b"c"))
-    moves(member, lambda: client.call(kv, "Txn", rpc.TxnRequest(success=[read])), asked,
+    moves(member, lambda: client.call("Txn", rpc.TxnRequest(success=[read])), asked,
           type="ReadonlyTxn", success="true")
-    moves(member, lambda: client.call(kv, "Txn", rpc.TxnRequest(success=[write])), asked, type="Txn",
+    moves(member, lambda: client.call("Txn", rpc.TxnRequest(success=[write])), asked, type="Txn",
           success="true")
     # What is refused before anybody is asked is no request of these.
     before = Page(member).value(asked, type="Put")
-    client.put(b"")
+    assert error_of(client.put, b"")
     assert Page(member).value(asked, type="Put") == before
 
 
@@ -121,18 +122,18 @@ def versions(member):
     moves(member, lambda: client.put(b"a"), name, type="unary", client_api_version="unknown")
     for version in ("3.7", "3.4"):
         moves(member, lambda v=version: client.kv.Put(
-            rpc.PutRequest(key=b"a"), timeout=20, metadata=[("client-api-version", v)]),
+            rpc.PutRequest(key=b"a"), timeout=PATIENCE_S, metadata=[("client-api-version", v)]),
               name, type="unary", client_api_version=version)
     # One that invents versions makes no series without end.
     for n in range(100):
-        client.kv.Put(rpc.PutRequest(key=b"a"), timeout=20,
+        client.kv.Put(rpc.PutRequest(key=b"a"), timeout=PATIENCE_S,
                       metadata=[("client-api-version", "v%d" % n)])
     series = Page(member).samples[name]
     assert len(series) <= 64, len(series)
     assert sum(value for _, value in series) >= 100
     keep = client.channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
     moves(member, lambda: list(keep(iter([rpc.LeaseKeepAliveRequest(ID=1).SerializeToString()]),
-                                    timeout=20)), name, type="stream", client_api_version="unknown")
+                                    timeout=PATIENCE_S)), name, type="stream", client_api_version="unknown")
 
 
 def broken_streams(member):
@@ -141,7 +142,7 @@ def broken_streams(member):
                       ("/etcdserverpb.Lease/LeaseKeepAlive", "lease-keepalive")):
         def send(path=path):
             try:
-                list(channel.stream_stream(path)(iter([b"\xff\xff"]), timeout=20))
+                list(channel.stream_stream(path)(iter([b"\xff\xff"]), timeout=PATIENCE_S))
                 raise AssertionError("nonsense was taken")
             except grpc.RpcError as e:
                 assert e.code() == grpc.StatusCode.INTERNAL, e
@@ -149,13 +150,13 @@ def broken_streams(member):
 
 
 def compaction(member):
-    client = Client(member)
+    client, began = Client(member), time.time()
     for n in range(200):
         client.put(b"compacted", b"%d" % n)
 
     def compact():
-        revision = client.call(client.kv, "Range", rpc.RangeRequest(key=b"a"))[0].header.revision
-        return client.call(client.kv, "Compact", rpc.CompactionRequest(revision=revision,
+        revision = client.call("Range", rpc.RangeRequest(key=b"a"))[0].header.revision
+        return client.call("Compact", rpc.CompactionRequest(revision=revision,
                                                                        physical=True))
     for name in ("index_compaction_pause_duration_milliseconds_count",
                  "db_compaction_pause_duration_milliseconds_count",
@@ -169,9 +170,9 @@ def compaction(member):
     page = Page(member)
     for kind in ("index", "db"):
         name = "etcd_debugging_mvcc_%s_compaction_pause_duration_milliseconds_sum" % kind
-        assert 0 < page.value(name) < 10000, page.value(name)
+        assert 0 < page.value(name) <= 1000 * (time.time() - began), page.value(name)
     assert page.value("etcd_debugging_mvcc_db_compaction_keys_total") >= 190
-    assert abs(page.value("etcd_debugging_mvcc_db_compaction_last") - time.time()) < 60
+    assert began - 1 <= page.value("etcd_debugging_mvcc_db_compaction_last") <= time.time()
 
 
 def held_states(member):
@@ -202,8 +203,8 @@ def v2(member):
         request = urllib.request.Request("http://%s/v2/keys%s" % (member.client, query),
                                          method=method)
         try:
-            return urllib.request.urlopen(request, timeout=20).read()
-        except OSError:
+            return urllib.request.urlopen(request, timeout=PATIENCE_S).read()
+        except urllib.error.HTTPError:
             return None
     store = "etcd_debugging_store_"
     moves(member, lambda: ask("/a?value=1", "PUT"), store + "writes_total", action="set")
@@ -230,11 +231,11 @@ def the_rest(member):
     ctl(member, "member", "list")
     client = Client(member)
     alarm = rpc.AlarmRequest(action=1, memberID=0x77, alarm=1)
-    assert client.call(client.maintenance, "Alarm", alarm)[0]
+    assert client.call("Alarm", alarm)[0]
     wait_for(lambda: Page(member).value("etcd_debugging_server_alarms", server_id="77",
                                         alarm_type="NOSPACE") == 1, "an alarm is shown")
     alarm.action = 2
-    assert client.call(client.maintenance, "Alarm", alarm)[0]
+    assert client.call("Alarm", alarm)[0]
 
 
 # ── Three ────────────────────────────────────────────────────────────────────────────────────
@@ -242,7 +243,7 @@ def the_rest(member):
 
 def late_heartbeats(cluster):
     """A leader that stands still for some intervals says so. The time itself is what is meant."""
-    leader = leader_of(cluster.members)
+    leader = wait_leader(cluster.members)
 
     def stand_still():
         leader.signal(signal.SIGSTOP)
@@ -253,19 +254,19 @@ def late_heartbeats(cluster):
 
 def slow_reads(cluster):
     """Without a majority barriers stay unanswered."""
-    leader = leader_of(cluster.members)
+    leader = wait_leader(cluster.members)
     others = [m for m in cluster.members if m is not leader]
     for m in others:
         m.signal(signal.SIGSTOP)
     client = Client(leader)
-    read = lambda: client.call(client.kv, "Range", rpc.RangeRequest(key=b"a"))
+    read = lambda: client.call("Range", rpc.RangeRequest(key=b"a"))
     before = Page(leader).value("etcd_server_slow_read_indexes_total")
     wait_for(lambda: read()[1] and
-             Page(leader).value("etcd_server_slow_read_indexes_total") > before, "a slow read", 60)
+             Page(leader).value("etcd_server_slow_read_indexes_total") > before, "a slow read")
     assert Page(leader).value("etcd_server_read_indexes_failed_total") > 0
     for m in others:
         m.signal(signal.SIGCONT)
-    wait_for(lambda: not read()[1], "reads are answered again", 60)
+    wait_for(lambda: not read()[1], "reads are answered again")
 
 
 def ready(member, query=""):
@@ -289,21 +290,21 @@ def learner_is_not_ready(member):
 
 def joiner(cluster):
     """It is brought up to date by a state that it receives, and not promoted before."""
-    leader = leader_of(cluster.members)
+    leader = wait_leader(cluster.members)
     client, saved = Client(leader), "etcd_debugging_snap_save_total_duration_seconds_count"
     before = Page(leader).value(saved)
 
     def write():
         for n in range(100):
-            assert not client.put(b"joins/%d" % n, b"v" * 500)
+            client.put(b"joins/%d" % n, b"v" * 500)
         return Page(leader).value(saved) > before + 5
-    wait_for(write, "the log lets go of its beginning", 60)
+    wait_for(write, "the log lets go of its beginning")
     member = new_member(cluster, "joiner", cluster.members[0].binary)
     add(cluster, cluster.members[0], member, "--learner")
     moves(leader, lambda: ctl(leader, "member", "promote", id_of(leader, member)),
           "etcd_server_learner_promote_failures")
     member.start()
-    member.wait_healthy(60)
+    member.wait_healthy()
     wait_for(lambda: Page(member).value("etcd_snap_db_save_total_duration_seconds_count") == 1,
              "a state is received")
     wait_for(lambda: Page(member).value("etcd_server_snapshot_apply_in_progress_total") == 0 and
@@ -312,7 +313,8 @@ def joiner(cluster):
     assert page.value("etcd_snap_db_fsync_duration_seconds_count") == 1
     assert page.value("etcd_server_is_learner") == 1
     assert page.value("etcd_network_snapshot_receive_success") == 1
-    assert sum(Page(m).value("etcd_network_snapshot_send_success") for m in cluster.members) == 1
+    wait_for(lambda: sum(Page(m).value("etcd_network_snapshot_send_success") for m in cluster.members) == 1,
+             "the sender has counted it")
     learner_is_not_ready(member)
     moves(leader, lambda: wait_for(
         lambda: ctl(leader, "member", "promote", id_of(leader, member))[0] == 0, "a promotion"),
@@ -327,19 +329,15 @@ def main():
     with Cluster(etcd, flags=["--enable-v2", "--metrics", "extensive", "--snapshot-count",
                               "100"]) as cluster:
         member = cluster.members[0]
-        for part in (calls, versions, broken_streams, compaction, held_states, disk, v2, the_rest):
-            part(member)
-            print(part.__name__, flush=True)
+        run_cases([calls, versions, broken_streams, compaction, held_states, disk, v2, the_rest], member)
         pages.append(Page(member))
     flags = ["--snapshot-count", "100", "--snapshot-catchup-entries", "20", "--heartbeat-interval",
-             "50", "--election-timeout", "1000"]
+             "50"] + STEADY_LEADER
     with Cluster(etcd, 3, flags=flags) as cluster:
-        for part in (late_heartbeats, slow_reads, joiner):
-            part(cluster)
-            print(part.__name__, flush=True)
+        run_cases([late_heartbeats, slow_reads, joiner], cluster)
         pages += [Page(m) for m in cluster.members]
     check_names(wanted, pages)
 
 
 if __name__ == "__main__":
-    main()
+    leave(main())

@@ -6,11 +6,10 @@ step. And the limits of requests, which need no full store.
 """
 import argparse
 
-from harness.checking import Client
-from harness.client import rpc
-from harness.cluster import Cluster, debian_etcd, http_get
+from harness.client import Client, error_of, rpc
+from harness.cluster import STEADY_LEADER, Cluster, debian_etcd, http_get
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 QUOTA_BYTES = 2 << 20
 NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
@@ -22,16 +21,16 @@ def life(clients, say):
     value = b"x" * 20000
     puts = 0
     while puts < 1000:
-        error = first.put(b"/fill/%04d" % puts, value)
+        error = error_of(first.put, b"/fill/%04d" % puts, value)
         if error:
             break
         puts += 1
     say("full", error, 20 < puts < 1000)
     for client in clients:
-        wait_for(client.alarms, "every member lists the alarm", 10)
-        say("alarms", client.alarms())
+        wait_for(client.alarms, "every member lists the alarm")
+        say("alarms", {kind for _, kind in client.alarms()})
     # The library's StatusResponse is older than the field `errors`, so look at the bytes.
-    status = last.channel.unary_unary("/etcdserverpb.Maintenance/Status")(b"", timeout=20)
+    status = last.channel.unary_unary("/etcdserverpb.Maintenance/Status")(b"", timeout=PATIENCE_S)
     assert b"alarm:NOSPACE" in status, status
     health = http_get("http://%s/health" % last.member.client)
     say("health", health[0])
@@ -41,69 +40,71 @@ def life(clients, say):
         put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"a", value=b"b"))
         delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"none"))
         read = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"/fill/0000"))
-        say("put", client.put(b"small"))
-        say("txn with put", client.txn(put))
-        say("txn with put in a branch not taken", client.call(client.kv, "Txn", rpc.TxnRequest(
+        say("put", error_of(client.put, b"small"))
+        say("txn with put", error_of(client.txn, put))
+        say("txn with put in a branch not taken", client.call("Txn", rpc.TxnRequest(
             success=[read], failure=[put]))[1])
-        say("txn without put", client.txn(delete, read))
-        say("grant", client.call(client.lease, "LeaseGrant", rpc.LeaseGrantRequest(TTL=60, ID=7))[1])
-        say("range", client.call(client.kv, "Range", rpc.RangeRequest(key=b"/fill/0001"))[1])
-    answer, error = first.call(first.kv, "DeleteRange", rpc.DeleteRangeRequest(
+        say("txn without put", error_of(client.txn, delete, read))
+        say("grant", client.call("LeaseGrant", rpc.LeaseGrantRequest(TTL=60, ID=7))[1])
+        say("range", client.call("Range", rpc.RangeRequest(key=b"/fill/0001"))[1])
+    answer, error = first.call("DeleteRange", rpc.DeleteRangeRequest(
         key=b"/fill/", range_end=b"/fill0"))
     say("delete", error, answer.deleted >= puts)  # 3.7 writes the last one too
-    say("still refused", last.put(b"small"))
-    answer, error = last.call(last.kv, "Compact", rpc.CompactionRequest(
+    full = [client.status().dbSize for client in clients]
+    say("still refused", error_of(last.put, b"small"))
+    answer, error = last.call("Compact", rpc.CompactionRequest(
         revision=answer.header.revision, physical=True))
     say("compact", error)
-    say("refused until disarmed", first.put(b"small"))
-    full = [client.status().dbSize for client in clients]
+    say("refused until disarmed", error_of(first.put, b"small"))
     for client in clients:
-        say("defragment", client.call(client.maintenance, "Defragment", rpc.DefragmentRequest())[1])
-    say("smaller", [client.status().dbSize < was / 4 for client, was in zip(clients, full)])
+        client.get(b"none")  # it has applied the compaction
+        say("defragment", client.call("Defragment", rpc.DefragmentRequest())[1])
+    for client, was in zip(clients, full):
+        wait_for(lambda: client.status().dbSize < was / 4, "the store is smaller")
     # Who raised it depends on who found the store full: one member, or several.
-    raised = first.call(first.maintenance, "Alarm", rpc.AlarmRequest(action=0))[0].alarms
+    raised = first.call("Alarm", rpc.AlarmRequest(action=0))[0].alarms
     for alarm in raised:
         lower = rpc.AlarmRequest(action=2, memberID=alarm.memberID, alarm=alarm.alarm)
-        counts = [len(first.call(first.maintenance, "Alarm", lower)[0].alarms) for _ in range(2)]
+        counts = [len(first.call("Alarm", lower)[0].alarms) for _ in range(2)]
         assert counts == [1, 0], counts
     for client in clients:
-        wait_for(lambda: not client.alarms(), "the alarm is gone", 10)
-        say("put", client.put(b"small"))
+        wait_for(lambda: not client.alarms(), "the alarm is gone")
+        say("put", error_of(client.put, b"small"))
     say("health", http_get("http://%s/health" % last.member.client)[0])
 
 
 def limits(client, say):
     for size in (1572000, 1572864, 1600000):
-        say("put of %d" % size, client.put(b"k", b"x" * size))
+        say("put of %d" % size, error_of(client.put, b"k", b"x" * size))
     puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=b"%d" % i)) for i in range(129)]
-    say("128 ops", client.txn(*puts[:128]))
-    say("129 ops", client.txn(*puts))
+    say("128 ops", error_of(client.txn, *puts[:128]))
+    say("129 ops", error_of(client.txn, *puts))
     nested = rpc.RequestOp(request_txn=rpc.TxnRequest(success=puts[:2]))
-    say("nested, within", client.txn(nested, *puts[2:127]))
-    say("nested, beyond", client.txn(nested, *puts[2:129]))
+    say("nested, within", error_of(client.txn, nested, *puts[2:127]))
+    say("nested, beyond", error_of(client.txn, nested, *puts[2:129]))
 
 
 def alarms(client, say):
     """Raising and lowering by hand."""
     def alarm(action, kind, member=5):
-        answer, error = client.call(client.maintenance, "Alarm", rpc.AlarmRequest(
+        answer, error = client.call("Alarm", rpc.AlarmRequest(
             action=action, memberID=member, alarm=kind))
         return error, [(a.memberID, a.alarm) for a in answer.alarms] if answer else None
     say("raise corrupt", alarm(1, 2))
     say("raise corrupt again", alarm(1, 2))
     say("list corrupt", alarm(0, 2))
     say("list no space", alarm(0, 1))
-    say("put", client.put(b"k"))
-    say("delete", client.call(client.kv, "DeleteRange", rpc.DeleteRangeRequest(key=b"k"))[1])
-    say("compact", client.call(client.kv, "Compact", rpc.CompactionRequest(revision=1))[1])
-    say("grant", client.call(client.lease, "LeaseGrant", rpc.LeaseGrantRequest(TTL=60, ID=7))[1])
-    say("revoke", client.call(client.lease, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=8))[1])
-    say("range", client.call(client.kv, "Range", rpc.RangeRequest(key=b"k"))[1])
+    say("put", error_of(client.put, b"k"))
+    say("delete", client.call("DeleteRange", rpc.DeleteRangeRequest(key=b"k"))[1])
+    say("compact", client.call("Compact", rpc.CompactionRequest(revision=1))[1])
+    say("grant", client.call("LeaseGrant", rpc.LeaseGrantRequest(TTL=60, ID=7))[1])
+    say("revoke", client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=8))[1])
+    say("range", client.call("Range", rpc.RangeRequest(key=b"k"))[1])
     say("health", http_get("http://%s/health" % client.member.client)[0])
     say("lower another member's", alarm(2, 2, 6))
     say("lower", alarm(2, 2))
     say("lower again", alarm(2, 2))
-    say("put", client.put(b"k"))
+    say("put", error_of(client.put, b"k"))
 
 
 def run(binary, members):
@@ -111,7 +112,7 @@ def run(binary, members):
 
     def say(*fact):
         facts.append(fact)
-    with Cluster(binary, members=members, flags=["--quota-backend-bytes", str(QUOTA_BYTES)]) as c:
+    with Cluster(binary, members=members, flags=["--quota-backend-bytes", str(QUOTA_BYTES)] + STEADY_LEADER * (members > 1)) as c:
         clients = [Client(m) for m in c.members]
         alarms(clients[0], say)
         life(clients, say)
