@@ -1,5 +1,6 @@
 """How a test ends. Faults that no assertion sees are collected here, and turn the exit status into 1."""
 import atexit
+import concurrent.futures
 import glob
 import os
 import secrets
@@ -48,15 +49,19 @@ def leave(status=0):
     _exit(status or 0)
 
 
-def run_cases(cases, *args, only=()):
-    """Calls each function with the arguments, or those that `only` names."""
+def run_cases(cases, *args, only=(), at_once=1):
+    """Calls each function with the arguments, or those that `only` names. Cases that have clusters of their own and
+    mostly wait can run several at once."""
+    def run(case):
+        begin = time.monotonic()
+        result = case(*args)
+        print("ok %s (%.1f s)" % (case.__name__, time.monotonic() - begin), result or "", flush=True)
+
     unknown = set(only) - {case.__name__ for case in cases}
     assert not unknown, "no such cases: %s" % sorted(unknown)
-    for case in cases:
-        if not only or case.__name__ in only:
-            begin = time.monotonic()
-            result = case(*args)
-            print("ok %s (%.1f s)" % (case.__name__, time.monotonic() - begin), result or "", flush=True)
+    chosen = [case for case in cases if not only or case.__name__ in only]
+    with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
+        list((pool.map if at_once > 1 else map)(run, chosen))
 
 
 def install():

@@ -8,13 +8,14 @@ Ours is etcdctl 3.7. What 3.7 prints otherwise than 3.4 by design is in LEFT_OUT
 reason; it is compared with the newest one instead, where that is given.
 """
 import argparse
-import os
 import re
 import shlex
 import subprocess
 import sys
 
 from harness.cluster import Cluster, debian_etcd, debian_etcdctl
+from harness.programs import clean_environment
+from harness.waiting import PATIENCE_S
 
 # Words of a command line -> why Debian's 3.4 prints it otherwise.
 LEFT_OUT = [
@@ -420,10 +421,9 @@ LEFT = re.compile(r'(remaining\(|"ttl":|"TTL" : )(?=[1-9])\d+')
 class Tool:
     def __init__(self, path, endpoints):
         self.path, self.endpoints = path, endpoints
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-        self.environment["ETCDCTL_API"] = "3"
+        self.environment = clean_environment(ETCDCTL_API="3")
 
-    def run(self, words, stdin=b"", timeout_s=20.0, environment=(), endpoints=None):
+    def run(self, words, stdin=b"", timeout_s=PATIENCE_S, environment=(), endpoints=None):
         """(exit code, stdout, first error line)"""
         end = subprocess.run(
             [self.path, "--endpoints", endpoints or self.endpoints] + words, input=stdin,
@@ -472,7 +472,7 @@ class Comparison:
             if "table" in line:  # as wide as the time that it took
                 their_out = our_out = b""
         self.compared += 1
-        # What 3.4 says of wrong usage is 3.4's; the texts of 3.7 stand in ctl_usage.py.
+        # What 3.4 says of wrong usage is 3.4's; the texts of 3.7 stand in usage_test.py.
         same_error = old or their_error == our_error
         if (their_code, their_out) != (our_code, our_out) or not same_error:
             self.different.append("%s %r by %s\n  theirs: %s %r %s\n  ours:   %s %r %s" % (
@@ -544,7 +544,7 @@ def main():
     with Cluster(debian_etcd()) as cluster:
         endpoints = cluster.endpoints()
         others = [(Tool(args.other or debian_etcdctl(), endpoints), True)]
-        if args.newest and os.path.exists(args.newest):
+        if args.newest:
             others.append((Tool(args.newest, endpoints), False))
         comparison = Comparison(Tool(args.ours, endpoints), others)
         comparison.all()

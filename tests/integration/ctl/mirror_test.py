@@ -8,21 +8,19 @@ import argparse
 import json
 import random
 import signal
-import subprocess
 import sys
 
 from harness.cluster import Cluster, debian_etcd
-from harness.programs import Live
+from harness.programs import Live, etcdctl
 from harness.waiting import wait_for
 
 
-def run(ctl, endpoints, *words, stdin=b""):
+def run(ctl, endpoints, *words, stdin=""):
     """Again where it failed: a call that a dying leader had may have been lost."""
     def done():
-        end = subprocess.run([ctl, "--endpoints", endpoints] + list(words), stdout=subprocess.PIPE,
-                             input=stdin, stderr=subprocess.PIPE, timeout=60)
+        end = etcdctl(ctl, endpoints, *words, stdin=stdin, status=None)
         return end if end.returncode == 0 else None
-    return wait_for(done, "%s is done" % (words,), 60).stdout.decode()
+    return wait_for(done, "%s is done" % (words,)).stdout
 
 
 def keys(ctl, endpoints, prefix):
@@ -37,7 +35,7 @@ def pairs(ctl, endpoints, prefix):
 
 def txn(ctl, endpoints, requests):
     lines = "\n" + "".join(r + "\n" for r in requests) + "\n\n"
-    assert run(ctl, endpoints, "txn", stdin=lines.encode()).startswith("SUCCESS")
+    assert run(ctl, endpoints, "txn", stdin=lines).startswith("SUCCESS")
 
 
 def mirror(ctl, etcd):
@@ -65,7 +63,7 @@ def mirror(ctl, etcd):
                 else:
                     run(ctl, a, "put", "m/%02d" % rng.randrange(20), "%d-%d" % (n, i))
             txn(ctl, a, ["put m/%02d t%d" % (k, n) for k in range(10)] + ["del m/%02d" % (10 + n)])
-            wait_for(same, "the copy without %s" % dying.name, 60)
+            wait_for(same, "the copy without %s" % dying.name)
             dying.start()
             dying.wait_healthy()
         run(ctl, a, "del", "m/", "--prefix")

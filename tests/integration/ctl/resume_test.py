@@ -29,6 +29,7 @@ class Writer(threading.Thread):
             one = Live(self.ctl, self.endpoints, ["put", "counter", str(self.written)])
             if one.end()[0] == 0:
                 self.written += 1
+            self.over.wait(0.1)
 
 
 def values(watch):
@@ -64,14 +65,14 @@ def main():
     parser.add_argument("--etcd")
     parser.add_argument("--rounds", type=int, default=1)
     args = parser.parse_args()
-    with Cluster(args.etcd or debian_etcd(), 3) as cluster:
+    with Cluster(args.etcd or debian_etcd(), 3, ["--election-timeout=2000"]) as cluster:
         endpoints = cluster.endpoints()
 
         def live(*words):
             return Live(args.etcdctl, endpoints, ["--keepalive-timeout=1s"] + list(words))
 
         def done(*words):
-            code, out, err = live(*words).end(timeout_s=40)
+            code, out, err = live(*words).end()
             assert code == 0, (words, out, err)
             return out
 
@@ -97,20 +98,20 @@ def main():
                     member.signal(signal.SIGSTOP)
                 else:
                     member.kill()
-                wait_for(lambda: writer.written > begun + 5, "writes go on", 60)
+                wait_for(lambda: writer.written > begun + 5, "writes go on")
                 at = writer.written
                 for watch in watches:
                     wait_for(lambda: told_once(watch, at), "all is told without %s: %s" % (
-                        member.name, watch.errors()), 60)
+                        member.name, watch.errors()))
                 if frozen:
                     member.signal(signal.SIGCONT)
                 else:
                     member.start()
                 member.wait_healthy()
         writer.over.set()
-        writer.join(60)
+        writer.join()
         for watch in watches:
-            wait_for(lambda: told_once(watch, writer.written), "all is told", 60)
+            wait_for(lambda: told_once(watch, writer.written), "all is told")
         first = values(watches[0])
         for watch in watches:
             wait_for(lambda: values(watch) == first, "all watches tell the same")

@@ -7,16 +7,13 @@ errors by 3.7.
 """
 import argparse
 import json
-import os
 import re
 import shlex
 import signal
-import subprocess
 import sys
-import time
 
 from harness.cluster import Cluster, debian_etcd, debian_etcdctl
-from harness.programs import Live
+from harness.programs import Live, etcdctl
 from harness.waiting import wait_for
 
 NUMBERS = re.compile(r'("(?:revision|Revision|create_revision|CreateRevision|mod_revision|ModRevision|'
@@ -44,10 +41,7 @@ class Bench:
         return one.end()
 
     def put(self, *words):
-        end = subprocess.run([self.put_with, "--endpoints", self.endpoints] + list(words),
-                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=20)
-        assert end.returncode == 0, (words, end)
-        return end.stdout.decode()
+        return etcdctl(self.put_with, self.endpoints, *words).stdout
 
     def revision(self):
         return json.loads(self.put("get", "x", "-w", "json"))["header"]["revision"]
@@ -243,7 +237,7 @@ def election(bench, words):
 
 
 def keep_alive(bench, words):
-    lease = bench.put("lease", "grant", "3").split()[1]
+    lease = bench.put("lease", "grant", "4").split()[1]
     keeper = bench.live(["lease", "keep-alive", lease] + words)
     wait_for(lambda: len(keeper.text().strip().split("\n")) >= 3, "three renewals")
     bench.put("lease", "revoke", lease)
@@ -306,29 +300,22 @@ def main():
     with Cluster(args.etcd or debian_etcd()) as cluster:
         endpoints = cluster.endpoints()
         others = [(debian_etcdctl(), True)]
-        if args.newest and os.path.exists(args.newest):
+        if args.newest:
             others.append((args.newest, False))
         for name, scenario in scenarios():
             if args.only not in name:
                 continue
-            begun, answers = time.monotonic(), []
-            for path in [args.ours] + [o[0] for o in others]:
-                try:
-                    answers.append(scenario(Bench(path, endpoints, args.ours)))
-                except AssertionError as e:
-                    answers.append(("failed", str(e)))
-            print("%4.1f s  %s" % (time.monotonic() - begun, name), flush=True)
-            for (path, old), theirs in zip(others, answers[1:]):
+            print(name, flush=True)
+            ours = scenario(Bench(args.ours, endpoints, args.ours))
+            for path, old in others:
                 if old and any(re.search(p, name) for p, _ in LEFT_OUT):
                     continue
                 compared += 1
-                ours = answers[0]
+                theirs = scenario(Bench(path, endpoints, args.ours))
                 # What 3.4 says of errors is 3.4's.
-                if old and not isinstance(ours[0], tuple):
-                    ours, theirs = ours[:-1], theirs[:-1]
-                if ours != theirs:
-                    different.append("%s by %s\n  theirs: %s\n  ours:   %s" % (
-                        name, path, theirs, ours))
+                end = -1 if old and not isinstance(ours[0], tuple) else None
+                if ours[:end] != theirs[:end]:
+                    different.append("%s by %s\n  theirs: %s\n  ours:   %s" % (name, path, theirs, ours))
     for one in different:
         print(one)
     print("%d compared, %d different" % (compared, len(different)))

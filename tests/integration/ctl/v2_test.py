@@ -5,16 +5,15 @@ commands from the same state, equal stdout, stderr and exit codes; indices count
     v2_test.py OURS [--etcd BINARY]    (Debian's etcd unless named)
 """
 import argparse
-import os
 import re
 import shlex
 import signal
 import subprocess
 import sys
 
-from harness.cluster import Cluster, debian_etcd, debian_etcdctl
-from harness.programs import Live
-from harness.waiting import wait_for
+from harness.cluster import STEADY_LEADER, Cluster, debian_etcd, debian_etcdctl
+from harness.programs import Live, clean_environment
+from harness.waiting import PATIENCE_S, wait_for
 
 # Run in order by each tool. {N}: the index that the state began with; {N+3}: three later.
 COMMANDS = """
@@ -253,12 +252,11 @@ class Tool:
         self.path, self.endpoints, self.base = path, endpoints, 0
 
     def run(self, *words, stdin=b"", endpoints=True):
-        env = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-        env["ETCDCTL_API"] = "2"
+        env = clean_environment(ETCDCTL_API="2")
         if endpoints:
             env["ETCDCTL_ENDPOINTS"] = self.endpoints
         end = subprocess.run([self.path] + list(words), input=stdin, stdout=subprocess.PIPE,
-                             stderr=subprocess.PIPE, timeout=30, env=env)
+                             stderr=subprocess.PIPE, timeout=PATIENCE_S, env=env)
         return end.returncode, end.stdout.decode(), end.stderr.decode()
 
     def clean(self):
@@ -355,7 +353,7 @@ def main():
     parser.add_argument("--etcd")
     args = parser.parse_args()
     different, compared = [], 0
-    with Cluster(args.etcd or debian_etcd(), 3, flags=["--enable-v2"]) as cluster:
+    with Cluster(args.etcd or debian_etcd(), 3, flags=["--enable-v2"] + STEADY_LEADER) as cluster:
         endpoints = ",".join("http://" + m.client for m in cluster.members)
         tools = [Tool(debian_etcdctl(), endpoints), Tool(args.ours, endpoints)]
         answers = []
@@ -371,12 +369,12 @@ def main():
             one.append(("members", members(tool, 10001 + tools.index(tool))))
             answers.append(one)
         for member in cluster.members:
-            member.process.send_signal(signal.SIGSTOP)
+            member.signal(signal.SIGSTOP)
         for tool, one in zip(tools, answers):
             one += [(line, tool.run(*line.split())) for line in STOPPED]
         for member in cluster.members:
-            member.process.send_signal(signal.SIGCONT)
-        for (line, theirs), (_, ours) in zip(*answers):
+            member.signal(signal.SIGCONT)
+        for (line, theirs), (_, ours) in zip(*answers, strict=True):
             compared += 1
             if theirs != ours:
                 different.append("%s\n  theirs: %s\n  ours:   %s" % (line, theirs, ours))

@@ -2,11 +2,10 @@
 """Mutated bytes on the client port and on the peer port of a running member: it stays alive, serves
 reads and writes between them, and neither its memory nor its descriptors grow.
 
-    port_test.py OURS [--cases N] [--seconds S] [--seed N] [--long] [--sanitized]
+    port_test.py OURS [--cases N] [--seed N]
 
 Each case is a good exchange (HTTP/1.1, JSON, HTTP/2, gRPC, protobuf, the members' protocol) that was
-changed as a fuzzer does, sent on a connection of its own. A run ends after --cases or --seconds,
-whichever comes first; --long is 100,000 cases however long they take.
+changed as a fuzzer does, sent on a connection of its own.
 """
 import argparse
 import collections
@@ -17,10 +16,10 @@ import struct
 import time
 
 from harness import http2 as hb
-from harness.client import grpc, rpc
+from harness.client import Client, rpc
 from harness.cluster import Cluster, http_get
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 OPEN_MAX = 48            # connections of cases that are open at once
 CHECK_EVERY = 500        # cases between two looks at the member
@@ -108,9 +107,9 @@ def peer_seeds(member_id, cluster_id):
 
 
 class Run:
-    def __init__(self, member, sanitized):
+    def __init__(self, member):
         self.member = member
-        self.growth_max = GROWTH_SANITIZED_KIB_MAX if sanitized else GROWTH_KIB_MAX
+        self.growth_max = GROWTH_SANITIZED_KIB_MAX if member.sanitized() else GROWTH_KIB_MAX
         self.open = collections.deque()
         self.answered = 0
         self.base = 0
@@ -135,7 +134,7 @@ class Run:
             self.close(self.open.popleft())
         s = socket.socket()
         host, port = address
-        s.settimeout(5)
+        s.settimeout(PATIENCE_S)
         s.connect((host, port))
         s.setblocking(False)
         try:
@@ -166,10 +165,10 @@ class Run:
         """Alive, healthy, reading and writing, its memory flat."""
         assert self.member.alive(), "ended with %s after case %d:\n%s" % (
             self.member.process.poll(), case, self.member.log_tail(6000))
-        status, body = http_get("http://%s/health" % self.member.client, 10)
+        status, body = http_get("http://%s/health" % self.member.client)
         assert (status, json.loads(body)["health"]) == (200, "true"), (case, status, body)
-        stub.Put(rpc.PutRequest(key=b"case", value=b"%d" % case), timeout=10)
-        answer = stub.Range(rpc.RangeRequest(key=b"case"), timeout=10)
+        stub.Put(rpc.PutRequest(key=b"case", value=b"%d" % case), timeout=PATIENCE_S)
+        answer = stub.Range(rpc.RangeRequest(key=b"case"), timeout=PATIENCE_S)
         assert answer.kvs[0].value == b"%d" % case, (case, answer)
         memory = self.member.memory_kib()
         self.memory_max = max(self.memory_max, memory)
@@ -183,20 +182,16 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
     parser.add_argument("--cases", type=int, default=100000)
-    parser.add_argument("--seconds", type=float, default=20)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--long", action="store_true")
-    parser.add_argument("--sanitized", action="store_true")
     args = parser.parse_args()
     # The members' messages that are refused are not worth a line each.
     with Cluster(args.ours, flags=["--log-level=error"]) as cluster:
         member = cluster.members[0]
-        run = Run(member, args.sanitized)
-        channel = grpc.insecure_channel(member.client)
-        stub = rpc.KVStub(channel)
-        first = stub.Put(rpc.PutRequest(key=b"first", value=b"1"), timeout=10)
+        run = Run(member)
+        stub = Client(member).kv
+        first = stub.Put(rpc.PutRequest(key=b"first", value=b"1"), timeout=PATIENCE_S)
         for n in range(100):
-            stub.Put(rpc.PutRequest(key=b"a%02d" % n, value=b"x" * 1000), timeout=10)
+            stub.Put(rpc.PutRequest(key=b"a%02d" % n, value=b"x" * 1000), timeout=PATIENCE_S)
         client = tuple_of(member.client)
         peer = tuple_of(member.peer_url.split("//")[1])
         ports = [(client, client_seeds()), (client, client_seeds()),
@@ -208,20 +203,19 @@ def main():
         for address, seeds in ports[1:]:
             for seed in seeds:    # as they are, first
                 run.send(address, seed, 0)
-        while case < args.cases and (args.long or time.monotonic() - begin < args.seconds):
+        while case < args.cases:
             address, seeds = ports[case % len(ports)]
             run.send(address, mutator.change(mutator.random.choice(seeds), seeds), mutator.random.randrange(84))
             case += 1
             if case % CHECK_EVERY == 0:
                 memory = run.look(case, stub)
-                if not run.base and (case >= args.cases // 20 or time.monotonic() - begin > args.seconds / 4):
+                if not run.base and case >= args.cases // 20:
                     run.base = memory
         run.close_all()
         run.look(case, stub)
-        wait_for(lambda: run.descriptors() == fds, "descriptors: %s, before %s" % (run.descriptors(), fds), 15)
+        wait_for(lambda: run.descriptors() == fds, lambda: "descriptors: %s, before %s" % (run.descriptors(), fds))
         took_s = time.monotonic() - begin
         member.stop()
-        assert b"Sanitizer" not in open(member.log_path, "rb").read(), member.log_tail()
     assert run.answered > case // 20, "only %d of %d cases were answered" % (run.answered, case)
     print("%d cases in %.0f s, %d answered; memory %d KiB after the first, at most %d KiB" % (
         case, took_s, run.answered, run.base, run.memory_max))

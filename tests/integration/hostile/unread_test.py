@@ -3,9 +3,10 @@
 its memory grows, serves others meanwhile, and answers all that it had read once they read again. And
 clients that hold very many calls open, or messages half sent: others are served meanwhile.
 
-    unread_test.py OURS [--large]
+    unread_test.py OURS [--large | --any-memory]
 
 --large takes a gigabyte each time: as many streams as may rest and more, and lists that nobody reads.
+--any-memory is for a sanitized member, which keeps what was freed.
 """
 import base64
 import json
@@ -15,13 +16,12 @@ import signal
 import socket
 import struct
 import sys
-import time
-import urllib.request
 
 from harness import http2 as hb
+from harness.client import post, wait_leader
 from harness.cluster import Cluster, http_get
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 STOPPED_S = 1.0          # who takes nothing for so long has stopped reading
 TAKEN_MAX = 64 << 20     # bytes
@@ -44,7 +44,7 @@ def ask_until_stopped(s, request):
 
 def read_until(s, done):
     """All that comes until done(it) holds."""
-    s.settimeout(20)
+    s.settimeout(PATIENCE_S)
     got = bytearray()
     while not done(got):
         more = s.recv(1 << 18)
@@ -89,16 +89,15 @@ def refused_calls(address, _cluster):
         asked = sent // (9 + len(heads))
         yield
         frames = hb.Frames(s)
-        s.settimeout(20)
+        s.settimeout(PATIENCE_S)
         for _ in range(asked):
             assert frames.until(hb.HEADERS), "closed"
         return asked
 
 
-def kept_alive(address, _cluster):
+def kept_alive(address, cluster):
     """One stream of LeaseKeepAlive whose window is closed."""
-    status, granted = post(address, "/v3/lease/grant", {"TTL": "600"})
-    assert status == 200, granted
+    granted = post(cluster.members[0], "lease/grant", {"TTL": "600"})
     question = hb.grpc_message(b"\x08" + hb.varint(int(granted["ID"])))
     with hb.connect(address) as s:
         s.sendall(hb.opening(window=0) + hb.frame(
@@ -121,7 +120,7 @@ def kept_alive(address, _cluster):
                 window += struct.unpack(">I", one[3])[0]
         assert asked < 40000, "still asked after %d unread answers" % asked
         yield
-        s.settimeout(20)
+        s.settimeout(PATIENCE_S)
         s.sendall(hb.frame(hb.WINDOW_UPDATE, 0, 1, struct.pack(">I", LARGEST_WINDOW)) +
                   hb.frame(hb.WINDOW_UPDATE, 0, 0, struct.pack(">I", LARGEST_WINDOW - 65535)) +
                   hb.frame(hb.DATA, hb.END_STREAM, 1))
@@ -179,10 +178,9 @@ def half_open_calls(address, _cluster):
         return 18000
 
 
-def streams_that_rest(address, _cluster):
+def streams_that_rest(address, cluster):
     """Each client keeps a lease alive, as a thousand services do."""
-    status, granted = post(address, "/v3/lease/grant", {"TTL": "600"})
-    assert status == 200, granted
+    granted = post(cluster.members[0], "lease/grant", {"TTL": "600"})
     question = b"\x08" + hb.varint(int(granted["ID"]))
     connections = [opened(address, "/etcdserverpb.Lease/LeaseKeepAlive", 2000, question) for _ in range(9)]
     for s in connections:
@@ -195,11 +193,11 @@ def streams_that_rest(address, _cluster):
     return 18000
 
 
-def more_than_fits_the_window(address, _cluster):
+def more_than_fits_the_window(address, cluster):
     """Answers to very many calls that are read in time: the window says so, once it is read."""
     asked = 12000
     value = base64.b64encode(b"v" * 900).decode()
-    assert post(address, "/v3/kv/put", {"key": "aw==", "value": value})[0] == 200
+    post(cluster.members[0], "kv/put", {"key": "aw==", "value": value})
     s = hb.connect(address, 20)
     with s:
         heads = hb.grpc_headers("/etcdserverpb.KV/Range")
@@ -221,7 +219,7 @@ def more_streams_than_may_rest(address, cluster):
         s = opened(address, "/etcdserverpb.Watch/Watch", 50000, watch)
         frames = hb.Frames(s)
         seen = set()    # told that its watcher is there, or refused
-        s.settimeout(20)
+        s.settimeout(PATIENCE_S)
         while len(seen) < 50000:
             kind, flags, stream, payload = frames.next()
             told += kind == hb.DATA and len(payload) > 0
@@ -234,7 +232,7 @@ def more_streams_than_may_rest(address, cluster):
     for s in connections:
         s.close()
     member = cluster.members[0]
-    wait_for(lambda: member.memory_kib() < 200 << 10, lambda: "%d KiB are kept" % member.memory_kib(), 60)
+    wait_for(lambda: member.memory_kib() < 200 << 10, lambda: "%d KiB are kept" % member.memory_kib())
     return 300000
 
 
@@ -254,6 +252,13 @@ def put_large(address):
         assert frames.until(hb.DATA), "closed"
 
 
+def ended_any(s):
+    """Whether the member has answered or reset one of its streams so far."""
+    s.sendall(hb.frame(hb.PING, 0, 0, bytes(8)))
+    frames = iter(hb.Frames(s).next, None)
+    return next(kind for kind, *_ in frames if kind in (hb.PING, hb.HEADERS, hb.RST_STREAM)) != hb.PING
+
+
 def half_of_large_messages(address, _cluster):
     """Large messages that stop half-way: those of one connection leave room to the others, and those
     of very many hold it until others want it."""
@@ -264,11 +269,10 @@ def half_of_large_messages(address, _cluster):
                       hb.frame(hb.DATA, 0, stream, struct.pack(">BI", 0, 1500000) + b"x" * 1000))
         return s
 
-    with half(hb.connect(address), range(1, 200, 2)):
+    with half(hb.connect(address), range(1, 200, 2)) as first:
         yield
-        begin = time.monotonic()
         put_large(address)
-        assert time.monotonic() - begin < 4, "it had to wait"
+        assert not ended_any(first), "it had to wait until another was sent away"
     many = [half(hb.connect(address), [1]) for _ in range(60)]
     put_large(address)
     assert hb.Frames(many[0]).until(hb.HEADERS), "nobody made room"
@@ -288,8 +292,7 @@ def more_than_is_worked_on(binary):
     """Twice as many reads as are worked on at once, while no majority answers: the rest wait with
     their messages, and all are done."""
     with Cluster(binary, 3, ["--heartbeat-interval=500", "--election-timeout=10000"]) as cluster:
-        leader = wait_for(lambda: next((m for m in cluster.members if m.metric("etcd_server_is_leader")), None),
-                          "somebody leads")
+        leader = wait_leader(cluster.members)
         others = [m for m in cluster.members if m is not leader]
         for m in others:
             m.signal(signal.SIGSTOP)
@@ -298,7 +301,7 @@ def more_than_is_worked_on(binary):
         for m in others:
             m.signal(signal.SIGCONT)
         for s in connections:
-            s.settimeout(30)
+            s.settimeout(PATIENCE_S)
             assert ends(hb.Frames(s), 4000) == (4000, 0)
             s.close()
         print("more_than_is_worked_on: 32000 asked")
@@ -310,7 +313,7 @@ def expired_while_worked_on(leader, others):
     for m in others:
         m.signal(signal.SIGSTOP)
     with opened(leader.client, "/etcdserverpb.KV/Range", 4096, hb.field(1, b"key"), [("grpc-timeout", "500m")]) as s:
-        s.settimeout(30)
+        s.settimeout(PATIENCE_S)
         frames = hb.Frames(s)
         ends(frames, 4096)
         for m in others:
@@ -335,7 +338,7 @@ def lists_that_nobody_reads(address, cluster):
     value = base64.b64encode(b"v" * 1000000).decode()
     for n in range(40):
         key = base64.b64encode(b"list/%02d" % n).decode()
-        assert post(address, "/v3/kv/put", {"key": key, "value": value})[0] == 200
+        post(cluster.members[0], "kv/put", {"key": key, "value": value})
     span = {"key": base64.b64encode(b"list/").decode(), "range_end": base64.b64encode(b"list0").decode()}
     listing = hb.http1("POST", "/v3/kv/range", body=json.dumps(span).encode())
     question = hb.http1("POST", "/v3/kv/txn", body=json.dumps({"success": [{"request_range": span}]}).encode())
@@ -357,10 +360,9 @@ def lists_that_nobody_reads(address, cluster):
     return len(connections)
 
 
-def kept_alive_in_json(address, _cluster):
+def kept_alive_in_json(address, cluster):
     """One request of the gateway with many questions, and only its head is read at first."""
-    status, granted = post(address, "/v3/lease/grant", {"TTL": "600"})
-    assert status == 200, granted
+    granted = post(cluster.members[0], "lease/grant", {"TTL": "600"})
     asked = 60000
     body = (b'{"ID":"%d"}\n' % int(granted["ID"])) * asked
     with hb.connect(address) as s:
@@ -371,28 +373,22 @@ def kept_alive_in_json(address, _cluster):
         return asked
 
 
-def range_streams(address, _cluster):
+def range_streams(address, cluster):
     """Streams of 4 MB each, whose windows are closed."""
     streams = 100
     for i in range(40):
-        post(address, "/v3/kv/put", {"key": base64.b64encode(b"x%d" % i).decode(), "value": "A" * 133332})
+        post(cluster.members[0], "kv/put", {"key": base64.b64encode(b"x%d" % i).decode(), "value": "A" * 133332})
     question = hb.grpc_message(b"\x0a\x01x\x12\x01y")
     with hb.connect(address) as s:
         s.sendall(hb.opening(window=0) + b"".join(
             hb.frame(hb.HEADERS, hb.END_HEADERS, stream, hb.grpc_headers("/etcdserverpb.KV/RangeStream")) +
             hb.frame(hb.DATA, hb.END_STREAM, stream, question) for stream in range(1, 2 * streams, 2)))
         frames = hb.Frames(s)
-        s.settimeout(20)
+        s.settimeout(PATIENCE_S)
         for _ in range(streams):
             assert frames.until(hb.HEADERS), "closed"
         yield
         return streams
-
-
-def post(address, path, message):
-    request = urllib.request.Request("http://%s%s" % (address, path), json.dumps(message).encode())
-    with urllib.request.urlopen(request, timeout=10) as answer:
-        return answer.status, json.loads(answer.read())
 
 
 def run(case, cluster, growth_kib_max=GROWTH_KIB_MAX):
@@ -402,15 +398,15 @@ def run(case, cluster, growth_kib_max=GROWTH_KIB_MAX):
     next(client)
     most = max(most, member.memory_kib())
     key = base64.b64encode(case.__name__.encode()).decode()
-    assert post(member.client, "/v3/kv/put", {"key": key, "value": key})[0] == 200
-    assert http_get("http://%s/health" % member.client, 10)[0] == 200
+    post(member, "kv/put", {"key": key, "value": key})
+    assert http_get("http://%s/health" % member.client)[0] == 200
     try:
         next(client)
         raise AssertionError("not at its end")
     except StopIteration as end:
         asked = end.value
     most = max(most, member.memory_kib())
-    assert most - before < growth_kib_max, "%s: %d KiB, before %d KiB" % (case.__name__, most, before)
+    assert "--any-memory" in sys.argv or most - before < growth_kib_max, "%s: %d KiB, before %d KiB" % (case.__name__, most, before)
     print("%s: %d asked, %d KiB more" % (case.__name__, asked, most - before))
 
 

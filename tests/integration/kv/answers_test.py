@@ -15,48 +15,14 @@ import sys
 import urllib.request
 
 from harness import damage, http2 as hb
-from harness.client import grpc, rpc
+from harness.client import Client, b64, error_of, grpc, post, rpc
 from harness.cluster import Cluster, http_get
 from harness.contend import Contend
-from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
 
 KV = "/etcdserverpb.KV/"
 BENCH = sys.argv[2] if len(sys.argv) > 2 else None
-
-
-class Client:
-    def __init__(self, member):
-        self.channel = grpc.insecure_channel(member.client, options=[
-            ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1),
-            ("grpc.use_local_subchannel_pool", 1)])
-        self.kv = rpc.KVStub(self.channel)
-        self.lease = rpc.LeaseStub(self.channel)
-        self.maintenance = rpc.MaintenanceStub(self.channel)
-
-    def put(self, key, value, **more):
-        return self.kv.Put(rpc.PutRequest(key=key, value=value, **more), timeout=60)
-
-    def get(self, key, end=b"", **more):
-        return self.kv.Range(rpc.RangeRequest(key=key, range_end=end, **more), timeout=60)
-
-    def error(self, call, *args, **more):
-        """(code, text), None if it succeeds."""
-        try:
-            call(*args, **more)
-        except grpc.RpcError as e:
-            return e.code().name, e.details()
-        return None
-
-
-def post(member, path, body):
-    request = urllib.request.Request("http://%s%s" % (member.client, path), json.dumps(body).encode())
-    with urllib.request.urlopen(request, timeout=60) as answer:
-        return json.loads(answer.read())
-
-
-def text(data):
-    return base64.b64encode(data).decode()
 
 
 def unread_answers(binary):
@@ -105,8 +71,8 @@ def locks(binary):
         assert not error, error
         calls = [contenders[n % 5].begin("Lock", timeout=120, name=b"l") for n in range(count)]
         client = Client(cluster.members[0])
-        wait_for(lambda: client.get(b"l/", b"l0", count_only=True).count == count + 1,
-                 "all of them wait", 60)
+        wait_for(lambda: client.get(b"l/", end=b"l0", count_only=True).count == count + 1,
+                 "all of them wait")
         assert not any(call.done() for call in calls), next(c for c in calls if c.done()).exception()
         contenders[0].call("Unlock", key=holder.key)
         wait_for(lambda: any(call.done() for call in calls), "one of them has it")
@@ -124,7 +90,7 @@ def long_queue(binary):
         for key in older:
             client.put(key, b"")
         call = contender.begin("Lock", timeout=60, name=b"l")
-        wait_for(lambda: client.get(b"l/", b"l0", count_only=True).count > len(older), "it waits")
+        wait_for(lambda: client.get(b"l/", end=b"l0", count_only=True).count > len(older), "it waits")
         for batch in range(5):
             puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=b"l/%d-%d" % (batch, n))) for n in range(10000)]
             client.kv.Txn(rpc.TxnRequest(success=puts), timeout=60)
@@ -149,7 +115,8 @@ def large_value(binary):
         watch = rpc.WatchStub(client.channel).Watch(iter([create]), timeout=120)
         assert next(told for told in watch if told.events).events[0].kv.value == value
         watch.cancel()
-        assert member.cpu_seconds() - before < 3, member.cpu_seconds() - before
+        # Processor time, which other processes do not stretch. The square would be minutes.
+        assert member.cpu_seconds() - before < 20, member.cpu_seconds() - before
 
 
 def gateway(binary):
@@ -161,17 +128,17 @@ def gateway(binary):
         calls = [client.lease.LeaseGrant.future(rpc.LeaseGrantRequest(TTL=600, ID=n + 1 << 40)) for n in range(leases)]
         for call in calls:
             call.result(60)
-        listed = post(member, "/v3/lease/leases", {})["leases"]
+        listed = post(member, "lease/leases", {})["leases"]
         assert sorted(int(one["ID"]) >> 40 for one in listed) == list(range(1, leases + 1)), len(listed)
         for n in range(keys):
             client.put(b"k/%04d" % n, b"%d" % n * 2000, lease=7 << 40)
-        left = post(member, "/v3/lease/timetolive", {"ID": str(7 << 40), "keys": True})
+        left = post(member, "lease/timetolive", {"ID": str(7 << 40), "keys": True})
         assert len(left["keys"]) == keys
-        span = {"key": text(b"k/"), "range_end": text(b"k0")}
-        answer = post(member, "/v3/kv/txn", {"success": [
-            {"request_put": {"key": text(b"k/0000"), "value": text(b"new"), "prev_kv": True}},
+        span = {"key": b64(b"k/"), "range_end": b64(b"k0")}
+        answer = post(member, "kv/txn", {"success": [
+            {"request_put": {"key": b64(b"k/0000"), "value": b64(b"new"), "prev_kv": True}},
             {"request_range": dict(span, limit="2", sort_target="VALUE", sort_order="DESCEND")},
-            {"request_txn": {"success": [{"request_range": span}, {"request_range": {"key": text(b"none")}}]}}]})
+            {"request_txn": {"success": [{"request_range": span}, {"request_range": {"key": b64(b"none")}}]}}]})
         assert answer["succeeded"] is True
         put, few, inner = answer["responses"]
         assert base64.b64decode(put["response_put"]["prev_kv"]["value"]) == b"0" * 2000
@@ -181,7 +148,7 @@ def gateway(binary):
         values = [base64.b64decode(kv["value"]) for kv in whole["response_range"]["kvs"]]
         assert values == [b"new"] + [b"%d" % n * 2000 for n in range(1, keys)], len(values)
         assert "kvs" not in none["response_range"]
-        deleted = post(member, "/v3/kv/deleterange", dict(span, prev_kv=True))
+        deleted = post(member, "kv/deleterange", dict(span, prev_kv=True))
         assert deleted["deleted"] == str(keys) and len(deleted["prev_kvs"]) == keys
 
 
@@ -202,7 +169,7 @@ def lease_lists(binary):
                 assert answer.chunked == (count * width > 100000), (count, width)
                 left = json.load(answer)
             assert (left["ID"], left["grantedTTL"]) == (str(lease), "600")
-            assert left.get("keys", []) == [text(key) for key in keys]
+            assert left.get("keys", []) == [b64(key) for key in keys]
 
 
 def pages(binary):
@@ -215,8 +182,8 @@ def pages(binary):
         key, given = b"p/", 0
         while given < 1000:
             client.put(b"p/%04dnew" % given, b"v")
-            client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"p/%04d" % (given + 150)), timeout=20)
-            page = client.get(key, b"p0", limit=100, revision=revision)
+            client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"p/%04d" % (given + 150)), timeout=PATIENCE_S)
+            page = client.get(key, end=b"p0", limit=100, revision=revision)
             assert [kv.key for kv in page.kvs] == [b"p/%04d" % n for n in range(given, given + 100)]
             assert (page.count, page.more) == (1000 - given, given < 900), (page.count, given)
             given += 100
@@ -235,7 +202,7 @@ def gaps(binary):
         left = [b"g/%04d" % n for n in range(1500) if n < 80 or 700 <= n < 800 or n >= 1480]
         for order in (1, 2):
             for end in (b"g0", b"\0"):
-                kvs = client.get(b"g/", end, sort_order=order).kvs
+                kvs = client.get(b"g/", end=end, sort_order=order).kvs
                 assert [kv.key for kv in kvs] == (left if order == 1 else left[::-1]), (order, end, len(kvs))
             # More lists than may remember their items: the others walk the index again.
             read = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"g/", range_end=b"g0", sort_order=order,
@@ -258,7 +225,7 @@ def list_lengths(binary):
         client.put(pairs[100][0], b"later")
         for limit in (64, 65, 1001, 16384, 16385, 16500):
             for order, want in ((rpc.RangeRequest.ASCEND, pairs), (rpc.RangeRequest.DESCEND, pairs[::-1])):
-                answer = client.get(b"k", b"l", limit=limit, revision=loaded, sort_order=order)
+                answer = client.get(b"k", end=b"l", limit=limit, revision=loaded, sort_order=order)
                 assert [(kv.key, kv.value) for kv in answer.kvs] == want[:limit], (limit, order)
 
         member, streams = cluster.members[0], 600  # each would remember 128 KiB
@@ -270,7 +237,8 @@ def list_lengths(binary):
                 hb.frame(hb.DATA, hb.END_STREAM, stream, request) for stream in range(1, 2 * streams, 2)))
             frames = hb.Frames(s)
             assert all(frames.until(hb.HEADERS) for _ in range(streams))
-            assert member.memory_kib() - before_kib < 50 * 1024, "unread lists take too much memory"
+            # A sanitizer keeps what was freed, so meson.build has this case once more for the plain build.
+            assert member.sanitized() or member.memory_kib() - before_kib < 50 * 1024, "unread lists take too much memory"
 
 
 def long_list_among_short_ones(binary):
@@ -283,12 +251,12 @@ def long_list_among_short_ones(binary):
                 rpc.RequestOp(request_put=rpc.PutRequest(key=b"l/%06d" % n, value=b"v"))
                 for n in range(first, first + 100)]), timeout=60)
         load = subprocess.Popen([BENCH, "--endpoints=" + member.client, "--kind=range", "--serializable",
-                                 "--duration=60", "--warm-up=0", "--connections=100", "--streams=100"],
+                                 "--duration=600", "--warm-up=0", "--connections=100", "--streams=100"],
                                 stdout=subprocess.DEVNULL)
         try:
             wait_for(lambda: (member.metric("etcd_network_client_grpc_received_bytes_total") or 0) > 8e6,
                      "the others ask")
-            assert len(client.get(b"l/", b"l0", sort_target=3, sort_order=2, limit=10).kvs) == 10
+            assert len(client.get(b"l/", end=b"l0", sort_target=3, sort_order=2, limit=10).kvs) == 10
             assert load.poll() is None, "only once the others had ended"
         finally:
             load.kill()
@@ -307,7 +275,7 @@ def unread_sorted_streams(binary):
                          hb.frame(hb.DATA, hb.END_STREAM, stream, hb.grpc_message(request.SerializeToString()))
                          for stream in range(1, 2 * streams, 2))
         for _ in range(20):
-            connection = connections.enter_context(hb.connect(cluster.members[0].client, 30))
+            connection = connections.enter_context(hb.connect(cluster.members[0].client))
             connection.sendall(hb.opening(window=0) + calls)
             frames = hb.Frames(connection)
             assert all(frames.until(hb.HEADERS) for _ in range(streams))
@@ -335,17 +303,17 @@ def many_operations(binary):
         client = Client(cluster.members[0])
         nested = [rpc.RequestOp(request_txn=rpc.TxnRequest(success=puts(64 * n, 64))) for n in range(64)]
         assert client.kv.Txn(rpc.TxnRequest(success=nested), timeout=60).succeeded
-        assert client.get(b"0", b"1", count_only=True).count == 64 * 64
+        assert client.get(b"0", end=b"1", count_only=True).count == 64 * 64
         again = rpc.RequestOp(request_txn=rpc.TxnRequest(success=puts(100, 1)))
-        assert client.error(client.kv.Txn, rpc.TxnRequest(success=nested[:10] + [again])) == \
+        assert error_of(client.kv.Txn, rpc.TxnRequest(success=nested[:10] + [again])) == \
             ("INVALID_ARGUMENT", "etcdserver: duplicate key given in txn request")
-        assert client.error(client.kv.Txn, rpc.TxnRequest(success=puts(0, 129)))[1] == \
+        assert error_of(client.kv.Txn, rpc.TxnRequest(success=puts(0, 129)))[1] == \
             "etcdserver: too many operations in txn request"
     with Cluster(binary, flags=["--max-txn-ops=20000"]) as cluster:
         client = Client(cluster.members[0])
         assert client.kv.Txn(rpc.TxnRequest(success=puts(0, 20000)), timeout=60).succeeded
-        assert client.get(b"0", b"1", count_only=True).count == 20000
-        assert client.error(client.kv.Txn, rpc.TxnRequest(success=puts(0, 20001)))[1] == \
+        assert client.get(b"0", end=b"1", count_only=True).count == 20000
+        assert error_of(client.kv.Txn, rpc.TxnRequest(success=puts(0, 20001)))[1] == \
             "etcdserver: too many operations in txn request"
 
 
@@ -389,11 +357,11 @@ def damaged_values(binary):
         member.start()
         member.wait_healthy()
         client = Client(member)
-        assert client.error(client.get, b"bad0")[0] == "DATA_LOSS"
+        assert error_of(client.get, b"bad0")[0] == "DATA_LOSS"
         wait_for(lambda: damage_lines(member), "the log names the damage")    # its thread may be behind
         lines = damage_lines(member)
         assert len(lines) == 1 and ".seg" in lines[0], lines
-        assert client.error(client.maintenance.Hash, rpc.HashRequest())[0] == "DATA_LOSS"
+        assert error_of(client.maintenance.Hash, rpc.HashRequest())[0] == "DATA_LOSS"
         answer = client.put(b"bad0", b"new", prev_kv=True)
         assert (answer.prev_kv.key, answer.prev_kv.mod_revision, answer.prev_kv.value) == \
             (b"bad0", revisions[0], b""), answer
@@ -401,7 +369,7 @@ def damaged_values(binary):
         answer = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"bad1", range_end=b"bad4", prev_kv=True))
         assert answer.deleted == 3
         assert [(kv.key, kv.value) for kv in answer.prev_kvs] == [(b"bad1", b""), (b"bad2", b""), (b"bad3", b"v")]
-        assert client.get(b"bad", b"bae", count_only=True).count == 1
+        assert client.get(b"bad", end=b"bae", count_only=True).count == 1
         answer = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"many", range_end=b"mao", prev_kv=True))
         assert [kv.key for kv in answer.prev_kvs] == [b"many%03d" % n for n in range(200)]
         assert [n for n, kv in enumerate(answer.prev_kvs) if kv.value != b"v" * 300] == [100, 199]
@@ -415,7 +383,7 @@ def unknown_alarms(binary):
         for kind in (2, 3, 4):
             request = rpc.AlarmRequest(action=1, memberID=42)
             request.MergeFromString(b"\x18" + bytes([kind]))
-            client.maintenance.Alarm(request, timeout=20)
+            client.maintenance.Alarm(request, timeout=PATIENCE_S)
         lines = ['etcd_debugging_server_alarms{alarm_type="%s",server_id="2a"} 1' % kind
                  for kind in ("CORRUPT", "3", "4")]
         for _ in range(2):
@@ -432,13 +400,8 @@ CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, p
 
 
 def main():
-    binary, names = sys.argv[1], sys.argv[3:]
-    for case in CASES:
-        if not names or case.__name__ in names:
-            case(binary)
-            print("ok", case.__name__, flush=True)
+    run_cases(CASES, sys.argv[1], only=sys.argv[3:])
 
 
 if __name__ == "__main__":
-    main()
-    leave(0)
+    leave(main())

@@ -16,7 +16,7 @@ import sys
 from harness.client import Client, rpc
 from harness.cluster import Cluster
 from harness.seccomp import ALLOW, CALL_AT, EQUAL, KILL, LOAD, RETURN, install
-from harness.verdict import leave
+from harness.verdict import leave, skip, skip_part
 from harness.waiting import wait_for
 
 KEYS = 150  # under each prefix: more than one fetch takes
@@ -104,8 +104,7 @@ def evict(member):
 def appends_to_cold_log(etcd):
     """A commit does not wait for the kernel to read the zeros that it overwrites."""
     if mmap.PAGESIZE > 4096 or not os.path.exists("/proc/thread-self/io"):
-        print("skipped: pages of 4 KiB and the kernel's counts of I/O are needed")
-        return 77
+        skip("pages of 4 KiB and the kernel's counts of I/O are needed")
     with Cluster(etcd) as cluster:
         member = cluster.members[0]
         stubs = Client(member)
@@ -131,7 +130,7 @@ def without_mincore(member):
     """A hardened systemd unit kills a process that calls it."""
     if not MINCORE or not install(
             [(LOAD, 0, 0, CALL_AT), (EQUAL, 0, 1, MINCORE), (RETURN, 0, 0, KILL), (RETURN, 0, 0, ALLOW)]):
-        print("no filter of system calls here")
+        skip_part("reads without mincore: no filter of system calls here")
         return
     member.start().wait_healthy()
     evict(member)

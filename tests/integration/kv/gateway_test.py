@@ -4,27 +4,24 @@ lists and long ones, the same JSON in the same order.
 
     gateway_test.py OURS
 """
-import base64
 import json
 import random
 import sys
 import urllib.error
 import urllib.request
 
+from harness.client import b64
 from harness.cluster import Cluster, debian_etcd
 from harness.verdict import leave
+from harness.waiting import PATIENCE_S
 
 KEYS = 700
-
-
-def text(data):
-    return base64.b64encode(data).decode()
 
 
 def ask(address, path, message):
     request = urllib.request.Request("http://%s%s" % (address, path), json.dumps(message).encode())
     try:
-        with urllib.request.urlopen(request, timeout=20) as answer:
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
             return answer.status, answer.read()
     except urllib.error.HTTPError as e:
         return e.code, e.read()
@@ -43,23 +40,23 @@ def comparable(status, body):
 def requests(rng):
     for _ in range(900):
         value = rng.randbytes(rng.choice([8, 200, 1500]))    # none twice: etcd has no order among equal ones
-        yield "/v3/kv/put", {"key": text(b"k%05d" % rng.randrange(KEYS)), "value": text(value)}
-    yield "/v3/kv/put", {"key": text(b"k00003"), "value": ""}
-    every = {"key": text(b"k"), "range_end": text(b"l")}
+        yield "/v3/kv/put", {"key": b64(b"k%05d" % rng.randrange(KEYS)), "value": b64(value)}
+    yield "/v3/kv/put", {"key": b64(b"k00003"), "value": ""}
+    every = {"key": b64(b"k"), "range_end": b64(b"l")}
     for more in ({}, {"limit": 5}, {"limit": 300, "keys_only": True}, {"keys_only": True}, {"count_only": True},
                  {"revision": 500}, {"revision": 999999}, {"min_mod_revision": 300, "max_mod_revision": 800},
                  {"sort_order": "DESCEND"}, {"sort_order": "DESCEND", "sort_target": "VALUE"},
                  {"sort_order": "ASCEND", "sort_target": "MOD", "limit": 450}, {"serializable": True}):
         yield "/v3/kv/range", dict(every, **more)
     for key in (b"k00001", b"absent"):
-        yield "/v3/kv/range", {"key": text(key)}
-    yield "/v3/kv/range", {"key": text(b"\0"), "range_end": text(b"\0"), "limit": 1}
+        yield "/v3/kv/range", {"key": b64(key)}
+    yield "/v3/kv/range", {"key": b64(b"\0"), "range_end": b64(b"\0"), "limit": 1}
     yield "/v3/kv/range", {}
-    yield "/v3/kv/put", {"key": text(b"k00001"), "value": text(b"new"), "prev_kv": True}
-    yield "/v3/kv/txn", {"compare": [{"key": text(b"k00001"), "target": "VALUE", "value": text(b"new")}],
-                         "success": [{"request_range": every}, {"request_put": {"key": text(b"a"), "value": ""}}],
+    yield "/v3/kv/put", {"key": b64(b"k00001"), "value": b64(b"new"), "prev_kv": True}
+    yield "/v3/kv/txn", {"compare": [{"key": b64(b"k00001"), "target": "VALUE", "value": b64(b"new")}],
+                         "success": [{"request_range": every}, {"request_put": {"key": b64(b"a"), "value": ""}}],
                          "failure": [{"request_delete_range": every}]}
-    yield "/v3/kv/deleterange", {"key": text(b"k000"), "range_end": text(b"k01"), "prev_kv": True}
+    yield "/v3/kv/deleterange", {"key": b64(b"k000"), "range_end": b64(b"k01"), "prev_kv": True}
     yield "/v3/kv/range", dict(every, count_only=True)
     yield "/v3/kv/compaction", {"revision": 600}
     yield "/v3/kv/range", dict(every, revision=500)

@@ -6,7 +6,7 @@ revision before, leases, events and hashes are equal, also after a kill right be
 """
 import sys
 
-from harness.client import grpc, rpc
+from harness.client import channel_to, rpc
 from harness.cluster import Cluster, debian_etcd
 from harness.verdict import leave
 
@@ -44,7 +44,7 @@ def look(channel, loaded):
 
 
 def history(member):
-    with grpc.insecure_channel(member.client) as channel:
+    with channel_to(member.client) as channel:
         kv = rpc.KVStub(channel)
         rpc.LeaseStub(channel).LeaseGrant(rpc.LeaseGrantRequest(ID=LEASE, TTL=3600), **CALL)
         for first in range(0, KEYS, 125):
@@ -60,7 +60,7 @@ def history(member):
         kv.Txn(rpc.TxnRequest(success=[put(5100)]), **CALL)
     member.kill()
     member.start().wait_healthy()
-    with grpc.insecure_channel(member.client) as channel:
+    with channel_to(member.client) as channel:
         yield from look(channel, loaded)
 
 
@@ -69,6 +69,10 @@ def run(binary):
         return list(history(cluster.members[0]))
 
 
-for (what, theirs), (_, ours) in zip(run(debian_etcd()), run(sys.argv[1]), strict=True):
-    assert ours == theirs, "%s: ours %.500s, etcd's %.500s" % (what, ours, theirs)
-leave(0)
+def main():
+    for (what, theirs), (_, ours) in zip(run(debian_etcd()), run(sys.argv[1]), strict=True):
+        assert ours == theirs, "%s: ours %.500s, etcd's %.500s" % (what, ours, theirs)
+
+
+if __name__ == "__main__":
+    leave(main())

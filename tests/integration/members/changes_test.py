@@ -347,7 +347,7 @@ PARTS = [grow_and_shrink, replace_dead, learners, removed_while_down, leader_goe
 
 def main():
     etcd, names = sys.argv[1], sys.argv[2:]
-    run_cases(PARTS, etcd, only=names or [part.__name__ for part in PARTS if part is not churn])
+    run_cases(PARTS, etcd, only=names or [part.__name__ for part in PARTS if part is not churn], at_once=3)
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import time
 
+from harness import programs
 from harness.cluster import Cluster, free_ports
 from harness.waiting import wait_for
 
@@ -24,7 +25,7 @@ def option(name, default):
 
 
 def run(*args):
-    return subprocess.run([str(a) for a in args], capture_output=True, text=True, timeout=60)
+    return programs.run(*args, status=None)
 
 
 def seconds_of(args):
@@ -107,7 +108,7 @@ def check_killed_restores(etcd, utl, path, directory, kills):
     shutil.rmtree(data)
     for i in range(kills):
         if i == 0:  # if the disk stalled while whole_s was measured, all timed kills come too late
-            wait_for(lambda: kill_half_way(command, data), "a restore is killed half-way", 60)
+            wait_for(lambda: kill_half_way(command, data), "a restore is killed half-way")
         else:
             kill_at(command, whole_s * i / kills)
         names = os.listdir(data) if os.path.exists(data) else []
@@ -189,16 +190,12 @@ def check_damaged_version(utl, path, directory):
 
 def starts(etcd, data):
     """It serves, or says what of the contents it cannot take (a member's JSON, say)."""
-    with Cluster(etcd) as probe:
-        member = probe.members[0]
-        member.stop()
-        shutil.rmtree(member.dir)
-        os.rename(data, member.dir)
-        member.start()
-        try:
-            member.wait_healthy()
-        except AssertionError:
-            member.wait_exit(1)
+    probe = Cluster(etcd)
+    member = probe.members[0].may_exit(1)
+    os.rename(data, member.dir)
+    member.start()
+    wait_for(lambda: not member.alive() or member.healthy(), "it serves or ends")
+    probe.stop()
 
 
 def main():
@@ -218,4 +215,5 @@ def main():
     print("ok")
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -11,18 +11,17 @@ import subprocess
 import sys
 import threading
 
+from harness import programs
 from harness.cluster import Cluster, free_ports
-from harness.waiting import wait_for
+from harness.verdict import skip_part
+from harness.waiting import PATIENCE_S
 
 ETCD, ETCDCTL, ETCDUTL = (os.path.abspath(path) for path in sys.argv[1:4])
 SERVICE = 65534  # nobody: a user that is everywhere
 
 
 def run(*args, api="3", fails=False, **options):
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-    environment["ETCDCTL_API"] = api
-    done = subprocess.run([str(a) for a in args], capture_output=True, text=True, timeout=60,
-                          env=environment, **options)
+    done = programs.run(*args, status=None, environment={"ETCDCTL_API": api}, **options)
     assert (done.returncode != 0) == fails, (args, done.returncode, done.stdout, done.stderr)
     return done.stdout + done.stderr
 
@@ -98,6 +97,7 @@ def owners(root):
 def check_owner(member, snapshot, folder):
     """As root, on the directory of a service."""
     if os.geteuid() != 0:
+        skip_part("the owners of restored files: needs root")
         return
     os.chown(folder, SERVICE, SERVICE)
     restore(snapshot, os.path.join(folder, "data"), "--wal-dir", os.path.join(folder, "wal"))
@@ -137,6 +137,7 @@ def check_killed_restores(snapshot, folder):
     shutil.rmtree(data)
     run(*command, fails=True)
     assert os.path.exists(os.path.join(wal, "mine")), "what is somebody's stays"
+    assert killed, "no restore was killed with its log there"
     print("%d restores were killed with their log there" % killed)
 
     # The mark of a killed restore names a directory that has since become another member's.
@@ -151,27 +152,16 @@ def check_killed_restores(snapshot, folder):
     run(*command, "--initial-cluster-token", "another")
 
 
-def check_blanks(snapshot, folder):
+def check_blanks(snapshot):
     """--initial-cluster as people write it: what is restored starts."""
-    client, peer = free_ports(2)
-    data, url = os.path.join(folder, "blanks"), "http://127.0.0.1:%d" % peer
-    members = "a=http://127.0.0.1:1, b=%s" % url
-    common = ["--data-dir", data, "--initial-advertise-peer-urls", url, "--initial-cluster"]
-    restore(snapshot, data, "--name", "b", *common[2:], members)
-    log = os.path.join(folder, "log")
-    with open(log, "wb") as out:
-        process = subprocess.Popen(
-            [ETCD, "--name", "b", "--listen-peer-urls", url, "--listen-client-urls",
-             "http://127.0.0.1:%d" % client, "--advertise-client-urls",
-             "http://127.0.0.1:%d" % client] + common + [members],
-            stdout=out, stderr=out, stdin=subprocess.DEVNULL)
-    try:
-        wait_for(lambda: "now serving peer/client/metrics" in open(log).read() or
-                 process.poll() is not None, "it has started", 20)
-        assert process.poll() is None, open(log).read()[-2000:]
-    finally:
-        process.terminate()
-        process.wait(20)
+    cluster = Cluster(ETCD)
+    member = cluster.members[0]
+    absent, = free_ports(1)
+    cluster.initial_cluster = lambda: "a=http://127.0.0.1:%d, m0=%s" % (absent, member.peer_url)
+    restore(snapshot, member.dir, "--name", "m0", "--initial-advertise-peer-urls", member.peer_url,
+            "--initial-cluster", cluster.initial_cluster())
+    member.start().wait_for_log("now serving peer/client/metrics")
+    cluster.stop()
 
 
 def check_time_limit(folder):
@@ -179,7 +169,8 @@ def check_time_limit(folder):
     path = os.path.join(folder, "x.db")
     for arguments, variables in ((["--command-timeout=1s"], {}), ([], {"ETCDCTL_COMMAND_TIMEOUT": "1s"})):
         done = subprocess.run([ETCDCTL, "--endpoints", "127.0.0.1:1", "snapshot", "save", path] +
-                              arguments, env=variables, capture_output=True, text=True, timeout=20)
+                              arguments, env=programs.clean_environment(**variables), capture_output=True, text=True,
+                              timeout=PATIENCE_S)
         assert done.returncode == 5 and os.listdir(folder) == [], done
 
 
@@ -215,7 +206,7 @@ def main():
         check_nightly(member, folder())
         check_links(snapshot, os.path.dirname(snapshot))
         check_killed_restores(snapshot, folder())
-        check_blanks(snapshot, folder())
+        check_blanks(snapshot)
         check_backup(member, folder())
         check_owner(member, snapshot, folder())
     print("ok")

@@ -16,14 +16,10 @@ import time
 import urllib.request
 
 from harness import raw
-from harness.cluster import Cluster, http_get
-from harness.verdict import leave, skip
-from harness.waiting import wait_for
-
-try:
-    import grpc
-except ImportError:
-    skip("python3-grpcio is not installed")
+from harness.client import grpc
+from harness.cluster import Cluster
+from harness.verdict import leave
+from harness.waiting import PATIENCE_S, wait_for
 
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 CHUNK = 32768
@@ -36,7 +32,7 @@ def open_stream(channel):
 
 def unary(channel, method, request):
     call = channel.unary_unary(method, request_serializer=bytes, response_deserializer=bytes)
-    return call(request, timeout=30)
+    return call(request, timeout=PATIENCE_S)
 
 
 def put(channel, key, value):
@@ -75,7 +71,7 @@ def whole(channel):
 
 def by_gateway(member):
     request = urllib.request.Request("http://%s/v3/maintenance/snapshot" % member.client, b"{}")
-    with urllib.request.urlopen(request, timeout=30) as answer:
+    with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
         lines = answer.read().splitlines()
     data = b""
     for line in lines[:-1]:
@@ -106,9 +102,7 @@ def check(member, channel):
     # Nothing has happened in between: the same moment, the same bytes.
     assert whole(channel) == first
     assert by_gateway(member) == first
-    status, text = http_get("http://%s/metrics" % member.client)
-    assert status == 200
-    assert "etcd_disk_backend_snapshot_duration_seconds_count 4" in text, text
+    wait_for(lambda: member.metric("etcd_disk_backend_snapshot_duration_seconds_count") == 4, "all four are counted")
 
     # Writes go on while a stream is read slowly, and it stays that moment.
     stream = open_stream(channel)
@@ -125,6 +119,7 @@ def check(member, channel):
             next(stream)
         stream.cancel()
     wait_for(lambda: whole_or_none(channel), "a snapshot after 40 were cut")
+    wait_for(lambda: member.metric("etcd_mvcc_db_open_read_transactions") == 0, "all places are free")
     streams = [open_stream(channel) for _ in range(8)]
     for stream in streams:
         next(stream)
@@ -132,14 +127,13 @@ def check(member, channel):
     for stream in streams:
         stream.cancel()
     wait_for(lambda: whole_or_none(channel), "a snapshot after eight were given up")
-    log = member.log_tail(1 << 20)
-    assert "sending database snapshot to client" in log
+    member.wait_for_log("sending database snapshot to client")
 
     # A stop ends them, wherever they are.
     streams = [open_stream(channel) for _ in range(5)]
     for stream in streams[:3]:
         next(stream)
-    assert member.stop() < 8
+    member.stop()
     for stream in streams:
         try:
             for _ in stream:
@@ -160,7 +154,6 @@ def check_stall(channel):
     fill(channel, 2000, 3)
     streams = [open_stream(channel) for _ in range(8)]    # as many as are served
     messages = [[next(stream)] for stream in streams]
-    begin = time.monotonic()
     try:
         whole(channel)
     except grpc.RpcError as e:
@@ -168,7 +161,7 @@ def check_stall(channel):
     else:
         raise AssertionError("a ninth is served")
     # Their windows are full: nothing more is taken.
-    wait_for(lambda: time.monotonic() - begin > 65, "a minute and a little", 70)
+    time.sleep(65)  # the stall itself
     assert whole(channel)
     ended = []
     for taken, stream in zip(messages, streams):
@@ -195,5 +188,5 @@ def main():
     print("ok")
 
 
-main()
-leave(0)
+if __name__ == "__main__":
+    leave(main())

@@ -197,7 +197,7 @@ def a_damaged_member_does_not_start(ours):
 def main():
     run_cases([compactions_are_compared, who_comes_back_is_looked_at, nothing_new_since_a_compaction,
                the_leader_itself_is_named, two_of_two_are_not_judged, healthy_members_are_left_alone,
-               a_damaged_member_does_not_start], sys.argv[1], only=sys.argv[2:])
+               a_damaged_member_does_not_start], sys.argv[1], only=sys.argv[2:], at_once=3)
 
 
 if __name__ == "__main__":

@@ -170,7 +170,7 @@ def a_leader_that_stands_still_ends_no_lease(ours):
 def main():
     run_cases([compaction_by_time, settings_are_refused_in_etcds_words, defragmentation_stops_nothing,
                checks_fail_when_they_should, operations_are_counted, a_leader_that_stands_still_ends_no_lease],
-              sys.argv[1], only=sys.argv[2:])
+              sys.argv[1], only=sys.argv[2:], at_once=3)
 
 
 if __name__ == "__main__":

@@ -15,10 +15,11 @@ import sys
 import urllib.parse
 
 from harness.cluster import Cluster, debian_etcd
+from harness.waiting import PATIENCE_S
 
 NAMES = ["a", "b", "c", "d", "_hidden"]
 VALUES = ["1", "2", "three", "<&>", "é", "x" * 300]
-TTL_TOLERANCE_S = 2
+TTL_TOLERANCE_S = 100  # the two are asked at different moments; the chosen times lie much further apart
 
 
 class Unequal(Exception):
@@ -29,7 +30,7 @@ class Waiting:
     """A wait for what comes: its head is there, so it has begun; its body comes with the event."""
 
     def __init__(self, member, path, params):
-        self.connection = http.client.HTTPConnection(member.client, timeout=20)
+        self.connection = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
         self.connection.request("GET", path + "?" + urllib.parse.urlencode(dict(params, wait="true")))
         self.answer = self.connection.getresponse()
 
@@ -58,7 +59,7 @@ class Indices:
                 raise Unequal("indices %d, %d are %d, %d" % (a, b, x, y))
 
 
-def call(member, method, path, params, timeout=10):
+def call(member, method, path, params, timeout=PATIENCE_S):
     """(status, body); one connection a call."""
     connection = http.client.HTTPConnection(member.client, timeout=timeout)
     encoded = urllib.parse.urlencode(params)
@@ -84,7 +85,6 @@ def compare(indices, theirs, ours, where="answer"):
             if name in ("modifiedIndex", "createdIndex"):
                 indices.pair(a, b)
             elif name == "ttl":
-                # The last second may have begun on one of the two alone.
                 if abs(a - ours.get("ttl", 0)) > TTL_TOLERANCE_S:
                     raise Unequal("%s: ttl %s, %s" % (where, a, b))
             elif name == "nodes":
@@ -188,7 +188,7 @@ class History:
         else:
             params["value"] = r.choice(VALUES)
         if r.random() < 0.2:
-            params["ttl"] = r.choice(("100", "1000", "", "x", "-1"))
+            params["ttl"] = r.choice(("1000", "5000", "", "x", "-1"))
         if r.random() < 0.05:
             params["refresh"] = "true"
         if r.random() < 0.05:

@@ -10,7 +10,7 @@ import sys
 import time
 
 from harness.cluster import Cluster, debian_etcd
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 JSON = "application/json"
 # method, path, content type, body; {ID}: of the member that was added.
@@ -52,7 +52,7 @@ REQUESTS = [
 
 
 def ask(member, method, path, content_type, body):
-    connection = http.client.HTTPConnection(member.client, timeout=20)
+    connection = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
     headers = {"Content-Type": content_type} if content_type else {}
     connection.request(method, path, body, headers)
     answer = connection.getresponse()
@@ -99,7 +99,7 @@ def main():
     args = parser.parse_args()
     different = 0
     theirs = answers(args.other or debian_etcd(), is_etcd=True)
-    for ours, other in zip(answers(args.etcd, is_etcd=False), theirs):
+    for ours, other in zip(answers(args.etcd, is_etcd=False), theirs, strict=True):
         if ours != other:
             different += 1
             print("theirs: %s\nours:   %s" % (other, ours))

@@ -17,13 +17,13 @@ import urllib.parse
 import urllib.request
 
 from harness.cluster import Cluster
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, ETCDCTL = sys.argv[1:3]
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
 
-def call(member, method, path, params=None, headers=FORM, timeout=30):
+def call(member, method, path, params=None, headers=FORM, timeout=PATIENCE_S):
     connection = http.client.HTTPConnection(member.client, timeout=timeout)
     try:
         body = params if isinstance(params, str) else urllib.parse.urlencode(params or {})
@@ -42,12 +42,12 @@ def put(member, path, **params):
 
 def ctl(member, *args):
     return subprocess.run([ETCDCTL, "--endpoints", member.client] + list(args), check=True,
-                          capture_output=True, text=True, timeout=30).stdout
+                          capture_output=True, text=True, timeout=PATIENCE_S).stdout
 
 
 def refresh(member, path, count):
     """Sets one key again and again."""
-    connection = http.client.HTTPConnection(member.client, timeout=30)
+    connection = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
     body = urllib.parse.urlencode({"value": "x" * 10000})
     for _ in range(count):
         connection.request("PUT", "/v2/keys" + path, body, FORM)
@@ -85,12 +85,12 @@ def check_full():
 def gateway(member, method, fields):
     body = json.dumps({name: base64.b64encode(value).decode() for name, value in fields.items()})
     with urllib.request.urlopen("http://%s/v3/kv/%s" % (member.client, method), body.encode(),
-                                timeout=10) as answer:
+                                timeout=PATIENCE_S) as answer:
         return json.loads(answer.read())
 
 
 def index_of(member):
-    with urllib.request.urlopen("http://%s/v2/keys/" % member.client, timeout=10) as answer:
+    with urllib.request.urlopen("http://%s/v2/keys/" % member.client, timeout=PATIENCE_S) as answer:
         return int(answer.headers["X-Etcd-Index"])
 
 
@@ -107,12 +107,12 @@ def check_clients_of_etcd_3(member):
     assert ctl(member, "get", "again") == ""
     assert len(call(member, "GET", "/mine")[1]["node"]["nodes"]) == 2
     # Who names the nodes means them, and watchers of the API hear of it.
-    heard = []
+    heard, index = [], index_of(member) + 1
     waiter = threading.Thread(target=lambda: heard.append(
-        call(member, "GET", "/mine/a?wait=true&waitIndex=%d" % (index_of(member) + 1))[1]))
+        call(member, "GET", "/mine/a?wait=true&waitIndex=%d" % index)[1]))
     waiter.start()
     gateway(member, "deleterange", {"key": b"\0v2/", "range_end": b"\0v20"})
-    waiter.join(10)
+    waiter.join()
     assert heard and heard[0]["action"] == "expire", heard
     assert call(member, "GET", "/mine")[0] == 404
 
@@ -127,17 +127,16 @@ def check_times(cluster, member):
     assert ages["expiration"] > "2200" and ages["ttl"] > 10 ** 9, ages
     put(member, "/dir", dir="true", ttl=8)
     put(member, "/dir/left/deep", value="1")
-    begin = time.monotonic()
-    wait_for(lambda: time.monotonic() - begin > 5, "most of the time has passed", 10)
+    time.sleep(5)  # time itself is the subject
     member.kill()
     member.start().wait_healthy()
-    wait_for(lambda: call(member, "GET", "/short")[0] == 404, "the time is up", 10)
-    assert time.monotonic() - begin < 12, "it did not begin anew"
+    assert call(member, "GET", "/long")[1]["node"]["ttl"] <= 496, "its time began anew"
+    wait_for(lambda: call(member, "GET", "/short")[0] == 404, "the time is up")
     assert call(member, "GET", "/long")[0] == call(member, "GET", "/ages")[0] == 200
     # What lay in the directory has no time of its own. It is not seen, and does not stay.
-    wait_for(lambda: call(member, "GET", "/dir")[0] == 404, "the directory's time is up", 10)
+    wait_for(lambda: call(member, "GET", "/dir")[0] == 404, "the directory's time is up")
     wait_for(lambda: "deep" not in ctl(member, "get", "", "--from-key", "--keys-only"),
-             "nothing is left in the store", 10)
+             "nothing is left in the store")
 
 
 def check_sizes(member):
