@@ -13,9 +13,9 @@ try:
 except ImportError:
     skip("python3-etcd3 is not installed")
 
-# Each channel has a connection of its own, and reconnects quickly.
+# Each channel has a connection of its own, and reconnects quickly. The "min" is how long one attempt may take.
 OPTIONS = [("grpc.initial_reconnect_backoff_ms", 20), ("grpc.max_reconnect_backoff_ms", 200),
-           ("grpc.use_local_subchannel_pool", 1),
+           ("grpc.min_reconnect_backoff_ms", int(1000 * PATIENCE_S)), ("grpc.use_local_subchannel_pool", 1),
            ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1)]
 
 
