@@ -101,7 +101,7 @@ class Disks:
         return self.victim.healthy() and self.has_room()
 
     def has_room(self):
-        """False also if the member does not answer, as while it restarts from a snapshot."""
+        """False also if the member does not answer, as while it installs a snapshot."""
         return "coracle_disk_full 0" in http_get("http://%s/metrics" % self.victim.client)[1].splitlines()
 
     def same(self, what):
