@@ -91,6 +91,9 @@ X(delete_range_inclusive, "a deletion takes the range's end along")
 X(held_without_end, "what waits while a leader hands over is proposed however late that ends")
 X(proposal_sent_twice, "a proposal that is slow is proposed again")
 
+/* starts */
+X(forces_again, "a member that was started by force forces again when it installs a snapshot")
+
 /* leases */
 X(lease_expires_in_pause, "a leader that was paused revokes without asking whether it leads")
 X(lease_revoke_forwarded, "who led before goes on to end leases, by way of the new leader")

@@ -1,5 +1,6 @@
 #include "server/force_mark.h"
 
+#include "base/bug.h"
 #include "server/force_new.h"
 
 #define MARK_NAME "forced"
@@ -23,7 +24,7 @@ err force_mark_check(struct boot *boot, const struct boot_config *config, const 
     e = force_new_finds_other_voters(boot, &has_others);
     if (e.code)
         return boot_refuse(boot, ret_reason, e, "--force-new-cluster: the write-ahead log");
-    if (!has_others)
+    if (!has_others || BUG(forces_again))
         return OK;
     *ret_reason = arena_printf(
         &boot->arena,

@@ -159,7 +159,8 @@ static bool may(const struct changes *self, const struct maybe *more, unsigned b
     /* What has come true may be known to the leader alone: if that is lost, the others go by what
      * was so before. */
     const struct roster_config *config = roster_now(roster(self));
-    for (unsigned past = 0; past < CONFIGS_PAST && config->index >= self->sim->plan.members;
+    for (unsigned past = 0; past < CONFIGS_PAST && config->index >= self->sim->plan.members &&
+                            config->index >= self->sim->forced_index;
          past++) {
         for (unsigned bits = 0; bits < 1u << count; bits++)
             if (!enough(self, config->voters, maybes, count, bits, but))
@@ -363,8 +364,9 @@ static void begin_add(struct changes *self, struct project *project)
         if (!is_free || is_taken(self, at))
             continue;
         bool learner = !learner_is_there(self) && sim_chance(sim, 650);
-        *project = (struct project){
-            .at = at, .learner = learner, .promotes = learner && sim_chance(sim, 800)};
+        *project = (struct project){.at = at,
+                                    .learner = learner,
+                                    .promotes = learner && (sim->forced || sim_chance(sim, 800))};
         prepare(self, project);
         return;
     }
@@ -445,7 +447,8 @@ static void begin(struct changes *self, struct project *project)
 {
     struct sim *sim = self->sim;
     uint32_t voters = roster_now(roster(self))->voters.count;
-    if (sim->healed || voters == 0 || !sim_chance(sim, sim->plan.change_permille))
+    if (forced_step(sim) || sim->healed || voters == 0 ||
+        !sim_chance(sim, sim->plan.change_permille))
         return;
     if (self->loses_but[0]) {
         begin_lose(self, project);
@@ -453,6 +456,10 @@ static void begin(struct changes *self, struct project *project)
     }
     if (sim->plan.profile == PROFILE_leave) {
         begin_leave(self, project, voters);
+        return;
+    }
+    if (sim->forced && voters < sim->plan.members) {
+        begin_add(self, project);
         return;
     }
     unsigned what = (unsigned)sim_below(sim, 100);

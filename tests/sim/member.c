@@ -228,6 +228,7 @@ static void boot(struct node *self)
     }
     self->state = MEMBER_UP;
     sim->counts->installs += life->boot.installed_index != 0;
+    sim->counts->forced_installs += self->is_forced && life->boot.installed_index;
     self->installs = false;
     member_hub_renew(self);
     check_recovered(self, life);
@@ -367,6 +368,7 @@ static void begin_anew(struct node *self)
     ended_common(self, 1 * MS);
     take_down(life, member_ms(self), false);
     disk_free(old);
+    self->reopens = !leaves;
     self->end_in_calls = end_in_calls;
     self->error_in_calls = error_in_calls;
     if (leaves)

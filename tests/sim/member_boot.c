@@ -1,6 +1,7 @@
 /* A member's start: the server's own settings, boot and core over a simulated disk and network. */
 #include "member_internal.h"
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "server/startup.h"
 
@@ -49,6 +50,8 @@ static void load_config(struct node *self, struct life *life)
                           url,
                           "--listen-peer-urls",
                           url,
+                          self->is_forced ? "--force-new-cluster=true"
+                                          : "--force-new-cluster=false",
                           self->flags.pre_vote ? "--pre-vote=true" : "--pre-vote=false"};
     char *argv[24];
     int argc = 0;
@@ -207,6 +210,10 @@ static err make_replica(struct node *self, struct life *life)
 err member_assemble(struct node *self, struct life *life, const char **ret_reason)
 {
     struct sim *sim = self->sim;
+    bool reopens = self->reopens;
+    self->reopens = false;
+    if (!reopens)
+        self->is_forced = self->has_force_flag;
     load_config(self, life);
     epoch_init(&life->epoch);
     life->slot = epoch_register(&life->epoch);
@@ -232,7 +239,8 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .now_ctx = self};
     const struct startup_config startup = {
         .config = &life->config, .boot = boot, .may_ask = self->joins, .join_wire = &join};
-    TRY(startup_open(&life->boot, &startup, ret_reason));
+    TRY(reopens && !BUG(forces_again) ? boot_reopen(&life->boot, &boot, ret_reason)
+                                      : startup_open(&life->boot, &startup, ret_reason));
     if (self->id && self->id != life->boot.member_id)
         sim_fail(sim, "m%u takes itself for another", self->at);
     self->id = life->boot.member_id;

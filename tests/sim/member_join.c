@@ -24,6 +24,7 @@ void member_renew(struct node *self, bool same_url)
     self->id = 0;
     self->joins = true;
     self->restarts = 0;
+    self->reopens = false;
     self->state = MEMBER_ABSENT;
     self->suspect = self->rots_in_rest = self->full = self->installs = false;
     self->end_in_calls = self->error_in_calls = 0;

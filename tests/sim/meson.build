@@ -2,7 +2,7 @@
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbrev=12'],
   input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
-  'member_boot.c', 'member_join.c', 'member_ask.c', 'change.c', 'roster.c', 'quorum.c',
+  'member_boot.c', 'member_join.c', 'member_ask.c', 'forced.c', 'change.c', 'roster.c', 'quorum.c',
   'network.c', 'tls_links.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
   'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep])
@@ -12,6 +12,7 @@ is_plain = get_option('b_sanitize') == 'none'
 foreach t : [
   ['kept', ['quick'], 300, ['--quiet', '--file', files('seeds.txt')]],
   ['seeds', ['ordinary'], 600, ['--quiet', '--from', '1000', '--seeds', is_plain ? '200' : '30']],
+  ['forced', ['ordinary'], 300, ['--quiet', '--profile', 'forced', '--from', '1', '--seeds', is_plain ? '20' : '4']],
   ['trace', ['ordinary'], 120, ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash']],
   ['tls', ['ordinary'], 120, ['--quiet', '--tls', '--trace-hash', '--seeds', is_plain ? '10' : '2']],
   ['crash', ['ordinary'], 300, ['--crash-points', '--stride', is_plain ? '47' : '397']],

@@ -341,6 +341,7 @@ static void nemesis_profile(struct sim *sim, struct sim_plan *plan)
     case PROFILE_clean:
         profile_clean(sim, plan);
         break;
+    case PROFILE_forced: /* forced_plan */
     case PROFILE_any:
     case PROFILE_COUNT:
         break;

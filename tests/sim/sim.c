@@ -179,6 +179,8 @@ static void start(struct sim *sim)
     nemesis_plan(sim);
     if (sim->options.crash.on)
         crash_plan(sim);
+    if (sim->plan.profile == PROFILE_forced)
+        forced_plan(sim);
     sim->oracle = oracle_new(sim);
     sim->model = model_new(sim);
     sim->auth = model_auth_new(sim);

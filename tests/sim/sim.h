@@ -12,6 +12,7 @@
  *     snapshot.c  states on their way to members that lack what the log no longer has
  *     client.c    clients and what they may see; client_*.c: one kind of request each
  *     change.c    members that are added, promoted, replaced, removed
+ *     forced.c    a lost majority, and --force-new-cluster
  *     oracle.c    what every member must agree on
  *     quorum.c    by whom it is decided
  *     roster.c    who the members are, entry by entry
@@ -142,6 +143,7 @@
     X(checkpoints)     \
     X(cleanings)       \
     X(overlaps)        \
+    X(forced_installs) \
     X(installs)        \
     X(crash_calls)     \
     X(crash_points)
@@ -275,7 +277,8 @@ struct sim_crash {
     X(leave)    /* members are removed, of which one that is left knows, and another is lost */ \
     X(far)      /* members are so far apart that an answer takes longer than each timer */      \
     X(handover) /* leaders are cut off while they hand over, with others' requests */           \
-    X(clean)    /* compactions, checkpoints and ends come within long cleanings */
+    X(clean)    /* compactions, checkpoints and ends come within long cleanings */              \
+    X(forced)   /* only if asked for: see forced.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,
     SIM_PROFILES(X)
@@ -371,6 +374,8 @@ struct sim {
     uint64_t jumped_us;       /* when a clock last did */
     uint64_t rotten_ended_us; /* when a member with rotten bytes last did; 0: none */
     uint64_t stood_us;        /* sum of all the time for which members stood still */
+    struct node *forced;      /* the last member of a lost majority; NULL: none */
+    uint64_t forced_index;    /* the entry that has left it alone; 0: none yet */
     struct stream *streams;
     struct changes *changes; /* NULL: members stay */
     unsigned slots;          /* places that may be taken */
@@ -424,6 +429,9 @@ void changes_look(struct sim *sim, const struct quorum *quorum);
 /* Some member's disk is to be lost soon, neither of these two's. */
 void changes_lose(struct sim *sim, const struct node *but, const struct node *nor);
 void changes_check_last(struct sim *sim);
+void forced_plan(struct sim *sim);
+/* A step of the operator. True while no other change of members may begin. */
+bool forced_step(struct sim *sim);
 
 /* ---- the nemesis ------------------------------------------------------------------------------
  */
@@ -489,6 +497,9 @@ struct node {
     unsigned incarnation; /* who took this place: 0 a founder, or nobody yet */
     bool joins;           /* a cluster that is there */
     bool same_url;        /* as who was here before: taken for that by who is behind */
+    bool reopens;         /* its next life follows a received snapshot, in the same process */
+    bool has_force_flag;  /* in its settings */
+    bool is_forced;       /* its process was started with that flag */
     unsigned restarts;    /* since it left */
     enum member_state state;
     uint64_t life_number;
