@@ -9,6 +9,8 @@
     history       writers whose every change is compared with members and backups
     faults        disks that stall, fail or fill up; wrong clocks
     certificates  TLS for a cluster
+    pki           certificates of every kind, good and bad
+    hosts         hosts made of namespaces, with systemd
     foreign       etcd's own programs, clients in other languages, our older releases
 
 The other modules serve a few topics each, and say so in their first line.

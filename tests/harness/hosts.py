@@ -1,27 +1,25 @@
-"""Hosts for the article's test: each has its own root file system (an overlay,
-thrown away at the end), its own network namespace with an address on a common bridge, its own host
-name, and systemd as its first process. Commands run in a host as an operator types them, in a shell.
+"""Hosts made of namespaces. Each has its own root file system (an overlay, thrown away at the end), an address on a
+common bridge, its own host name, and systemd as its first process. Commands run in a shell, as an operator types them.
 
-Needs root, network namespaces and overlayfs; where one is missing the test is skipped. Where systemd
-cannot run as a first process (it wants control groups, version 2, to itself), services are started by
-a stand-in for systemctl beside this file.
+A test is skipped without root, network namespaces, overlayfs, or control groups of version 2. It fails if a service
+of ours ends by a signal other than SIGTERM and SIGKILL, or with a status that it has not declared with may_exit().
 """
 import atexit
 import os
+import re
 import shutil
-import signal
 import subprocess
 import tempfile
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-from harness.verdict import skip
-from harness.waiting import wait_for
+from harness.programs import need
+from harness.verdict import fail, skip
+from harness.waiting import wait_for, wait_for_line
 
-COMMAND_TIMEOUT_S = 60
+COMMAND_TIMEOUT_S = 300
 
-# Becomes the host: a root of its own, then systemd, or it waits for its end. Names of users can only
+# Becomes the host: a root of its own, then systemd. Names of users can only
 # be mapped, as the service's sandbox does, where / is not a folder that somebody changed into.
-ROOT_SCRIPT = r"""
+BOOT_SCRIPT = r"""
 set -eu
 mount --make-rprivate /
 mount -t tmpfs -o size=6g,mode=755 tmpfs "$1"
@@ -33,18 +31,6 @@ mount -t tmpfs tmpfs tmp
 [ -z "$HOST_SHARED" ] || mount --mkdir --bind "$HOST_SHARED" ".$HOST_SHARED"
 ip link set lo up
 hostname "$2"
-"""
-STAND_IN_SCRIPT = ROOT_SCRIPT + r"""
-for dir in proc sys dev; do mount --rbind "/$dir" "$dir"; done
-mkdir .old
-pivot_root . .old
-umount -l .old
-rmdir .old
-cp "$3" /usr/local/bin/systemctl
-echo ready
-exec sleep infinity
-"""
-SYSTEMD_SCRIPT = ROOT_SCRIPT + r"""
 mount -t proc proc proc
 mount --rbind /sys sys
 mount -t tmpfs tmpfs sys/fs/cgroup
@@ -60,6 +46,10 @@ ln -s pts/ptmx dev/ptmx
 ln -s /proc/self/fd dev/fd
 echo "$2" >etc/hostname
 : >etc/machine-id
+if [ -n "${CORACLE_FRONTS:-}" ]; then
+    mkdir -p etc/systemd/system.conf.d
+    printf '[Manager]\nDefaultEnvironment=CORACLE_FRONTS=%s\n' "$CORACLE_FRONTS" >etc/systemd/system.conf.d/fronts.conf
+fi
 mkdir .old
 pivot_root . .old
 umount -l .old
@@ -80,7 +70,7 @@ shift 2
 exec unshare --cgroup --mount --net --uts --ipc --pid --fork --kill-child "$@"
 """
 SYSTEMD = "/lib/systemd/systemd"
-BOOT_TIMEOUT_S = 60
+ENDED = re.compile(r"^(?:etcd|example)\.service: Main process exited, code=(\w+), status=(\d+)", re.M)
 
 
 def run(*args, check=True):
@@ -90,22 +80,16 @@ def run(*args, check=True):
     return done
 
 
-def need(*tools):
-    for tool in tools:
-        if not shutil.which(tool):
-            skip("%s is not installed" % tool)
-
-
 class Network:
     """The bridge that all hosts hang on, in a namespace of its own; as a context manager it takes
     them with it. Hosts start from the files below `system`, and share the folder `shared` with this
     machine."""
 
-    def __init__(self, systemd=True, system="/", shared=""):
+    def __init__(self, system="/", shared=""):
         self.environment = os.environ | {"HOST_SYSTEM": system, "HOST_SHARED": shared}
         if os.geteuid() != 0:
             skip("not root: no network namespaces")
-        need("ip", "nsenter", "unshare")
+        need("ip", "nsenter", "unshare", SYSTEMD)
         self.name = "coracle-%d" % os.getpid()
         made = run("ip", "netns", "add", self.name, check=False)
         if made.returncode:
@@ -115,13 +99,12 @@ class Network:
         if made.returncode:
             skip("no bridges here: " + made.stderr.strip())
         run("ip", "-n", self.name, "link", "set", "br0", "up")
-        self.systemd = systemd and os.path.exists(SYSTEMD)
         self.hosts = []
 
     def host(self, name, address):
         host = Host(self, name, address)
         self.hosts.append(host)
-        return host
+        return host.boot()
 
     def __enter__(self):
         return self
@@ -139,55 +122,37 @@ class Host:
     def __init__(self, network, name, address):
         self.network, self.name, self.address = network, name, address
         self.dir = tempfile.mkdtemp(prefix="coracle-host-")
-        self.group = None
-        self.systemd = network.systemd  # as far as is known
-        self.systemd = network.systemd and self._boot()
-        network.systemd = self.systemd
-        if not self.systemd:
-            error = self._hold(["unshare", "--mount", "--net", "--uts", "sh", "-c", STAND_IN_SCRIPT,
-                                "sh", self.dir, name, os.path.join(HERE, "systemctl")])
-            if error is not None:
-                skip("no hosts here (mount and network namespaces, overlayfs): " + error)
-            self.pid = self.holder.pid
-        self.port = "port-" + name
-        run("ip", "-n", network.name, "link", "add", self.port, "type", "veth", "peer", "name",
-            "eth0", "netns", str(self.pid))
-        run("ip", "-n", network.name, "link", "set", self.port, "master", "br0", "up")
-        self.sh("ip addr add %s/24 dev eth0; ip link set eth0 up" % address)
+        self.group = "coracle-%d-%s" % (os.getpid(), name)
+        self.holder = self.pid = None
+        self.allowed_statuses = {0, -9, -15}
 
-    def _hold(self, words):
-        """Starts what keeps the host; None, or why there is none."""
-        self.holder = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                       stderr=subprocess.PIPE, text=True, env=self.network.environment)
-        if self.holder.stdout.readline() == "ready\n":
-            return None
-        error = self.holder.stderr.read()
-        self.holder.wait()
-        return error.strip()
-
-    def _boot(self):
-        """Is there a host with systemd as its first process?"""
-        self.group = "coracle-%d-%s" % (os.getpid(), self.name)
-        error = self._hold(["unshare", "--mount", "sh", "-c", IN_GROUP_SCRIPT, "sh", self.dir,
-                            self.group, "sh", "-c", SYSTEMD_SCRIPT, "sh", self.dir, self.name])
-        if error is not None:
-            print("no systemd in hosts here, a stand-in is used:", error)
-            return False
-        holder = str(self.holder.pid)
-        with open("/proc/%s/task/%s/children" % (holder, holder)) as children:
+    def boot(self):
+        self.holder = subprocess.Popen(
+            ["unshare", "--mount", "sh", "-c", IN_GROUP_SCRIPT, "sh", self.dir, self.group,
+             "sh", "-c", BOOT_SCRIPT, "sh", self.dir, self.name],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+            env=self.network.environment)
+        if self.holder.stdout.readline() != "ready\n":
+            skip("no hosts here (namespaces, overlayfs, control groups): " + self.holder.stderr.read().strip())
+        with open("/proc/{0}/task/{0}/children".format(self.holder.pid)) as children:
             self.pid = int(children.read().split()[0])
-        try:
-            wait_for(lambda: self.try_sh("systemctl is-system-running")[1] in (
-                "running\n", "degraded\n"), "systemd is up", BOOT_TIMEOUT_S)
-        except AssertionError:
-            print("no systemd in hosts here, a stand-in is used: it does not come up")
-            self._end()
-            return False
-        return True
+        wait_for(lambda: self.holder.poll() is not None or
+                 self.try_sh("systemctl is-system-running")[1] in ("running\n", "degraded\n"),
+                 "systemd is up", COMMAND_TIMEOUT_S)
+        if self.holder.poll() is not None:
+            skip("systemd cannot be a host's first process here")
+        port, network = "port-" + self.name, self.network
+        run("ip", "-n", network.name, "link", "add", port, "type", "veth", "peer", "name",
+            "eth0", "netns", str(self.pid))
+        run("ip", "-n", network.name, "link", "set", port, "master", "br0", "up")
+        self.sh("ip addr add %s/24 dev eth0; ip link set eth0 up" % self.address)
+        return self
+
+    def may_exit(self, *statuses):
+        self.allowed_statuses.update(statuses)
 
     def _enter(self):
-        spaces = ["-m", "-n", "-u"] + (["-i", "-p", "-C"] if self.systemd else [])
-        return ["nsenter", "-t", str(self.pid)] + spaces + ["env", "-i",
+        return ["nsenter", "-t", str(self.pid), "-m", "-n", "-u", "-i", "-p", "-C", "env", "-i",
                 "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"]
 
     def try_sh(self, command, **environment):
@@ -243,26 +208,35 @@ class Host:
 
     def log(self):
         """Of the service, its lines alone."""
-        if self.systemd:
-            return self.sh("journalctl -u etcd -o cat --no-pager -q")
-        return self.read("/var/log/etcd.service.log")
+        return self.sh("journalctl --sync; journalctl -u etcd -o cat --no-pager -q")
+
+    def wait_for_log(self, *parts, since=0):
+        """Waits until a line behind the first `since` characters of log() holds all the parts."""
+        return wait_for_line(lambda: self.log()[since:], *parts, timeout_s=COMMAND_TIMEOUT_S)
+
+    def _judge(self):
+        self.try_sh("systemctl stop etcd")
+        for how, number in ENDED.findall(self.sh("journalctl --sync; journalctl _PID=1 -o cat --no-pager -q")):
+            status = int(number) if how == "exited" else -int(number)
+            if status not in self.allowed_statuses:
+                fail("a service of %s ended unexpectedly with status %d; etcd's log ends\n%s" % (
+                    self.name, status, self.log()[-6000:]))
 
     def remove(self):
         """Ends what runs in the host, and with it its files and its network."""
-        if self.holder.poll() is None:
-            self.try_sh("systemctl stop etcd")
-            self._end()
-
-    def _end(self):
-        for pid in [] if self.systemd else self._pids():
-            os.kill(pid, signal.SIGKILL)
-        self.holder.kill()  # and its children with it: it is the parent of a first process
-        self.holder.wait()
-        self.holder.stdout.close()
-        self.holder.stderr.close()
-        if self.group:
-            self._remove_group()
-        shutil.rmtree(self.dir, ignore_errors=True)
+        holder, booted = self.holder, self.pid is not None
+        if holder is None:
+            return
+        try:
+            if booted and holder.poll() is None:
+                self._judge()
+        finally:
+            self.holder = None
+            with holder:
+                holder.kill()  # and its children with it: it is the parent of a first process
+            if booted:
+                self._remove_group()
+            shutil.rmtree(self.dir, ignore_errors=True)
 
     def _remove_group(self):
         """The control groups, once nobody is in them any more."""
@@ -272,19 +246,3 @@ class Host:
                        '[ ! -e "$2" ] || find "$2" -depth -type d -exec rmdir {} +', "sh", self.dir,
                        self.group, check=False).returncode == 0
         wait_for(gone, "the host's control groups are gone")
-
-    def _pids(self):
-        """Processes in this host's network namespace, but for its holder."""
-        own = os.readlink("/proc/%d/ns/net" % self.holder.pid)
-        pids = []
-        for name in os.listdir("/proc"):
-            try:
-                if name.isdigit() and int(name) != self.holder.pid and \
-                        os.readlink("/proc/%s/ns/net" % name) == own:
-                    pids.append(int(name))
-            except OSError:
-                pass
-        return pids
-
-
-__all__ = ["Network", "Host", "need", "skip", "wait_for"]

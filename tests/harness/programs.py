@@ -3,9 +3,11 @@ import atexit
 import json
 import os
 import re
+import shutil
 import subprocess
 import threading
 
+from harness.verdict import skip
 from harness.waiting import PATIENCE_S
 
 LOG_LINE = re.compile(r'^\{"level"')
@@ -14,6 +16,13 @@ LOG_LINE = re.compile(r'^\{"level"')
 def clean_environment(**more):
     """Ours, without the settings of whoever runs the tests. It carries the sanitizers' options."""
     return {k: v for k, v in os.environ.items() if not k.startswith("ETCD")} | more
+
+
+def need(*tools):
+    """Skips the test unless all are installed."""
+    for tool in tools:
+        if not shutil.which(tool):
+            skip("%s is not installed" % tool)
 
 
 def run(*command, status=0, stdin="", environment=(), timeout_s=2 * PATIENCE_S, **more):

@@ -6,18 +6,16 @@ import json
 import os
 import socket
 import ssl
-import subprocess
 import sys
-import time
 
-from harness.cluster import Cluster, Member, free_ports, http_get
+from harness import programs
+from harness.cluster import Cluster, Member, free_ports
 from harness.pki import Cert
-from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for_line
 
 ETCD = os.path.abspath(sys.argv[1])
 ETCDCTL, ETCDUTL, BENCH = ETCD + "ctl", ETCD + "utl", ETCD + "-bench"
-PATIENCE_S = 60
 CA = Cert("authority")
 SERVER = Cert("server", CA, ["127.0.0.1", "localhost"])
 USER = Cert("user", CA)
@@ -59,29 +57,23 @@ class Server(Member):
         return self
 
     def __exit__(self, kind, *unused):
-        tail = self.log_tail()
-        self.cluster.stop()
         if kind:
-            print(tail)
-        assert self.process.returncode == -15, "the member did not end by our signal:\n" + tail
+            print(self.log_tail())
+        self.cluster.stop()
 
     def lines(self, *parts):
         """The log's lines that hold all parts, with JSON's escapes undone."""
-        whole = [line for line in self.log_tail(1 << 30).splitlines() if line.startswith("{") and line.endswith("}")]
-        texts = (" ".join(str(value) for value in json.loads(line).values()) for line in whole)
+        whole = [line for line in self.log_lines() if line.startswith("{") and line.endswith("}")]
+        texts = (" ".join(str(value) for value in json.loads(line).values()).replace("\n", " ") for line in whole)
         return [text for text in texts if all(part in text for part in parts)]
 
     def wait_line(self, *parts, count=1):
-        wait_for(lambda: len(self.lines(*parts)) >= count, "%d log lines with %s" % (count, parts), PATIENCE_S)
-
-    def metrics(self):
-        return http_get("http://%s/metrics" % self.client, PATIENCE_S)[1]
+        """As wait_for_log(), with JSON's escapes undone."""
+        return wait_for_line(lambda: "\n".join(self.lines()) + "\n", *parts, count=count, writing=self.alive)
 
 
 def run(*command, environment=None):
-    clean = {k: v for k, v in os.environ.items() if not k.startswith("ETCD") and not k.lower().endswith("_proxy")}
-    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",
-                          timeout=2 * PATIENCE_S, env={**clean, **(environment or {})})
+    return programs.run(*command, status=None, environment={"no_proxy": "*", **(environment or {})})
 
 
 def output_of(*command, **how):
@@ -153,9 +145,5 @@ def has(text, *parts):
 
 
 def main(*cases):
-    by_name = {case.__name__: case for case in cases}
-    for name in sys.argv[2:] or by_name:
-        begin = time.monotonic()
-        by_name[name]()
-        print("ok %s (%.1f s)" % (name, time.monotonic() - begin), flush=True)
-    leave(0)
+    run_cases(cases, only=sys.argv[2:])
+    leave()

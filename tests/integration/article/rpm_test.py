@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""The RPM, built from packaging/coracle.spec out of programs that are built already: what it holds,
-its scripts, and its life on a host: installed, started, upgraded, removed.
+"""The RPM, compiled from the sources by packaging/coracle.spec: what it holds, its scripts, and its
+life on a host: installed, started, upgraded, removed.
 
-    rpm_test.py SOURCE_ROOT BUILD
+    rpm_test.py SOURCE_ROOT
 """
 import glob
 import os
@@ -12,7 +12,9 @@ import subprocess
 import sys
 import tempfile
 
-from harness.hosts import Network, need
+from harness.hosts import Network
+from harness.programs import need
+from harness.verdict import skip_part
 from harness.waiting import wait_for
 
 # What systems with RPM bring along (systemd-rpm-macros), as far as the spec asks for it.
@@ -27,11 +29,10 @@ MACROS = r"""
 %systemd_preun() if [ $1 -eq 0 ]; then systemctl --no-reload disable --now %{*} || :; fi
 %systemd_postun_with_restart() if [ $1 -ge 1 ]; then systemctl daemon-reload; systemctl try-restart %{*} || :; fi
 """
-SOURCES = ("scripts", "packaging", "docs", "README.md", "LICENSE")
 
 
 def run(*args, **more):
-    done = subprocess.run(args, capture_output=True, text=True, timeout=200, **more)
+    done = subprocess.run(args, capture_output=True, text=True, timeout=1800, **more)
     assert done.returncode == 0, (args, done.stdout[-2000:], done.stderr[-2000:])
     return done.stdout
 
@@ -41,12 +42,13 @@ def version_of(root):
         return re.search(r"^  version: '(.*)',", file.read(), re.M).group(1)
 
 
-def make(root, build, work, release):
+def make(root, work, release, *options):
     version = version_of(root)
     folder = os.path.join(work, release)
     os.makedirs(os.path.join(folder, "SOURCES"))
     run("tar", "-C", root, "--transform", "s,^,coracle-%s/," % version, "-czf",
-        os.path.join(folder, "SOURCES", "coracle-%s.tar.gz" % version), *SOURCES)
+        os.path.join(folder, "SOURCES", "coracle-%s.tar.gz" % version), "--null", "-T", "-",
+        input=run("git", "-C", root, "ls-files", "-z"))
     macros = os.path.join(folder, "macros")
     with open(macros, "w") as file:
         file.write(MACROS)
@@ -56,7 +58,7 @@ def make(root, build, work, release):
         assert re.search(r"^Version: +%s$" % re.escape(version), text, re.M), "the spec's version"
         file.write(re.sub(r"^Release: .*$", "Release: " + release, text, flags=re.M))
     run("rpmbuild", "-bb", "--nodeps", "--load", macros, "--define", "_topdir " + folder,
-        "--define", "programs " + build, spec, cwd=folder)
+        *options, spec, cwd=folder)
     return glob.glob(os.path.join(folder, "RPMS", "*", "*.rpm"))[0]
 
 
@@ -91,8 +93,7 @@ def life(host):
     host.purge_debian_etcd()
     host.sh(install % 1)
     assert host.sh("stat -c %U:%a /var/lib/etcd") == "etcd:700\n"
-    if host.systemd:
-        host.sh("systemctl daemon-reload")
+    host.sh("systemctl daemon-reload")
     host.sh("systemctl start etcd")
     assert host.sh("etcdctl put kept value") == "OK\n"
     settings = host.read("/etc/etcd/etcd.conf") + "# the operator's\n"
@@ -109,10 +110,13 @@ def life(host):
 
 
 def main():
-    root, build = [os.path.abspath(path) for path in sys.argv[1:3]]
-    need("rpmbuild", "rpm")
+    root = os.path.abspath(sys.argv[1])
+    need("rpmbuild", "rpm", "git")
+    skip_part("an RPM system's own macros for systemd, and its check of dependencies: the hosts are Debian")
     with tempfile.TemporaryDirectory(prefix="coracle-rpm-") as work:
-        packages = [make(root, build, work, release) for release in ("1", "2")]
+        packages = [make(root, work, "1", "--noclean")]
+        compiled, = glob.glob(work + "/1/BUILD/**/build-release", recursive=True)
+        packages.append(make(root, work, "2", "--define", "programs " + compiled))
         print("%d files" % check_contents(packages[0], work))
         with Network() as network:
             host = network.host("one", "192.168.0.11")

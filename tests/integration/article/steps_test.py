@@ -8,7 +8,6 @@ asserted, and kept where --keep says.
 BUILD holds the programs; STAGE_SCRIPT lays a package out of it.
 """
 import argparse
-import datetime
 import json
 import os
 import re
@@ -16,9 +15,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
+from concurrent.futures import ThreadPoolExecutor
 
-from harness.hosts import Network, need
+from harness.hosts import Network
+from harness.programs import need
 from harness.waiting import wait_for
 
 ADDRESSES = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
@@ -36,7 +36,7 @@ ETCD_INITIAL_CLUSTER_TOKEN="etcd-cluster"
 ETCD_INITIAL_CLUSTER_STATE="{state}"
 ETCD_ENABLE_V2="true"
 """
-MINUTE_S = 60
+DATA = "/var/lib/etcd/data.etcd"
 CLOCK_SHIFT_S = 5
 
 
@@ -64,20 +64,17 @@ class Article:
         return [self.say(host, command) for host in self.hosts]
 
     def start_together(self):
-        starting = [subprocess.Popen(host._enter() + ["systemctl", "start", "etcd"])
-                    for host in self.hosts]
-        for process in starting:
-            assert process.wait(MINUTE_S) == 0
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda host: host.sh("systemctl start etcd"), self.hosts))
+
+    def wait_healthy(self, what):
+        wait_for(lambda: self.first.try_sh("etcdctl cluster-health")[1].endswith("cluster is healthy\n"), what)
 
     def leader(self):
         """The host that leads, by the v2 tool's isLeader=."""
-        listed = self.first.sh("etcdctl member list", ETCDCTL_API="2")
-        name = re.search(r"name=(\S+) .*isLeader=true", listed).group(1)
+        name = wait_for(lambda: re.search(r"name=(\S+) .*isLeader=true",
+                                          self.first.try_sh("etcdctl member list", ETCDCTL_API="2")[1]), "a leader")[1]
         return next(h for h in self.hosts if h.name == name)
-
-    def log_lines(self, host):
-        return [json.loads(line) for line in host.log().splitlines()
-                if line.startswith("{")]
 
     # ── the chapters ────────────────────────────────────────────────────────────────────────
 
@@ -86,8 +83,8 @@ class Article:
             # What the package's postinst does.
             self.say(host, "systemd-sysusers /usr/lib/sysusers.d/etcd.conf")
             self.say(host, "systemctl daemon-reload")
-            self.say(host, "mkdir -p /var/lib/etcd /var/lib/etcd.data/data /var/lib/etcd.data/log")
-            self.say(host, "chown -R etcd:etcd /var/lib/etcd /var/lib/etcd.data")
+            self.say(host, "bash -c 'mkdir -p /var/lib/etcd.data/{data,log}'")
+            self.say(host, "chown -R etcd:etcd /var/lib/etcd.data")
             host.write("/etc/etcd/etcd.conf",
                        CONF.format(name=host.name, address=host.address, state="new"))
 
@@ -100,6 +97,7 @@ class Article:
             self.say(host, "systemctl status etcd")
 
     def look(self):
+        self.wait_healthy("all members are healthy")
         for environment in ({"ETCDCTL_API": "2"}, {}):
             health = self.say(self.first, "etcdctl cluster-health", **environment)
             assert health.count("is healthy: got healthy result from http://192.168.0.") == 3, health
@@ -138,48 +136,39 @@ class Article:
         # Two followers: the leader's own link would first cost an election.
         leader = self.leader()
         one, other = [h for h in self.hosts if h is not leader]
-        before = len(self.log_lines(other))
+        before = len(other.log())
         one.cut_to(other)
         try:
-            def told():
-                return [line for line in self.log_lines(other)[before:]
-                        if line["level"] == "warn" and line.get("direction") == "from the peer" and
-                        "remote-peer-id" in line and "for" in line]
-            wait_for(told, "%s says that nothing comes from %s" % (other.name, one.name), 30)
+            other.wait_for_log('"level":"warn"', '"direction":"from the peer"', '"remote-peer-id":', '"for":', since=before)
             assert self.first.sh("etcdctl put /cut yes") == "OK\n"
         finally:
             one.heal_to(other)
-        wait_for(lambda: self.first.sh("etcdctl cluster-health").endswith("cluster is healthy\n"),
-                 "healthy again")
+        self.wait_healthy("healthy again")
 
     def clock(self):
         """A clock that is five seconds off: the others warn of it."""
-        off = next(h for h in self.hosts if h is not self.leader())
+        leader = self.leader()
+        off = next(h for h in self.hosts if h is not leader)
         others = [h for h in self.hosts if h is not off]
-        before = {h.name: len(self.log_lines(h)) for h in others}
+        before = {h.name: len(h.log()) for h in others}
         shutil.copy(self.clock_library, off.outside("/usr/lib/clock_shift.so"))
         off.write("/etc/systemd/system/etcd.service.d/clock.conf",
                   "[Service]\nEnvironment=LD_PRELOAD=/usr/lib/clock_shift.so\n"
                   "Environment=CLOCK_SHIFT_S=%d\n" % CLOCK_SHIFT_S)
         off.sh("systemctl daemon-reload")
         self.say(off, "systemctl restart etcd")
-
-        def warned(host):
-            return [line for line in self.log_lines(host)[before[host.name]:]
-                    if line["msg"] == "prober found high clock drift" and line["level"] == "warn"]
         for host in others:
-            wait_for(lambda: warned(host), "%s warns of the clock" % host.name, MINUTE_S)
+            host.wait_for_log('"level":"warn"', "prober found high clock drift", since=before[host.name])
         off.sh("rm -r /etc/systemd/system/etcd.service.d && systemctl daemon-reload")
         self.say(off, "systemctl restart etcd")
 
     def backup(self):
         """As cron runs it: no terminal, a bare environment."""
-        day = datetime.date.today().strftime("%Y%m%d")
         host = self.first
         host.sh("mkdir -p /backups")
         command = "etcdctl snapshot save /backups/etcd-snapshot-$(date +\\%Y\\%m\\%d).db"
         out = self.say(host, command.replace("\\", ""))
-        name = "/backups/etcd-snapshot-%s.db" % day
+        name = host.sh("ls /backups/etcd-snapshot-20??????.db").strip()
         assert name in out, out
         table = self.say(host, "etcdctl snapshot status %s -w table" % name)
         assert "TOTAL KEYS" in table, table
@@ -205,33 +194,32 @@ class Article:
             self.say(host, "mkdir /var/lib/etcd")
             self.say(host, "etcdctl restore --data-dir /var/lib/etcd --backup-dir " + folder)
         self.start_together()
-        wait_for(lambda: self.first.sh("etcdctl cluster-health").endswith("cluster is healthy\n"),
-                 "healthy after the restore", MINUTE_S)
+        self.wait_healthy("healthy after the restore")
         assert self.say(self.third, "etcdctl get /message --print-value-only") == "Hello\n"
         assert self.hash_kv() == hashes, "what was restored is what was saved"
-        owner = self.first.sh("stat -c %U /var/lib/etcd/data.etcd /var/lib/etcd/data.etcd/member")
+        owner = self.first.sh("stat -c %U {0} {0}/member".format(DATA))
         assert owner == "etcd\netcd\n", owner
 
     def copy_of(self, host):
         """The v2 tool's backup: a directory that a cluster of one starts from."""
-        self.say(host, "etcdctl backup --data-dir /var/lib/etcd/data.etcd --backup-dir /backups/copy",
+        self.say(host, "etcdctl backup --data-dir %s --backup-dir /backups/copy" % DATA,
                  ETCDCTL_API="2")
         urls = "http://127.0.0.1:12379"
-        host.sh("etcd --data-dir /backups/copy --force-new-cluster --enable-v2 "
+        host.sh("systemd-run --unit example etcd --data-dir /backups/copy --force-new-cluster --enable-v2 "
                 "--listen-client-urls %s --advertise-client-urls %s "
-                "--listen-peer-urls http://127.0.0.1:12380 >/tmp/copy.log 2>&1 & "
-                "echo $! >/tmp/copy.pid" % (urls, urls))
+                "--listen-peer-urls http://127.0.0.1:12380" % (urls, urls))
         wait_for(lambda: host.try_sh("etcdctl --endpoints %s get /message --print-value-only" % urls)
                  == (0, "overwritten\n", ""), "the copy serves what was there")
         assert host.sh("etcdctl --endpoints %s get /dir/key" % urls, ETCDCTL_API="2") == "value\n"
-        host.sh("kill $(cat /tmp/copy.pid)")
+        host.sh("systemctl stop example")
 
     def hash_kv(self):
         """Equal on all members."""
-        listed = json.loads(self.first.sh("etcdctl endpoint hashkv --cluster -w json"))
-        hashes = {entry["HashKV"]["hash"] for entry in listed}
-        assert len(hashes) == 1, listed
-        return hashes
+        def agreed():
+            listed = json.loads(self.first.sh("etcdctl endpoint hashkv --cluster -w json"))
+            hashes = {entry["HashKV"]["hash"] for entry in listed}
+            return len(hashes) == 1 and hashes
+        return wait_for(agreed, "one hash on all members")
 
     def probe(self, host, command):
         """Runs it once; what it said goes to self.added where it succeeded."""
@@ -244,24 +232,24 @@ class Article:
 
     def replace(self):
         """One host lost with its disk, and replaced."""
-        lost = next(h for h in self.hosts if h is not self.leader())
+        leader = self.leader()
+        lost = next(h for h in self.hosts if h is not leader)
         other = next(h for h in self.hosts if h is not lost)
         self.say(lost, "systemctl stop etcd")
-        lost.sh("rm -rf /var/lib/etcd/*")
+        lost.sh("rm -rf %s/*" % DATA)
         listed = json.loads(other.sh("etcdctl member list -w json --hex"))
         member = next(m for m in listed["members"] if m["name"] == lost.name)
         self.say(other, "etcdctl member remove %s" % member["ID"])
         add = "etcdctl member add %s --peer-urls=http://%s:2380" % (lost.name, lost.address)
         # Refused until the others have known each other for five seconds.
         wait_for(lambda: "unhealthy cluster" not in self.probe(other, add),
-                 "the cluster takes a new member", MINUTE_S)
+                 "the cluster takes a new member")
         added = self.added
         assert 'ETCD_INITIAL_CLUSTER_STATE="existing"' in added, added
         lost.write("/etc/etcd/etcd.conf",
                    CONF.format(name=lost.name, address=lost.address, state="existing"))
         self.say(lost, "systemctl start etcd")
-        wait_for(lambda: other.sh("etcdctl cluster-health").endswith("cluster is healthy\n"),
-                 "healthy with the new disk", MINUTE_S)
+        self.wait_healthy("healthy with the new disk")
         assert self.say(lost, "etcdctl get /message --print-value-only") == "Hello\n"
         self.hash_kv()
 
@@ -273,24 +261,22 @@ def main():
     parser.add_argument("clock")
     parser.add_argument("--keep")
     options = parser.parse_args()
-    begin = time.monotonic()
     need("ss", "systemd-sysusers")
     work = tempfile.mkdtemp(prefix="coracle-article-")
     article = None
     try:
         tree = os.path.join(work, "tree")
-        subprocess.run([options.stage, options.build, tree], check=True, timeout=MINUTE_S)
+        subprocess.run([options.stage, options.build, tree], check=True)
         article = Article(tree, options.clock, options.keep)
-        print("with systemd" if article.first.systemd else "with a stand-in for systemd")
         article.install()
         for chapter in (article.start, article.look, article.data, article.ports):
             chapter()
-            print("%-8s %5.1f s" % (chapter.__name__, time.monotonic() - begin), flush=True)
+            print("ok", chapter.__name__, flush=True)
         saved = article.backup()
         article.restore(saved)
         for chapter in (article.replace, article.cut_off, article.clock, article.look):
             chapter()
-            print("%-8s %5.1f s" % (chapter.__name__, time.monotonic() - begin), flush=True)
+            print("ok", chapter.__name__, flush=True)
     finally:
         if article:
             article.network.remove()

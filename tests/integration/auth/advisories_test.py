@@ -1,10 +1,9 @@
 """The holes that etcd has published advisories for, each as a test.
-Those about certificates are in certificates.py and ../tls/verification.py.
+Those about certificates are in certificates_test.py and ../tls/verification_test.py.
 
     advisories_test.py ETCD
 """
 import base64
-import contextlib
 import glob
 import hmac
 import json
@@ -19,6 +18,7 @@ from harness.verdict import leave
 from harness.waiting import wait_for
 
 from callers import BAD_TOKEN, DENIED, FLAGS, NOBODY, READ, READWRITE, WRITE, Caller, expect, lock_up, message
+from memory import in_memory
 
 RANGE_OP, PUT_OP, DELETE_OP, TXN_OP = 1, 2, 3, 4
 
@@ -77,27 +77,6 @@ def keys_of_leases(root, user):
     expect(user.error("Lease/LeaseLeases"), DENIED)
 
 
-def heaps(pid):
-    """Stacks are left out, because the kernel and the loader spill registers there. A thread's stack
-    follows a guard page. A sanitizer's shadow memory is too large to read."""
-    after_guard = False
-    with open("/proc/%d/maps" % pid) as maps:
-        for span, mode, *rest in map(str.split, maps.readlines()):
-            begin, end = (int(number, 16) for number in span.split("-"))
-            if mode == "rw-p" and end - begin < 1 << 27 and not after_guard and "[stack]" not in rest:
-                yield begin, end - begin
-            after_guard = mode == "---p" and end - begin == os.sysconf("SC_PAGESIZE")
-
-
-def in_memory(member, text):
-    with open("/proc/%d/mem" % member.process.pid, "rb", 0) as memory:
-        for begin, size in heaps(member.process.pid):
-            with contextlib.suppress(OSError):  # unmapped meanwhile
-                if text.encode() in os.pread(memory.fileno(), size, begin):
-                    return True
-    return False
-
-
 def passwords_are_not_kept(root, user):
     """CVE-2021-28235. The mark lies behind the bytes that free() overwrites."""
     member, mark = root.member, "correct-horse"
@@ -115,7 +94,7 @@ def passwords_are_not_kept(root, user):
     for path in filter(os.path.isfile, glob.glob(member.dir + "/**", recursive=True) + [member.log_path]):
         with open(path, "rb") as file:
             assert mark.encode() not in file.read(), path
-    assert token[:16] not in member.log_tail(1 << 30)
+    assert token[:16] not in member.log_text()
 
 
 def short_passwords(root, user):

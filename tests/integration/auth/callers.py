@@ -1,8 +1,7 @@
 """Callers with tokens, over gRPC in plain bytes, for the tests of this folder."""
-import subprocess
 
 from harness.raw import Side, field, fields, grpc, number_of
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 from harness.watching import Stream
 
 READ, WRITE, READWRITE = 0, 1, 2
@@ -12,7 +11,6 @@ BAD_TOKEN = "etcdserver: invalid auth token"
 WRONG_PASSWORD = "etcdserver: authentication failed, invalid user ID or password"
 # Cheap hashes, and a leader that stays on a loaded machine.
 FLAGS = ["--bcrypt-cost=4", "--election-timeout=2500"]
-TIMEOUT_S = 60
 
 
 def message(*values):
@@ -23,11 +21,6 @@ def message(*values):
 
 def password_of(name):
     return "the password of " + name
-
-
-def run(*command):
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120)
-    assert done.returncode == 0, (command, done.stdout)
 
 
 def path_of(method):
@@ -46,7 +39,7 @@ class Caller:
     def start(self, method, *values):
         """The call's answers, as they come."""
         return self.side.channel.unary_stream(path_of(method))(
-            message(*values), metadata=self.metadata, timeout=TIMEOUT_S, wait_for_ready=True)
+            message(*values), metadata=self.metadata, timeout=PATIENCE_S, wait_for_ready=True)
 
     def must(self, method, *values):
         return list(self.start(method, *values))[0]
@@ -68,6 +61,10 @@ class Caller:
     def watch(self):
         return Stream(self.side, metadata=self.metadata)
 
+    def put_mortal(self, key):
+        """With a short lease, which on a busy machine may end before the put."""
+        wait_for(lambda: not self.error("KV/Put", key, "leased", self.lease(ttl_s=3)), "a put within its lease's time")
+
     def lease(self, *keys, ttl_s=600):
         lease = number_of(self.must("Lease/LeaseGrant", ttl_s), 2)
         for key in keys:
@@ -87,7 +84,7 @@ class Caller:
 
     def enable(self):
         """Returns root. A member that has only just started may not have reported yet."""
-        wait_for(lambda: self.error("Auth/AuthEnable") is None, lambda: self.error("Auth/AuthEnable"), TIMEOUT_S)
+        wait_for(lambda: self.error("Auth/AuthEnable") is None, lambda: self.error("Auth/AuthEnable"), PATIENCE_S)
         return self.log_in("root")
 
     def member_id(self):
@@ -120,7 +117,7 @@ def move_leader(roots, target):
         for root in roots:
             root.error("Maintenance/MoveLeader", target.member_id())
         return target.leads()
-    wait_for(moved, "leadership moves", TIMEOUT_S)
+    wait_for(moved, "leadership moves", PATIENCE_S)
 
 
 def check_team(member):

@@ -11,8 +11,8 @@ from harness.tls_rig import CA, Server, client_context, pair
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from advisories_test import in_memory
 from callers import BAD_TOKEN, DENIED, NOBODY, READWRITE, Caller, expect, message
+from memory import in_memory
 
 
 def holder(server, name, token=None):

@@ -1,7 +1,7 @@
 # Authentication in the server.
 process_tests += [
-  ['auth-advisories', 'ordinary', [files('advisories_test.py'), etcd_exe], {'build': 'plain'}],
-  ['auth-certificates', 'ordinary', [files('certificates_test.py'), etcd_exe], {'build': 'plain', 'fronts': 2}],
+  ['auth-advisories', 'ordinary', [files('advisories_test.py'), etcd_exe]],
+  ['auth-certificates', 'ordinary', [files('certificates_test.py'), etcd_exe], {'fronts': 2}],
   ['auth-revocation', 'ordinary', [files('revocation_test.py'), etcd_exe]],
   ['auth-starting', 'ordinary', [files('starting_test.py'), etcd_exe], {'fronts': 2}],
   ['auth-repair', 'ordinary', [files('upgrade_test.py'), 'restored', etcd_exe, etcdutl_exe], {'fronts': 0}],

@@ -13,8 +13,19 @@ from harness.verdict import leave
 from harness.waiting import wait_for
 from harness.watching import create
 
-from callers import (BAD_TOKEN, DENIED, FLAGS, NOBODY, READ, READWRITE, Caller, error_at_end, expect, lock_up,
-                     password_of)
+from callers import (
+    BAD_TOKEN,
+    DENIED,
+    FLAGS,
+    NOBODY,
+    READ,
+    READWRITE,
+    Caller,
+    error_at_end,
+    expect,
+    lock_up,
+    password_of,
+)
 
 
 def cancelled(stream):
@@ -123,7 +134,7 @@ def long_lists(root, follower):
 
 
 def leases_expire(root, follower):
-    root.lease("mortal", ttl_s=4)
+    root.put_mortal("mortal")
     wait_for(lambda: root.get("mortal") is None, "the lease takes its key along", 60)
 
 

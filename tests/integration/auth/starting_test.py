@@ -6,7 +6,7 @@ import http.client
 import signal
 import sys
 
-from harness.cluster import Cluster, http_get
+from harness.cluster import Cluster, free_ports, http_get
 from harness.verdict import leave
 from harness.waiting import wait_for
 
@@ -16,7 +16,7 @@ CHANGES = [
     ("POST", "/v3/kv/compaction", "json", '{"revision":3}'),
     ("PUT", "/v2/keys/stranger", "x-www-form-urlencoded", "value=v"),
     ("POST", "/v3/maintenance/alarm", "json", '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":1}'),
-    ("POST", "/v2/members", "json", '{"peerURLs":["http://127.0.0.1:1"]}'),
+    ("POST", "/v2/members", "json", '{"peerURLs":["http://127.0.0.1:%d"]}' % free_ports(1)[0]),
 ]
 REFUSALS = (NOBODY, "Insufficient credentials", "timed out", "leader changed")
 

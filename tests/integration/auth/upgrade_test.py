@@ -3,18 +3,18 @@
     upgrade_test.py restored ETCD ETCDUTL   two of three members are restored from a snapshot without users
     upgrade_test.py rolling ETCD            three members of the first release are upgraded under load
 """
-import itertools
 import sys
-import threading
 
 from harness import foreign
+from harness.client import Client
 from harness.cluster import Cluster
+from harness.load import Load
+from harness.programs import run
 from harness.raw import number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up, password_of, run
-
+from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up, password_of
 
 
 def wait_repaired(cluster):
@@ -47,22 +47,9 @@ def restored(etcd, etcdutl):
         check_team(member)
 
 
-def write(member, stop, acknowledged):
-    caller = Caller(member)
-    for number in itertools.count():
-        key = b"load/%s/%d" % (member.name.encode(), number)
-        if caller.error("KV/Put", key, "v") is None:
-            acknowledged.add(key)
-        if stop.is_set():
-            return
-
-
 def rolling(etcd):
     with Cluster(foreign.program("coracle-cedb421") + "/etcd", 3) as cluster:
-        stop, acknowledged = threading.Event(), set()
-        writers = [threading.Thread(target=write, args=(m, stop, acknowledged), daemon=True) for m in cluster.members]
-        for writer in writers:
-            writer.start()
+        load = Load(cluster.members, threads=3, pause_s=0.002).start()
         admin = Caller(cluster.members[0])
         for member in cluster.members:
             member.stop()
@@ -73,16 +60,16 @@ def rolling(etcd):
                 admin.add_user("team", (READWRITE, "team/", "team0"))
             if member is not cluster.members[-1]:
                 assert "too old to check permissions" in admin.error("Auth/AuthEnable")
+        load.wait_more()
         root = admin.enable()
-        stop.set()
-        for writer in writers:
-            writer.join()
-        assert acknowledged
+        load.stop()
         for member in cluster.members:
             check_team(member)
-            stored = {number_of(kv, 1) for kv in root.at(member).names("KV/Range", "load/", "load0")}
-            expect(acknowledged - stored, set())
-        print(len(acknowledged), "writes were acknowledged and kept")
+        root.must("Auth/AuthDisable")
+        for member in cluster.members:
+            root.at(member).error("KV/Range", "caught up")
+            expect(load.missing(Client(member)), 0)
+        print(load.done(), "writes were acknowledged and kept")
 
 
 if __name__ == "__main__":

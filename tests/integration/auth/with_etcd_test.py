@@ -8,11 +8,12 @@ import sys
 
 from harness import foreign
 from harness.cluster import Cluster, http_get
+from harness.programs import run
 from harness.raw import number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from callers import DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, message, move_leader, run
+from callers import DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, message, move_leader
 
 
 def wait_version(member, version):
@@ -44,7 +45,7 @@ def one_cluster(ours, theirs, version):
                     root.at(member).get("caught up")
                     expect(team.at(member).error("KV/Put", "team/x", "v"), None)
                     expect(team.at(member).error("Lease/LeaseRevoke", foreign), DENIED)
-            root.lease("mortal", ttl_s=4)
+            root.put_mortal("mortal")
             for other in roots:
                 wait_for(lambda other=other: other.get("mortal") is None, "the lease ends everywhere", 60)
                 expect(state_of(other), state_of(root))
@@ -64,24 +65,20 @@ def checks_that_etcd_has_changed(ours, theirs, version):
         outdated.must("Lease/LeaseRevoke", lease)
         root, team = outdated.log_in("root"), outdated.log_in("team").at(other)
         expect([root.at(member).get("leased") for member in cluster.members], [None, None])
-
-        def warned():
-            return "older releases of etcd apply" in own.log_tail(1 << 20)
-
+        warning = "older releases of etcd apply"
         put = message(None, message("secret", "v"))
         expect(team.error("KV/Txn", None, put), DENIED)
-        assert root.get("secret") is None and not warned()
+        assert root.get("secret") is None and not own.log_lines(warning)
         team.error("KV/Txn", None, message(None, None, None, message(None, put)))
         expect(root.get("secret"), None)
-        wait_for(warned, "the warning")
+        own.wait_for_log(warning)
 
 
 def plain_password(ours, theirs):
     """Our member answers while it hashes a password of etcd 3.4. At this cost the hash would take days."""
     cluster = Cluster([ours, theirs], flags=FLAGS)
     own, other = cluster.members
-    args = own.args() + ["--bcrypt-cost=31"]
-    own.args = lambda: args
+    own.flags = ["--bcrypt-cost=31"]
     with cluster:
         try:
             Caller(other).must("Auth/UserAdd", "user", "password")

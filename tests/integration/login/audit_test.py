@@ -1,13 +1,12 @@
 #!/usr/bin/python3
 """--audit-log has one record for each refused or changing call, and no value, password or token.
 
-    audit_test.py ETCD BUILD_DIR
+    audit_test.py ETCD SCHEMA
 """
 import json
 import os
 import socket
 import stat
-import subprocess
 import sys
 import tempfile
 
@@ -15,9 +14,8 @@ from harness.cluster import Cluster
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-import v2_users_test as v2_users
 from calls import Gateway, Grpc, load_schema
-from common import CHEAP_PASSWORDS, WAIT_S, equal
+from common import CHEAP_PASSWORDS, ask, equal
 
 DENIED = "etcdserver: permission denied"
 SECRET = b"SECRET"
@@ -73,9 +71,9 @@ def records_are_complete(program, target):
         door.add_user("ann")
         door.must("AuthEnable")
         expected = make_calls(door) + make_calls(Gateway(member))
-        v2_users.ask(member, "PUT", "keys/a?value=SECRET", user="root:root")
-        v2_users.ask(member, "GET", "keys/a", user="root:root")
-        v2_users.ask(member, "GET", "keys/a", user="ann:SECRET")
+        ask(member, "PUT", "keys/a?value=SECRET", user="root:root")
+        ask(member, "GET", "keys/a", user="root:root")
+        ask(member, "GET", "keys/a", user="ann:SECRET")
         expected += [("root", "PUT", "/v2/keys/a", "ok"), ("ann", "GET", "/v2/keys/a", DENIED)]
 
         def read():
@@ -98,7 +96,7 @@ def troubles_leave_a_trace(program, path):
         os.remove(path)
         os.symlink("/dev/full", path)
         door.must("Put", key=b"lost")
-        wait_for(lambda: "cannot write the audit log" in member.log_tail(), "an error in the log")
+        member.wait_for_log("cannot write the audit log")
         os.rename(path, path + ".1")
         door.must("Lock", name=b"l")
         wait_for(lambda: len(read_lines(path)) == 2, "a new file")
@@ -111,9 +109,9 @@ def troubles_leave_a_trace(program, path):
         equal(json.loads(read_lines(path)[2])["result"], "unknown")
 
         member.stop()
-        refused = subprocess.run(member.args() + ["--audit-log=%s.none/x" % path], capture_output=True, text=True,
-                                 timeout=WAIT_S)
-        assert refused.returncode == 1 and "cannot open the audit log" in refused.stderr, refused
+        member.flags = ["--audit-log=%s.none/x" % path]
+        member.start().wait_exit(1)
+        member.wait_for_log("cannot open the audit log")
 
 
 def main():

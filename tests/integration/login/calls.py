@@ -1,46 +1,26 @@
 """Any method of the API by its name, over gRPC or the JSON gateway. Messages are dicts in the
 gateway's form, except that bytes may be given as they are. Of a stream, the first message counts."""
-import base64
 import collections
-import csv
 import http.client
 import json
-import os
 import threading
 
-from harness.verdict import skip
+from harness import schema
+from harness.client import b64, channel_to, grpc
+from harness.waiting import PATIENCE_S
 
-from common import TESTS, WAIT_S
-
-try:
-    import grpc
-    from google.protobuf import descriptor_pb2, json_format, message_factory
-except ImportError:
-    skip("python3-grpcio is not installed")
+from google.protobuf import json_format  # after the harness, which skips the test if it is missing
 
 Answer = collections.namedtuple("Answer", "code text message")
-MESSAGES = {}
+METHODS = {}
 
 
-def facts(name):
-    with open(os.path.join(TESTS, "facts", name)) as table:
-        return list(csv.DictReader(table, delimiter="\t"))
-
-
-def name_of(row):
-    return ("Health" if row["service"].endswith("Health") else "") + row["method"]
-
-
-METHODS = {name_of(row): row for row in facts("services.tsv")}
-
-
-def load_schema(build_dir):
-    with open(os.path.join(build_dir, "proto", "schema.pb"), "rb") as schema:
-        MESSAGES.update(message_factory.GetMessages(descriptor_pb2.FileDescriptorSet.FromString(schema.read()).file))
+def load_schema(descriptor_set):
+    METHODS.update(schema.methods(descriptor_set))
 
 
 def to_json(message):
-    return json.dumps(message, default=lambda data: base64.b64encode(data).decode())
+    return json.dumps(message, default=b64)
 
 
 class Door:
@@ -61,26 +41,25 @@ class Door:
 
 class Grpc(Door):
     def __init__(self, member):
-        self.channel = grpc.insecure_channel(member.client, [("grpc.enable_http_proxy", 0)])
+        self.channel = channel_to(member.client)
 
     def serves(self, method):
         return True
 
     def call(self, method, message, token=None):
-        row = METHODS[method]
-        path = "/%s/%s" % (row["service"], row["method"])
-        request = json_format.Parse(to_json(message), MESSAGES[row["request"]]()).SerializeToString()
-        options = {"timeout": WAIT_S, "metadata": [] if token is None else [("token", token)]}
+        method = METHODS[method]
+        request = json_format.Parse(to_json(message), method.request()).SerializeToString()
+        options = {"timeout": PATIENCE_S, "metadata": [] if token is None else [("token", token)]}
         try:
-            if row["server_stream"] == "1":
-                data = self.first_of_stream(path, request, row["client_stream"] == "1", options)
+            if method.streams:
+                data = self.first_of_stream(method.path, request, method.client_streams, options)
             else:
-                data = self.channel.unary_unary(path)(request, **options)
+                data = self.channel.unary_unary(method.path)(request, **options)
         except grpc.RpcError as error:
             return Answer(error.code().value[0], error.details(), None)
         if data is None:
             return Answer(0, "", None)
-        response = MESSAGES[row["response"]].FromString(data)
+        response = method.response.FromString(data)
         return Answer(0, "", json_format.MessageToDict(response, preserving_proto_field_name=True))
 
     def first_of_stream(self, path, request, stays_open, options):
@@ -104,11 +83,11 @@ class Gateway(Door):
         self.address = member.client
 
     def serves(self, method):
-        return METHODS[method]["path"] != "-"
+        return bool(METHODS[method].gateway_paths)
 
     def call(self, method, message, token=None):
-        connection = http.client.HTTPConnection(self.address, timeout=WAIT_S)
-        connection.request("POST", METHODS[method]["path"], to_json(message),
+        connection = http.client.HTTPConnection(self.address, timeout=PATIENCE_S)
+        connection.request("POST", METHODS[method].gateway_paths[0], to_json(message),
                            {} if token is None else {"Authorization": token})
         with connection.getresponse() as response:
             line = response.readline()

@@ -1,17 +1,13 @@
-"""What the tests of this folder share: paths to their neighbours, flags, and a way to run etcdctl."""
-import os
-import queue
-import subprocess
-import threading
+"""What the tests of this folder share: a way to run etcdctl, and requests to the v2 API."""
+import base64
+import http.client
+import json
+import re
 
-TESTS = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from harness.programs import Live, run
+from harness.waiting import PATIENCE_S
 
 CHEAP_PASSWORDS = "--bcrypt-cost=4"
-WAIT_S = 60
-
-
-def environment(**more):
-    return dict({k: v for k, v in os.environ.items() if not k.startswith("ETCD")}, **more)
 
 
 def equal(got, expected, what=""):
@@ -20,13 +16,16 @@ def equal(got, expected, what=""):
 
 class Etcdctl:
     def __init__(self, program, endpoints):
+        self.endpoints = endpoints
         self.command = [program, "--endpoints=" + endpoints, "--dial-timeout=30s", "--command-timeout=30s"]
 
     def run(self, *args, stdin="", **variables):
         """(exit code, stdout, the last line of stderr if the command failed)"""
-        done = subprocess.run(self.command + list(args), input=stdin, capture_output=True, text=True,
-                              env=environment(**variables), timeout=2 * WAIT_S)
+        done = run(*self.command, *args, stdin=stdin, environment=variables, status=None)
         return done.returncode, done.stdout, done.stderr.rstrip().split("\n")[-1] if done.returncode else ""
+
+    def start(self, *args):
+        return Live(self.command[0], self.endpoints, self.command[2:] + list(args))
 
     def __call__(self, *args, **options):
         code, out, error = self.run(*args, **options)
@@ -34,28 +33,15 @@ class Etcdctl:
         return out
 
 
-class Running:
-    """A command that goes on while the test reads its lines. Use it as a context manager."""
+def begin(member, method, path, body=None, user=None):
+    headers = {"Content-Type": "application/json", "Connection": "close"}
+    if user is not None:
+        headers["Authorization"] = "Basic " + base64.b64encode(user.encode()).decode()
+    connection = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
+    connection.request(method, "/v2/" + path, json.dumps(body) if isinstance(body, dict) else body, headers)
+    return connection.getresponse()
 
-    def __init__(self, command):
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                        env=environment())
-        self.lines = queue.Queue()
-        threading.Thread(target=self.collect, daemon=True).start()
 
-    def collect(self):
-        for line in self.process.stdout:
-            self.lines.put(line.rstrip("\n"))
-
-    def type(self, line):
-        print(line, file=self.process.stdin, flush=True)
-
-    def read(self, count):
-        return [self.lines.get(timeout=WAIT_S) for _ in range(count)]
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *unused):
-        self.process.kill()
-        self.process.wait()
+def ask(member, *request, **options):
+    with begin(member, *request, **options) as answer:
+        return answer.status, re.sub(r'ndex":\d+', 'ndex":0', answer.read().decode())

@@ -13,9 +13,10 @@ import termios
 import urllib.request
 
 from harness.cluster import Cluster, debian_etcd
-from harness.waiting import wait_for
+from harness.programs import clean_environment
+from harness.waiting import PATIENCE_S, wait_for
 
-from common import CHEAP_PASSWORDS, WAIT_S, Etcdctl, Running, environment, equal
+from common import CHEAP_PASSWORDS, Etcdctl, equal
 
 ROOT = "--user=root:secret"
 ANN = "--user=ann:a:b"
@@ -33,32 +34,33 @@ def end_tokens(ctl):
 
 
 def watches_outlive_tokens(ctl):
-    with Running(ctl.command + [ANN, "watch", "-i"]) as watch:
-        steps = [lambda: None, lambda: ctl("auth", "enable"), lambda: end_tokens(ctl)]
-        for i, step in enumerate(steps):
-            step()
-            watch.type("watch a%d --rev=1" % i)
-            for key in ["a%d" % k for k in range(i, -1, -1)]:
-                ctl(ANN, "put", key, str(i))
-                equal(watch.read(3), ["PUT", key, str(i)])
+    watch, expected = ctl.start(ANN, "watch", "-i"), []
+    for i, step in enumerate([lambda: None, lambda: ctl("auth", "enable"), lambda: end_tokens(ctl)]):
+        step()
+        watch.type("watch a%d --rev=1" % i)
+        for key in ["a%d" % k for k in range(i, -1, -1)]:
+            ctl(ANN, "put", key, str(i))
+            expected += ["PUT", key, str(i)]
+            wait_for(lambda: watch.text().split() == expected, lambda: (expected, watch.text(), watch.errors()))
+    watch.end(signal.SIGKILL)
 
 
 def keepalives_outlive_tokens(ctl):
-    lease = ctl(ANN, "lease", "grant", "9").split()[1]
-    with Running(ctl.command + [ANN, "lease", "keep-alive", lease]) as keepalive:
-        first = keepalive.read(1)
-        end_tokens(ctl)
-        equal(keepalive.read(1), first)
-        assert "keepalived" in first[0], first
+    keepalive = ctl.start(ANN, "lease", "keep-alive", ctl(ANN, "lease", "grant", "15").split()[1])
+    wait_for(lambda: "keepalived" in keepalive.text(), keepalive.errors)
+    end_tokens(ctl)
+    before = keepalive.text().count("keepalived")
+    wait_for(lambda: keepalive.text().count("keepalived") > before, keepalive.errors)
+    keepalive.end(signal.SIGKILL)
 
 
 def calls_outlive_tokens(ctl, member):
-    with Running(ctl.command + [ROOT, "make-mirror", "--prefix=x", "--dest-prefix=b", "--dest-user=ann:a:b",
-                                member.client]):
-        for value in "12":
-            ctl(ROOT, "put", "x1", value)
-            wait_for(lambda: ctl(ROOT, "get", "b1") == "b1\n%s\n" % value, "the mirror writes")
-            end_tokens(ctl)
+    mirror = ctl.start(ROOT, "make-mirror", "--prefix=x", "--dest-prefix=b", "--dest-user=ann:a:b", member.client)
+    for value in "12":
+        ctl(ROOT, "put", "x1", value)
+        wait_for(lambda: ctl(ROOT, "get", "b1") == "b1\n%s\n" % value, "the mirror writes")
+        end_tokens(ctl)
+    mirror.end(signal.SIGKILL)
     equal(ctl.run(ROOT, "make-mirror", "--prefix=x", "--dest-prefix=b", member.client),
           (1, "", "Error: etcdserver: user name is empty"), "the source's user must not reach the destination")
 
@@ -70,7 +72,7 @@ def ways_to_log_in(ctl, member):
     equal(ctl("--user=ann", *put, ETCDCTL_PASSWORD="a:b"), "OK\n")
     equal(ctl("--user=ann", *put, stdin="a:b\r\n"), "Password: \nOK\n")
     with urllib.request.urlopen("http://%s/v3/auth/authenticate" % member.client,
-                                b'{"name":"ann","password":"a:b"}', WAIT_S) as answer:
+                                b'{"name":"ann","password":"a:b"}', PATIENCE_S) as answer:
         equal(ctl("--auth-jwt-token", json.load(answer)["token"], "--user=ignored", *put), "OK\n")
     ctl(ANN, "endpoint", "health")
     equal(ctl(ANN, "lock", "alock", "echo", "held"), "held\n")
@@ -91,13 +93,13 @@ def the_terminal_hides_the_password(ctl):
         keyboard, terminal = pty.openpty()
         echoes = lambda: bool(termios.tcgetattr(terminal)[3] & termios.ECHO)
         with subprocess.Popen(ctl.command + ["--user=ann", "get", "a"], stdin=terminal, stdout=subprocess.PIPE,
-                              env=environment()) as process:
+                              env=clean_environment()) as process:
             prompt, echoed = process.stdout.read(10), echoes()
             if interrupt:
                 process.send_signal(signal.SIGINT)
             else:
                 os.write(keyboard, b"a:b\n")
-            equal(process.wait(WAIT_S), -signal.SIGINT if interrupt else 0)
+            equal(process.wait(PATIENCE_S), -signal.SIGINT if interrupt else 0)
         equal((prompt, echoed, echoes()), (b"Password: ", False, True))
 
 

@@ -3,7 +3,7 @@
 follower, with both kinds of tokens. The expected answers are in tests/facts/auth_matrix.tsv. If
 etcd 3.7 can be built, it gets the same calls, and each status code and error text must be the same.
 
-    matrix_test.py ETCD BUILD_DIR
+    matrix_test.py ETCD SCHEMA
 """
 import base64
 import hmac
@@ -13,9 +13,10 @@ import tempfile
 
 from harness import foreign
 from harness.cluster import Cluster
+from harness.schema import facts, name_of
 from harness.verdict import leave, skip_part
 
-from calls import METHODS, Gateway, Grpc, facts, load_schema, name_of
+from calls import METHODS, Gateway, Grpc, load_schema
 from common import CHEAP_PASSWORDS, equal
 
 SECRET = b"the secret of this test"
@@ -146,9 +147,9 @@ def run(program):
 
 
 def main():
-    program, build_dir = sys.argv[1:]
+    program, schema = sys.argv[1:]
+    load_schema(schema)
     equal(sorted(EXPECTED), sorted(METHODS), "each method needs a row in auth_matrix.tsv")
-    load_schema(build_dir)
     ours = run(program)
     try:
         theirs = run(foreign.build("etcd-3.7"))

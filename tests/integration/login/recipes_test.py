@@ -4,14 +4,14 @@
     recipes_test.py ETCD ETCDCTL ETCDUTL
 """
 import os
-import subprocess
 import sys
 import tempfile
 
 from harness.cluster import Cluster
+from harness.programs import run
 from integration.manual.ledger import own_commands
 
-from common import CHEAP_PASSWORDS, WAIT_S, Etcdctl, environment, equal
+from common import CHEAP_PASSWORDS, Etcdctl, equal
 
 KUBERNETES = "kube-apiserver-etcd-client"
 DENIED = "Error: etcdserver: permission denied"
@@ -44,15 +44,14 @@ def main():
     etcd, etcdctl, etcdutl = map(os.path.abspath, sys.argv[1:])
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
-        subprocess.run([etcdutl, "cert", "create", "pki", "member=127.0.0.1", "--clients=root,app,backup," + KUBERNETES],
-                       check=True)
+        run(etcdutl, "cert", "create", "pki", "member=127.0.0.1", "--clients=root,app,backup," + KUBERNETES)
         with Cluster(etcd, flags=[CHEAP_PASSWORDS, "--client-cert-auth", "--enable-v2"], tls="pki") as cluster:
             url = "https://" + cluster.members[0].secure_client
-            variables = environment(PATH=os.path.dirname(etcdctl) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=url,
-                                    ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s", ROOT_PASSWORD="r",
-                                    ANN_PASSWORD="a", VIEWER_PASSWORD="v", **certificate("app"))
-            subprocess.run(["sh", "-euc", "".join(own_commands())], env=variables, check=True, timeout=4 * WAIT_S)
-            subprocess.run([etcdutl, "snapshot", "status", "backup.db"], check=True)
+            variables = dict(PATH=os.path.dirname(etcdctl) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=url,
+                             ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s", ROOT_PASSWORD="r",
+                             ANN_PASSWORD="a", VIEWER_PASSWORD="v", **certificate("app"))
+            run("sh", "-euc", "".join(own_commands()), environment=variables, timeout_s=600)
+            run(etcdutl, "snapshot", "status", "backup.db")
             try_users(Etcdctl(etcdctl, url))
             try_certificates_at_v2(etcdctl, url)
 

@@ -184,11 +184,11 @@ def compare(ours, theirs, rng, count):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("etcd")
-    parser.add_argument("build_dir")
+    parser.add_argument("schema")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--requests", type=int, default=3000, help="half with simple tokens, half with JWT")
     options = parser.parse_args()
-    load_schema(options.build_dir)
+    load_schema(options.schema)
     etcd = foreign.etcd("3.7")
     rng = random.Random(options.seed)
     with tempfile.NamedTemporaryFile(buffering=0) as secret:

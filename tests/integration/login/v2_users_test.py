@@ -4,7 +4,6 @@ API is no way around the permissions of the v3 API.
 
     v2_users_test.py ETCDCTL [ETCD]        without ETCD: our tool against Debian's server
 """
-import base64
 import http.client
 import json
 import random
@@ -13,7 +12,7 @@ import sys
 
 from harness.cluster import Cluster, debian_etcd, debian_etcdctl
 
-from common import CHEAP_PASSWORDS, WAIT_S, Etcdctl, equal
+from common import CHEAP_PASSWORDS, Etcdctl, ask, begin, equal
 
 COMMANDS = """auth enable; user list; user add root:r; user add ann; user add bob:; user add; user get ann; user get x
 role add team; role list; role get team; role get x; role grant team --path /t/* --rw
@@ -33,20 +32,6 @@ def run_commands(program, member):
     for line in re.split("[;\n]", COMMANDS):
         code, out, error = ctl.run(*line.split(), stdin="typed\n", ETCDCTL_API="2")
         yield line, code, out.replace("Roles:  ", "Roles: "), error  # etcd's tool adds a blank for each role
-
-
-def begin(member, method, path, body=None, user=None):
-    headers = {"Content-Type": "application/json", "Connection": "close"}
-    if user is not None:
-        headers["Authorization"] = "Basic " + base64.b64encode(user.encode()).decode()
-    connection = http.client.HTTPConnection(member.client, timeout=WAIT_S)
-    connection.request(method, "/v2/" + path, json.dumps(body) if isinstance(body, dict) else body, headers)
-    return connection.getresponse()
-
-
-def ask(member, *request, **options):
-    with begin(member, *request, **options) as answer:
-        return answer.status, re.sub(r'ndex":\d+', 'ndex":0', answer.read().decode())
 
 
 def paths(read=None, write=None):

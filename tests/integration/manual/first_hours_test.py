@@ -11,14 +11,15 @@ import re
 import shutil
 import subprocess
 
-from harness import hosts as namespaces
-from harness.hosts import Network, need
+from harness import hosts
+from harness.hosts import Network
+from harness.programs import need
 from harness.verdict import skip
 
 from ledger import HERE, ROOT, blocks, check_all_ran
 from reader import MEMBERS, Reader, copy, enter, new_host
 
-namespaces.COMMAND_TIMEOUT_S = 1800  # a whole build
+hosts.COMMAND_TIMEOUT_S = 1800  # a whole build
 OTHERS = {"builder": "192.168.0.2", "programmer": "192.168.0.3", "mover": "192.168.0.4", "admin": "192.168.0.10"}
 OWN_UNIT = "[Service]\nType=notify\nExecStart=/usr/local/bin/etcd --data-dir /srv/etcd\n"
 

@@ -8,10 +8,11 @@ import shutil
 import sys
 import tempfile
 
-from harness.hosts import need
+from harness.packages import make_deb
+from harness.programs import need
 
 from ledger import blocks, check_all_ran, ran
-from reader import copy, enter, installed, package
+from reader import copy, enter, installed
 
 CONF = "/etc/etcd/etcd.conf"
 
@@ -44,7 +45,7 @@ def upgrade(reader, build):
     prepare, install, check = blocks("upgrade.md")
     reader.run(prepare)
     with tempfile.TemporaryDirectory() as work:
-        deb = package(build, work, "1.1")
+        deb = make_deb(build, work, "1.1")
         for host in reader.members:
             before = host.main_pid()
             host.sh("rm /root/coracle_*.deb")

@@ -6,23 +6,19 @@ A `text` block right after it is its whole standard output, in which `…` stand
 """
 import concurrent.futures
 import contextlib
-import os
-import pathlib
 import re
 import shutil
-import subprocess
 import tempfile
-import time
 
-from harness import hosts as namespaces
-from harness.hosts import Network, need
-from harness.verdict import skip
+from harness.hosts import Network
+from harness.packages import make_deb
+from harness.programs import need
+from harness.waiting import wait_for
 
-from ledger import ROOT, blocks, ran
+from ledger import blocks, ran
 
 MEMBERS = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
-DEADLINE_S = 90
-namespaces.COMMAND_TIMEOUT_S = 300  # apt on four hosts of a busy machine
+DEADLINE_S = 180
 # Variables and the working directory last from one block to the next, as in an operator's shell.
 SHELL = 'cd; set -ae; . ./.variables; cd "$PWD"; eval "$1"; export -p >~/.variables'
 
@@ -30,31 +26,24 @@ SHELL = 'cd; set -ae; . ./.variables; cd "$PWD"; eval "$1"; export -p >~/.variab
 def enter(host, commands, output="", repeat=False):
     host.write("/root/.block", commands)
     pattern = ".*".join(map(re.escape, output.split("…")))
-    deadline = time.monotonic() + DEADLINE_S
-    while True:
-        code, out, error = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\"" % SHELL)
-        if code == 0 and (not output or re.fullmatch(pattern, out)):
-            ran(commands)
-            return out
-        assert repeat and time.monotonic() < deadline, "%s\n%s:\n%s\nexpected:\n%sexit code %d:\n%s%s" % (
-            host.log()[-2000:], host.name, commands, output, code, out, error)
-        time.sleep(0.3)
+    last = []
+
+    def passes():
+        code, out, _ = last[:] = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\"" % SHELL)
+        return code == 0 and (not output or re.fullmatch(pattern, out))
+    wait_for(passes, lambda: "%s\n%s:\n%s\nexpected:\n%sexit code %d:\n%s%s" % (
+        host.log()[-2000:], host.name, commands, output, *last), DEADLINE_S if repeat else 0)
+    ran(commands)
+    return last[1]
 
 
 def copy(source, path, target, new_path=None):
     shutil.copy(source.outside(path), target.outside(new_path or path))
 
 
-def package(build, folder, version):
-    subprocess.run([ROOT / "scripts/package-deb.sh", folder, pathlib.Path(build).resolve(), version], check=True,
-                   env=os.environ | {"DPKG_DEB_COMPRESSOR_LEVEL": "1"})
-    return next(pathlib.Path(folder).glob("coracle_%s_*.deb" % version))
-
-
 def new_host(network, name, address):
     host = network.host(name, address)
-    if not host.systemd:
-        skip("systemd cannot be a host's first process here")
+    host.may_exit(1)  # the drills make members fail, and each block checks its own outcome
     host.sh("rm -f /etc/resolv.conf; echo nameserver 127.0.0.1 >/etc/resolv.conf; "
             "echo 127.0.0.1 localhost >/etc/hosts")
     host.write("/root/.variables", "NAME=%s IP=%s ROOT_PASSWORD=first ETCDCTL_COMMAND_TIMEOUT=20s" % (name, address))
@@ -99,7 +88,7 @@ def installed(build, **others):
     need("apt", "dpkg-deb", "curl")
     with tempfile.TemporaryDirectory(prefix="coracle-manual-") as work, Network() as network:
         reader = Reader({name: new_host(network, name, address) for name, address in (MEMBERS | others).items()})
-        deb = package(build, work, "1.0")
+        deb = make_deb(build, work, "1.0")
         for host in network.hosts:
             host.sh("rm -rf /var/lib/apt/lists/* /var/lib/man-db/auto-update")  # both only slow apt down
             host.purge_debian_etcd()

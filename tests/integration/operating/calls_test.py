@@ -1,13 +1,15 @@
 """Details of calls and of the gateway that browsers, load balancers and scripts rely on."""
 import concurrent.futures
 import json
+import re
 
 from harness import raw
+from harness.client import b64
 from harness.cluster import Cluster
 from harness.membership import add, new_member
 from harness.waiting import wait_for
 
-from common import ETCD, ask, b64, ctl, every, post, run, wait_log
+from common import ETCD, ask, ctl, post, run
 
 KEY = '{"key":"YQ=="}'
 
@@ -74,7 +76,7 @@ def sorted_streams_and_protobuf():
         for target in ("KEY", "VERSION", "CREATE", "MODIFY", "VALUE"):
             get = ["get", "k", "--prefix", "--limit=35", "--keys-only", "--sort-by", target, "-w", "protobuf"]
             whole = ctl(member, *get)
-            assert ctl(member, *get, "--stream") == whole and len(every(whole.encode("latin-1"), 2)) == 35, target
+            assert ctl(member, *get, "--stream") == whole and len(re.findall(r"k\d\d", whole)) == 35, target
 
 
 def compaction_after_the_last_watcher():
@@ -89,7 +91,7 @@ def compaction_after_the_last_watcher():
             if not cancels:
                 watch.cancel()
             wait_for(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 0, "the watcher's end")
-            assert member.metric("etcd_mvcc_db_open_read_transactions") == 0, "its pin would hold up a compaction"
+            wait_for(lambda: member.metric("etcd_mvcc_db_open_read_transactions") == 0, "its pin goes")
             revision = [post(member, "kv/put", key=b64(b"k")) for _ in range(3)][-1]["header"]["revision"]
             post(member, "kv/compaction", revision=revision, physical=True)
 
@@ -102,7 +104,7 @@ def hashes_after_two_quick_compactions():
         for revision in (4, 8):
             post(first, "kv/compaction", revision=revision, physical=True)
         for member in cluster.members:
-            wait_log(member, 'compaction","compact-revision":8')
+            member.wait_for_log('compaction","compact-revision":8')
         assert len({post(member, "maintenance/hashkv", revision=8)["hash"] for member in cluster.members}) == 1
 
 

@@ -3,15 +3,17 @@ settings that change how files are used."""
 import gzip
 import json
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
 
-from harness.client import leader_of
+from harness.client import b64, wait_leader
 from harness.cluster import Cluster
+from harness.verdict import skip_part
 from harness.waiting import wait_for
 
-from common import ETCD, ask, b64, ctl, post, refusal, run, tool, wait_log
+from common import ETCD, ask, ctl, post, refusal, run, tool
 
 MIB = 1 << 20
 OLD_LINES = b'{"msg":"older"}\n' * (MIB // 16 - 10)
@@ -28,7 +30,7 @@ def one_member(*flags):
 def start_under(member, *command):
     """Starts it through a command that runs its arguments. False if this host does not allow that command."""
     if not shutil.which(command[0]) or subprocess.run([*command, "true"], capture_output=True).returncode:
-        print("left out: cannot run", *command)
+        skip_part("this host cannot run %s" % " ".join(map(str, command)))
         return False
     args = member.args()
     member.args = lambda: [*command, *args]
@@ -48,10 +50,10 @@ def several_outputs():
     member, folder = one_member("--log-outputs=stderr,DIR/a.log,DIR/b.log,DIR/a.log,stderr", "--log-level=",
                                 "--log-format=")
     member.start()
-    wait_log(member, READY)
-    wait_for(lambda: member.log_tail(MIB) == (folder / "a.log").read_text() == (folder / "b.log").read_text(),
+    member.wait_for_log(READY)
+    wait_for(lambda: member.log_text() == (folder / "a.log").read_text() == (folder / "b.log").read_text(),
              "the same lines in all three")
-    assert member.log_tail(MIB).count(READY) == 1
+    assert member.log_text().count(READY) == 1
     assert refusal("--log-outputs=%s/no/log" % folder).endswith("no/log: no such file or directory")
 
 
@@ -111,7 +113,7 @@ def journal():
         assert (entries[0]["PRIORITY"], entries[0]["PACKAGE"], entries[0]["SYSLOG_IDENTIFIER"]) == ("6", "etcd", "etcd")
         assert [e["PRIORITY"] for e in entries if "can lose acknowledged" in e["MESSAGE"]] == ["4"], entries
         set_level(member, '{"Level":"info"}')
-        wait_log(member, "set log level")  # on stderr, because the journal is gone
+        member.wait_for_log("set log level")  # on stderr, because the journal is gone
 
 
 def level_changes():
@@ -122,8 +124,8 @@ def level_changes():
     assert ask(member, "GET", "/config/local/log")[0] == 405
     assert set_level(member, '{"Level":"INFO"}') == (204, b"")
     ctl(member, "compact", "1")
-    wait_log(member, "finished scheduled compaction")
-    assert "starting an etcd server" not in member.log_tail(MIB)
+    member.wait_for_log("finished scheduled compaction")
+    assert "starting an etcd server" not in member.log_text()
     for command in ("user add root:pw", "user add ann:pw", "auth enable"):
         ctl(member, *command.split())
     for user, status in ((None, 400), ("ann", 403), ("root", 204)):
@@ -137,7 +139,7 @@ def lines_for_scripts():
     member.start().wait_healthy()
     for text in ("--max-snapshots is deprecated", "--v2-deprecation is deprecated", '"v2-deprecation":"write-only"',
                  '"snapshot-catchup-entries":77', "Skipping defragmentation"):
-        wait_log(member, text)
+        member.wait_for_log(text)
     db, data = str(folder / "db"), "--data-dir=%s/restored" % folder
     said = [json.loads(line)["msg"] for line in ctl(member, "snapshot", "save", db).splitlines() if line[0] == "{"]
     assert said == ["created temporary db file", "fetching snapshot", "fetched snapshot", "saved"], said
@@ -156,23 +158,23 @@ def lines_for_scripts():
 
 def compaction_lines_after_a_restart():
     with Cluster(ETCD, 3, ["--compact-hash-check-time=2s"]) as cluster:
-        leader = leader_of(cluster.members)
+        leader = wait_leader(cluster.members)
         follower = next(m for m in cluster.members if m is not leader)
         for _ in range(6):
             post(leader, "kv/put", key=b64(b"k"))
         post(follower, "kv/compaction", revision=5)
-        wait_log(follower, "finished scheduled compaction")
+        follower.wait_for_log("finished scheduled compaction")
         follower.stop()
-        wait_for(lambda: any("finished compaction hash check" in m.log_tail(MIB) for m in cluster.members), "a check")
+        wait_for(lambda: any("finished compaction hash check" in m.log_text() for m in cluster.members), "a check")
         follower.start()
-        wait_log(follower, "finished scheduled compaction", 2)
+        follower.wait_for_log("finished scheduled compaction", count=2)
 
 
 def no_fsync():
     member, _ = one_member("--unsafe-no-fsync")
     for start in (1, 2):
         member.start().wait_healthy()
-        wait_log(member, "--unsafe-no-fsync is set", start)
+        member.wait_for_log("--unsafe-no-fsync is set", count=start)
         assert post(member, "kv/put", key=b64(b"k"))["header"]["revision"] == str(start + 1)
         member.kill()
     for unsafe in (True, False):
@@ -180,18 +182,20 @@ def no_fsync():
         if not start_under(member, "strace", "-Df", "--seccomp-bpf", "-e", "fsync,fdatasync", "-o", folder / "calls"):
             return
         post(member, "kv/put", key=b64(b"k"))
-        assert ("sync(" in (folder / "calls").read_text()) != unsafe
         member.kill()
+        calls = folder / "calls"
+        wait_for(lambda: re.search(r"(?m)^%d +\+\+\+ killed" % member.process.pid, calls.read_text()), "strace's last line")
+        assert ("sync(" in calls.read_text()) != unsafe
 
 
 def mlock():
     member, _ = one_member("--memory-mlock")
     member.start().wait_healthy()
     post(member, "kv/put", key=b64(b"k"))
-    wait_for(lambda: member.memory_kib("VmLck") or "cannot lock all" in member.log_tail(MIB), "locked memory")
+    wait_for(lambda: member.memory_kib("VmLck") or "cannot lock all" in member.log_text(), "locked memory")
     member.stop()
     if start_under(member, "unshare", "-r", "prlimit", "--memlock=0"):
-        wait_log(member, "cannot lock all of the store")
+        member.wait_for_log("cannot lock all of the store")
         assert post(member, "kv/range", key=b64(b"k"))["count"] == "1"
 
 

@@ -7,11 +7,13 @@ import socket
 import subprocess
 
 from harness import raw
+from harness.client import b64
 from harness.cluster import Cluster
 from harness.foreign import find_go
+from harness.verdict import skip
 from harness.waiting import wait_for
 
-from common import ETCD, ask, b64, every, post, run
+from common import ETCD, ask, every, post, run
 
 MIB = 1 << 20
 HANDLER = "http_request"  # called through a pointer, so no compiler inlines it
@@ -82,10 +84,11 @@ def heap():
         samples = profile(member, "heap")
         assert 40 * MIB < total(samples, HANDLER, "alloc_space") < 240 * MIB
         assert total(samples, HANDLER, "inuse_space") < 4 * MIB
-        if os.environ.get("WITH_GO_PPROF") and find_go():
+        if os.environ.get("WITH_GO_PPROF"):
+            go = find_go() or skip("Go is not installed")
             for page in ("allocs", "goroutine", "profile?seconds=1"):
                 top = subprocess.check_output(
-                    [find_go(), "tool", "pprof", "-top", "http://%s/debug/pprof/%s" % (member.client, page)],
+                    [go, "tool", "pprof", "-top", "http://%s/debug/pprof/%s" % (member.client, page)],
                     env=dict(os.environ, PPROF_TMPDIR=cluster.dir), text=True)
                 assert ("Type: cpu" if "profile" in page else "main") in top, top
 

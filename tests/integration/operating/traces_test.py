@@ -2,10 +2,11 @@
 import concurrent.futures
 
 from harness import raw
+from harness.client import b64
 from harness.cluster import Cluster, free_ports
 from harness.waiting import wait_for
 
-from common import ETCD, b64, every, post, refusal, run
+from common import ETCD, every, post, refusal, run
 
 one = raw.number_of
 TRACE, PARENT = "0123456789abcdef" * 2, "fedcba9876543210"

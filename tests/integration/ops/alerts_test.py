@@ -16,14 +16,16 @@ import time
 import urllib.parse
 from pathlib import Path
 
+from harness.client import wait_leader
 from harness.cluster import Cluster, free_ports, http_get
 from harness.damage import damage_value
 from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
+from harness.programs import need
 from harness.waiting import wait_for
 
-from monitoring_test import ALERTS, RULES, dashboard_queries
-from ops_common import (BIN, BUILD, ETCD, ROOT, add_tls_listener, certificate, ctl, id_of, leader_of, need, run,
-                        status_of)
+from listeners import add_tls_listener, certificate
+from ops_common import BIN, BUILD, ETCD, ROOT, ctl, id_of, run, status_of
+from rules import ALERTS, RULES, dashboard_queries
 
 QUOTA_MB = 100
 
@@ -89,7 +91,7 @@ class Prometheus:
 
 
 def follower_of(cluster):
-    leader = leader_of(cluster)
+    leader = wait_leader(cluster.members)
     return next(m for m in cluster.members if m is not leader)
 
 
@@ -118,12 +120,12 @@ def hosts_misbehave(cluster, prometheus):
         Path(key).write_text("not a key")
     certificate(cluster.dir, first.name)
     with prometheus.fires("EtcdLeaderChangesOften", repeat=lambda: ctl(
-            leader_of(cluster), "move-leader", id_of(follower_of(cluster)), status=None)):
+            wait_leader(cluster.members), "move-leader", id_of(follower_of(cluster)), status=None)):
         pass
 
 
 def disks_misbehave(cluster, prometheus):
-    leader, follower = leader_of(cluster), follower_of(cluster)
+    leader, follower = wait_leader(cluster.members), follower_of(cluster)
     with prometheus.fires("EtcdDiskSlow", "EtcdRequestsSlow", repeat=lambda: ctl(leader, "put", "a", "b", status=None)):
         for member in cluster.members:
             member.fault.strike("fdatasync", IS_SLOW, 600, count=10**6)
@@ -141,7 +143,7 @@ def disks_misbehave(cluster, prometheus):
 
 
 def quota_fills(cluster, prometheus):
-    leader = leader_of(cluster)
+    leader = wait_leader(cluster.members)
     with prometheus.fires("EtcdQuotaNearlyUsed", "EtcdNoSpace", "EtcdRequestsFailing",
                           repeat=lambda: put_megabyte(leader)):
         wait_for(lambda: not put_megabyte(leader), "the quota is used up", 300)

@@ -8,12 +8,15 @@ import platform
 import tempfile
 from pathlib import Path
 
+from harness.client import wait_leader
 from harness.cluster import Cluster
+from harness.programs import need
 from harness.verdict import skip
 from harness.waiting import wait_for
 from integration.manual.ledger import own_commands
 
-from ops_common import ETCD, ROOT, add_tls_listener, ctl, id_of, leader_of, need, run
+from listeners import add_tls_listener
+from ops_common import ETCD, ROOT, ctl, id_of, run
 
 
 def unpack(work):
@@ -39,7 +42,7 @@ def check_cluster(work):
     tls = [work / "etcdctl", "--endpoints", add_tls_listener(arm), "--cacert", f"{cluster.dir}/ca.crt",
            "--dial-timeout=60s", "--command-timeout=60s"]
     with cluster:
-        ctl(leader_of(cluster), "move-leader", id_of(arm))
+        ctl(wait_leader(cluster.members), "move-leader", id_of(arm))
         for size in (1, 100, 5000, 400000):
             run(*tls, "put", f"ключ/{size}", input="é" * size)
         assert run(work / "lock", env={"ETCDCTL_ENDPOINTS": arm.client}).stdout == "1\n"

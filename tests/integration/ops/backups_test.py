@@ -2,13 +2,14 @@
 """etcd-backup with frozen members, damaged snapshots and lost data; the owner of a restore."""
 import os
 import signal
-import subprocess
 import time
 from pathlib import Path
 
-from harness.cluster import Cluster, free_ports
+from harness.cluster import Cluster
+from harness.verdict import skip_part
 
-from ops_common import BIN, ENVIRONMENT, ETCD, ROOT, add_tls_listener, can_unshare, ctl, enable_auth, run
+from listeners import add_tls_listener
+from ops_common import BIN, ENVIRONMENT, ETCD, ROOT, can_unshare, ctl, enable_auth, run
 
 
 class Backups:
@@ -99,16 +100,14 @@ def check_restore_to_new_volumes(snapshot, work):
     closed = ["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh"]
     run(*closed, "etcdutl", "snapshot", "restore", snapshot, "--data-dir", data, "--wal-dir", wal)
     assert (data / "lost+found").exists() and (wal / "lost+found").exists()
-    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
-    with subprocess.Popen([*closed, ETCD, "--data-dir", data, "--wal-dir", wal, "--listen-peer-urls", peer,
-                           "--listen-client-urls", client, "--advertise-client-urls", client], env=ENVIRONMENT) as member:
-        try:
-            get = ["etcdctl", "--endpoints", client, "--dial-timeout=60s", "--command-timeout=60s", "get", "key"]
-            assert run(*get).stdout == "key\nprecious\n"
-            run(*closed, *get)
-        finally:
-            member.terminate()
-    assert member.returncode != -signal.SIGABRT
+    cluster = Cluster(ETCD)
+    member, = cluster.members
+    client = "http://" + member.client
+    member.args = lambda: [*closed, ETCD, "--data-dir", data, "--wal-dir", wal, "--listen-peer-urls", member.peer_url,
+                           "--listen-client-urls", client, "--advertise-client-urls", client]
+    with cluster:
+        assert ctl(member, "get", "key") == "key\nprecious\n"
+        run(*closed, "etcdctl", "--endpoints", client, "--dial-timeout=60s", "--command-timeout=60s", "get", "key")
 
 
 def check_wrong_settings(backups):
@@ -166,6 +165,8 @@ def main():
         check_restore_to_new_volumes(snapshot, backups.work)
         if can_unshare("-m"):
             check_restored_owner(snapshot, backups.work)
+        else:
+            skip_part("the owner of a restore: not root, or no mount namespaces")
         check_tls_and_user(backups, member, https)
 
 

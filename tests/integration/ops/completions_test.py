@@ -1,13 +1,18 @@
 #!/usr/bin/python3
-"""Types commands with tabs into bash, and into zsh and fish if they are installed, and runs them."""
+"""Types commands with tabs into shells, and runs them.
+
+    completions_test.py BUILD bash|zsh|fish...
+"""
 import os
 import pty
 import select
 import shutil
 import signal
+import sys
 from pathlib import Path
 
 from harness.cluster import Cluster
+from harness.programs import need
 from harness.waiting import wait_for
 
 from ops_common import ENVIRONMENT, ETCD, ROOT, ctl, id_of, run
@@ -80,13 +85,14 @@ def check_values(member):
 
 
 def main():
+    need(*sys.argv[2:])
     with Cluster(ETCD) as cluster:
         member = cluster.members[0]
         ctl(member, "put", "/shop-1/odd $(touch expanded) 'key", "value of the odd key")
         ctl(member, "put", "/shop-1/on two\nlines", "never offered")
         ctl(member, "put", "host:80", "value of the port")
         check_values(member)
-        for shell in filter(shutil.which, SHELLS):
+        for shell in sys.argv[2:]:
             check_shell(shell, member)
 
 

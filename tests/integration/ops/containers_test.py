@@ -18,11 +18,12 @@ import threading
 from pathlib import Path
 
 from harness.cluster import http_get
+from harness.programs import need
 from harness.verdict import skip
 from harness.waiting import wait_for
 from integration.manual.ledger import blocks
 
-from ops_common import ROOT, can_unshare, need, run
+from ops_common import ROOT, can_unshare, run
 
 try:
     import yaml

@@ -16,10 +16,12 @@ import tempfile
 from pathlib import Path
 
 from harness.cluster import Cluster
+from harness.programs import need
 from harness.verdict import skip
-from harness.waiting import wait_for
+from harness.waiting import wait_for, wait_for_line
 
-from ops_common import BUILD, ENVIRONMENT, ETCD, ROOT, add_tls_listener, ctl, enable_auth, need, run, status_of
+from listeners import add_tls_listener
+from ops_common import BUILD, ENVIRONMENT, ETCD, ROOT, ctl, enable_auth, run, status_of
 
 HERE = Path(__file__).resolve().parent
 CC = " ".join(sys.argv[2:] or ["cc"]) + " -Werror"
@@ -64,7 +66,7 @@ class Example(contextlib.AbstractContextManager):
         return Path(self.path).read_text()
 
     def prints(self, text):
-        wait_for(lambda: text in self.output(), self.output, 90)
+        wait_for_line(self.output, text, writing=lambda: self.process.poll() is None, timeout_s=120)
 
     def __exit__(self, *unused):
         self.process.kill()
@@ -129,7 +131,8 @@ def check_watch(env, cluster):
         watch.prints("/w/b = 2")
     ctl(other, "compact", status_of(other)["header"]["revision"])
     with Example({"ETCDCTL_ENDPOINTS": other.client}, "./watch", "/w/", last) as watch:
-        watch.prints("all keys:\n/w/b = 3")
+        watch.prints("/w/b = 3")
+        assert "all keys:\n/w/b = 3" in watch.output()
 
 
 def main():

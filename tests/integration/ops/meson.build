@@ -5,11 +5,13 @@ if get_option('b_sanitize') != 'none'
 endif
 process_tests += [
   ['ops-backups', 'ordinary', [files('backups_test.py'), build_root], {'fronts': 0}],
-  ['ops-completions', 'ordinary', [files('completions_test.py'), build_root], {'fronts': 0}],
+  ['ops-completions', 'ordinary', [files('completions_test.py'), build_root, 'bash'], {'fronts': 0}],
+  ['ops-completions-others', 'long-clients', [files('completions_test.py'), build_root, 'zsh', 'fish']],
   ['ops-messages', 'ordinary', [files('messages_test.py'), build_root], {'fronts': 2}],
   ['ops-status-page', 'ordinary', [files('status_page_test.py'), build_root]],
   ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
   ['ops-monitoring', 'ordinary', [files('monitoring_test.py'), build_root], {'fronts': 2}],
+  ['ops-monitoring-promtool', 'long-manual', [files('monitoring_test.py'), build_root, '--promtool']],
   ['ops-alerts', 'long-manual', [files('alerts_test.py'), build_root], {'build': 'plain'}],
   ['ops-arm64', 'long-packages', [files('arm64_test.py'), build_root], {'build': 'plain'}],
   ['ops-containers', 'long-packages', [files('containers_test.py'), build_root], {'build': 'plain'}],

@@ -1,15 +1,17 @@
 #!/usr/bin/python3
 """What the log says about a wrong cluster token, a read-only disk and a quota that is used up."""
 import errno
+import json
 import os
 import urllib.error
 import urllib.request
 
 from harness.cluster import Cluster
 from harness.faults import SYNC, WRITE, Fault
+from harness.verdict import skip_part
 from harness.waiting import wait_for
 
-from ops_common import BUILD, ETCD, add_flags, can_unshare, ctl, log_lines, run, status_of
+from ops_common import BUILD, ETCD, can_unshare, ctl, run, status_of
 
 MISMATCH = "request cluster ID mismatch"
 
@@ -28,17 +30,17 @@ def request_stream(member, cluster_id, url):
 def check_other_token():
     cluster = Cluster(ETCD, 2)
     ours, stranger = cluster.members
-    add_flags(stranger, "--initial-cluster-token", "another")
+    stranger.flags = ["--initial-cluster-token", "another"]
     for member in cluster.members:
         member.start()
-    line = wait_for(lambda: log_lines(ours, MISMATCH), cluster.log_tails, 60)[0]
+    line = json.loads(ours.wait_for_log(MISMATCH))
     assert line["remote-peer-urls"] == stranger.peer_url and "--initial-cluster-token" in line["hint"], line
     for _ in range(20):
         request_stream(ours, line["remote-peer-cluster-id"], stranger.peer_url)
     # A second stranger gets its own line, which also shows that all earlier lines are written.
     request_stream(ours, "abc", "second stranger")
-    wait_for(lambda: log_lines(ours, "second stranger"), cluster.log_tails)
-    assert len(log_lines(ours, MISMATCH)) == 2, ours.log_tail()
+    ours.wait_for_log("second stranger")
+    assert len(ours.log_lines(MISMATCH)) == 2, ours.log_tail()
     cluster.stop()
 
 
@@ -46,14 +48,13 @@ def check_read_only():
     cluster = Cluster(ETCD)
     member = cluster.members[0]
     fault = Fault(member, str(BUILD / "tests/harness/disk_fault.so"), member.name + ".data")
-    member.environment["ASAN_OPTIONS"] = "verify_asan_link_order=0"
     with cluster:
         fault.set(fail_with=errno.EROFS, fail=WRITE | SYNC)
-        wait_for(lambda: run("etcdctl", "--endpoints", member.client, "put", "a", "b", status=None).returncode
-                 and not member.alive(), "the member ends", 60)
-        assert log_lines(member, "read-only file system"), member.log_tail()
+        ctl(member, "put", "a", "b", "--command-timeout=5s", status=None)
+        member.wait_exit(1)
+        member.wait_for_log("read-only file system")
         if not can_unshare("-m"):
-            return
+            return skip_part("a start on a read-only disk: not root, or no mount namespaces")
         for data in (member.dir, os.path.join(member.dir, "new")):
             done = run("unshare", "-m", "sh", "-c", 'mount --bind -o ro "$0" "$0" && exec "$@"', member.dir,
                        *member.args(), "--data-dir", data, status=1)
@@ -69,7 +70,7 @@ def check_quota():
             return ctl(member, "put", "key", input="x" * 200000, status=None) == "OK\n"
         wait_for(lambda: not put(), "the quota is used up", 60)
         assert not put()
-        line = wait_for(lambda: log_lines(member, "NOSPACE is raised"), member.log_tail)[0]
+        line = json.loads(member.wait_for_log("NOSPACE is raised"))
         assert line["quota-bytes"] == 1000000, line
         revision = status_of(member)["header"]["revision"]
         assert "etcdctl compact REVISION" in line["hint"] and "etcdctl alarm disarm" in line["hint"]
@@ -77,8 +78,8 @@ def check_quota():
         wait_for(lambda: status_of(member)["dbSizeInUse"] < 500000, "the room is free")
         ctl(member, "alarm", "disarm")
         assert put()
-        wait_for(lambda: log_lines(member, "NOSPACE is over"), member.log_tail)
-        assert len(log_lines(member, "NOSPACE is raised")) == 1
+        member.wait_for_log("NOSPACE is over")
+        assert len(member.log_lines("NOSPACE is raised")) == 1
 
 
 if __name__ == "__main__":

@@ -1,27 +1,25 @@
 #!/usr/bin/python3
 """The rules and the dashboard use only metrics that members serve, the manual explains every
-alert, and promtool (if installed) accepts all queries. alerts.py makes the alerts fire."""
+alert, and promtool accepts all queries. alerts_test.py makes the alerts fire.
+
+    monitoring_test.py BUILD [--promtool]
+"""
 import json
 import re
-import shutil
+import sys
 from pathlib import Path
 
 from harness.cluster import Cluster, http_get
+from harness.programs import need
 from harness.waiting import wait_for
 
-from ops_common import ETCD, ROOT, add_tls_listener, ctl, id_of, run
+from listeners import add_tls_listener
+from ops_common import ETCD, ROOT, ctl, id_of, run
+from rules import ALERTS, RULES, dashboard_queries
 
-RULES = ROOT / "packaging/monitoring/alerts.yml"
-ALERTS = set(re.findall(r"- alert: (\w+)", RULES.read_text()))
 MANUAL = (ROOT / "docs/monitoring.md").read_text()
 # This metric appears with the first alarm.
 NOT_SERVED_YET = {"etcd_debugging_server_alarms"}
-
-
-def dashboard_queries():
-    panels = json.loads(RULES.with_name("dashboard.json").read_text())["panels"]
-    return [target["expr"].replace("$job", "etcd").replace("$__rate_interval", "1h")
-            for panel in panels for target in panel.get("targets", [])]
 
 
 def metric_names(text):
@@ -29,6 +27,7 @@ def metric_names(text):
 
 
 def check_with_promtool(work):
+    need("promtool")
     queries = [{"record": f"panel:{n}", "expr": query} for n, query in enumerate(dashboard_queries())]
     (work / "queries.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": queries}]}))
     run("promtool", "check", "rules", RULES, work / "queries.yml")
@@ -51,7 +50,7 @@ def main():
         wait_for(lambda: member.metric(lag) == 0, "the peer has caught up", 60)
         peer.kill()
         wait_for(lambda: member.metric(lag) == -1, "the lag of a dead peer is unknown", 60)
-        if shutil.which("promtool"):
+        if "--promtool" in sys.argv:
             check_with_promtool(Path(cluster.dir))
 
 

@@ -13,11 +13,13 @@ import tempfile
 import time
 from pathlib import Path
 
+from harness.client import wait_leader
 from harness.cluster import Cluster, free_ports, http_get
+from harness.programs import need
 from harness.verdict import skip
 from harness.waiting import wait_for
 
-from ops_common import ETCD, ctl, id_of, leader_of, need, run
+from ops_common import ETCD, ctl, id_of, run
 
 POSTGRES = max(glob.glob("/usr/lib/postgresql/*/bin/postgres"), default="")
 # PostgreSQL refuses to run as root.
@@ -80,7 +82,7 @@ def fail_over(databases, cluster, meanwhile=lambda: None):
     wait(lambda: new.sql("select pg_is_in_recovery()") == "f", databases)
     assert new.sql("table orders") == rows
     new.sql("insert into orders values ('after the failover')")
-    assert ctl(leader_of(cluster), "get", "/service/shop/leader", "--print-value-only").strip() == new.name
+    assert ctl(wait_leader(cluster.members), "get", "/service/shop/leader", "--print-value-only").strip() == new.name
     print(f"{new.name} took over from {old.name}", flush=True)
 
 
@@ -88,7 +90,7 @@ def change_leader_twice(cluster):
     """Once while the dead primary's lease runs, and once as the replicas race for its key. Not more
     often, because a new leader gives every lease its whole time again."""
     def change():
-        leader = leader_of(cluster)
+        leader = wait_leader(cluster.members)
         ctl(leader, "move-leader", id_of(next(m for m in cluster.members if m is not leader)))
 
     def holder():
@@ -112,7 +114,7 @@ def main():
             stack.callback(database.crash)
         wait(lambda: sum(d.has_role("replica") for d in databases) == 2, databases)
 
-        down = leader_of(cluster)
+        down = wait_leader(cluster.members)
         down.kill()
         fail_over(databases, cluster)
         down.start().wait_healthy()

@@ -5,7 +5,10 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from ops_common import BUILD, ROOT, need, run
+from harness.programs import need
+from harness.verdict import skip_part
+
+from ops_common import BUILD, ROOT, run
 
 KEY = "packages@example.org"
 
@@ -14,7 +17,7 @@ def check_dependencies(debs):
     """On a system without any package, if this machine has Debian's package lists."""
     empty = ["-o", "Dir::State::status=/dev/null", "-o", "Dir::Cache::pkgcache="]
     if run("apt-cache", *empty, "show", "libuv1", status=None).returncode:
-        print("no package lists: dependencies are not checked")
+        skip_part("the dependencies: this machine has no package lists")
         return
     plan = run("apt-get", *empty, "--simulate", "--no-install-recommends", "install", *debs).stdout
     for package in ("coracle", "libcoracle-dev", "libuv1", "libisal2", "libssl3"):

@@ -8,16 +8,19 @@ import json
 import os
 import re
 import shutil
-import subprocess
+import signal
 import sys
 import tempfile
 from pathlib import Path
 
+from harness.client import wait_leader
 from harness.cluster import Cluster, http_get
+from harness.programs import Live, need
 from harness.verdict import skip
 from harness.waiting import wait_for
 
-from ops_common import BIN, ETCD, add_tls_listener, ctl, enable_auth, leader_of, need, run, status_of
+from listeners import add_tls_listener
+from ops_common import BIN, ETCD, ctl, enable_auth, run, status_of
 
 try:
     from selenium import webdriver
@@ -70,11 +73,9 @@ class Page:
 
 @contextlib.contextmanager
 def watcher(member):
-    with subprocess.Popen([BIN / "etcdctl", "--endpoints", member.client, "watch", "none"]) as process:
-        try:
-            yield
-        finally:
-            process.kill()
+    watch = Live(BIN / "etcdctl", member.client, ["--dial-timeout=60s", "watch", "none"])
+    yield
+    watch.end(signal.SIGKILL)
 
 
 def check_figures(page, cluster):
@@ -86,7 +87,7 @@ def check_figures(page, cluster):
         page.shows(r"Keys 1 .* Revision 2 Compacted up to 2 .* Leases 1 Watchers 1 ")
     page.shows(r"Healthy No alarms. The cluster can lose 1 member.* Client certificate 90 d left")
     page.shows(r"(.*?(Leader|Follower) Healthy %s 0 ){3}" % status_of(member)["version"])
-    wait_for(lambda: f"{leader_of(cluster).client} Leader" in page.text(), page.text, 90)
+    wait_for(lambda: f"{wait_leader(cluster.members).client} Leader" in page.text(), page.text, 90)
     page.shows(r"Requests/s [\d.]*[1-9].* Write latency [\d.]+ .?s p99", lambda: ctl(member, "put", "key", "v"))
     assert page.evaluate("document.querySelectorAll('.chart .line').length") >= 2
     assert ODD_NAME in page.text() and not page.evaluate("document.querySelector('img, b')")

@@ -2,10 +2,12 @@
 """etcd gateway: members that go and come back, clients that are slow, and flags that are wrong."""
 import random
 import socket
+import sys
 import threading
 
 from harness.cluster import Cluster, free_ports, http_get
-from harness.proxies import Proxy, run_cases, wait_log, write_through_outages
+from harness.proxies import Proxy, write_through_outages
+from harness.verdict import leave, run_cases
 
 
 def connect(proxy):
@@ -19,7 +21,7 @@ def outages(etcd):
         def clients_are_turned_away():
             with connect(gateway) as client:
                 assert client.recv(1) == b""
-            wait_log(gateway, "deactivated endpoint", 3)
+            gateway.wait_for_log("deactivated endpoint", count=3)
         write_through_outages(cluster, gateway, clients_are_turned_away)
 
 
@@ -28,9 +30,9 @@ def probes(etcd):
     by_name = "--endpoints=http://" + cluster.endpoints().replace("127.0.0.1", "localhost")
     with Proxy(cluster, "--retry-delay=50ms", by_name, kind="gateway") as gateway:
         assert http_get("http://%s/version" % gateway.client, 30)[0] == 0
-        wait_log(gateway, "failed to activate endpoint")
+        gateway.wait_for_log("failed to activate endpoint")
         with cluster:
-            wait_log(gateway, '"activated"')
+            gateway.wait_for_log('"activated"')
             assert http_get("http://%s/version" % gateway.client, 30)[0] == 200
 
 
@@ -84,4 +86,4 @@ def refusals(etcd):
 
 
 if __name__ == "__main__":
-    run_cases([outages, probes, slow_client, refusals])
+    leave(run_cases([outages, probes, slow_client, refusals], sys.argv[1], only=sys.argv[2:]))

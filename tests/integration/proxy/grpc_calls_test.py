@@ -4,13 +4,15 @@ import json
 import os
 import signal
 import socket
+import sys
 
 from harness.cluster import Cluster, free_ports, http_get
-from harness.proxies import Proxy, get, must_ctl, put, range_request, run_cases, values_of, wait_log
+from harness.proxies import Proxy, get, must_ctl, put, range_request, values_of
 from harness.raw import COMPACT, DELETE_RANGE, PUT, RANGE, RANGE_STREAM, TXN, Side, field, fields, number_of
+from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
-from discovery_test import members_of
+from seekers import members_of
 from stalled import Stalled
 
 LEASE = "/etcdserverpb.Lease/Lease"
@@ -124,7 +126,7 @@ def other_services(etcd):
         side.must("/v3lockpb.Lock/Unlock", field(1, number_of(held, 2)))
         assert number_of(waiting.result(60), 2) == b"lock/2"
         assert side.call("/etcdserverpb.KV/Other")[1][0] == "UNIMPLEMENTED"
-        wait_log(proxy, "returned response payload logged as grpc.response.content field")
+        proxy.wait_for_log("returned response payload logged as grpc.response.content field")
 
 
 def ordering(etcd):
@@ -134,7 +136,7 @@ def ordering(etcd):
         both = "--endpoints=%s,%s" % (ahead.endpoints(), behind.endpoints())
         with Proxy(ahead, both, "--experimental-serializable-ordering") as proxy:
             side = Side(proxy.client)
-            wait_log(proxy, "connected to a member", 2)
+            proxy.wait_for_log("connected to a member", count=2)
             wait_for(lambda: get(side, b"k"), "the newer revision is seen")
             assert all(get(side, b"k", b"l%d" % i, True) for i in range(10))
 
@@ -164,7 +166,7 @@ def auto_sync(etcd):
     with Cluster(etcd, 3) as cluster:
         first, second, _ = cluster.members
         with Proxy(cluster, "--endpoints=" + first.client, "--endpoints-auto-sync-interval=50ms") as proxy:
-            wait_log(proxy, second.client)
+            proxy.wait_for_log(second.client)
             first.kill()
             assert get(Side(proxy.client), b"k", b"", True) == {}
 
@@ -186,4 +188,5 @@ def pages(etcd):
 
 
 if __name__ == "__main__":
-    run_cases([cache, namespace, renewals, slow_client, other_services, ordering, registration, auto_sync, pages])
+    leave(run_cases([cache, namespace, renewals, slow_client, other_services, ordering, registration, auto_sync, pages],
+                    sys.argv[1], only=sys.argv[2:]))

@@ -2,11 +2,13 @@
 """Watches through the gRPC proxy keep the promises of docs/watch.md, and share the members' work."""
 import random
 import shutil
+import sys
 
 from harness import watch_calls, watch_promises
 from harness.cluster import Cluster
-from harness.proxies import Proxy, Writers, get, put, run_cases, write_through_outages
-from harness.raw import COMPACT, Side, field
+from harness.proxies import Proxy, get, put, write_through_outages
+from harness.raw import COMPACT, PUT, Side, field
+from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 from harness.watching import WATCH, Response, Stream, cancel, create, progress
 
@@ -83,7 +85,7 @@ def slow_watchers(etcd, compact=False):
             revisions.append(put(side, b"k", b"v" * 100000))
             if len(revisions) % 20 == 0 or len(revisions) < 60:  # they part at the present revision
                 quick.wait_events(0, len(revisions), 60)
-        assert proxy.own_metric(SLOW) == 3
+        wait_for(lambda: proxy.own_metric(SLOW) == 3, "all three are slow")
         proxy.assert_memory_below(20 << 20)
         if compact:
             side.must(COMPACT, field(1, revisions[-1]))
@@ -146,23 +148,23 @@ def churn(etcd, seed=1, steps=150):
     with Cluster(etcd, 3) as cluster, Proxy(cluster) as proxy:
         side = Side(proxy.client)
         streams = {Stream(side): [] for _ in range(4)}
-        with Writers(proxy.client, 2) as writers:
-            for step in range(steps):
-                # On a busy machine, free writers make events faster than Python reads them.
-                writers.keys_max = 3 * step
-                stream = chance.choice(list(streams))
-                newest = max([1] + [r.header for r in stream.responses[-1:]])
-                prefix = chance.choice([b"w/", b"w/0/", b"w/quiet/"])
-                start = chance.choice([0, max(1, newest - chance.randrange(30))])
-                stream.create(prefix, prefix[:-1] + b"0", start=start, timeout_s=120)
-                streams[stream].append((prefix, start))
-                stream.send(progress())
-                if len(streams[stream]) > 4:
-                    stream.send(cancel(len(streams[stream]) - 5))
-                if step % 60 == 30:
-                    victim = chance.choice(cluster.members)
-                    victim.kill()
-                    victim.start().wait_healthy(120)
+        start_put, puts = side.channel.unary_unary(PUT).future, []
+        for step in range(steps):
+            puts += [start_put(field(1, b"w/%d/%d" % (n % 2, step)), timeout=120) for n in range(6)]
+            stream = chance.choice(list(streams))
+            newest = max([1] + [r.header for r in stream.responses[-1:]])
+            prefix = chance.choice([b"w/", b"w/0/", b"w/quiet/"])
+            start = chance.choice([0, max(1, newest - chance.randrange(30))])
+            stream.create(prefix, prefix[:-1] + b"0", start=start, timeout_s=120)
+            streams[stream].append((prefix, start))
+            stream.send(progress())
+            if len(streams[stream]) > 4:
+                stream.send(cancel(len(streams[stream]) - 5))
+            if step % 60 == 30:
+                victim = chance.choice(cluster.members)
+                victim.kill()
+                victim.start().wait_healthy(120)
+        wait_for(lambda: all(call.done() for call in puts), "all puts have ended", 180)
         last = put(side, b"w/last")
         direct = Stream(Side(cluster.members[0].client))
         direct.create(b"w/", b"w0", start=1)
@@ -226,5 +228,8 @@ def periodic_progress(etcd):
 
 
 if __name__ == "__main__":
-    run_cases([as_a_member, ten_thousand, slow_watchers, slow_with_many_ranges, few_streams, churn, outages,
-               revisions_go_back, periodic_progress], by_name_only=[promises, slow_and_compacted, long_churn])
+    cases = [as_a_member, ten_thousand, slow_watchers, slow_with_many_ranges, few_streams, churn, outages,
+             revisions_go_back, periodic_progress]
+    if sys.argv[2:]:
+        cases += [promises, slow_and_compacted, long_churn]
+    leave(run_cases(cases, sys.argv[1], only=sys.argv[2:]))

@@ -6,6 +6,8 @@ process_tests += [
   ['proxy-grpc-calls', 'ordinary', [files('grpc_calls_test.py'), etcd_exe]],
   ['proxy-grpc-watch', 'ordinary', [files('grpc_watch_test.py'), etcd_exe]],
   ['proxy-grpc-watch-long', 'long-clients', [files('grpc_watch_test.py'), etcd_exe, 'promises', 'slow_and_compacted',
-    'long_churn'], {'build': 'plain'}],
+    'long_churn']],
+  ['proxy-grpc-calls-memory', 'ordinary', [files('grpc_calls_test.py'), etcd_exe, 'slow_client'], {'build': 'plain'}],
+  ['proxy-grpc-watch-memory', 'ordinary', [files('grpc_watch_test.py'), etcd_exe, 'slow_watchers'], {'build': 'plain'}],
   ['proxy-secure', 'ordinary', [files('secure_test.py'), etcd_exe], {'fronts': 2}],
 ]

@@ -1,15 +1,18 @@
 #!/usr/bin/python3
 """Users and TLS with the gRPC proxy and with the discovery service."""
 
+import sys
+
 from harness.cluster import Cluster, free_ports, http_get
 from harness.pki import Cert, write
-from harness.proxies import Proxy, ctl, log_of, must_ctl, range_request, run_cases, values_of, wait_log
+from harness.proxies import Proxy, ctl, must_ctl, range_request, values_of
 from harness.raw import PUT, RANGE, Side, field, grpc, number_of
 from harness.tls_rig import CA, SERVER, USER, Server, pair
+from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 from harness.watching import Stream
 
-from discovery_test import ROOT, assert_refused, by_service
+from seekers import ROOT, assert_refused, by_service
 
 LEASE = "/etcdserverpb.Lease/Lease"
 AS_USER = ("--cacert=" + CA.file, "--cert=" + USER.file, "--key=" + USER.key_file)
@@ -61,7 +64,7 @@ def users(etcd):
         assert "permission denied" in watcher.create(b"k").reason
         wait_for(lambda: call(alice, RANGE, read) == "etcdserver: permission denied", "the cached answer runs out")
         proxy.wait_healthy()
-        assert token not in log_of(proxy) and '"pw' not in log_of(proxy)
+        assert token not in proxy.log_text() and '"pw' not in proxy.log_text()
 
 
 def tls(etcd):
@@ -74,7 +77,7 @@ def tls(etcd):
         with Proxy(member.cluster, *to_member, "--auto-tls") as proxy:
             must_ctl(etcd, "--endpoints=https://" + proxy.client, "--insecure-skip-tls-verify", "put", "k", "v")
         with Proxy(member.cluster, *to_member, "--cacert=" + Cert("stranger").file) as proxy:
-            wait_log(proxy, "unknown authority")
+            proxy.wait_for_log("unknown authority")
         with Proxy(member.cluster, *to_member, "--cert-file=" + SERVER.file, "--key-file=" + SERVER.key_file,
                    "--trusted-ca-file=" + CA.file, "--metrics-addr=" + pages) as proxy:
             get = ("--endpoints=https://" + proxy.client, "get", "k")
@@ -104,8 +107,8 @@ def discovery_service(etcd):
         enable_users(etcd, at, ROOT.decode())
         assert_refused(by_service(etcd, at, 1, alice, "--discovery-password=wrong"), "authentication failed")
         with by_service(etcd, at, 1, alice, "--discovery-password=pw") as cluster:
-            assert "password=pw" not in log_of(cluster.members[0])
+            assert "password=pw" not in cluster.members[0].log_text()
 
 
 if __name__ == "__main__":
-    run_cases([users, tls, discovery_service])
+    leave(run_cases([users, tls, discovery_service], sys.argv[1], only=sys.argv[2:]))

@@ -13,12 +13,12 @@ import threading
 
 from harness.cluster import Cluster
 from harness.pki import Cert
-from harness.proxies import Proxy, ctl, must_ctl, run_cases, wait_log
+from harness.proxies import Proxy, ctl, must_ctl
 from harness.raw import STATUS, Side, number_of
 from harness.tls_rig import CA, Server, pair
-from harness.verdict import skip
+from harness.verdict import leave, run_cases, skip
 
-from discovery_test import assert_refused, published_members, seekers
+from seekers import assert_refused, published_members, seekers
 
 A, SRV = 1, 33
 SERVER_FAILURE, NO_SUCH_NAME = 2, 3
@@ -115,7 +115,7 @@ def clients(etcd):
         done = ctl(etcd, DOMAIN, "--insecure-discovery=false", "--endpoints", far.endpoints(), "get", "a")
         assert not done.stdout and 'ignoring discovered insecure endpoint "http://host.' in done.stderr, done
         done = ctl(etcd, DOMAIN, "--insecure-discovery", "--timeout=60s", "--total-timeout=60s", "set", "a", "b",
-                   env=dict(os.environ, ETCDCTL_API="2"))
+                   environment={"ETCDCTL_API": "2"})
         assert done.stdout == "b\n", done
 
         zone["_etcd-client._tcp.etcd.test"].insert(0, record(far.endpoints(), priority=2))
@@ -125,7 +125,7 @@ def clients(etcd):
             near.members[0].kill()
             assert member_id(gateway.client) == member_id(far.endpoints())
             near.start()
-            wait_log(gateway, '"activated"')
+            gateway.wait_for_log('"activated"')
             assert member_id(gateway.client) == member_id(near.endpoints())
 
 
@@ -151,4 +151,4 @@ def forged_records(etcd):
 
 if __name__ == "__main__":
     isolate()
-    run_cases([members, refusals, clients, forged_records])
+    leave(run_cases([members, refusals, clients, forged_records], sys.argv[1], only=sys.argv[2:]))

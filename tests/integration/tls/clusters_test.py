@@ -2,7 +2,7 @@
 import json
 
 from harness import pki
-from harness.cluster import Cluster
+from harness.cluster import Cluster, debian_etcd
 from harness.pki import Cert, file_of, write
 from harness.tls_rig import CA, ETCD, PATIENCE_S, Server, ctl, main, pair
 from harness.waiting import wait_for
@@ -84,7 +84,7 @@ def member_outside():
 
 
 def automatic_beside_etcd():
-    servers = [Server(["peer"], binary=binary, peer_auto_tls="true") for binary in (ETCD, "/usr/bin/etcd")]
+    servers = [Server(["peer"], binary=binary, peer_auto_tls="true") for binary in (ETCD, debian_etcd())]
     with cluster_of(*servers):
         ask(servers[0], "put", "k", "v")
         assert ask(servers[1], "get", "k") == "k\nv\n"

@@ -13,9 +13,9 @@ SETTINGS = both_sides(trusted_ca_file=CA.file, **pair())
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
 
-def grown_kib(server, before_kib):
-    with open("/proc/%d/maps" % server.process.pid) as maps:
-        return 0 if "san.so" in maps.read() else server.memory_kib() - before_kib  # sanitizers keep what is freed
+def assert_grown_below(server, before_kib, limit_kib):
+    """A sanitizer keeps freed memory, so meson.build runs these cases in the plain build too."""
+    assert server.sanitized() or server.memory_kib() - before_kib < limit_kib, (before_kib, server.memory_kib())
 
 
 class Client:
@@ -61,7 +61,7 @@ def silent_and_slow():
         before_kib = server.memory_kib()
         silent = [tcp(server.at[port]) for port in ("client", "peer") for _ in range(500)]
         assert outcome(at) == "200" and outcome(server.at["peer"], path="/version") == "200"
-        assert grown_kib(server, before_kib) < 3 * len(silent)
+        assert_grown_below(server, before_kib, 3 * len(silent))
 
         slow = [tcp(at) for _ in range(560)]  # more than there are places for handshakes
         for connection in slow:
@@ -130,7 +130,7 @@ def mutations():
                     connection.shutdown(socket.SHUT_WR)
                 until_closed(connection)
             if turn % 1000 == 999:
-                assert grown_kib(server, before_kib) < 32 << 10
+                assert_grown_below(server, before_kib, 32 << 10)
         assert outcome(server.at["client"]) == "200"
 
 

@@ -1,7 +1,6 @@
 """Clients that ping, give up, stop reading or ask for much at once, over HTTP/2 with TLS."""
 import base64
 import json
-import os
 import socket
 import struct
 import time
@@ -140,8 +139,8 @@ def unread_json():
             for first in range(0, count, 50):
                 client.send(b"".join(map(json_get, streams(count)[first:first + 50])))
                 client.ping()
-            started = sum(float(line.split()[1]) for line in server.metrics().splitlines()
-                          if line.startswith("grpc_server_started_total") and '"Range"' in line)
+            started = sum(value for name, value in server.metrics().items()
+                          if name.startswith("grpc_server_started_total") and '"Range"' in name)
             assert 0 < started < count * 0.8, started
             client.send(OPEN_WINDOWS)
             lengths = client.bodies(count)
@@ -156,8 +155,9 @@ def json_on_a_quiet_thread():
     with server:
         put(server, 100000)
         client = Http2(server, OPEN_WINDOWS + hb.settings(window=0))
-        deadline = time.monotonic() + PATIENCE_S  # each stall would last 5 to 20 s, until some timer fires
-        for stream in streams(15):
+        # A stalled list goes on after 5 to 20 s, when some timer fires. So many stalls add up to a hang.
+        deadline = time.monotonic() + 5 * PATIENCE_S
+        for stream in streams(80):
             client.send(post(stream, "/v3/kv/txn", {"success": [{"request_range": {"key": "aw=="}}] * 5}))
             assert client.until(hb.HEADERS), "closed"
             # The list pauses with 270 KB. After the first window, one write takes all the rest.
@@ -184,7 +184,5 @@ def events_behind_a_full_socket():
         wait_until_dropped(server, client)
 
 
-if os.environ.get("LARGE"):
-    main(unread_json, events_behind_a_full_socket, lock_expires_behind_a_full_socket)
 main(pings_without_calls, uploads_that_expire, keepalive_behind_a_full_socket, json_on_a_quiet_thread,
-     requests_that_wait_for_their_client)
+     requests_that_wait_for_their_client, unread_json, events_behind_a_full_socket, lock_expires_behind_a_full_socket)

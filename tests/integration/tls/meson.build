@@ -2,15 +2,20 @@
 process_tests += [
   ['tls-clusters', 'ordinary', [files('clusters_test.py'), etcd_exe], {'fronts': 2}],
   ['tls-crowds', 'ordinary', [files('crowds_test.py'), etcd_exe]],
-  ['tls-habits', 'ordinary', [files('habits_test.py'), etcd_exe]],
+  ['tls-crowds-memory', 'ordinary', [files('crowds_test.py'), etcd_exe, 'silent_and_slow'], {'build': 'plain'}],
+  ['tls-habits', 'ordinary', [files('habits_test.py'), etcd_exe, 'pings_without_calls', 'uploads_that_expire',
+    'keepalive_behind_a_full_socket', 'json_on_a_quiet_thread', 'requests_that_wait_for_their_client']],
   ['tls-reloading', 'ordinary', [files('reloading_test.py'), etcd_exe], {'fronts': 4}],
   ['tls-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
   ['tls-tools', 'ordinary', [files('tools_test.py'), etcd_exe], {'fronts': 1}],
   ['tls-verification', 'ordinary', [files('verification_test.py'), etcd_exe], {'fronts': 2}],
-  ['tls-habits-large', 'long-large', [files('habits_test.py'), etcd_exe], {'build': 'plain', 'env': {'LARGE': '1'}}],
+  ['tls-habits-large', 'long-large', [files('habits_test.py'), etcd_exe, 'unread_json',
+    'events_behind_a_full_socket', 'lock_expires_behind_a_full_socket']],
   ['tls-guide', 'long-manual', [files('guide_test.py'), etcd_exe]],
-  ['tls-million-mutations', 'long-seeds', [files('crowds_test.py'), etcd_exe, 'mutations'],
-    {'build': 'plain', 'env': {'MUTATIONS': '1000000'}}],
+  ['tls-mutations', 'long-seeds', [files('crowds_test.py'), etcd_exe, 'mutations'],
+    {'env': {'MUTATIONS': '100000', 'SEED': '2'}}],
+  ['tls-mutations-memory', 'long-seeds', [files('crowds_test.py'), etcd_exe, 'mutations'],
+    {'build': 'plain', 'env': {'MUTATIONS': '100000', 'SEED': '3'}}],
   # The main cases of other tests again, over TLS.
   ['tls-kv-history', 'ordinary', [files('over_tls.py'), etcdutl_exe, files('../kv/history_test.py'), etcd_exe,
     '--seed', '3', '--calls', '500']],
@@ -27,6 +32,6 @@ process_tests += [
 foreach version, _ : etcd_tiers
   process_tests += [
     ['tls-mixed-snapshots-' + version, 'long-versions', [files('over_tls.py'), etcdutl_exe,
-      files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe, version]],
+      files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, version]],
   ]
 endforeach

@@ -48,7 +48,7 @@ def bad_files_change_nothing():
             as_before()
             os.unlink(files[name])
         server.wait_line(KEPT, "no such file", count=3)
-        assert server.metric(STALE) == 1
+        wait_for(lambda: server.metric(STALE) == 1, "the files are stale")
 
         for path, content in zip(files.values(), (new.pem, new.key_pem, CA.pem, CA.crl()), strict=True):
             write(path, content)
@@ -135,7 +135,8 @@ def expiry_is_announced():
         server.wait_line("certificate has expired", "CN=gone")
         write(files["cert_file"], soon.pem)
         server.wait_line("certificate expires soon", files["cert_file"], soon.end)
-        assert days("own", "client") == 29 and len(server.lines("certificate expires soon")) == 1
+        wait_for(lambda: days("own", "client") == 29, "the new expiry shows")
+        assert len(server.lines("certificate expires soon")) == 1
 
 
 main(bad_files_change_nothing, links_are_followed, revocation_ends_connections, hundred_exchanges,

@@ -9,8 +9,25 @@ from cryptography.hazmat.primitives.serialization import BestAvailableEncryption
 from harness import pki
 from harness.cluster import http_get
 from harness.pki import Cert, file_of
-from harness.tls_rig import (CA, ETCDUTL, PATIENCE_S, SERVER, USER, Https, Server, both_sides, client_context, ctl,
-                             has, main, outcome, output_of, pair, run, tcp)
+from harness.tls_rig import (
+    CA,
+    ETCDUTL,
+    PATIENCE_S,
+    SERVER,
+    USER,
+    Https,
+    Server,
+    both_sides,
+    client_context,
+    ctl,
+    has,
+    main,
+    outcome,
+    output_of,
+    pair,
+    run,
+    tcp,
+)
 
 GCM = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
 
@@ -20,7 +37,7 @@ def refused(secure, settings, *words):
     server.wait_exit(1)
     assert server.lines(*words), (words, server.log_tail())
     assert not os.path.exists(server.dir), "it has begun to join"
-    assert SERVER.key_pem.decode().split("\n")[1] not in server.log_tail(1 << 20)
+    assert SERVER.key_pem.decode().split("\n")[1] not in server.log_text()
 
 
 def bad_files():
@@ -67,6 +84,7 @@ def warnings():
         for words in ("http or unix while key and cert", "http or unix while --client-cert-auth", "HTTP while key",
                       "HTTP while --peer-client-cert-auth", "ignoring client auto TLS", "ignoring peer auto TLS"):
             server.wait_line("warn", words)
+        server.stop()
         assert not server.lines("can read the key file")
     exposed = file_of(SERVER.key_pem)
     os.chmod(exposed, 0o644)

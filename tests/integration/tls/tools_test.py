@@ -2,15 +2,32 @@
 import json
 import os
 import pathlib
-import subprocess
+import signal
 from types import SimpleNamespace
 
 import etcd3
 
 from harness import pki
+from harness.cluster import debian_etcdctl
 from harness.pki import Cert, file_of
-from harness.tls_rig import (CA, ETCDCTL, ETCDUTL, PATIENCE_S, USER, Https, Server, ctl, has, identity, main,
-                             outcome, output_of, pair, run)
+from harness.programs import Live
+from harness.tls_rig import (
+    CA,
+    ETCDCTL,
+    ETCDUTL,
+    PATIENCE_S,
+    USER,
+    Https,
+    Server,
+    ctl,
+    has,
+    identity,
+    main,
+    outcome,
+    output_of,
+    pair,
+    run,
+)
 from harness.waiting import wait_for
 
 
@@ -69,13 +86,10 @@ def ways_to_ask():
         with Server(**pair(Cert("s", other, ["127.0.0.1"]))) as second:
             there, trusted = second.at["client"], {"SSL_CERT_FILE": other.file}
             fails(ctl("https://" + there, "get", "k", cert=None, ca=None), "unknown authority")
-            with subprocess.Popen([ETCDCTL, "--endpoints", at, *identity(USER), "make-mirror", "--prefix=k",
-                                   "--dest-cacert", other.file, there]) as mirror:
-                try:
-                    wait_for(lambda: ctl(there, "--insecure-transport=false", "get", "k", cert=None, ca=None,
-                                         environment=trusted).stdout == "k\nv\n", "it is mirrored", PATIENCE_S)
-                finally:
-                    mirror.kill()
+            mirror = Live(ETCDCTL, at, [*identity(USER), "make-mirror", "--prefix=k", "--dest-cacert", other.file, there])
+            wait_for(lambda: ctl(there, "--insecure-transport=false", "get", "k", cert=None, ca=None,
+                                 environment=trusted).stdout == "k\nv\n", mirror.errors)
+            mirror.end(signal.SIGKILL)
 
 
 def clients_of_others():
@@ -86,7 +100,7 @@ def clients_of_others():
         for i in range(3):
             client.put("large/%d" % i, value)
         assert [found for found, _ in client.get_prefix("large/")] == [value] * 3
-        has(ctl("https://" + at, "put", "k", "v", program="/usr/bin/etcdctl").stdout, "OK")
+        has(ctl("https://" + at, "put", "k", "v", program=debian_etcdctl()).stdout, "OK")
         for protocol in ("--http2", "--http1.1"):
             curl = ["curl", "-sS", protocol, *identity(USER), "https://%s/v3/kv/range" % at]
             answer = json.loads(output_of(*curl, "-d", '{"key":"AA==","range_end":"AA=="}'))

@@ -66,7 +66,7 @@ def chains():
                 (revoked, "CERTIFICATE_REVOKED", "%x revoked" % revoked.serial),
                 (Cert("f", fallen), "CERTIFICATE_REVOKED", "%x revoked" % fallen.serial)):
             check(server, cert, alert, logged)
-        assert server.metric('coracle_tls_rejected_connections_total{side="peer"}') >= 24
+        wait_for(lambda: server.metric('coracle_tls_rejected_connections_total{side="peer"}') >= 24, "all are counted")
 
 
 def anchors():

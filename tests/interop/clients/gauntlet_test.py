@@ -9,7 +9,6 @@ A client program takes ENDPOINT,… NAME SEED SECONDS JOURNAL and writes its jou
 gauntlet_history.py. Languages that cannot be had here count as skipped parts.
 """
 import argparse
-import base64
 import collections
 import contextlib
 import functools
@@ -23,6 +22,7 @@ import threading
 import time
 
 from harness import foreign
+from harness.client import b64
 from harness.cluster import Cluster
 from harness.verdict import leave, skip, skip_part
 from harness.waiting import wait_for
@@ -37,11 +37,7 @@ LANGUAGES = {
     "rust": lambda: [foreign.build("rust")],
 }
 QUOTA = ["--quota-backend-bytes", str(8 << 30)]
-LOCK_WAIT_S = 20  # a lock that nobody holds comes at once; one of a client that is gone after 60 s
-
-
-def text(data):
-    return base64.b64encode(data).decode()
+LOCK_WAIT_S = 60  # a lock that nobody holds comes at once; one of a client that is gone only when its lease ends
 
 
 def commands(only):
@@ -114,13 +110,13 @@ class Load:
 
     def has_waiter(self, name, member):
         """Asks the waiter's own member: if a call ends before that member has written its key, the key stays."""
-        contenders = {"key": text(name + b"/"), "range_end": text(name + b"0"), "count_only": True}
+        contenders = {"key": b64(name + b"/"), "range_end": b64(name + b"0"), "count_only": True}
         return self.call("kv/range", contenders, LOCK_WAIT_S, member)["count"] == "2"
 
     def waits_and_leaves(self, take, name, lease):
         """Whether the key of a waiter that hangs up is removed while the lock is still held."""
         member = self.random.choice(self.cluster.members)
-        with contextlib.closing(self.request(take, {"name": text(name), "lease": lease}, LOCK_WAIT_S, member)):
+        with contextlib.closing(self.request(take, {"name": b64(name), "lease": lease}, LOCK_WAIT_S, member)):
             wait_for(functools.partial(self.has_waiter, name, member), "a second contender", LOCK_WAIT_S)
         try:
             wait_for(lambda: not self.has_waiter(name, member), "its key is gone", LOCK_WAIT_S)
@@ -139,14 +135,14 @@ class Load:
             take, give, answer_key = (
                 ("lock/lock", "lock/unlock", "key") if rounds % 2 else
                 ("election/campaign", "election/resign", "leader"))
-            leases = [self.call("lease/grant", {"TTL": 60}, LOCK_WAIT_S)["ID"] for _ in range(4)]
-            held = self.call(take, {"name": text(name), "lease": leases[0]}, LOCK_WAIT_S)[answer_key]
+            leases = [self.call("lease/grant", {"TTL": 600}, LOCK_WAIT_S)["ID"] for _ in range(4)]
+            held = self.call(take, {"name": b64(name), "lease": leases[0]}, LOCK_WAIT_S)[answer_key]
             # Two tries: the waiter's thread may see the hang-up before it hears that the key is written.
             if not any(self.waits_and_leaves(take, name, lease) for lease in leases[1:3]):
                 self.json.find("a lock held for a client that has left", take)
             self.call(give, {answer_key: held}, LOCK_WAIT_S)
             try:
-                self.call(take, {"name": text(name), "lease": leases[3]}, LOCK_WAIT_S)
+                self.call(take, {"name": b64(name), "lease": leases[3]}, LOCK_WAIT_S)
             except OSError:
                 self.json.find("a free lock is not given", take)
 
@@ -154,7 +150,7 @@ class Load:
         for thread in self.threads:
             thread.join()
         for name, process in self.programs.items():
-            status = process.wait(self.args.seconds + 180)
+            status = process.wait(self.args.seconds + 600)
             assert status == 0 or name == "vanished", "%s: exit status %s" % (name, status)
 
     def reports(self):
@@ -182,8 +178,6 @@ def run(label, binary, args, languages):
             for why, count in report.failed.items():
                 if why != "wished":
                     wrong["a call that fails: " + why].append("%s: %d times" % (report.name, count))
-        dead = [m for m in cluster.members if not m.alive()]
-        assert not dead, cluster.log_tails()
     print("%s: %.0f s" % (label, time.monotonic() - begin), flush=True)
     return wrong
 

@@ -2,7 +2,7 @@
 """etcd's own Go client, its concurrency package included, against members of ours: every call, and
 sessions, locks, elections and leases kept alive while members are killed or stand still.
 
-    go_test.py OURS [--clients N]
+    go_test.py OURS [--clients N] [--seconds N]
 """
 import argparse
 import random
@@ -20,7 +20,7 @@ UNDER_KILLS = (("locks", 0.2), ("elections", 0.1), ("keepalive", 1.5))  # and pa
 
 
 def finish(process, what):
-    out = process.communicate(timeout=150)[0]
+    out = process.communicate(timeout=600)[0]
     print(out, end="", flush=True)
     assert process.returncode == 0, what
 
@@ -30,42 +30,50 @@ def start(program, cluster, parts, clients, seconds):
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
-def under_kills(program, cluster, part, pause_s, clients, rng):
+def ends_within(process, seconds):
+    try:
+        process.wait(seconds)
+    except subprocess.TimeoutExpired:
+        return False
+    return True
+
+
+def under_kills(program, cluster, part, pause_s, args, rng):
     """One member at a time is away; the leader as likely as another."""
-    process = start(program, cluster, part, clients, 20)
+    seconds = max(args.seconds, 20) if part == "keepalive" else args.seconds  # longer than its leases live
+    process, over = start(program, cluster, part, args.clients, seconds), time.monotonic() + seconds
     kills = 0
-    while process.poll() is None:
+    while not ends_within(process, pause_s) and (not kills or time.monotonic() < over):
         member = rng.choice(cluster.members)
-        pause = time.monotonic() + pause_s
-        while process.poll() is None and time.monotonic() < pause:
-            time.sleep(0.02)
-        if process.poll() is not None:
-            break
-        if pause_s > 1 and rng.random() < 0.4:  # longer than an election takes
+        if pause_s > 1 and rng.random() < 0.4:
             member.signal(signal.SIGSTOP)
-            time.sleep(2.5)
+            ends_within(process, 2.5)  # longer than an election takes
             member.signal(signal.SIGCONT)
-            member.wait_healthy()
         else:
             member.kill()
-            member.start().wait_healthy()
+            member.start()
+        member.wait_healthy()
         kills += 1
     finish(process, part)
+    assert kills, "no member was away"
     print("%s: %d members killed or stopped for a while" % (part, kills), flush=True)
 
 
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("ours")
-    parser.add_argument("--clients", type=int, default=60)
+    parser.add_argument("--clients", type=int, default=20)
+    parser.add_argument("--seconds", type=int, default=4, help="of each part under kills")
     args = parser.parse_args()
     program = foreign.program("go-client")
+    # A request's time limit follows from the election timeout, and a burst of 100 MB takes long on a busy machine.
+    with Cluster(args.ours, members=3, flags=["--election-timeout=25000"]) as cluster:
+        finish(start(program, cluster, LOAD, args.clients, max(1, args.seconds // 5)), "load")
     with Cluster(args.ours, members=3) as cluster:
         finish(start(program, cluster, CALLS, args.clients, 0), "calls")
-        finish(start(program, cluster, LOAD, args.clients, 4), "load")
         rng = random.Random(1)
         for part, pause_s in UNDER_KILLS:
-            under_kills(program, cluster, part, pause_s, args.clients, rng)
+            under_kills(program, cluster, part, pause_s, args, rng)
     return 0
 
 

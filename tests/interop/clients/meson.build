@@ -1,15 +1,16 @@
 # Client libraries that others wrote.
 process_tests += [
   ['clients-go', 'ordinary', [files('go_test.py'), etcd_exe]],
+  ['clients-go-long', 'long-clients', [files('go_test.py'), etcd_exe, '--clients', '60', '--seconds', '20']],
   ['clients-npm', 'ordinary', [files('npm_test.py'), etcd_exe], {'fronts': 2}],
   ['clients-python', 'ordinary', [files('python_test.py'), etcd_exe], {'fronts': 0}],
   # Rust's client takes minutes to build, so only the long runs have it.
   ['clients-gauntlet', 'ordinary', [files('gauntlet_test.py'), etcd_exe, '--only',
-    'go,python,node,java'], {'alone': true}],
+    'go,python,node,java', '--seconds', '5']],
   ['clients-gauntlet-threads', 'ordinary', [files('gauntlet_test.py'), etcd_exe, '--seconds', '8',
-    '--no-theirs', '--only', 'go,python'], {'build': 'threads', 'fronts': 2, 'alone': true}],
+    '--no-theirs', '--only', 'go,python'], {'build': 'threads', 'fronts': 2}],
   ['clients-gauntlet-long-1', 'long-clients', [files('gauntlet_test.py'), etcd_exe, '--seconds', '120',
-    '--standstill', '25', '--members', '1', '--seed', '2'], {'alone': true}],
+    '--standstill', '25', '--members', '1', '--seed', '2']],
   ['clients-gauntlet-long-3', 'long-clients', [files('gauntlet_test.py'), etcd_exe, '--seconds', '120',
-    '--standstill', '25', '--members', '3', '--seed', '2'], {'alone': true}],
+    '--standstill', '25', '--members', '3', '--seed', '2']],
 ]

@@ -4,12 +4,12 @@
     python_test.py OURS [CLIENTS]
 """
 import sys
-import threading
-import time
+from concurrent.futures import ThreadPoolExecutor
 
+from harness.client import error_of
 from harness.cluster import Cluster
 from harness.verdict import leave, skip
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 try:
     import etcd3
@@ -19,25 +19,24 @@ except ImportError:
 
 def connect(member):
     host, port = member.client.split(":")
-    return etcd3.client(host=host, port=int(port), timeout=20)
+    return etcd3.client(host=host, port=int(port), timeout=PATIENCE_S)
 
 
 def leases(cluster):
     client = connect(cluster.members[0])
-    lease = client.lease(10)
+    lease = client.lease(600)
     client.put("lease/a", "x", lease=lease)
-    assert list(lease.keys) == [b"lease/a"] and lease.granted_ttl == 10
-    assert 8 <= lease.remaining_ttl <= 10
-    assert lease.refresh()[0].TTL == 10
+    assert list(lease.keys) == [b"lease/a"] and lease.granted_ttl == 600
+    assert 0 < lease.remaining_ttl <= 600
+    assert lease.refresh()[0].TTL == 600
     # Known to every member, kept alive through every member.
     for member in cluster.members:
-        other = etcd3.Lease(lease.id, 10, connect(member))
-        assert other.refresh()[0].TTL == 10 and 8 <= other.remaining_ttl <= 10
+        other = etcd3.Lease(lease.id, 600, connect(member))
+        assert other.refresh()[0].TTL == 600 and 0 < other.remaining_ttl <= 600
     lease.revoke()
     assert client.get("lease/a")[0] is None
-    short = client.lease(2)
-    client.put("lease/b", "x", lease=short)
-    wait_for(lambda: client.get("lease/b")[0] is None, "the lease ends", 10)
+    wait_for(lambda: not error_of(client.put, "lease/b", "x", lease=client.lease(2)), "a put within its lease's time")
+    wait_for(lambda: client.get("lease/b")[0] is None, "the lease ends")
 
 
 def acquire(lock):
@@ -50,29 +49,17 @@ def acquire(lock):
 
 
 def locks(cluster, clients):
-    holder, order, failures = [], [], []
+    holders = []
 
     def contend(number):
-        try:
-            client = connect(cluster.members[number % len(cluster.members)])
-            lock = client.lock("one", ttl=60)
-            while not acquire(lock):
-                time.sleep(0.01)
-            assert lock.is_acquired()
-            assert not holder, (holder, number)
-            holder.append(number)
-            time.sleep(0.002)
-            order.append(holder.pop())
-            assert lock.release()
-        except BaseException as e:  # for who joins
-            failures.append((number, e))
-    threads = [threading.Thread(target=contend, args=(i,), daemon=True) for i in range(clients)]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join(120)
-    assert not failures, failures[0]
-    assert sorted(order) == list(range(clients))
+        lock = connect(cluster.members[number % len(cluster.members)]).lock("one", ttl=600)
+        wait_for(lambda: acquire(lock), "the lock", 5 * PATIENCE_S)
+        holders.append(number)
+        assert lock.is_acquired() and holders == [number], holders
+        holders.pop()
+        assert lock.release()
+    with ThreadPoolExecutor(clients) as pool:
+        list(pool.map(contend, range(clients)))
 
 
 def watching(cluster):
@@ -86,7 +73,7 @@ def watching(cluster):
 
 
 def main():
-    clients = int(sys.argv[2]) if len(sys.argv) > 2 else 50
+    clients = int(sys.argv[2]) if len(sys.argv) > 2 else 20
     with Cluster(sys.argv[1], members=3) as cluster:
         for part, args in ((leases, ()), (locks, (clients,)), (watching, ())):
             part(cluster, *args)

@@ -3,7 +3,7 @@
 
     canonical_test.py TOOL VERSION [--count N] [--seed N]
 
-For the requests of hostile.py and N random ones:
+For the requests of odd_requests.py and N random ones:
 - what we put into the log is what etcd 3.7 puts there, without the fields that nobody knows; what it
   refuses we refuse (its library writes a comparison's union behind the field of number 64, ours in
   order of number, as that of 3.6 does);

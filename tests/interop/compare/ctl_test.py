@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
-"""Builds etcd's own etcdctl of 3.7 and lets ctl_compare.py and ctl_streams.py hold ours against it as
-well.
-Skipped where there is no Go >= 1.24 or its modules cannot be had.
+"""Runs a comparison of ../../integration/ctl with the etcdctl of etcd 3.7 as a third party.
 
-usage: ctl_test.py OURS COMPARISON...
+    ctl_test.py OURS COMPARISON
 """
 import subprocess
 import sys
@@ -14,9 +12,7 @@ from harness import foreign
 def main():
     ours = sys.argv[1]
     newest = foreign.program("etcdctl-3.7")
-    failed = [c for c in sys.argv[2:] if subprocess.run(
-        ["/usr/bin/python3", c, ours, "--newest", newest]).returncode]
-    return 1 if failed else 0
+    return subprocess.run([sys.executable, sys.argv[2], ours, "--newest", newest]).returncode
 
 
 if __name__ == "__main__":

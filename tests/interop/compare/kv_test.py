@@ -5,7 +5,7 @@ at each revision; ranges as streams.
 
     kv_test.py ETCD [--seed N] [--calls N] [--hostile N]
 
-Then the requests of hostile.py, and N random ones like them, on the same two.
+Then the requests of odd_requests.py, and N random ones like them, on the same two.
 """
 import argparse
 import itertools

@@ -17,7 +17,7 @@ def main():
     for base, joiner in ((theirs, ours), (ours, theirs)):
         print("%s <- %s: %d writes" % (base, joiner, membership.mixed(base, joiner)))
     return subprocess.run(["/usr/bin/python3", compare, ours, theirs],
-                          timeout=300).returncode
+                          timeout=800).returncode
 
 
 if __name__ == "__main__":

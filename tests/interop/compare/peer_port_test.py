@@ -46,7 +46,7 @@ class Asked:
         return headers
 
     def ask(self, method, path, headers, body=b""):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=10)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
         try:
             connection.request(method, path.replace("OWN", self.id), body, headers)
             answer = connection.getresponse()

@@ -3,9 +3,10 @@
 and to one of ours. Answers, status codes and error texts must be equal, except where docs/differences.md
 says otherwise.
 
-    services_test.py ETCD SCHEMA [--seed N] [--calls N] [--seconds S] [--rate N]
+    services_test.py ETCD SCHEMA [--seed N] [--calls N] [--seconds S]
 
-A round is --calls requests on two new members. Rounds with the next seeds follow until --seconds are over.
+A round is --calls requests on two new members. Rounds with the next seeds follow until --seconds are over;
+--seconds 3600 makes it the comparison of an hour.
 """
 import argparse
 import collections
@@ -20,11 +21,10 @@ from google.protobuf import json_format
 from harness import foreign, raw, schema
 from harness.cluster import Cluster, free_ports, http_get
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 from random_requests import WEIGHTS, Requests
 
-TIMEOUT_S = 30
 FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync", "--heartbeat-interval=20", "--election-timeout=200"]
 # Each member has its own values for these; only their presence is compared.
 OWN = {"cluster_id", "member_id", "raft_term", "dbSize", "dbSizeInUse", "raftIndex", "raftTerm", "raftAppliedIndex",
@@ -53,7 +53,7 @@ class Side:
 
     def grpc(self, method, request, user, is_last):
         metadata = [("token", self.tokens[user])] if self.tokens[user] else []
-        call = self.channel.unary_stream(method.path)(request.SerializeToString(), timeout=TIMEOUT_S,
+        call = self.channel.unary_stream(method.path)(request.SerializeToString(), timeout=PATIENCE_S,
                                                       metadata=metadata, wait_for_ready=True)
         answers = []
         try:
@@ -68,7 +68,7 @@ class Side:
         return answers, None
 
     def gateway(self, path, text, user, is_last):
-        connection = http.client.HTTPConnection(self.member.client, timeout=TIMEOUT_S)
+        connection = http.client.HTTPConnection(self.member.client, timeout=PATIENCE_S)
         connection.request("POST", path, text, {"Authorization": self.tokens[user]} if self.tokens[user] else {})
         answers = []
         with connection.getresponse() as response:
@@ -177,7 +177,7 @@ class Round:
             if op.request_range.sort_target in range(1, 5) and op.request_range.range_end in (b"\0", b"\xff"):
                 op.request_range.sort_target = 0
         if self.compare(name, request) and {"request_put", "request_delete_range"} <= kinds:
-            self.never_compacted.add(self.requests.revision)  # see is_fatal in history.py
+            self.never_compacted.add(self.requests.revision)  # see is_fatal in kv_test.py
 
     def compact(self, name, request):
         request.revision = self.requests.revision + self.random.randint(-30, 1)
@@ -270,7 +270,6 @@ def run_round(args, seed, methods, clusters, peer_url, counts):
             if n == args.calls // 2:
                 game.enable_authentication()
             game.step()
-            time.sleep(1 / args.rate)
     except (Unequal, OSError) as e:
         print("FAIL: seed %d: %s" % (seed, e), *[m.log_tail() for m in members if not m.alive()], flush=True)
         return False
@@ -288,7 +287,6 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--calls", type=int, default=1000)
     parser.add_argument("--seconds", type=int, default=0)
-    parser.add_argument("--rate", type=float, default=float("inf"), help="calls a second at most")
     parser.add_argument("--only", default=".", help="a pattern for the names of methods")
     args = parser.parse_args()
     methods = schema.methods(args.schema)

@@ -11,15 +11,16 @@ equal hashes at several revisions and none has ended by itself.
 """
 import argparse
 import itertools
-import json
 import random
 
-from harness import foreign, odd_requests, raw
+from harness import odd_requests, raw
 from harness.client import rpc
-from harness.cluster import Cluster, http_get
+from harness.cluster import Cluster
 from harness.kv_calls import History
 from harness.verdict import leave
 from harness.waiting import wait_for
+
+from mixed import Mixed, binary_of, through_each
 
 LEASE_GRANT = "/etcdserverpb.Lease/LeaseGrant"
 LEASE_REVOKE = "/etcdserverpb.Lease/LeaseRevoke"
@@ -27,137 +28,6 @@ LEASE_TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseTimeToLive"
 LEASE_KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
 PATHS = {"Put": raw.PUT, "DeleteRange": raw.DELETE_RANGE, "Range": raw.RANGE, "Txn": raw.TXN,
          "Compact": raw.COMPACT, "HashKV": raw.HASH_KV}
-APPLIED_INDEX = 7  # of StatusResponse; older stubs do not know it
-# What a call through a member may meet while leadership moves: tried again.
-PASSING = ("UNAVAILABLE", "DEADLINE_EXCEEDED")
-
-
-def binary_of(kind, ours):
-    return ours if kind == "ours" else foreign.etcd(kind)
-
-
-class Mixed:
-    """A running cluster, who is of which kind, and a connection to each member."""
-
-    def __init__(self, cluster, kinds):
-        self.cluster = cluster
-        self.members = cluster.members
-        self.kinds = kinds
-        self.sides = [raw.Side(m.client) for m in self.members]
-        self.counts = {}
-
-    def count(self, what, n=1):
-        self.counts[what] = self.counts.get(what, 0) + n
-
-    def check_alive(self):
-        for member, kind in zip(self.members, self.kinds):
-            if not member.alive():
-                raise AssertionError("%s (%s) ended by itself:\n%s" % (
-                    member.name, kind, member.log_tail(20000)))
-
-    def status(self, n, timeout_s=2.0):
-        answer, error = self.sides[n].call(raw.STATUS, b"", timeout_s)
-        return None if error else rpc.StatusResponse.FromString(answer)
-
-    def call(self, n, path, request, timeout_s=20.0):
-        """Through member n, again while leadership is on its way; (answer, error)."""
-        def attempt():
-            self.check_alive()
-            answer, error = self.sides[n].call(path, request.SerializeToString())
-            return None if error and error[0] in PASSING else (answer, error)
-        return wait_for(attempt, "%s through %s" % (path, self.members[n].name), timeout_s)
-
-    def must(self, n, path, request, reply):
-        answer, error = self.call(n, path, request)
-        assert not error, "%s through %s (%s): %s" % (path, self.members[n].name, self.kinds[n], error)
-        return reply.FromString(answer)
-
-    # ── Who leads ────────────────────────────────────────────────────────────────────────────
-
-    def leader(self):
-        """Of all that are up: they agree on one, and it says so too; else None."""
-        seen = [self.status(n) for n in range(len(self.members)) if self.members[n].alive()]
-        ids = {s.leader if s else 0 for s in seen}
-        if len(ids) != 1 or 0 in ids:
-            return None
-        at = [s.header.member_id for s in seen].index(ids.pop())
-        return [n for n in range(len(self.members)) if self.members[n].alive()][at]
-
-    def wait_leader(self):
-        return wait_for(lambda: (lambda n: None if n is None else [n])(self.leader()), "a leader", 60)[0]
-
-    def move(self, leader, target):
-        """Asks the leader to hand over; one that cannot be asked is stopped, which hands over too."""
-        status = self.status(target)
-        request = rpc.MoveLeaderRequest(targetID=status.header.member_id) if status else None
-        error = ("UNIMPLEMENTED", "")
-        if request:
-            _, error = self.sides[leader].call(raw.MOVE_LEADER, request.SerializeToString(), 5.0)
-        if error and error[0] == "UNIMPLEMENTED":
-            self.members[leader].stop()
-            self.wait_leader()
-            self.members[leader].start()
-            self.members[leader].wait_healthy(60)
-
-    def make_leader(self, target):
-        for _ in range(12):
-            leader = self.wait_leader()
-            if leader == target:
-                self.count("leaders")
-                return
-            self.move(leader, target)
-        raise AssertionError("%s never led" % self.members[target].name)
-
-    # ── What all must agree on ───────────────────────────────────────────────────────────────
-
-    def applied(self):
-        """The one applied index of all members; None while they differ."""
-        answers = [self.sides[n].call(raw.STATUS, b"", 2.0)[0] for n in range(len(self.members))]
-        indexes = {raw.number_of(a, APPLIED_INDEX) if a else None for a in answers}
-        return indexes.pop() if len(indexes) == 1 else None
-
-    def check_hashes(self, what):
-        """Entries come without clients too (a version, attributes), so all three have to stand still
-        at once."""
-        wait_for(self.applied, "%s: one applied index on all members" % what, 60)
-        newest = self.must(0, raw.HASH_KV, rpc.HashKVRequest(), rpc.HashKVResponse)
-        compacted, current = newest.compact_revision, newest.header.revision
-        revisions = {0, current, max(compacted, 1), max(compacted, (compacted + current) // 2),
-                     max(compacted, current - 1), max(compacted, 1) + 1}
-        for revision in sorted(r for r in revisions if r <= current):
-            seen = {}
-            for n, member in enumerate(self.members):
-                answer, error = self.call(n, raw.HASH_KV, rpc.HashKVRequest(revision=revision))
-                # A member of 3.4 refuses the compacted revision itself.
-                if error and self.kinds[n] == "3.4" and revision == compacted:
-                    continue
-                assert not error, (what, member.name, self.kinds[n], revision, error)
-                answer = rpc.HashKVResponse.FromString(answer)
-                seen.setdefault((answer.hash, answer.compact_revision, answer.header.revision),
-                                []).append("%s (%s)" % (member.name, self.kinds[n]))
-            if len(seen) != 1 and revision == compacted:
-                # What its compaction left is lost with a restart, and C is then another.
-                continue
-            assert len(seen) == 1, "%s: hashes of revision %d differ: %s" % (what, revision, seen)
-            self.count("hashes")
-        self.check_alive()
-
-    def check_members(self):
-        lists = set()
-        for n in range(len(self.members)):
-            reply = self.must(n, raw.MEMBER_LIST, rpc.MemberListRequest(), rpc.MemberListResponse)
-            lists.add(tuple(sorted((m.ID, m.name, tuple(m.peerURLs), tuple(m.clientURLs))
-                                   for m in reply.members)))
-        assert len(lists) == 1, lists
-        assert all(name and clients for _, name, _, clients in lists.pop())
-
-    def versions(self):
-        """The cluster version that all members name; None while they differ."""
-        seen = set()
-        for member in self.members:
-            status, body = http_get("http://%s/version" % member.client)
-            seen.add(json.loads(body)["etcdcluster"] if status == 200 else None)
-        return seen.pop() if len(seen) == 1 else None
 
 
 def lowest_version(kinds):
@@ -165,17 +35,6 @@ def lowest_version(kinds):
 
 
 # ── What is done under each leader ───────────────────────────────────────────────────────────
-
-
-def through_each(mixed, what):
-    """Writes through each member, each read through all."""
-    for n in range(len(mixed.members)):
-        key, value = b"each/%d" % n, ("%s through %d" % (what, n)).encode()
-        mixed.must(n, raw.PUT, rpc.PutRequest(key=key, value=value), rpc.PutResponse)
-        for reader in range(len(mixed.members)):
-            reply = mixed.must(reader, raw.RANGE, rpc.RangeRequest(key=key), rpc.RangeResponse)
-            assert len(reply.kvs) == 1 and reply.kvs[0].value == value, (what, n, reader, reply)
-            mixed.count("reads")
 
 
 def leases(mixed, what):
@@ -208,7 +67,7 @@ def leases(mixed, what):
 
 
 def is_fatal(request):
-    """Compacted at its revision real etcd loses a key (see history.py)."""
+    """Compacted at its revision real etcd loses a key (see ../compare/kv_test.py)."""
     text = str(request)
     return "request_delete_range" in text and "request_put" in text
 
@@ -290,7 +149,7 @@ def kill_one(mixed, victim):
 
     def others():
         answer, error = mixed.sides[other].call(
-            raw.PUT, rpc.PutRequest(key=b"away", value=member.name.encode()).SerializeToString(), 2.0)
+            raw.PUT, rpc.PutRequest(key=b"away", value=member.name.encode()).SerializeToString(), 5.0)
         return not error
     wait_for(others, "writes while %s is away" % member.name)
     member.start()

@@ -19,7 +19,7 @@ foreach kinds : ['3.7,ours,ours', '3.7,3.7,ours', '3.6,ours,ours', '3.6,3.6,ours
 endforeach
 foreach version, tier : etcd_tiers
   process_tests += [
-    ['mixed-snapshots-' + version, tier, [files('snapshots_test.py'), etcd_exe, bench_exe, etcdctl_exe,
+    ['mixed-snapshots-' + version, tier, [files('snapshots_test.py'), etcd_exe, bench_exe,
       version], {'fronts': 2}],
     ['mixed-rolling-' + version, tier, [files('rolling_test.py'), etcd_exe, version], {'fronts': 1}],
   ]

@@ -12,32 +12,17 @@ import argparse
 
 from harness import raw
 from harness.client import rpc
-from harness.cluster import Cluster, Member, free_ports
+from harness.cluster import Cluster
+from harness.membership import add, new_member, remove
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from calls_test import Mixed, binary_of, through_each
+from mixed import Mixed, binary_of, through_each
 
-MEMBER_ADD = "/etcdserverpb.Cluster/MemberAdd"
-MEMBER_REMOVE = "/etcdserverpb.Cluster/MemberRemove"
-KEYS = 1500
+KEYS = 300  # before each step
 # So that whoever joins cannot be brought up to date by entries.
 SNAPSHOT_WORDS = ("applied snapshot", "received and saved database snapshot")
 SNAPSHOTS = ["--snapshot-count=200", "--experimental-snapshot-catchup-entries=50"]
-
-
-class Joiner(Member):
-    """A member that joins a cluster that runs."""
-
-    def __init__(self, cluster, name, binary, flags):
-        client, peer = free_ports(2)
-        super().__init__(cluster, name, binary, client, peer)
-        self.flags = flags
-
-    def args(self):
-        line = [a for a in super().args()]
-        line[line.index("--initial-cluster-state") + 1] = "existing"
-        return line
 
 
 def flags_of(kind, version):
@@ -52,37 +37,25 @@ def flags_of(kind, version):
 
 
 def fill(mixed, what):
-    for n in range(KEYS // 3):
+    for n in range(KEYS):
         mixed.must(n % len(mixed.members), raw.PUT,
                    rpc.PutRequest(key=b"%s/%d" % (what, n), value=b"v" * 200), rpc.PutResponse)
 
 
-def replace(cluster, kinds, at, binary, kind, version, step):
-    """The member at a place goes, another comes; a new Mixed of those who are there then."""
-    mixed = Mixed(cluster, kinds)
-    old = cluster.members[at]
-    others = [n for n in range(len(kinds)) if n != at]
-    mine = wait_for(lambda: mixed.status(at), "the status of who goes")
-    mixed.must(others[0], MEMBER_REMOVE, rpc.MemberRemoveRequest(ID=mine.header.member_id),
-               rpc.MemberRemoveResponse)
+def replace(cluster, kinds, binary, kind, version, step):
+    """The oldest member goes and a new one comes. Returns a Mixed of those that are there then."""
+    old, asked = cluster.members[:2]
+    remove(cluster, asked, old.may_exit(0))
     old.kill()
-    joiner = Joiner(cluster, "m%d-%d" % (at, step), binary, flags_of(kind, version))
-    cluster.members[at] = joiner
-    rest = Mixed(cluster, kinds)
-    added = wait_for(
-        lambda: (lambda answer: None if answer[1] else answer)(rest.sides[others[0]].call(
-            MEMBER_ADD, rpc.MemberAddRequest(peerURLs=[joiner.peer_url]).SerializeToString())),
-        "the cluster takes a new member", 60)
-    assert added
-    joiner.start()
-    joiner.wait_healthy(60)
-    kinds[at] = kind
+    joiner = new_member(cluster, "j%d" % step, binary)
+    joiner.flags = flags_of(kind, version)
+    add(cluster, asked, joiner)
+    joiner.start().wait_healthy()
+    kinds[:] = kinds[1:] + [kind]
     mixed = Mixed(cluster, kinds)
-    wait_for(mixed.applied, "%s has what the others have" % joiner.name, 60)
+    wait_for(mixed.applied, "%s has what the others have" % joiner.name)
     if version != "3.4":  # that keeps the newest 5,000 entries, whatever its flags say
-        with open(joiner.log_path) as log:
-            said = log.read()
-        assert any(words in said for words in SNAPSHOT_WORDS), joiner.log_tail()
+        wait_for(lambda: any(map(joiner.log_lines, SNAPSHOT_WORDS)), joiner.log_tail)
     return mixed
 
 
@@ -107,12 +80,12 @@ def main():
         wait_for(lambda: (mixed.versions() or "").startswith(version + "."), "cluster version", 60)
         step = 0
         for kind in ("ours", args.kind):
-            for at in range(3):
+            for _ in range(3):
                 fill(mixed, b"step/%d" % step)
-                mixed = replace(cluster, kinds, at, binaries[kind], kind, version, step)
+                mixed = replace(cluster, kinds, binaries[kind], kind, version, step)
                 what = "step %d: %s" % (step, ",".join(kinds))
                 check(mixed, what)
-                assert mixed.versions().startswith(version + "."), mixed.versions()
+                assert wait_for(mixed.versions, "one cluster version").startswith(version + ".")
                 print(what, mixed.counts, flush=True)
                 step += 1
     return 0

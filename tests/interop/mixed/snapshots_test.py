@@ -1,79 +1,36 @@
 """Snapshots between members of ours and of another etcd, either way: a member of the one that is far
 behind gets the state of the other, goes on, and all have equal hashes.
 
-    snapshots_test.py ETCD BENCH ETCDCTL VERSION     3.4 (Debian's), 3.5, 3.6, 3.7
+    snapshots_test.py ETCD BENCH VERSION     3.4 (Debian's), 3.5, 3.6, 3.7
 """
-import json
 import os
-import subprocess
 import sys
-import urllib.request
 
 from harness import foreign
+from harness.client import Client, error_of, wait_same
 from harness.cluster import Cluster
+from harness.programs import bench
+from harness.verdict import leave
 from harness.waiting import wait_for
 
-ETCD, BENCH, CTL, VERSION = sys.argv[1:5]
+ETCD, BENCH, VERSION = sys.argv[1:]
+FLAGS = ["--snapshot-count=200", "--election-timeout=2500"]  # a lost leader would fail puts
 VALUE_BYTES = 32 << 10
 PUTS = 5500  # of ours, three segments of the log
 KEYS = 800
 SMALL_PUTS = 16000  # more than 3.4 keeps for those that are behind
-MEGABYTE = 1 << 20
 
 
-def put_many(members, total, value_bytes, keys=KEYS):
-    done = subprocess.run(
-        [BENCH, "--endpoints=" + ",".join(m.client for m in members), "--total=%d" % total,
-         "--warm-up=0", "--key-space=%d" % keys, "--connections=4", "--streams=16",
-         "--value-bytes=%d" % value_bytes],
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
-    assert done.returncode == 0, done.stdout
-
-
-def ask(member, what, body):
-    try:
-        request = urllib.request.Request(
-            "http://%s/v3/maintenance/%s" % (member.client, what), json.dumps(body).encode())
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            return json.load(answer)
-    except (OSError, ValueError):
-        return None
-
-
-def hash_of(member):
-    """(hash, revision) by gRPC, which all versions have; None where it does not answer."""
-    done = subprocess.run([CTL, "--endpoints=" + member.client, "endpoint", "hashkv", "-w", "json"],
-                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=30)
-    if done.returncode:
-        return None
-    found = json.loads(done.stdout)[0]["HashKV"]
-    return found["hash"], found["header"]["revision"]
-
-
-def wait_equal(members, timeout_s=90):
-    def equal():
-        hashes = [hash_of(m) for m in members]
-        return hashes[0] and all(h == hashes[0] for h in hashes)
-    wait_for(equal, lambda: "equal hashes: %r; %s" % (
-        [hash_of(m) for m in members], members[0].cluster.log_tails()), timeout_s)
+def put_many(members, total, value_bytes):
+    bench(BENCH, members, "--total=%d" % total, "--key-space=%d" % KEYS, "--connections=4", "--streams=16",
+          "--value-bytes=%d" % value_bytes)
 
 
 def wait_leads(members):
-    """They agree on a leader among themselves: what is asked for now is not lost with the old one."""
-    ids = {}
-
-    def leads():
-        answers = [ask(m, "status", {}) for m in members]
-        if not all(answers):
-            return False
-        ids.update((a["header"]["member_id"], a) for a in answers)
-        return len({a.get("leader") for a in answers}) == 1 and answers[0].get("leader") in ids
-    wait_for(leads, "a leader among %s" % ", ".join(m.name for m in members), 60)
-
-
-def log_holds(member, text):
-    with open(member.log_path, errors="replace") as f:
-        return text in f.read()
+    """They have a leader among themselves, so the next request is not lost with the old one."""
+    for member in members:
+        with Client(member) as client:
+            wait_for(lambda: not error_of(client.get, b"k", timeout=5), "a linearizable read through " + member.name)
 
 
 FIRST_SEGMENT = "%016x-%016x.wal" % (0, 0)
@@ -90,41 +47,40 @@ def write_until_let_go(members):
 
 
 def one_each_way(version, theirs):
-    with Cluster([ETCD, ETCD, theirs], flags=["--snapshot-count=200"]) as cluster:
-        ours, other, foreign = cluster.members
+    with Cluster([ETCD, ETCD, theirs], flags=FLAGS) as cluster:
+        ours, other, stranger = cluster.members
         put_many(cluster.members[:2], 100, 100)
-        foreign.kill()
+        stranger.kill()
         wait_leads([ours, other])
         put_many([ours, other], PUTS, VALUE_BYTES)
         write_until_let_go([ours, other])
-        foreign.start()
-        foreign.wait_healthy(90)
-        wait_equal(cluster.members)
-        assert log_holds(ours, '"sent database snapshot"') or \
-            log_holds(other, '"sent database snapshot"'), "no snapshot was sent"
+        stranger.start()
+        stranger.wait_healthy(90)
+        wait_same(cluster.members, 120)
+        wait_for(lambda: any(m.log_lines('"sent database snapshot"') for m in (ours, other)), "a snapshot is sent")
         put_many(cluster.members, 200, 100)
-        foreign.kill()
-        foreign.start()
-        foreign.wait_healthy(90)
-        wait_equal(cluster.members)
+        stranger.kill()
+        stranger.start()
+        stranger.wait_healthy(90)
+        wait_same(cluster.members, 120)
     print("%s: it goes on from our snapshot" % version)
-    with Cluster([theirs, theirs, ETCD], flags=["--snapshot-count=200"]) as cluster:
-        foreign, other, ours = cluster.members
-        put_many([foreign, other], 100, 100)
+    with Cluster([theirs, theirs, ETCD], flags=FLAGS) as cluster:
+        stranger, other, ours = cluster.members
+        put_many([stranger, other], 100, 100)
         ours.kill()
-        wait_leads([foreign, other])
-        put_many([foreign, other], SMALL_PUTS, 500)
+        wait_leads([stranger, other])
+        put_many([stranger, other], SMALL_PUTS, 500)
         ours.start()
         ours.wait_healthy(90)
-        wait_equal(cluster.members)
-        assert log_holds(ours, '"applied snapshot"'), "no snapshot came"
+        wait_same(cluster.members, 120)
+        ours.wait_for_log('"applied snapshot"')
         put_many(cluster.members, 200, 100)
         ours.kill()
         ours.start()
         ours.wait_healthy(90)
-        wait_equal(cluster.members)
+        wait_same(cluster.members, 120)
     print("%s: ours goes on from its snapshot" % version)
 
 
 if __name__ == "__main__":
-    one_each_way(VERSION, foreign.etcd(VERSION))
+    leave(one_each_way(VERSION, foreign.etcd(VERSION)))

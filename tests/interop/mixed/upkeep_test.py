@@ -1,83 +1,69 @@
 #!/usr/bin/env python3
-"""Members of etcd and ours in one cluster: leases of either kept alive through either, and the
-hashes of compactions and of everything agree, whichever kind leads and compares.
+"""Members of etcd and ours in one cluster: leases of either kind are kept alive through either, and the hashes of
+compactions and of everything agree, whichever kind leads and compares.
 
     upkeep_test.py OURS VERSION
 """
-import random
 import sys
-import time
-
-from etcd3 import etcdrpc as rpc
 
 from harness import foreign
+from harness.client import Client, error_of, rpc, wait_leader
 from harness.cluster import Cluster
-from harness.corruption import Patient, corrupt_members, log_of, member_id, values
-from harness.waiting import wait_for
+from harness.verdict import leave
+from harness.waiting import PATIENCE_S, wait_for
 
-FLAGS = ["--compact-hash-check-time", "1s", "--corrupt-check-time", "2s",
-         "--feature-gates", "CompactHashCheck=true,InitialCorruptCheck=true"]
-COMPARED = {True: '"finished compaction hash check"',  # by ours
-            False: "successfully checked hash on whole cluster"}
+# The leader must stay on a loaded machine.
+FLAGS = ["--compact-hash-check-time=1s", "--corrupt-check-time=2s", "--election-timeout=3000",
+         "--feature-gates=CompactHashCheck=true,InitialCorruptCheck=true"]
 
 
 def leases(clients):
     for a in clients:
         for b in clients:
-            lease = a.call(a.lease, "LeaseGrant", rpc.LeaseGrantRequest(TTL=30))[0].ID
+            lease = a.grant(600)
             b.put(b"leased", lease=lease)
-            alive = next(iter(b.lease.LeaseKeepAlive(
-                iter([rpc.LeaseKeepAliveRequest(ID=lease)]), timeout=10)))
-            left, error = b.call(b.lease, "LeaseTimeToLive",
-                                 rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))
-            assert alive.TTL == 30 and left.grantedTTL == 30 and list(left.keys) == [b"leased"]
-            assert a.call(a.lease, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=lease))[1] is None
+            alive = next(b.lease.LeaseKeepAlive(iter([rpc.LeaseKeepAliveRequest(ID=lease)]), timeout=PATIENCE_S))
+            left = b.lease.LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=lease, keys=True), timeout=PATIENCE_S)
+            assert alive.TTL == 600 and left.grantedTTL == 600 and list(left.keys) == [b"leased"]
+            a.lease.LeaseRevoke(rpc.LeaseRevokeRequest(ID=lease), timeout=PATIENCE_S)
 
 
-def let_lead(clients, binary):
-    """Until a member of this kind leads."""
-    def leader():
-        leads = clients[0].status().leader
-        return next((c for c in clients if member_id(c) == leads), None)
-    for _ in range(30):
-        present = wait_for(leader, "a leader", 20)
-        if present.member.binary == binary:
-            return present.member
-        present.member.kill()
-        present.member.start().wait_healthy()
-    raise AssertionError("no member of %s comes to lead" % binary)
+def let_lead(clients, target):
+    members, request = [c.member for c in clients], rpc.MoveLeaderRequest(targetID=target.member_id())
+
+    def leads():
+        leader = clients[members.index(wait_leader(members))]
+        if leader is not target:
+            error_of(leader.maintenance.MoveLeader, request, timeout=10)
+        return leader is target
+    wait_for(leads, target.member.name + " leads")
+    for client in clients:  # each knows the new leader
+        wait_for(lambda c=client: not error_of(c.get, b"k"), "a linearizable read")
 
 
-def compared(clients, leader, ours):
-    """Writes and compacts until the leader has compared the hashes of all."""
-    rng = random.Random(1)
-    before = log_of(leader).count(COMPARED[ours])
-    end = time.monotonic() + 40
-    while log_of(leader).count(COMPARED[ours]) < before + 2:
-        assert time.monotonic() < end, "%s has compared nothing:\n%s" % (leader.name, leader.log_tail())
-        client = rng.choice(clients)
-        values(client)
-        client.call(client.kv, "DeleteRange", rpc.DeleteRangeRequest(key=b"/v/%02d" % rng.randint(0, 19)))
-        revision = client.status().header.revision
-        client.call(client.kv, "Compact", rpc.CompactionRequest(revision=revision, physical=True))
-        time.sleep(0.5)
-    assert corrupt_members(clients[0]) == set()
+def compared(clients, leader):
+    """After each compaction the leader compares the hashes of all."""
+    said = "successfully checked hash on whole cluster" if leader.theirs else '"finished compaction hash check"'
+    for client in clients:
+        for n in range(20):
+            client.put(b"/v/%02d" % n)
+        client.compact(client.delete(b"/v/07").header.revision, physical=True)
+        before = leader.log_size()
+        client.compact(client.put(b"/v/07").header.revision, physical=True)
+        leader.wait_for_log(said, since=before)
+    assert clients[0].alarms() == []
 
 
-def main():
-    ours, version = sys.argv[1:3]
+def main(ours, version):
     theirs = foreign.etcd(version)
-    for members in ([theirs, theirs, ours], [ours, ours, theirs]):
-        with Cluster(members, flags=FLAGS) as cluster:
-            clients = [Patient(m) for m in cluster.members]
-            for binary in (theirs, ours):
-                leader = let_lead(clients, binary)
+    for programs in ([theirs, theirs, ours], [ours, ours, theirs]):
+        with Cluster(programs, flags=FLAGS) as cluster, cluster.logs_on_failure():
+            clients = [Client(member) for member in cluster.members]
+            for leader in (clients[0], clients[2]):
+                let_lead(clients, leader)
                 leases(clients)
-                compared(clients, leader, binary == ours)
-                print("ok %d of ours, %s compares" % (
-                    members.count(ours), "ours" if binary == ours else "etcd"), flush=True)
-    return 0
+                compared(clients, leader.member)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    leave(main(*sys.argv[1:]))

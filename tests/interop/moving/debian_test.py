@@ -1,5 +1,5 @@
 """Our package and our tarball on hosts where etcd runs with data. Each host is a throw-away copy of
-this machine with systemd (article/hosts.py); Debian's package is rebuilt from its installed files.
+this machine with systemd (harness/hosts.py); Debian's package is rebuilt from its installed files.
 
     debian_test.py BUILD SCRIPTS [SCENARIO...]
 """
@@ -9,8 +9,9 @@ import sys
 import tempfile
 
 from harness.cluster import debian_etcd
-from harness.hosts import Network, need
-from harness.verdict import skip
+from harness.hosts import Network
+from harness.packages import make_deb
+from harness.programs import need
 
 from moving import eventually
 
@@ -65,12 +66,10 @@ def start_debians(host):
 
 
 def start_is_refused(host, *texts):
+    host.may_exit(1)
     assert host.try_sh("systemctl reset-failed etcd; systemctl restart etcd")[0] != 0
     host.sh("systemctl stop etcd; systemctl reset-failed etcd; true")
-
-    def logged():
-        assert any(all(text in line for text in texts) for line in host.log().splitlines()), host.log()[-2000:]
-    eventually(logged)
+    host.wait_for_log(*texts)
 
 
 def there_and_back(host):
@@ -164,15 +163,14 @@ def main():
     debian_etcd()
     need("apt-get", "dpkg-deb", "systemd-sysusers")
     with tempfile.TemporaryDirectory(prefix="coracle-debian-") as work, Network() as network:
-        for script, *version in (["deb", "1.0"], ["deb", "1.1"], ["tarball"]):
-            subprocess.run(["%s/package-%s.sh" % (scripts, script), work, os.path.abspath(build), *version], check=True,
-                           env=dict(os.environ, DPKG_DEB_COMPRESSOR_LEVEL="0"))
+        for version in ("1.0", "1.1"):
+            make_deb(build, work, version)
+        if "tarball" in chosen or not chosen:
+            subprocess.run([scripts + "/package-tarball.sh", work, os.path.abspath(build)], check=True)
         for n, scenario in enumerate([there_and_back, obstacles, ours_first, tarball]):
             if chosen and scenario.__name__ not in chosen:
                 continue
             host = network.host("host%d" % n, "192.168.0.11")
-            if not host.systemd:
-                skip("systemd does not run in hosts here")
             subprocess.run(["cp", "-r", work + "/.", host.outside("/root")], check=True)
             # As on an ordinary host, packages start and stop services.
             host.sh("rm -rf /usr/sbin/policy-rc.d /var/lib/etcd/* /var/lib/man-db/auto-update")

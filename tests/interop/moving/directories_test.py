@@ -8,10 +8,11 @@ import os
 import shutil
 import subprocess
 
+from harness.client import b64
 from harness.cluster import debian_etcdctl
 from harness.waiting import wait_for
 
-from moving import MovingCluster, Refused, b64, eventually, parser
+from moving import MovingCluster, Refused, eventually, parser
 
 
 def stores(member):
@@ -92,7 +93,7 @@ def deep_v2_key(args):
         member, = cluster.members
         eventually(lambda: member.v2("PUT", "/d" * 256, value="x"))
         cluster.swap(member, cluster.ours)
-        wait_for(lambda: member.said("more than 255 levels deep"), "a warning")
+        member.wait_for_log("more than 255 levels deep")
 
 
 def unfinished_v2_write(args):

@@ -3,9 +3,10 @@ every acknowledged write is there, and no linearizable read misses one."""
 import itertools
 import threading
 
+from harness.client import b64
 from harness.waiting import wait_for
 
-from moving import PATIENCE_S, VERSIONS, MovingCluster, Refused, b64, parser
+from moving import PATIENCE_S, VERSIONS, MovingCluster, Refused, parser
 
 
 class Client(threading.Thread):

@@ -9,9 +9,10 @@ import itertools
 import json
 import time
 
+from harness.client import b64
 from harness.cluster import free_ports
 
-from moving import VERSIONS, MovingCluster, b64, eventually, parser
+from moving import VERSIONS, MovingCluster, eventually, parser
 
 LEASES = {"1", "2"}
 

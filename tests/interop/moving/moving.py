@@ -1,29 +1,25 @@
 """What the tests of moving share: a cluster whose members change their program, asked through the
 JSON gateway, which every version has."""
 import argparse
-import base64
 import http.client
 import json
 import os
-import subprocess
 import urllib.parse
 
 from harness import foreign
+from harness.client import b64
 from harness.cluster import Cluster, Member, free_ports
+from harness.programs import run
 from harness.waiting import wait_for
 
 VERSIONS = ["3.4", "3.5.1", "3.5.19", "3.5", "3.6", "3.7"]
-PATIENCE_S = 90
+PATIENCE_S = 120
 
 
 def parser():
     made = argparse.ArgumentParser()
     made.add_argument("programs", help="the folder with our etcd, etcdctl and etcdutl")
     return made
-
-
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
 
 
 class Refused(Exception):
@@ -117,10 +113,6 @@ class MovingMember(Member):
                 yield from walk(child)
         return dict(walk(eventually(lambda: self.v2("GET", "/", recursive="true", quorum="true"))["node"]))
 
-    def said(self, text):
-        with open(self.log_path, errors="replace") as log:
-            return text in log.read()
-
 
 class MovingCluster(Cluster):
     def __init__(self, args, version, size, flags=()):
@@ -165,8 +157,10 @@ class MovingCluster(Cluster):
             member.kill() if kill else member.stop(PATIENCE_S)
 
     def tool(self, name, *words):
-        return subprocess.run([os.path.join(self.programs, name), *words], stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE_S)
+        """Its result, with both streams in stdout."""
+        done = run(os.path.join(self.programs, name), *words, status=None)
+        done.stdout += done.stderr
+        return done
 
     def export(self, member, *more):
         done = self.tool("etcdutl", "export", "--data-dir", member.dir, "--target-version", self.minor, *more)
@@ -215,6 +209,7 @@ class MovingCluster(Cluster):
         heir_id = self.id_of(heir)
         eventually(lambda: self.leader() is not member or
                    member.once("maintenance/transfer-leadership", targetID=heir_id))
+        member.may_exit(0)
         heir.call("cluster/member/remove", "not found", ID=member_id)
         member.kill()
         self.members.remove(member)

@@ -4,9 +4,10 @@ is gone, our v2 API has them."""
 import json
 import random
 
+from harness.client import b64
 from harness.waiting import wait_for
 
-from moving import MovingCluster, Refused, b64, eventually, parser
+from moving import MovingCluster, Refused, eventually, parser
 
 INDICES = ("createdIndex", "modifiedIndex")
 
@@ -51,7 +52,7 @@ def keys_come_along(args):
         cluster.swap(ours, cluster.ours)
         cluster.remove(theirs)
         theirs = cluster.add(cluster.theirs)
-        assert theirs.said("database snapshot"), theirs.log_tail()
+        theirs.wait_for_log("database snapshot")
         assert theirs.v2_nodes(*INDICES) == expected
         cluster.facts(cluster.settle())
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"io"
+	"net"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -65,7 +66,7 @@ func kv(s *setting) {
 
 // next gives the watch's next response that holds events.
 func next(ch clientv3.WatchChan) *clientv3.WatchResponse {
-	timeout := time.After(20 * time.Second)
+	timeout := time.After(60 * time.Second)
 	for {
 		select {
 		case r, ok := <-ch:
@@ -241,6 +242,17 @@ func maintenance(s *setting) {
 	}
 }
 
+// The ports of silentPeer, which stay this program's until it ends.
+var silentPorts []net.Listener
+
+// silentPeer gives the peer URLs of a member that never answers.
+func silentPeer() []string {
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	must(err, "listen")
+	silentPorts = append(silentPorts, port)
+	return []string{"http://" + port.Addr().String()}
+}
+
 func cluster(s *setting) {
 	c := s.dial()
 	defer c.Close()
@@ -248,17 +260,18 @@ func cluster(s *setting) {
 	defer cancel()
 	before, err := c.MemberList(ctx)
 	must(err, "members")
-	added, err := c.MemberAddAsLearner(ctx, []string{"http://127.0.0.1:1"})
+	absent := silentPeer()
+	added, err := c.MemberAddAsLearner(ctx, absent)
 	for err == rpctypes.ErrUnhealthy && ctx.Err() == nil { // not yet connected for 5 s
 		time.Sleep(100 * time.Millisecond)
-		added, err = c.MemberAddAsLearner(ctx, []string{"http://127.0.0.1:1"})
+		added, err = c.MemberAddAsLearner(ctx, absent)
 	}
 	must(err, "add a learner")
 	expect(added.Member.IsLearner, true, "learner")
 	expect(len(added.Members), len(before.Members)+1, "members")
 	_, err = c.MemberPromote(ctx, added.Member.ID)
 	expect(err, rpctypes.ErrMemberLearnerNotReady, "promote who was never there")
-	_, err = c.MemberUpdate(ctx, added.Member.ID, []string{"http://127.0.0.1:2"})
+	_, err = c.MemberUpdate(ctx, added.Member.ID, silentPeer())
 	must(err, "update")
 	removed, err := c.MemberRemove(ctx, added.Member.ID)
 	must(err, "remove")

@@ -39,7 +39,7 @@ func together(n int, fn func(i int)) {
 }
 
 func newSession(c *clientv3.Client, ttl int) *concurrency.Session {
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(120 * time.Second)
 	for {
 		session, err := concurrency.NewSession(c, concurrency.WithTTL(ttl))
 		if err == nil {

@@ -44,7 +44,7 @@ type setting struct {
 func (s *setting) dial() *clientv3.Client {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            s.endpoints,
-		DialTimeout:          5 * time.Second,
+		DialTimeout:          60 * time.Second,
 		DialKeepAliveTime:    2 * time.Second,
 		DialKeepAliveTimeout: 2 * time.Second,
 		Logger:               zap.NewNop(),
@@ -54,7 +54,7 @@ func (s *setting) dial() *clientv3.Client {
 }
 
 func soon() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), 20*time.Second)
+	return context.WithTimeout(context.Background(), 60*time.Second)
 }
 
 var parts = map[string]func(*setting){
