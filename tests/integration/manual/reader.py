@@ -90,7 +90,7 @@ def installed(build, **others):
         reader = Reader({name: new_host(network, name, address) for name, address in (MEMBERS | others).items()})
         deb = make_deb(build, work, "1.0")
         for host in network.hosts:
-            host.sh("rm -rf /var/lib/apt/lists/* /var/lib/man-db/auto-update")  # both only slow apt down
+            host.sh("rm -rf /var/lib/apt/lists/*")  # they only slow apt down
             host.purge_debian_etcd()
             shutil.copy(deb, host.outside("/root"))
         reader.follow("install.md", "The Debian package", hosts=network.hosts)

@@ -6,7 +6,7 @@ process_tests += [
   ['compare-canonical-3.7', 'ordinary', [files('canonical_test.py'), canonical_tool, '3.7']],
   ['compare-canonical-3.6', 'long-versions', [files('canonical_test.py'), canonical_tool, '3.6']],
   ['compare-ctl', 'ordinary', [files('ctl_test.py'), etcdctl_exe, files('../../integration/ctl/compare_test.py')]],
-  ['compare-ctl-streams', 'ordinary', [files('ctl_test.py'), etcdctl_exe,
+  ['compare-ctl-streams', 'long-clients', [files('ctl_test.py'), etcdctl_exe,
     files('../../integration/ctl/streams_test.py')]],
   ['compare-members', 'ordinary', [files('members_test.py'), etcd_exe,
     files('../../integration/members/compare_test.py')], {'fronts': 0}],
