@@ -394,7 +394,9 @@ static void part_end(struct parting *parting)
 
 static void part_read(struct parting *parting)
 {
-    ssize_t n = recv(parting->fd, NULL, 1 << 20, MSG_TRUNC); /* TCP drops that many */
+    /* With MSG_TRUNC, TCP drops the bytes without a copy. A Unix socket needs the buffer. */
+    uint8_t dropped[IO_READ_BYTES_MAX];
+    ssize_t n = recv(parting->fd, dropped, sizeof(dropped), MSG_TRUNC);
     parting->heard |= n > 0;
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
         part_end(parting);
