@@ -2,9 +2,11 @@
 # folder corpus/<name>/ of seeds (may be missing); dict/<name>, where it is there,
 # holds words that libFuzzer puts together. A build with -Dfuzz=true
 # (clang) makes libFuzzer programs of them; any other replays the seeds and
-# fuzz_mutations mutations of them, the same ones each time, as a test.
+# fuzz_mutations mutations of them, the same ones each time, as a test. A slow
+# target has its own number of mutations as the third item of its line.
 fuzz_targets = {}
 fuzz_targets += {'v2_request': [files('v2_request.c'), [v2_dep]]}
+fuzz_targets += {'front_calls': [files('front_calls.c', 'front_member.c'), [server_dep], 600]}
 fuzz_targets += {'base_duration': [files('base_duration.c'), [base_dep]]}
 fuzz_targets += {'client_endpoint': [files('client_endpoint.c'), [client_dep]]}
 fuzz_targets += {'client_snapshot': [files('client_snapshot.c'), [etcdctl_dep]]}
@@ -59,6 +61,6 @@ foreach name, target : fuzz_targets
   else
     exe = executable('fuzz_' + name, target[0] + fuzz_driver, dependencies: target[1] + [base_dep])
     test('fuzz-' + name, exe, suite: ['fuzz', 'ordinary'], timeout: 120,
-      args: [corpus, fuzz_mutations.to_string()])
+      args: [corpus, target.get(2, fuzz_mutations).to_string()])
   endif
 endforeach
