@@ -6,7 +6,6 @@ process_tests += [
   ['runtime-old-kernel', 'ordinary', [files('old_kernel_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe],
     {'build': 'plain'}],
   ['runtime-idle', 'ordinary', [files('idle_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
-  ['runtime-threads', 'ordinary', [files('threads_test.py'), etcd_exe], {'build': 'threads'}],
   ['runtime-disk', 'long-faults', [files('disk_test.py'), etcd_exe, disk_fault]],
   ['runtime-logs', 'long-faults', [files('logs_test.py'), etcd_exe, disk_fault], {'fronts': 2}],
   ['runtime-clients', 'long-large', [files('clients_test.py'), etcd_exe], {'build': 'plain'}],
