@@ -42,9 +42,13 @@ void access_set_caller(struct request *request, struct auth_caller caller)
 }
 
 /* A browser shows its certificate for any site that makes it send a request. Over HTTP a
- * certificate therefore only lets its holder read pages; the gateway takes nothing but POST. */
+ * certificate therefore only lets its holder read pages; the gateway takes nothing but POST.
+ * A separate grpc-gateway marks the calls that it passes on. Its certificate is not its clients'.
+ */
 static bool certificate_counts(const struct request *request)
 {
+    if (request->call)
+        return !rpc_call_metadata(request->call, RPC_METADATA_GATEWAY_ACCEPT).data;
     return !request->exchange ||
            bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("GET"));
 }
@@ -125,8 +129,6 @@ void access_deliver_reply(struct request *request, const struct replica_reply *r
 {
     struct front *front = request->front;
     bool passed_barrier = reply->kind == REPLY_READ && err_ok(reply->result.error);
-    if (passed_barrier && !front->config.core->caught_up_index)
-        front->config.core->caught_up_index = front_view(front)->applied_index;
     if (!passed_barrier || !request->method || request->serve_held) {
         request->on_reply(request, reply);
         return;

@@ -21,6 +21,7 @@ struct request_access {
     uint64_t stamp;            /* auth_view_stamp of the view that last permitted the request */
     uint64_t first_index;      /* applied when the caller was first identified */
     bool by_certificate;
+    bool is_settled;        /* it has been judged by a view that was not in doubt (dispatch.c) */
     uint8_t short_name[24]; /* the name lies here if it fits, */
     uint8_t *long_name;     /* or else here */
 };

@@ -17,8 +17,6 @@
 struct core_inbox {
     struct mailbox batches;      /* of struct front_batch */
     struct mailbox replies_back; /* of struct replica_replies */
-    /* Among the fronts: the applied index after this member's first read barrier; 0 until then. */
-    _Atomic uint64_t caught_up_index;
 };
 
 struct front_inbox {

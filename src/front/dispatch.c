@@ -1,10 +1,11 @@
 /* The only way from a decoded message to its method's handler, for gRPC and the gateway alike.
  *
  *     message ─> judged ─┬─ permitted ─> handler
- *                        └─ refused ─> held ─> read barrier ─> judged again ─> handler or refusal
+ *                        └─ refused, or in doubt ─> held ─> read barrier ─> judged again
  *
- * This member may be behind: the login or the grant that a caller relies on may have been
- * acknowledged by another member. The barrier keeps such a caller from being refused by mistake. */
+ * This member may be behind. The login or the grant that a caller relies on may have been
+ * acknowledged by another member, and so may `auth enable`. The barrier keeps a user from being
+ * refused by mistake, and a stranger from being served. Pages are held in the same way. */
 #include "front/front_internal.h"
 
 #include "base/check.h"
@@ -17,44 +18,73 @@ static bool needs_quorum(enum auth_rule rule, const ProtobufCMessage *message)
     return rule == AUTH_RULE_PUT || rule == AUTH_RULE_DELETE || rule == AUTH_RULE_TXN;
 }
 
-/* A member that has just started replays the cluster's past, in which authentication was disabled.
- * Until it has caught up once, that is no reason to let a stranger change the cluster. Other calls
- * are served, also without a quorum, unless the member is new or has seen a user root. */
-bool dispatch_doubts(const struct request *request, const struct replica_view *view,
-                     bool judged_fresh)
+/* Only "authentication is disabled" is ever in doubt, because it lets everybody in. A member that
+ * has lost its leader cannot ask. It goes on serving its copy, which was open to all when the
+ * member last heard of the cluster, but it keeps no stranger's change for the next leader. */
+static bool doubts(const struct replica_view *view, bool changes_unjudged)
 {
-    const struct front *front = request->front;
     if (view->auth.enabled)
-        return judged_fresh;
-    uint64_t caught_up_index = front->config.core->caught_up_index;
-    if (caught_up_index && view->applied_index >= caught_up_index)
         return false;
-    return judged_fresh || auth_user_find(&view->auth, BYTES_LIT(AUTH_ROOT)) ||
-           !(front->admission.ready ||
-             replica_view_is_ready(view, io_loop_now_ms(front->config.loop)));
+    return view->leader_id ? view->is_behind : !view->has_caught_up || changes_unjudged;
 }
 
-static bool should_catch_up(const struct request *request, const struct replica_view *view,
+bool dispatch_must_hold(struct request *request, const struct replica_view *view,
+                        enum judged judged)
+{
+    if (request->access.is_settled)
+        return false;
+    if (doubts(view, judged != JUDGED_PLAIN) || (view->auth.enabled && judged == JUDGED_FRESH))
+        return true;
+    request->access.is_settled = view->has_caught_up;
+    return false;
+}
+
+static enum judged judged_of(const struct method *method)
+{
+    return method->judged_fresh ? JUDGED_FRESH : method->judged_once ? JUDGED_ONCE : JUDGED_PLAIN;
+}
+
+static bool has_begun(const struct request *request)
+{
+    return request->asked || request->data;
+}
+
+static bool should_catch_up(struct request *request, const struct replica_view *view,
                             const ProtobufCMessage *message, err verdict)
 {
-    if (request->asked || request->data) /* it has caught up, or is a stream that has begun */
+    const struct method *method = request->method;
+    if (has_begun(request)) /* it has caught up, or is a stream */
         return false;
     if (verdict.code)
-        return view->leader_id || needs_quorum(request->method->rule, message);
-    if (request->method->rule != AUTH_RULE_OPEN &&
-        dispatch_doubts(request, view, request->method->judged_fresh))
+        return view->leader_id || needs_quorum(method->rule, message);
+    if (method->rule != AUTH_RULE_OPEN && dispatch_must_hold(request, view, judged_of(method)))
         return true;
     /* A token from an entry yet to come: this member may not know that authentication is on. */
     return !view->auth.enabled && view->leader_id &&
            auth_token_is_ahead(access_token(request), view->applied_index);
 }
 
+/* A stream cannot be held once it has begun. It may have begun while the member replayed a time
+ * with authentication, and go on in a time without. */
+static bool is_stream_in_doubt(struct request *request, const struct replica_view *view)
+{
+    return has_begun(request) && request->method->rule != AUTH_RULE_OPEN &&
+           dispatch_must_hold(request, view, JUDGED_PLAIN);
+}
+
 static void caught_up(struct request *request, const struct replica_reply *reply)
 {
-    if (reply->result.error.code) {
-        request_fail(request, reply->result.error);
+    err e = reply->result.error;
+    /* A write does not fail for a change of leader, so its barrier must not either. */
+    if (err_is(e, ERR_LEADER_CHANGED)) {
+        front_read_barrier(request->front, request, caught_up);
         return;
     }
+    if (e.code) {
+        request_fail(request, e);
+        return;
+    }
+    request->access.is_settled = true;
     if (request->call)
         rpc_call_resume(request->call);
     request_input_fn *serve = TAKE(request->serve_held);
@@ -87,6 +117,8 @@ void dispatch_message(struct request *request, const ProtobufCMessage *message, 
         dispatch_hold(request, input, again);
     else if (e.code)
         access_refuse(request, message, e);
+    else if (is_stream_in_doubt(request, view))
+        request_fail(request, ERR_TIMEOUT);
     else
         run(request, message);
 }

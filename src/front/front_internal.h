@@ -87,9 +87,12 @@ bool to_core_take_replies(void *ctx);
  * verdict has to wait, `again` is called later with a copy of `input`. */
 void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
                       request_input_fn *again);
-/* True if a request that `view` permits must be judged again after a read barrier. */
-bool dispatch_doubts(const struct request *request, const struct replica_view *view,
-                     bool judged_fresh);
+/* As the fields judged_once and judged_fresh of struct method. */
+enum judged { JUDGED_PLAIN, JUDGED_ONCE, JUDGED_FRESH };
+/* True if what `view` permits must be judged again after a read barrier. Every call and page that
+ * is not open to all passes here. */
+bool dispatch_must_hold(struct request *request, const struct replica_view *view,
+                        enum judged judged);
 /* Calls `again` with a copy of `input` after a read barrier, or fails the request. */
 void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again);
 /* Overwrites input that has been decoded, if the method's messages hold a password. */

@@ -78,7 +78,7 @@ static bool refuse_host(struct request *request)
 
 static enum auth_rule rule_of(const struct request *request, const struct page *page)
 {
-    if (page->rule == AUTH_RULE_OPEN)
+    if (page->rule == AUTH_RULE_OPEN || page->has_own_guard)
         return AUTH_RULE_OPEN;
     if (page->rule != AUTH_RULE_IDENTIFIED ||
         !method_allowed(http_exchange_method(request->exchange), "GET"))
@@ -114,17 +114,42 @@ static bool redirect_to_clean_path(struct request *request)
     return true;
 }
 
+static bool must_hold(struct request *request, const struct page *page,
+                      const struct replica_view *view)
+{
+    if (rule_of(request, page) == AUTH_RULE_OPEN && !page->has_own_guard && !page->judged_fresh)
+        return false;
+    bool reads = method_allowed(http_exchange_method(request->exchange), "GET");
+    return dispatch_must_hold(request, view,
+                              page->judged_fresh && !reads ? JUDGED_FRESH : JUDGED_PLAIN);
+}
+
+static void judge_and_serve(struct request *request, const struct page *page,
+                            const struct replica_view *view, struct bytes body)
+{
+    audit_page(request);
+    err refused = access_check(request, view, rule_of(request, page), NULL);
+    if (refused.code) {
+        audit_refusal(request, NULL, refused);
+        request_fail(request, refused);
+    } else if (!method_allowed(http_exchange_method(request->exchange), page->allow)) {
+        pages_refuse_method(request, page->allow);
+    } else {
+        page->serve(request, body);
+    }
+}
+
 static void serve_page(struct request *request, struct bytes body)
 {
+    struct front *front = request->front;
     const struct page *page = page_find(request->path);
-    audit_page(request);
-    err refused = access_check(request, front_view(request->front), rule_of(request, page), NULL);
-    if (refused.code)
-        request_fail(request, refused);
-    else if (!method_allowed(http_exchange_method(request->exchange), page->allow))
-        pages_refuse_method(request, page->allow);
-    else
-        page->serve(request, body);
+    request->fail = page->fail;
+    if (must_hold(request, page, front_view(front))) {
+        dispatch_hold(request, body, serve_page);
+        request_wipe_input(request, body); /* it may hold a password */
+    } else {
+        judge_and_serve(request, page, front_view(front), body);
+    }
 }
 
 void pages_serve(struct request *request, struct bytes body)
@@ -150,10 +175,7 @@ void pages_serve(struct request *request, struct bytes body)
         return;
     if (page && metrics_only && !page->on_metrics)
         page = NULL;
-    if (page && page->judged_fresh &&
-        dispatch_doubts(request, front_view(request->front), !method_allowed(method, "GET")))
-        dispatch_hold(request, body, serve_page);
-    else if (page)
+    if (page)
         serve_page(request, body);
     else if (!metrics_only && request->front->config.gateway &&
              bytes_has_prefix(request->path, BYTES_LIT("/v3")))

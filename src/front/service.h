@@ -24,6 +24,9 @@ struct method {
     /* It changes the cluster but is not judged at apply, so it is judged after a read barrier.
      * Otherwise a member that is behind would obey a root whose role has been revoked. */
     bool judged_fresh;
+    /* The same, but too frequent and too harmless for a barrier of its own. It waits for one only
+     * if authentication is disabled and there is no leader. */
+    bool judged_once;
     /* etcd's Go client logs in before it resumes its watches. It gives them up for good if the
      * login fails with a text that it knows, so passing failures get another text. */
     bool logs_in;
@@ -49,13 +52,17 @@ struct page {
     void (*serve)(struct request *request, struct bytes body);
     /* If set, only GET and HEAD are served, and this is the Allow header of the refusal. */
     const char *allow;
-    /* While authentication is enabled: AUTH_RULE_OPEN lets anybody send any request, and
-     * AUTH_RULE_IDENTIFIED lets any user GET the page. Everything else is for root alone. */
+    /* Answers for request_fail, if the page has an error format of its own. */
+    void (*fail)(struct request *request, err e);
+    /* While authentication is enabled: AUTH_RULE_IDENTIFIED lets any user GET the page, and
+     * everything else is for root alone. AUTH_RULE_OPEN lets anybody send any request, and is the
+     * only way to be served while the member cannot know whether authentication is enabled. */
     enum auth_rule rule;
-    bool for_v2;       /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
-    bool judged_fresh; /* as for a method; GET and HEAD count as reading calls */
-    bool subtree;      /* also serves every path below path + "/" */
-    bool on_metrics;   /* also served on --listen-metrics-urls */
+    bool has_own_guard; /* in place of a rule: `serve` judges the caller */
+    bool for_v2;        /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
+    bool judged_fresh;  /* as for a method; GET and HEAD count as reading calls */
+    bool subtree;       /* also serves every path below path + "/" */
+    bool on_metrics;    /* also served on --listen-metrics-urls */
 };
 
 /* Every field may be NULL. */

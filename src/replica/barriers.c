@@ -15,13 +15,16 @@
 
 #include <stdlib.h>
 
-/* A token that no front makes. */
-#define TOKEN_LEASES UINT64_MAX
+/* Tokens that no front makes. */
+#define TOKEN_LEASES   UINT64_MAX
+#define TOKEN_CATCH_UP (UINT64_MAX - 1)
 
 static void barrier_answer(struct replica *self, const struct barrier *barrier, err error)
 {
     if (barrier->token == TOKEN_LEASES)
         leases_confirmed(self, error);
+    else if (barrier->token == TOKEN_CATCH_UP)
+        self->barriers.catch_up_asked = false; /* it has failed; the next round asks again */
     else
         publish_error(self, barrier->token, REPLY_READ, error);
 }
@@ -59,6 +62,32 @@ void barriers_confirm_leases(struct replica *self)
     self->barriers.lease_collected = true;
 }
 
+bool barriers_is_behind(const struct replica *self)
+{
+    return !self->barriers.catch_up_index || self->published.index < self->barriers.catch_up_index;
+}
+
+bool barriers_has_caught_up(const struct replica *self)
+{
+    return self->barriers.had_caught_up || !barriers_is_behind(self);
+}
+
+void replica_fell_behind(struct replica *self)
+{
+    self->barriers.had_caught_up = barriers_has_caught_up(self);
+    self->barriers.catch_up_index = 0;
+}
+
+/* The core does not wait for a client to ask, because by then the quorum may be gone. */
+static void collect_catch_up(struct replica *self)
+{
+    if (self->barriers.catch_up_index || self->barriers.catch_up_asked ||
+        self->leader == RAFT_NONE || self->stopping)
+        return;
+    collect(self, TOKEN_CATCH_UP);
+    self->barriers.catch_up_asked = true;
+}
+
 static void ask(struct replica *self)
 {
     uint8_t context[8];
@@ -73,6 +102,7 @@ static void ask(struct replica *self)
 
 void barriers_start_round(struct replica *self)
 {
+    collect_catch_up(self);
     if (self->barriers.round_flies) {
         if (self->applying.empty_applied ||
             self->now_ms >= self->barriers.round_sent_ms + READ_RETRY_MS)
@@ -93,17 +123,22 @@ void barriers_start_round(struct replica *self)
     ask(self);
 }
 
-/* Leases need only the quorum's word. If they waited for apply too, a backlog of an election
- * timeout would make each confirmation stale on arrival, and no lease could be kept alive. */
-static void confirm_leases(struct replica *self)
+/* The core's own barriers need only the quorum's word. If leases waited for apply too, a backlog of
+ * an election timeout would make each confirmation stale on arrival, and no lease could be kept
+ * alive. */
+static void confirm_own(struct replica *self, uint64_t index)
 {
     struct barrier_list *list = &self->barriers.flying;
     size_t kept = 0;
     for (size_t i = 0; i < list->count; i++) {
-        if (list->items[i].token == TOKEN_LEASES)
+        if (list->items[i].token == TOKEN_LEASES) {
             leases_confirmed(self, OK);
-        else
+        } else if (list->items[i].token == TOKEN_CATCH_UP) {
+            self->barriers.catch_up_index = index;
+            self->barriers.catch_up_asked = false;
+        } else {
             list->items[kept++] = list->items[i];
+        }
     }
     list->count = kept;
 }
@@ -120,7 +155,7 @@ void barriers_confirmed(struct replica *self, struct bytes context, uint64_t ind
         return;
     }
     self->barriers.round_flies = false;
-    confirm_leases(self);
+    confirm_own(self, index);
     if (self->barriers.flying.count == 0)
         return;
     struct read_group *group = calloc(1, sizeof(*group));

@@ -31,6 +31,10 @@ struct barriers {
     struct read_group *groups; /* oldest first */
     struct read_group **groups_end;
     unsigned reads_failed, reads_slow;
+    /* The core's own barrier, behind replica_view.is_behind. */
+    bool catch_up_asked;
+    uint64_t catch_up_index; /* its read index; 0: not known yet */
+    bool had_caught_up;      /* before it last fell behind */
 };
 
 void barriers_start_round(struct replica *self);
@@ -43,3 +47,6 @@ void barriers_free(struct replica *self);
 /* Adds a barrier of the core's own, whose outcome goes to leases_confirmed. It waits only for the
  * quorum, not for apply. */
 void barriers_confirm_leases(struct replica *self);
+/* For the fields of replica_view with these names. */
+bool barriers_is_behind(const struct replica *self);
+bool barriers_has_caught_up(const struct replica *self);

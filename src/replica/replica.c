@@ -325,6 +325,9 @@ static void pass_leadership(struct replica *self, const struct raft_soft_state *
         self->leaderless_since_ms = self->now_ms ? self->now_ms : 1;
         return;
     }
+    /* A usual election is over sooner. This member may have been cut off. */
+    if (self->leaderless_since_ms && self->now_ms > self->leaderless_since_ms + election_ms(self))
+        replica_fell_behind(self);
     self->leader_since_ms = self->now_ms ? self->now_ms : 1;
     self->leaderless_since_ms = 0;
     self->leader_changes++;

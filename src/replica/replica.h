@@ -167,6 +167,8 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
                      uint64_t now_ms);
 /* Barriers, each answered by one REPLY_READ: OK, ERR_TIMEOUT, ERR_LEADER_CHANGED, ERR_STOPPED. */
 void replica_read(struct replica *self, const uint64_t *tokens, size_t count, uint64_t now_ms);
+/* This member has missed entries: its views say is_behind until it has caught up again. */
+void replica_fell_behind(struct replica *self);
 
 /* Asks for a change of members; its texts are copied. One REPLY_MEMBER answers it. With
  * config.strict_reconfig it may fail with ERR_MEMBER_NOT_ENOUGH_STARTED or ERR_UNHEALTHY. It may

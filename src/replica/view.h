@@ -60,6 +60,10 @@ struct replica_view {
     bool is_published; /* its name and client URLs are in the applied membership */
     bool disk_stalled; /* the oldest append is older than an election timeout */
     bool disk_full;
+    /* The member has started, has been cut off or is being sent a snapshot, and has yet to apply
+     * what a quorum had committed by then. */
+    bool is_behind;
+    bool has_caught_up; /* is_behind has been false since this store was opened */
 };
 
 /* A member that could not publish itself counts as ready once a leader has stood for this long. No

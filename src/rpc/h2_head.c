@@ -24,6 +24,7 @@ static enum head_field head_field_of(struct bytes name)
     KNOWN("authorization", HEAD_AUTHORIZATION);
     KNOWN("grpc-encoding", HEAD_ENCODING);
     KNOWN("client-api-version", HEAD_CLIENT_API_VERSION);
+    KNOWN("grpcgateway-accept", HEAD_GATEWAY_ACCEPT);
 #undef KNOWN
     return HEAD_OTHER;
 }

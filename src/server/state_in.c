@@ -290,6 +290,8 @@ void *state_in_begin(struct state_in *self, const struct raft_message *message,
         core_wake(self->config.core);
         return NULL;
     }
+    replica_fell_behind(self->config.replica);
+    core_wake(self->config.core);
     struct incoming *in = calloc(1, sizeof(*in));
     CHECK(in);
     in->home = self;

@@ -53,14 +53,19 @@ static void serve_js(struct request *request, struct bytes body)
     answer(request, 200, "Content-Type", "text/javascript", bytes_of(page_js, sizeof(page_js)));
 }
 
+/* Every kind of refusal is a 401, at which the page asks for a password. */
+static void fail_data(struct request *request, err e)
+{
+    if (err_is(e, ERR_TIMEOUT) || err_is(e, ERR_STOPPED))
+        answer(request, 503, "Content-Type", PAGE_TEXT_PLAIN,
+               BYTES_LIT("This member has not caught up with a majority\n"));
+    else
+        answer(request, 401, "WWW-Authenticate", "Bearer", BYTES_LIT("Sign in first\n"));
+}
+
 static void serve_data(struct request *request, struct bytes body)
 {
     const struct replica_view *view = front_view(request->front);
-    /* Checked here instead of by the table, so that every kind of refusal is a 401. */
-    if (access_check(request, view, AUTH_RULE_IDENTIFIED, NULL).code) {
-        answer(request, 401, "WWW-Authenticate", "Bearer", BYTES_LIT("Sign in first\n"));
-        return;
-    }
     struct buf report AUTO(buf_done);
     buf_init(&report, REPORT_BYTES_MAX);
     err e = status_report_put(view, &report);
@@ -82,7 +87,11 @@ static const struct page pages[] = {
     {.path = "/status/", .serve = serve_html, .allow = "GET", .rule = AUTH_RULE_OPEN},
     {.path = "/status/page.css", .serve = serve_css, .allow = "GET", .rule = AUTH_RULE_OPEN},
     {.path = "/status/page.js", .serve = serve_js, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = "/status/data", .serve = serve_data, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = "/status/data",
+     .serve = serve_data,
+     .fail = fail_data,
+     .allow = "GET",
+     .rule = AUTH_RULE_IDENTIFIED},
     {.path = "/status/login", .serve = serve_login, .rule = AUTH_RULE_OPEN},
     {0},
 };

@@ -308,9 +308,9 @@ static void serve_accounts(struct request *request, struct bytes body)
 }
 
 static const struct page pages[] = {
-    {.path = "/v2/auth/enable", .serve = serve_switch, .rule = AUTH_RULE_OPEN},
-    {.path = "/v2/auth/users", .serve = serve_accounts, .rule = AUTH_RULE_OPEN, .subtree = true},
-    {.path = "/v2/auth/roles", .serve = serve_accounts, .rule = AUTH_RULE_OPEN, .subtree = true},
+    {.path = "/v2/auth/enable", .serve = serve_switch, .has_own_guard = true},
+    {.path = "/v2/auth/users", .serve = serve_accounts, .has_own_guard = true, .subtree = true},
+    {.path = "/v2/auth/roles", .serve = serve_accounts, .has_own_guard = true, .subtree = true},
     {0},
 };
 

@@ -72,7 +72,7 @@ static void serve_keys(struct request *request, struct bytes body)
 static const struct page pages[] = {
     {.path = "/v2/keys",
      .serve = serve_keys,
-     .rule = AUTH_RULE_OPEN,
+     .has_own_guard = true,
      .judged_fresh = true,
      .subtree = true},
     {0},
