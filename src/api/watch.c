@@ -124,6 +124,14 @@ static err judge_again(const struct watch_client *self, const struct mvcc_span *
     return auth_decide_read(&view->auth, &caller, span);
 }
 
+/* The stream began while no token could be had. A client with a password logs in and resumes after
+ * a broken stream, but gives up a watcher that is cancelled. */
+static void end_for_login(struct request *request)
+{
+    request_fail_text(request, GRPC_UNAVAILABLE,
+                      BYTES_LIT("etcdserver: authentication has been enabled"));
+}
+
 static void review_begin(struct watch_owner *owner)
 {
     struct watch_client *self = (struct watch_client *)owner;
@@ -148,12 +156,9 @@ static void review_run(struct watch_client *self, unsigned *budget)
             return;
         }
         err e = span.key.len ? judge_again(self, &span) : OK;
-        if (err_is(e, ERR_USER_EMPTY)) {
-            /* The stream began while no token could be had. A client with a password logs in and
-             * resumes after a broken stream, but gives up a watcher that is cancelled. */
+        if (err_is(e, ERR_USER_EMPTY) || access_login_may_help(self->request, e)) {
             self->reviews = false;
-            request_fail_text(self->request, GRPC_UNAVAILABLE,
-                              BYTES_LIT("etcdserver: authentication has been enabled"));
+            end_for_login(self->request);
             return;
         }
         if (e.code && watch_cancel(hub, self->owner.stream, head.watch_id)) {
@@ -424,6 +429,10 @@ static void serve_cancel(struct watch_client *self, int64_t id)
 static void serve_message(struct request *request, const ProtobufCMessage *message, err refused)
 {
     const Etcdserverpb__WatchRequest *watch = (const void *)message;
+    if (access_login_may_help(request, refused)) {
+        end_for_login(request);
+        return;
+    }
     err e = request_rest(request);
     if (e.code) {
         request_fail(request, e);

@@ -4,7 +4,6 @@
 #include "credentials/jwt.h"
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/crc.h"
 #include "base/list.h"
 #include "base/map.h"
@@ -20,9 +19,7 @@
 #define CACHE_BYTES_MAX (4U << 20)
 #define ARENA_BYTES     2048
 #define JSON_DEPTH_MAX  32
-#define FORGERIES_MAX   4
 #define TOKEN_BYTES_MIN 64 /* the shortest signature and header are longer */
-#define FORGIVE_NS      100000000
 #define NS_PER_S        1000000000
 
 struct jwt {
@@ -254,19 +251,6 @@ static struct entry *verify_and_remember(struct jwt_verifier *self, struct bytes
     return entry;
 }
 
-static struct entry *verify_for(struct jwt_verifier *self, struct jwt_sender *sender,
-                                struct bytes token, uint32_t checksum)
-{
-    uint64_t now_ns = clock_mono_ns();
-    if (now_ns >= sender->forgiven_at_ns)
-        *sender = (struct jwt_sender){.forgiven_at_ns = now_ns + FORGIVE_NS};
-    if (sender->forgeries >= FORGERIES_MAX)
-        return NULL;
-    struct entry *entry = verify_and_remember(self, token, checksum);
-    sender->forgeries += !entry;
-    return entry;
-}
-
 /* The time taken does not show where two tokens differ. CRYPTO_memcmp reads one byte at a time,
  * which is too slow for half a kilobyte in each request. */
 static bool same_token(struct bytes a, struct bytes b)
@@ -282,15 +266,25 @@ static bool same_token(struct bytes a, struct bytes b)
     return difference == 0;
 }
 
-err jwt_verify(struct jwt_verifier *self, struct jwt_sender *sender, struct bytes token,
-               int64_t now_s, struct jwt_claims *ret_claims)
+static struct entry *find(const struct jwt_verifier *self, struct bytes token)
+{
+    struct entry *entry = map_get(&self->by_checksum, crc32c(0, token));
+    return entry && same_token(entry->token, token) ? entry : NULL;
+}
+
+bool jwt_is_known(const struct jwt_verifier *self, struct bytes token)
+{
+    return find(self, token) != NULL;
+}
+
+err jwt_verify(struct jwt_verifier *self, struct bytes token, int64_t now_s,
+               struct jwt_claims *ret_claims)
 {
     if (token.len < TOKEN_BYTES_MIN || token.len > JWT_BYTES_MAX)
         return ERR_INVALID_AUTH_TOKEN;
-    uint32_t checksum = crc32c(0, token);
-    struct entry *entry = map_get(&self->by_checksum, checksum);
-    if (!entry || !same_token(entry->token, token))
-        entry = verify_for(self, sender ? sender : &(struct jwt_sender){0}, token, checksum);
+    struct entry *entry = find(self, token);
+    if (!entry)
+        entry = verify_and_remember(self, token, crc32c(0, token));
     if (!entry || (double)now_s < entry->not_before_s || (double)now_s >= entry->expires_s)
         return ERR_INVALID_AUTH_TOKEN;
     list_remove(&entry->node);

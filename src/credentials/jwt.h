@@ -36,15 +36,9 @@ MUST err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64
 struct jwt_verifier *jwt_verifier_new(const struct jwt *jwt);
 /* NULL is fine. */
 void jwt_verifier_free(struct jwt_verifier *self);
-/* Checking a signature takes up to a millisecond, and one read from a socket can bring hundreds of
- * forged tokens. So a sender gets four failed checks in 100 ms. For the rest of that time, its
- * tokens that are not in the cache are refused unchecked. Zeroed at first. */
-struct jwt_sender {
-    unsigned forgeries;
-    uint64_t forgiven_at_ns;
-};
-
-/* `sender` may be NULL. The user name is followed by a NUL and stays valid until the next call. The
- * claims `exp` and `nbf` are compared with `now_s` at each call. Fails: ERR_INVALID_AUTH_TOKEN. */
-MUST err jwt_verify(struct jwt_verifier *self, struct jwt_sender *sender, struct bytes token,
-                    int64_t now_s, struct jwt_claims *ret_claims);
+/* True if jwt_verify will not have to check a signature, which takes up to a millisecond. */
+bool jwt_is_known(const struct jwt_verifier *self, struct bytes token);
+/* The user name is followed by a NUL and stays valid until the next call. The claims `exp` and
+ * `nbf` are compared with `now_s` at each call. Fails: ERR_INVALID_AUTH_TOKEN. */
+MUST err jwt_verify(struct jwt_verifier *self, struct bytes token, int64_t now_s,
+                    struct jwt_claims *ret_claims);

@@ -53,24 +53,36 @@ static bool certificate_counts(const struct request *request)
            bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("GET"));
 }
 
+/* A stream's token is looked at for each message. A forged one costs its signature only once. */
+static err identify_by_token(struct request *request, const struct auth_view *auth,
+                             struct bytes token, struct auth_caller *ret_caller)
+{
+    struct front *front = request->front;
+    if (request->access.token_is_forged)
+        return ERR_INVALID_AUTH_TOKEN;
+    err e = identity_of_token(&front->identity, auth, token, io_loop_now_ms(front->config.loop),
+                              ret_caller);
+    request->access.token_is_forged = e.code && identity_is_costly(&front->identity, token);
+    return e;
+}
+
 /* A certificate is noted while authentication is disabled too, so that a write does not fail if it
  * is enabled before the write is applied. A bad token never falls back to the certificate. */
 static err identify(struct request *request, const struct replica_view *view)
 {
     const struct auth_view *auth = &view->auth;
-    struct front *front = request->front;
     struct bytes token = auth->enabled ? access_token(request) : BYTES_NONE;
     struct auth_caller caller = {.revision = auth->revision};
-    struct jwt_sender *sender = request->conn ? &request->conn->token_sender : NULL;
     if (token.data)
-        TRY(identity_of_token(&front->identity, sender, auth, token,
-                              io_loop_now_ms(front->config.loop), &caller));
+        TRY(identify_by_token(request, auth, token, &caller));
     else if (!access_certificate_name(request, &caller.name) || !certificate_counts(request))
         return OK;
     access_set_caller(request, caller);
     request->access.by_certificate = !token.data;
-    if (!request->access.first_index)
+    if (!request->access.first_index) {
         request->access.first_index = view->applied_index;
+        request->access.began_open = !auth->enabled;
+    }
     return OK;
 }
 
@@ -105,6 +117,11 @@ struct auth_caller access_waiting_caller(struct request *request, const struct r
                                 caller->revision ? AUTH_REVISION_ANY : 0};
 }
 
+bool access_login_may_help(const struct request *request, err refused)
+{
+    return refused.code && request->access.began_open && request->access.by_certificate;
+}
+
 err access_recheck(struct request *request, const struct replica_view *view)
 {
     enum auth_rule rule = request->method->rule;
@@ -113,7 +130,8 @@ err access_recheck(struct request *request, const struct replica_view *view)
     if (request->credit != CREDIT_RESTS)
         return access_check(request, view, rule, request->message);
     struct auth_caller caller = access_waiting_caller(request, view);
-    return auth_decide(&view->auth, &caller, rule, request->message);
+    err e = auth_decide(&view->auth, &caller, rule, request->message);
+    return access_login_may_help(request, e) ? ERR_USER_EMPTY : e; /* at which clients log in */
 }
 
 void access_refuse(struct request *request, const ProtobufCMessage *message, err why)

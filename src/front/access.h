@@ -21,6 +21,8 @@ struct request_access {
     uint64_t stamp;            /* auth_view_stamp of the view that last permitted the request */
     uint64_t first_index;      /* applied when the caller was first identified */
     bool by_certificate;
+    bool began_open; /* authentication was disabled when the caller was first identified */
+    bool token_is_forged;
     bool is_settled;        /* it has been judged by a view that was not in doubt (dispatch.c) */
     uint8_t short_name[24]; /* the name lies here if it fits, */
     uint8_t *long_name;     /* or else here */
@@ -40,6 +42,9 @@ MUST err access_check(struct request *request, const struct replica_view *view, 
 /* The caller of a watch or another wait that was permitted earlier. Such a wait outlives its token:
  * only the user's permissions count. */
 struct auth_caller access_waiting_caller(struct request *request, const struct replica_view *view);
+/* True if the refusal concerns a certificate that was taken for the caller because no token could
+ * be had yet. The client may have a password, too. */
+bool access_login_may_help(const struct request *request, err refused);
 /* Judges request->message again if users or roles have changed. Fails: as access_check. */
 MUST err access_recheck(struct request *request, const struct replica_view *view);
 /* Ends the request, or refuses the message of a stream, in the way of its method. */

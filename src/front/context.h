@@ -18,8 +18,7 @@ struct front_conn {
     enum front_kind kind;
     struct list requests; /* by conn_node */
     const struct method *last_method;
-    char *audit_address; /* NULL without an audit log */
-    struct jwt_sender token_sender;
+    char *audit_address;    /* NULL without an audit log */
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;
     size_t unread_bytes; /* CREDIT_UNREAD */

@@ -72,6 +72,14 @@ static bool is_stream_in_doubt(struct request *request, const struct replica_vie
            dispatch_must_hold(request, view, JUDGED_PLAIN);
 }
 
+static void serve_held(struct request *request)
+{
+    if (request->call)
+        rpc_call_resume(request->call);
+    request_input_fn *serve = TAKE(request->serve_held);
+    serve(request, buf_bytes(&request->held));
+}
+
 static void caught_up(struct request *request, const struct replica_reply *reply)
 {
     err e = reply->result.error;
@@ -85,21 +93,53 @@ static void caught_up(struct request *request, const struct replica_reply *reply
         return;
     }
     request->access.is_settled = true;
-    if (request->call)
-        rpc_call_resume(request->call);
-    request_input_fn *serve = TAKE(request->serve_held);
-    serve(request, buf_bytes(&request->held));
+    serve_held(request);
 }
 
-void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again)
+static void keep(struct request *request, struct bytes input, request_input_fn *again)
 {
-    CHECK(err_ok(buf_append(&request->held, input)));
+    if (request->held.len) { /* for the second time: the input is the end of what was kept */
+        memmove(request->held.data, input.data, input.len);
+        explicit_bzero(request->held.data + input.len, request->held.len - input.len);
+        request->held.len = input.len;
+    } else {
+        CHECK(err_ok(buf_append(&request->held, input)));
+    }
     request->serve_held = again;
     request->message = NULL; /* it points into `input` */
     request_count_as(request, request->credit);
     if (request->call)
         rpc_call_pause(request->call);
+}
+
+void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again)
+{
+    keep(request, input, again);
     front_read_barrier(request->front, request, caught_up);
+}
+
+static bool take_turn(struct request *request)
+{
+    request->state = REQUEST_OPEN;
+    serve_held(request);
+    return false;
+}
+
+/* One read from a socket can bring hundreds of forged JWTs, and each costs up to a millisecond.
+ * They take turns with other long work. To refuse them unchecked would hit the innocent, because
+ * the clients of a proxy share one connection. */
+bool dispatch_defer(struct request *request, struct bytes input, request_input_fn *again)
+{
+    struct front *front = request->front;
+    if (!front->identity.verifier || request->deferred || has_begun(request) ||
+        !front_view(front)->auth.enabled || !front_is_late(front) ||
+        !identity_is_costly(&front->identity, access_token(request)))
+        return false;
+    keep(request, input, again);
+    request->deferred = true;
+    request->state = REQUEST_WAITING;
+    front_add_job(request, take_turn);
+    return true;
 }
 
 static void run(struct request *request, const ProtobufCMessage *message)
@@ -111,6 +151,8 @@ static void run(struct request *request, const ProtobufCMessage *message)
 void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
                       request_input_fn *again)
 {
+    if (dispatch_defer(request, input, again))
+        return;
     const struct replica_view *view = front_view(request->front);
     err e = access_check(request, view, request->method->rule, message);
     if (should_catch_up(request, view, message, e))
@@ -131,7 +173,7 @@ void dispatch_wipe_input(const struct request *request, struct bytes input)
 
 void request_wipe_input(const struct request *self, struct bytes input)
 {
-    if (input.len == 0)
+    if (input.len == 0 || (self->serve_held && input.data == self->held.data))
         return;
     self->front->conns.read_secret = true;
     /* The bytes lie in a buffer of this thread, and nothing reads them again. */

@@ -95,6 +95,9 @@ bool dispatch_must_hold(struct request *request, const struct replica_view *view
                         enum judged judged);
 /* Calls `again` with a copy of `input` after a read barrier, or fails the request. */
 void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again);
+/* If the request's token is costly to check and the stage has used its slice: calls `again` with a
+ * copy of `input` in a later slice, and returns true. */
+bool dispatch_defer(struct request *request, struct bytes input, request_input_fn *again);
 /* Overwrites input that has been decoded, if the method's messages hold a password. */
 void dispatch_wipe_input(const struct request *request, struct bytes input);
 

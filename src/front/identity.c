@@ -65,9 +65,13 @@ static err use_simple_token(struct last_token *last, const struct auth_view *vie
     return OK;
 }
 
-err identity_of_token(struct identity *self, struct jwt_sender *sender,
-                      const struct auth_view *view, struct bytes token, uint64_t now_ms,
-                      struct auth_caller *ret_caller)
+bool identity_is_costly(const struct identity *self, struct bytes token)
+{
+    return self->verifier && token.len && !jwt_is_known(self->verifier, token);
+}
+
+err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
+                      uint64_t now_ms, struct auth_caller *ret_caller)
 {
     struct jwt_claims claims;
     switch (self->token_kind) {
@@ -76,7 +80,7 @@ err identity_of_token(struct identity *self, struct jwt_sender *sender,
         ret_caller->revision = view->revision;
         return OK;
     case TOKEN_KIND_JWT:
-        TRY(jwt_verify(self->verifier, sender, token, time(NULL), &claims));
+        TRY(jwt_verify(self->verifier, token, time(NULL), &claims));
         *ret_caller = (struct auth_caller){claims.username, claims.revision};
         return OK;
     case TOKEN_KIND_NONE:

@@ -29,8 +29,9 @@ void identity_done(struct identity *self);
 
 /* The token in a header's value, which may begin with "Bearer ". */
 struct bytes identity_token(struct bytes value);
-/* `sender` may be NULL. The caller's name is valid until the next call, or until the guard is left.
+/* True if this is a JWT whose signature identity_of_token would have to check. */
+bool identity_is_costly(const struct identity *self, struct bytes token);
+/* The caller's name is valid until the next call, or until the guard is left.
  * Fails: ERR_INVALID_AUTH_TOKEN. */
-MUST err identity_of_token(struct identity *self, struct jwt_sender *sender,
-                           const struct auth_view *view, struct bytes token, uint64_t now_ms,
-                           struct auth_caller *ret_caller);
+MUST err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
+                           uint64_t now_ms, struct auth_caller *ret_caller);

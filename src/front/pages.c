@@ -144,12 +144,12 @@ static void serve_page(struct request *request, struct bytes body)
     struct front *front = request->front;
     const struct page *page = page_find(request->path);
     request->fail = page->fail;
-    if (must_hold(request, page, front_view(front))) {
+    if (must_hold(request, page, front_view(front)))
         dispatch_hold(request, body, serve_page);
-        request_wipe_input(request, body); /* it may hold a password */
-    } else {
+    else if (rule_of(request, page) == AUTH_RULE_OPEN || !dispatch_defer(request, body, serve_page))
         judge_and_serve(request, page, front_view(front), body);
-    }
+    if (request->serve_held)
+        request_wipe_input(request, body); /* it may hold a password */
 }
 
 void pages_serve(struct request *request, struct bytes body)

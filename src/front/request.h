@@ -16,7 +16,7 @@ struct request;
 
 enum request_state {
     REQUEST_FREE,
-    REQUEST_WAITING,  /* its message has arrived and waits for credit */
+    REQUEST_WAITING,  /* its message has arrived and waits for credit, or for its turn */
     REQUEST_OPEN,     /* its message is still arriving, or the front works on it */
     REQUEST_AT_CORE,  /* the core owes a reply with its token */
     REQUEST_ANSWERED, /* only its output is left */
@@ -68,6 +68,7 @@ struct request {
     bool until_swept;    /* a physical compaction: answered when it has finished */
     bool hides_codes;    /* errors other than a passed deadline have the code Unknown */
     bool asked;          /* it has been at the core at least once */
+    bool deferred;       /* it has waited for its turn to have its token checked */
     bool only_reads;     /* a transaction that writes nothing */
     bool canonical;      /* raw is exactly as our encoder would write it */
     bool audited;        /* the audit log has a record of it */

@@ -8,7 +8,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <poll.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,12 +20,14 @@
 #define FILE_RECORD_BYTES (64U << 10)
 #define LOG_RECORD_BYTES  (6U << 10) /* a line of the log holds 16 KiB */
 #define GATHER_US         5000       /* under load, so that a write carries many records */
+#define PATIENCE_MS       1000       /* of a stopping member, with a pipe that takes nothing */
 
 size_t audit_log_record_bytes;
 
 static struct {
     struct io_workers *worker; /* NULL: records go to the log */
     struct io_job job;
+    atomic_bool stopping;
     pthread_mutex_t lock;
     /* Under the lock. */
     struct buf waiting;
@@ -32,20 +37,43 @@ static struct {
     const char *path;
     int fd;
     uint64_t lost;
+    bool is_regular;
     bool torn; /* the file ends in the middle of a line */
 } self = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static bool is_open_as(int fd, const struct stat *file)
+{
+    struct stat opened;
+    return fstat(fd, &opened) == 0 && file->st_ino == opened.st_ino &&
+           file->st_dev == opened.st_dev;
+}
+
+/* After `>FILE 2>&1` the process's log writes at an offset of its own, and so over our records. */
+static void share_with_log(const struct stat *file)
+{
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+        if (is_open_as(fd, file))
+            (void)fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_APPEND);
+}
 
 /* Without O_NONBLOCK, a pipe that nobody reads would keep the member from starting or stopping. */
 static int open_file(void)
 {
-    return open(self.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600);
+    int fd =
+        open(self.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600);
+    struct stat file;
+    if (fd < 0)
+        return fd;
+    self.is_regular = fstat(fd, &file) == 0 && S_ISREG(file.st_mode);
+    if (self.is_regular)
+        share_with_log(&file);
+    return fd;
 }
 
 static void follow_rotation(void)
 {
-    struct stat named, opened;
-    if (stat(self.path, &named) == 0 && fstat(self.fd, &opened) == 0 &&
-        named.st_ino == opened.st_ino && named.st_dev == opened.st_dev)
+    struct stat named;
+    if (stat(self.path, &named) == 0 && is_open_as(self.fd, &named))
         return;
     int fd = open_file();
     if (fd < 0) /* the old file is better than none */
@@ -55,17 +83,45 @@ static void follow_rotation(void)
     self.torn = false;
 }
 
+/* A pipe keeps a write of up to PIPE_BUF bytes in one piece, also if the process's log shares it.
+ */
+static size_t next_write_len(struct bytes text)
+{
+    if (self.is_regular || text.len <= PIPE_BUF)
+        return text.len;
+    const uint8_t *end = memrchr(text.data, '\n', PIPE_BUF);
+    if (!end)
+        end = memchr(text.data, '\n', text.len);
+    return end ? (size_t)(end - text.data) + 1 : text.len;
+}
+
+/* False if the member stops and the reader does not go on. */
+static bool wait_for_reader(void)
+{
+    struct pollfd wish = {.fd = self.fd, .events = POLLOUT};
+    return poll(&wish, 1, PATIENCE_MS) > 0 || !self.stopping;
+}
+
 /* Returns what could not be written. */
 static struct bytes write_out(struct bytes text)
 {
     while (text.len > 0) {
-        ssize_t count = TEMP_FAILURE_RETRY(write(self.fd, text.data, text.len));
+        ssize_t count = TEMP_FAILURE_RETRY(write(self.fd, text.data, next_write_len(text)));
+        if (count < 0 && errno == EAGAIN && wait_for_reader())
+            continue;
         if (count <= 0)
             break;
         self.torn = text.data[count - 1] != '\n';
         text = bytes_skip(text, (size_t)count);
     }
     return text;
+}
+
+static void log_losses(void)
+{
+    LOGW("the audit log has lost records", LOG_STR("path", self.path),
+         LOG_UINT("count", self.lost));
+    self.lost = 0;
 }
 
 static bool report_losses(void)
@@ -77,9 +133,7 @@ static bool report_losses(void)
                    self.lost);
     if (write_out(bytes_str(line)).len > 0)
         return false;
-    LOGW("the audit log has lost records", LOG_STR("path", self.path),
-         LOG_UINT("count", self.lost));
-    self.lost = 0;
+    log_losses();
     return true;
 }
 
@@ -138,6 +192,7 @@ err audit_log_start(const char *target)
         return OK;
     }
     self.path = target;
+    self.stopping = false;
     self.fd = open_file();
     if (self.fd < 0)
         return err_from_errno(errno);
@@ -157,7 +212,9 @@ void audit_log_stop(void)
     audit_log_record_bytes = 0;
     if (!self.worker)
         return;
+    self.stopping = true;
     io_workers_free(TAKE(self.worker));
-    (void)report_losses();
+    if (!report_losses())
+        log_losses();
     (void)close(self.fd);
 }

@@ -1,9 +1,10 @@
 /* Where the records of --audit-log go: to a file, one JSON object a line, or into the process's
  * log.
  *
- * A worker writes the file, so no request waits for it. If the disk is full or more than 8 MiB
- * behind, records are lost, and their number is written as {"lost":N} as soon as that is possible.
- * If the file is renamed or removed, a new one is made: a tool that rotates it sends no signal.
+ * A worker writes the file, so no request waits for it. If the disk is full, or the disk or a
+ * pipe's reader is more than 8 MiB behind, records are lost, and their number is written as
+ * {"lost":N} as soon as that is possible. If the file is renamed or removed, a new one is made: a
+ * tool that rotates it sends no signal.
  *
  * Thread: start and stop: while no other thread uses this. The rest: any. */
 #pragma once

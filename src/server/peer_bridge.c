@@ -70,8 +70,7 @@ static err check_root(struct peer_bridge *self, struct bytes token)
     const struct auth_view *auth = &view(self)->auth;
     struct auth_caller caller = {0};
     if (auth->enabled && token.data)
-        TRY(identity_of_token(&self->identity, NULL, auth, identity_token(token), now_ms(self),
-                              &caller));
+        TRY(identity_of_token(&self->identity, auth, identity_token(token), now_ms(self), &caller));
     return auth_decide(auth, &caller, AUTH_RULE_ROOT, NULL);
 }
 

@@ -50,6 +50,31 @@ static int explain(X509_STORE_CTX *attempt, struct tls_reason *ret_reason)
     return X509_V_ERR_CERT_REJECTED;
 }
 
+/* OpenSSL also takes a root without basicConstraints for an authority if its keyUsage allows
+ * signing. Go and RFC 5280, section 4.2.1.9, do not. Certificates of version 1 have no extensions.
+ */
+static bool is_authority(X509 *cert)
+{
+    return X509_check_ca(cert) != 0 && ((X509_get_extension_flags(cert) & EXFLAG_CA) ||
+                                        X509_get_version(cert) < X509_VERSION_3);
+}
+
+static int check_issuers(const STACK_OF(X509) * chain, struct tls_reason *ret_reason)
+{
+    for (int i = 1; i < sk_X509_num(chain); i++) {
+        X509 *issuer = sk_X509_value(chain, i);
+        if (is_authority(issuer))
+            continue;
+        tls_reason_set(ret_reason,
+                       UNVERIFIED
+                       "x509: certificate signed by unknown authority (\"%s\" lacks "
+                       "basicConstraints with CA:TRUE)",
+                       tls_name_text(X509_get_subject_name(issuer)).text);
+        return X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT;
+    }
+    return X509_V_OK;
+}
+
 static int build_chain(STACK_OF(X509) * trusted, STACK_OF(X509) * shown,
                        STACK_OF(X509) * *ret_chain, struct tls_reason *ret_reason)
 {
@@ -59,7 +84,9 @@ static int build_chain(STACK_OF(X509) * trusted, STACK_OF(X509) * shown,
     X509_STORE_CTX_set_flags(attempt, X509_V_FLAG_PARTIAL_CHAIN);
     X509_STORE_CTX_set_depth(attempt, CHAIN_DEPTH_MAX);
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(attempt), 1);
-    int code = X509_verify_cert(attempt) > 0 ? X509_V_OK : explain(attempt, ret_reason);
+    int code = X509_verify_cert(attempt) > 0
+                   ? check_issuers(X509_STORE_CTX_get0_chain(attempt), ret_reason)
+                   : explain(attempt, ret_reason);
     if (code == X509_V_OK) {
         *ret_chain = X509_STORE_CTX_get1_chain(attempt);
         CHECK(*ret_chain);
@@ -95,12 +122,12 @@ static int build_chain_to(X509 *anchor, STACK_OF(X509) * shown, STACK_OF(X509) *
 static bool has_signed_namesake(X509 *authority, X509 *leaf)
 {
     int bits = 0;
-    bool has_signed =
-        (X509_get_extension_flags(leaf) & EXFLAG_SS) && X509_check_ca(authority) != 0 &&
-        X509_check_issued(authority, leaf) == X509_V_OK &&
-        X509_get_ext_by_NID(authority, NID_name_constraints, -1) < 0 &&
-        X509_get_signature_info(leaf, NULL, NULL, &bits, NULL) && bits >= SIGNATURE_BITS_MIN &&
-        X509_verify(leaf, X509_get0_pubkey(authority)) == 1;
+    bool has_signed = (X509_get_extension_flags(leaf) & EXFLAG_SS) && is_authority(authority) &&
+                      X509_check_issued(authority, leaf) == X509_V_OK &&
+                      X509_get_ext_by_NID(authority, NID_name_constraints, -1) < 0 &&
+                      X509_get_signature_info(leaf, NULL, NULL, &bits, NULL) &&
+                      bits >= SIGNATURE_BITS_MIN &&
+                      X509_verify(leaf, X509_get0_pubkey(authority)) == 1;
     ERR_clear_error();
     return has_signed;
 }

@@ -12,14 +12,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         verifier = jwt_verifier_new(issuer_jwt());
     struct bytes input = bytes_of(data, size);
     struct jwt_claims claims;
-    CHECK(!err_ok(jwt_verify(verifier, NULL, input, 1000, &claims)));
+    CHECK(!err_ok(jwt_verify(verifier, input, 1000, &claims)));
 
     struct buf AUTO(buf_done) token = {0};
     issuer_sign(BYTES_LIT(ISSUER_HEADER), input, &token);
-    if (err_ok(jwt_verify(verifier, NULL, buf_bytes(&token), 1000, &claims)))
+    if (err_ok(jwt_verify(verifier, buf_bytes(&token), 1000, &claims)))
         CHECK(strlen((const char *)claims.username.data) == claims.username.len);
     issuer_sign(input, BYTES_LIT("{\"username\":\"u\",\"revision\":1}"), &token);
-    if (err_ok(jwt_verify(verifier, NULL, buf_bytes(&token), 1000, &claims)))
+    if (err_ok(jwt_verify(verifier, buf_bytes(&token), 1000, &claims)))
         CHECK(bytes_equal(claims.username, BYTES_LIT("u")));
 
     struct buf AUTO(buf_done) why = {0};

@@ -71,18 +71,71 @@ static err make(struct office *self, const char *name, const struct tls_order *o
     return OK;
 }
 
-static err load_authority(struct office *self, enum authority which)
+static bool has_issued(struct office *self)
+{
+    struct strings names;
+    if (!err_ok(etcdutl_cert_names(self->dir, self->arena, &names)))
+        return true;
+    for (unsigned i = 0; i < names.count; i++)
+        if (strcmp(names.items[i], authority_names[FOR_CLIENTS]) != 0 &&
+            strcmp(names.items[i], authority_names[FOR_PEERS]) != 0)
+            return true;
+    return false;
+}
+
+/* The list is the only record of what has been revoked. With an empty one, or with another
+ * authority's, a revoked certificate would be renewed, and members would let it in again. */
+static err load_list(struct office *self, struct tls_contents *authority, const char *path)
+{
+    struct tls_file AUTO(tls_file_done) crl = {0};
+    if (access(path, F_OK) != 0)
+        return TLS_REFUSE(&self->why,
+                          "%s is missing, and with it the record of revoked certificates; copy it "
+                          "back from a member or a backup",
+                          path);
+    TRY(tls_file_read(&crl, path, &self->why));
+    TRY(tls_contents_parse_crls(authority, &crl, &self->why));
+    for (int i = 0; i < sk_X509_CRL_num(authority->crls); i++)
+        if (X509_CRL_verify(sk_X509_CRL_value(authority->crls, i), authority->key) == 1)
+            return OK;
+    return TLS_REFUSE(&self->why,
+                      "%s belongs to another authority; copy the right one back from a member or a "
+                      "backup",
+                      path);
+}
+
+static err load_authority(struct office *self, enum authority which, bool may_begin_list)
 {
     struct tls_contents *authority = &self->authorities[which];
     const char *name = authority_names[which], *crl_path = path_of(self, name, "crl");
     tls_contents_done(authority);
     TRY(tls_contents_load(authority, path_of(self, name, "crt"), path_of(self, name, "key"),
                           &self->why));
-    if (!exists(self, name, "crl"))
+    if (may_begin_list && !exists(self, name, "crl"))
         TRY(tls_issue_crl(authority, NULL, crl_path, &self->why));
-    struct tls_file AUTO(tls_file_done) crl = {0};
-    TRY(tls_file_read(&crl, crl_path, &self->why));
-    return tls_contents_parse_crls(authority, &crl, &self->why);
+    return load_list(self, authority, crl_path);
+}
+
+/* An authority may be new, or brought from elsewhere into a directory without certificates. */
+static err open_authority(struct office *self, enum authority which, bool create)
+{
+    const char *name = authority_names[which];
+    bool is_new = create && !exists(self, name, "crt");
+    bool is_adopted = create && !is_new && !exists(self, name, "crl") && !has_issued(self);
+    /* The time tells the old authority from the new one while it is being replaced. */
+    const struct tls_order order = {.role = TLS_ROLE_AUTHORITY,
+                                    .common_name = arena_printf(self->arena, "etcd %s %s", name,
+                                                                tls_time_text(time(NULL)).text),
+                                    .days = authority_days(self)};
+    if (is_new && exists(self, name, "crl") && !exists(self, name, "key"))
+        return TLS_REFUSE(&self->why, "%s exists without its authority; remove it to get a new one",
+                          path_of(self, name, "crl"));
+    if (is_new)
+        TRY(make(self, name, &order));
+    TRY(load_authority(self, which, is_new || is_adopted));
+    if (is_adopted)
+        (void)printf("Wrote %s, which revokes nothing\n", path_of(self, name, "crl"));
+    return OK;
 }
 
 static err office_open(struct office *self, bool create)
@@ -93,17 +146,8 @@ static err office_open(struct office *self, bool create)
     if (self->lock < 0)
         return TLS_REFUSE(&self->why, "open %s: %m", self->dir);
     (void)flock(self->lock, LOCK_EX); /* NFS has none for directories */
-    for (enum authority which = 0; which < AUTHORITIES; which++) {
-        /* The time tells the old authority from the new one while it is being replaced. */
-        const struct tls_order order = {.role = TLS_ROLE_AUTHORITY,
-                                        .common_name = arena_printf(self->arena, "etcd %s %s",
-                                                                    authority_names[which],
-                                                                    tls_time_text(time(NULL)).text),
-                                        .days = authority_days(self)};
-        if (create && !exists(self, authority_names[which], "crt"))
-            TRY(make(self, authority_names[which], &order));
-        TRY(load_authority(self, which));
-    }
+    for (enum authority which = 0; which < AUTHORITIES; which++)
+        TRY(open_authority(self, which, create));
     return OK;
 }
 
@@ -254,7 +298,7 @@ static err revoke_one(struct office *self, const char *name)
     const char *crl_path = path_of(self, authority_names[issuer], "crl");
     TRY(tls_issue_crl(&self->authorities[issuer], cert, crl_path, &self->why));
     (void)printf("Revoked %s in %s\n", path, crl_path);
-    return load_authority(self, issuer);
+    return load_authority(self, issuer, false);
 }
 
 /* A member's name stands for both of its certificates. */

@@ -43,7 +43,7 @@ static int make_keys(void **state)
 static bool valid(struct jwt_verifier *verifier, const struct buf *token, int64_t now_s)
 {
     struct jwt_claims claims;
-    return err_ok(jwt_verify(verifier, NULL, buf_bytes(token), now_s, &claims));
+    return err_ok(jwt_verify(verifier, buf_bytes(token), now_s, &claims));
 }
 
 static void try_method(const char *method, unsigned key)
@@ -61,7 +61,7 @@ static void try_method(const char *method, unsigned key)
     struct jwt_claims got;
     struct jwt_verifier *verifier = jwt_verifier_new(checker);
     assert_true(err_ok(jwt_sign(signer, &sent, 1000, &token)));
-    assert_true(err_ok(jwt_verify(verifier, NULL, buf_bytes(&token), 1000, &got)));
+    assert_true(err_ok(jwt_verify(verifier, buf_bytes(&token), 1000, &got)));
     assert_true(bytes_equal(got.username, sent.username));
     assert_int_equal(got.revision, 42);
     assert_true(valid(verifier, &token, 1059));
@@ -134,27 +134,28 @@ static void more_tokens_than_the_cache_holds(void **state)
         struct jwt_claims claims = {bytes_of(name, sizeof(name)), i % 300};
         struct jwt_claims got;
         assert_true(err_ok(jwt_sign(jwt, &claims, 0, &token)));
-        assert_true(err_ok(jwt_verify(verifier, NULL, buf_bytes(&token), 0, &got)));
+        assert_true(err_ok(jwt_verify(verifier, buf_bytes(&token), 0, &got)));
         assert_int_equal(got.revision, claims.revision);
     }
     jwt_verifier_free(verifier);
     jwt_free(jwt);
 }
 
-static void a_forger_costs_few_checks_and_harms_no_other_sender(void **state)
+static void only_valid_tokens_become_known(void **state)
 {
     struct buf AUTO(buf_done) token = {0};
     struct jwt *jwt = issuer_jwt();
     struct jwt_verifier *verifier = jwt_verifier_new(jwt);
-    struct jwt_sender forger = {.forgiven_at_ns = UINT64_MAX};
     struct jwt_claims got;
     issuer_sign(BYTES_LIT(ISSUER_HEADER), BYTES_LIT(USER "}"), &token);
-    for (size_t cut = 1; cut <= 4; cut++)
-        assert_false(
-            err_ok(jwt_verify(verifier, &forger, bytes_of(token.data, token.len - cut), 0, &got)));
-    assert_false(err_ok(jwt_verify(verifier, &forger, buf_bytes(&token), 0, &got)));
+    for (size_t cut = 1; cut <= 8; cut++) {
+        struct bytes forged = bytes_of(token.data, token.len - cut);
+        assert_false(err_ok(jwt_verify(verifier, forged, 0, &got)));
+        assert_false(jwt_is_known(verifier, forged));
+    }
+    assert_false(jwt_is_known(verifier, buf_bytes(&token)));
     assert_true(valid(verifier, &token, 0));
-    assert_true(err_ok(jwt_verify(verifier, &forger, buf_bytes(&token), 0, &got)));
+    assert_true(jwt_is_known(verifier, buf_bytes(&token)));
     jwt_verifier_free(verifier);
     jwt_free(jwt);
 }
@@ -203,7 +204,7 @@ int main(void)
         cmocka_unit_test(each_method_accepts_only_what_it_signed),
         cmocka_unit_test(tokens_of_other_issuers),
         cmocka_unit_test(more_tokens_than_the_cache_holds),
-        cmocka_unit_test(a_forger_costs_few_checks_and_harms_no_other_sender),
+        cmocka_unit_test(only_valid_tokens_become_known),
         cmocka_unit_test(wrong_keys_are_explained),
         cmocka_unit_test(options_are_parsed),
     };
