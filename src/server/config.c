@@ -219,6 +219,27 @@ err config_set(struct config *self, enum config_setting which, struct bytes text
     CHECK(false);
 }
 
+const char *config_value(struct config *self, enum config_setting which)
+{
+    const void *field = (const char *)self + settings[which].offset;
+    if (settings[which].kind == KIND_STR)
+        return *(const char *const *)field;
+    if (settings[which].kind == KIND_BOOL)
+        return *(const bool *)field ? "true" : "false";
+    CHECK(settings[which].kind == KIND_STRS);
+    const struct str_list *list = field;
+    AUTO(buf_done) struct buf text = {0};
+    for (size_t i = 0; i < list->count; i++) /* a list of one empty name is not an empty list */
+        CHECK(
+            err_ok(buf_printf(&text, "%s%s", i || !list->items[i][0] ? "\n" : "", list->items[i])));
+    return arena_copy_str(&self->arena, buf_bytes(&text));
+}
+
+bool config_is_default(struct config *self, enum config_setting which)
+{
+    return strcmp(config_value(self, which), settings[which].default_text) == 0;
+}
+
 err config_find_flag(struct bytes name, enum config_setting *ret_which)
 {
     for (int i = 0; i < CONFIG_COUNT; i++) {
@@ -381,14 +402,44 @@ static const char *file_path(const struct config *self, char *const *environment
     return "";
 }
 
-static enum config_outcome load_file(struct config *self, const char *path, const char **ret_reason)
+/* The flag or variable that sets the guard; NULL if none does. */
+static const char *guard_source(struct config *self, enum config_setting which,
+                                char *const *environment)
 {
+    if (!config_is_default(self, which))
+        return arena_printf(&self->arena, "--%s", settings[which].flag);
+    const char *variable = variable_name(self, settings[which].flag), *unused;
+    size_t len = strlen(variable);
+    for (char *const *pair = environment; *pair; pair++) {
+        if (strncmp(*pair, variable, len) != 0 || (*pair)[len] != '=' || !(*pair)[len + 1])
+            continue;
+        if (config_set(self, which, bytes_str(*pair + len + 1), &unused).code ||
+            !config_is_default(self, which))
+            return variable;
+    }
+    return NULL;
+}
+
+static enum config_outcome load_file(struct config *self, const char *path,
+                                     char *const *environment, const char **ret_reason)
+{
+    const char *sources[CONFIG_COUNT];
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
+        sources[i] = config_is_guard(i) ? guard_source(self, i, environment) : NULL;
     set_defaults(self);
     memset(self->is_set, 0, sizeof(self->is_set));
     self->from_file = true;
     enum config_outcome outcome = CONFIG_REFUSED;
     if (config_read_file(self, path, &outcome, ret_reason).code)
         return outcome;
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++) {
+        if (!sources[i] || !config_is_default(self, i))
+            continue;
+        *ret_reason = arena_printf(
+            &self->arena, "%s would be ignored beside a configuration file; set %s in %s instead",
+            sources[i], settings[i].yaml ? settings[i].yaml : settings[i].flag, path);
+        return CONFIG_REFUSED;
+    }
     return CONFIG_GO;
 }
 
@@ -419,7 +470,7 @@ enum config_outcome config_load(struct config *self, int argc, char *const *argv
     const char *path = file_path(self, environment);
     enum config_outcome outcome = CONFIG_GO;
     if (path[0]) {
-        outcome = load_file(self, path, ret_reason);
+        outcome = load_file(self, path, environment, ret_reason);
     } else {
         bool by_flag[CONFIG_COUNT];
         memcpy(by_flag, self->is_set, sizeof(by_flag));

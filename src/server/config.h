@@ -1,8 +1,7 @@
 /* The server's settings: flags, ETCD_ variables or a file, in one table (config_table.h).
  * Values come from flags and from the environment; the same setting in both is refused. With
- * --config-file all other flags and the environment are ignored.
- * Thread: the starting one; read-only afterwards, so any.
- * Owns: all texts (its arena). */
+ * --config-file all other flags and the environment are ignored, but a guard that only they set is
+ * refused. Thread: the starting one; read-only afterwards, so any. Owns: all texts (its arena). */
 #pragma once
 
 #include "base/arena.h"
@@ -51,12 +50,22 @@ struct config_notice {
 };
 #define CONFIG_NOTICES_MAX 64
 
+/* What only a file can say, under ClientTLSInfo or PeerTLSInfo. */
+struct config_tls_info {
+    struct str_list cipher_suites;
+    bool only_tls13, empty_common_name;
+    /* For dialling, which only the peer side does. NULL: not set. */
+    const char *server_name, *local_address;
+    bool skip_verify;
+};
+
 struct config {
 #define X(kind, field, flag, default_text, yaml, standing, help) CONFIG_FIELD_##kind(field)
 #include "server/config_table.h"
 #undef X
     bool is_set[CONFIG_COUNT]; /* by a flag, a variable or the file */
     bool from_file;
+    struct config_tls_info client_tls_info, peer_tls_info;
     struct log_outputs_config log; /* what the log settings say */
     struct config_notice
         notices[CONFIG_NOTICES_MAX]; /* warnings, to be logged once a log is there */

@@ -4,9 +4,13 @@
  *  1. Words without quotes have types: null, yes, 8_000, 0x10, 1e3. Null is the default.
  *  2. Aliases and merge keys (<<) are followed. What may be looked at is bounded: aliases make
  * small files large.
- *  3. Keys are found in any case. Unknown keys are noticed, not refused.
+ *  3. Keys are found in any case. Unknown keys are noticed, not refused, except those that seem to
+ * be meant as guards (config_guards.c).
  */
 #include "server/config_internal.h"
+
+#include "io/address.h"
+#include "tls/protocol.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,6 +25,14 @@
 #define SEEN_BYTES_EACH 100
 #define NUMBER_MAX      64
 
+/* A key that is not in the table. It is looked at last, when the table's keys are known. */
+struct other_pair {
+    struct other_pair *next;
+    struct config_key key;
+    const char *path;
+    const yaml_node_t *value;
+};
+
 struct reader {
     struct config *config;
     const char *file;
@@ -29,6 +41,8 @@ struct reader {
     const char *path[DEPTH_MAX]; /* keys from the top */
     unsigned depth, merges;
     size_t seen_bytes;
+    struct other_pair *others, **others_end;
+    bool *is_taken; /* for each node: it is a setting's value */
     const char **ret_reason;
     enum config_outcome outcome;
 };
@@ -123,19 +137,18 @@ static const char *number_text(struct arena *arena, const char *text)
 }
 
 /* The text that the flag would have. */
-static const char *flag_text(struct reader *self, const struct setting *setting,
-                             const yaml_node_t *node)
+static const char *flag_text(struct reader *self, enum setting_kind kind, const yaml_node_t *node)
 {
     struct arena *arena = &self->config->arena;
     const char *text =
         arena_copy_str(arena, bytes_of(node->data.scalar.value, node->data.scalar.length));
     if (!is_plain(node))
         return text;
-    if (setting->kind == KIND_BOOL)
+    if (kind == KIND_BOOL)
         return bool_text(text);
-    if (setting->kind == KIND_UINT || setting->kind == KIND_INT)
+    if (kind == KIND_UINT || kind == KIND_INT)
         return number_text(arena, text);
-    if (setting->kind != KIND_DURATION)
+    if (kind != KIND_DURATION)
         return text;
     /* A bare integer means nanoseconds. Durations such as "5s" are accepted too. */
     const char *ns = number_text(arena, text);
@@ -144,9 +157,16 @@ static const char *flag_text(struct reader *self, const struct setting *setting,
 
 /* ── Settings ───────────────────────────────────────────────────────────────────────────────── */
 
-static err set(struct reader *self, enum config_setting which, const char *text, size_t line)
+static err refuse_value(struct reader *self, const char *path, const yaml_node_t *node,
+                        const char *why)
 {
-    const char *why = "", *path = join_path(self);
+    return refuse(self, node->start_mark.line, "error unmarshaling JSON: ", path, why);
+}
+
+static err set(struct reader *self, enum config_setting which, const char *path, const char *text,
+               size_t line)
+{
+    const char *why = "";
     if (config_set(self->config, which, bytes_str(text), &why).code == 0)
         return OK;
     bool is_url = settings[which].kind == KIND_URLS;
@@ -155,27 +175,85 @@ static err set(struct reader *self, enum config_setting which, const char *text,
                   is_url ? "unexpected error setting up " : "error unmarshaling JSON: ", path, why);
 }
 
-/* A list of texts becomes the comma text that the flag would have. */
-static err list_text(struct reader *self, const struct setting *setting, const yaml_node_t *node,
-                     const char **ret_text)
+/* A null becomes the empty text if `keeps_null`, and is left out otherwise. */
+static err read_list(struct reader *self, const char *path, const yaml_node_t *node,
+                     enum setting_kind kind, bool keeps_null, struct str_list *ret_list)
 {
-    AUTO(buf_done) struct buf text = {0};
+    if (node->type != YAML_SEQUENCE_NODE)
+        return refuse_value(self, path, node, "a list is expected");
     const yaml_node_item_t *begin = node->data.sequence.items.start;
-    for (const yaml_node_item_t *at = begin; at < node->data.sequence.items.top; at++) {
+    const yaml_node_item_t *end = node->data.sequence.items.top;
+    struct str_list list = {ARENA_ARRAY(&self->config->arena, const char *, end - begin + 1), 0};
+    for (const yaml_node_item_t *at = begin; at < end; at++) {
         const yaml_node_t *item = yaml_document_get_node(&self->document, *at);
         TRY(see(self, item));
         if (item->type != YAML_SCALAR_NODE)
-            return refuse(self, item->start_mark.line, "error unmarshaling JSON: ", join_path(self),
-                          "a list of texts is expected");
-        if (is_null(item))
-            continue;
-        if (text.len)
-            TRY(buf_append(&text, BYTES_LIT(",")));
-        TRY(buf_append(&text, bytes_str(flag_text(self, setting, item))));
+            return refuse_value(self, path, item, "a list of texts is expected");
+        const char *fault =
+            config_text_fault(bytes_of(item->data.scalar.value, item->data.scalar.length));
+        if (fault)
+            return refuse_value(self, path, item, fault);
+        if (keeps_null || !is_null(item))
+            list.items[list.count++] = is_null(item) ? "" : flag_text(self, kind, item);
     }
-    *ret_text = arena_copy_str(&self->config->arena, buf_bytes(&text));
+    *ret_list = list;
     return OK;
 }
+
+static struct str_list *list_field(struct reader *self, enum config_setting which)
+{
+    return (struct str_list *)(void *)((char *)self->config + settings[which].offset);
+}
+
+/* The items of a list of texts stay whole: "Acme, Inc" is one name. Other lists become the comma
+ * text that the flag would have. */
+static err take_list(struct reader *self, enum config_setting which, const char *path,
+                     const yaml_node_t *node)
+{
+    const enum setting_kind kind = settings[which].kind;
+    /* An empty list of allowed names allows all, so a null must not vanish from one. */
+    if (kind == KIND_STRS)
+        return read_list(self, path, node, kind, config_is_guard(which), list_field(self, which));
+    struct str_list list = {0};
+    AUTO(buf_done) struct buf text = {0};
+    TRY(read_list(self, path, node, kind, false, &list));
+    for (size_t i = 0; i < list.count; i++)
+        TRY(buf_printf(&text, "%s%s", text.len ? "," : "", list.items[i]));
+    return set(self, which, path, arena_copy_str(&self->config->arena, buf_bytes(&text)),
+               node->start_mark.line);
+}
+
+static err take_scalar(struct reader *self, enum config_setting which, const char *path,
+                       const yaml_node_t *node)
+{
+    const char *text = flag_text(self, settings[which].kind, node);
+    TRY(set(self, which, path, text, node->start_mark.line));
+    if ((which != CONFIG_client_allowed_cn && which != CONFIG_peer_allowed_cn) ||
+        !strchr(text, ','))
+        return OK;
+    if (!strcasestr(path, "TLSInfo.AllowedCN"))
+        return refuse_value(self, path, node,
+                            "one name or several? Write a list, such as [\"Acme, Inc\", other]");
+    struct str_list *names = list_field(self, which); /* in etcd this field is one name */
+    names->items[0] = text;
+    names->items[names->count = 1] = NULL;
+    return OK;
+}
+
+static err take_setting(struct reader *self, enum config_setting which, const char *path,
+                        const yaml_node_t *node)
+{
+    if (node->type == YAML_MAPPING_NODE)
+        return refuse_value(self, path, node, "a value is expected, not a mapping");
+    self->is_taken[node - self->document.nodes.start] = true;
+    self->config->is_set[which] = !is_null(node);
+    if (is_null(node))
+        return set(self, which, path, settings[which].default_text, node->start_mark.line);
+    return node->type == YAML_SCALAR_NODE ? take_scalar(self, which, path, node)
+                                          : take_list(self, which, path, node);
+}
+
+/* ── Keys that are not in the table ─────────────────────────────────────────────────────────── */
 
 /* A key that looks like a setting's and is none: a no-break space behind it, for one. */
 static err notice_unknown(struct reader *self, const char *path, size_t line)
@@ -194,35 +272,127 @@ static err notice_unknown(struct reader *self, const char *path, size_t line)
     return OK;
 }
 
+/* Null, false, zero, or empty. */
+static bool asks_for_nothing(struct reader *self, const yaml_node_t *node)
+{
+    static const char *const words[] = {"false", "False", "FALSE", "0", NULL};
+    if (node->type == YAML_SEQUENCE_NODE)
+        return node->data.sequence.items.start == node->data.sequence.items.top;
+    if (node->type == YAML_MAPPING_NODE)
+        return node->data.mapping.pairs.start == node->data.mapping.pairs.top;
+    return is_null(node) || node->data.scalar.length == 0 ||
+           (is_plain(node) && is_one_of(flag_text(self, KIND_BOOL, node), words));
+}
+
+static err take_other_name(struct reader *self, const struct other_pair *pair)
+{
+    const enum config_setting which = pair->key.setting;
+    bool was_default = config_is_default(self->config, which);
+    const char *before = config_value(self->config, which);
+    TRY(take_setting(self, which, pair->path, pair->value));
+    if (was_default || strcmp(before, config_value(self->config, which)) == 0)
+        return OK;
+    return refuse_value(self, pair->path, pair->value,
+                        arena_printf(&self->config->arena,
+                                     "another key gives --%s a different value; keep one of them",
+                                     settings[which].flag));
+}
+
+static err take_cipher_suites(struct reader *self, const struct other_pair *pair,
+                              struct str_list *ret_names)
+{
+    struct str_list list = {0};
+    TRY(read_list(self, pair->path, pair->value, KIND_UINT, true, &list));
+    for (size_t i = 0; i < list.count; i++) {
+        char *end;
+        list.items[i] = tls_protocol_suite_name(strtoul(list.items[i], &end, 0));
+        if (*end || !list.items[i])
+            return refuse_value(self, pair->path, pair->value,
+                                "IANA's numbers of known cipher suites are expected");
+    }
+    *ret_names = list;
+    return OK;
+}
+
+static err take_tls_info(struct reader *self, const struct other_pair *pair)
+{
+    static const char *const yes[] = {"true", "True", "TRUE", NULL};
+    struct config_tls_info *info =
+        pair->key.peer ? &self->config->peer_tls_info : &self->config->client_tls_info;
+    const enum config_key_kind kind = pair->key.kind;
+    if (kind == KEY_CIPHER_SUITES)
+        return take_cipher_suites(self, pair, &info->cipher_suites);
+    if (pair->value->type != YAML_SCALAR_NODE)
+        return refuse_value(self, pair->path, pair->value, "one value is expected");
+    const char *text = flag_text(self, KIND_STR, pair->value), *expected = NULL;
+    struct io_address address;
+    if (kind == KEY_MIN_VERSION) {
+        unsigned long version = strtoul(text, NULL, 0); /* as on the wire */
+        info->only_tls13 = version == 0x0304;
+        expected = version < 0x0301 || version > 0x0304 ? "771 (TLS 1.2) or 772 is expected" : NULL;
+    } else if (kind == KEY_SERVER_NAME) {
+        info->server_name = text;
+    } else if (kind == KEY_LOCAL_ADDRESS) {
+        info->local_address = text;
+        expected = io_address_parse(text, 0, &address).code ? "an IP address is expected" : NULL;
+    } else {
+        *(kind == KEY_EMPTY_CN ? &info->empty_common_name : &info->skip_verify) = true;
+        expected = is_one_of(bool_text(text), yes) ? NULL : "true or false is expected";
+    }
+    return expected ? refuse_value(self, pair->path, pair->value, expected) : OK;
+}
+
+static err take_other(struct reader *self, const struct other_pair *pair)
+{
+    const enum config_key_kind kind = pair->key.kind;
+    /* A value that an alias has brought to its right place is no stray. */
+    bool is_idle = asks_for_nothing(self, pair->value) ||
+                   self->is_taken[pair->value - self->document.nodes.start];
+    if (kind == KEY_UNKNOWN || (kind == KEY_STRAY_GUARD && is_idle))
+        return notice_unknown(self, pair->path, pair->value->start_mark.line);
+    if (asks_for_nothing(self, pair->value))
+        return OK;
+    if (kind == KEY_SECTION)
+        return refuse_value(self, pair->path, pair->value, "a mapping is expected");
+    if (kind == KEY_STRAY_GUARD) {
+        TRY(notice_unknown(self, pair->path, pair->value->start_mark.line));
+        return refuse_value(
+            self, pair->path, pair->value,
+            "there is no such setting, so it would protect nothing; check the key's "
+            "spelling and indentation");
+    }
+    return kind == KEY_SETTING ? take_other_name(self, pair) : take_tls_info(self, pair);
+}
+
+static err take_others(struct reader *self)
+{
+    for (int strays = 0; strays <= 1; strays++)
+        for (const struct other_pair *pair = self->others; pair; pair = pair->next)
+            if ((pair->key.kind == KEY_STRAY_GUARD) == strays)
+                TRY(take_other(self, pair));
+    return OK;
+}
+
+/* ── Mappings ───────────────────────────────────────────────────────────────────────────────── */
+
 static err take_mapping(struct reader *self, const yaml_node_t *mapping);
 
 /* Reads the value of the current key. */
 static err take_node(struct reader *self, const yaml_node_t *node)
 {
-    const char *path = join_path(self), *text = NULL;
+    const char *path = join_path(self);
     enum config_setting which;
-    size_t line = node->start_mark.line;
-    bool is_mapping = node->type == YAML_MAPPING_NODE;
-    if (!find_key(path, &which))
-        return is_mapping ? take_mapping(self, node) : notice_unknown(self, path, line);
-    if (is_mapping)
-        return refuse(self, line, "error unmarshaling JSON: ", path,
-                      "a value is expected, not a mapping");
-    if (is_null(node)) {
-        TRY(set(self, which, settings[which].default_text, line));
-        self->config->is_set[which] = false;
-        return OK;
-    }
-    if (node->type == YAML_SCALAR_NODE)
-        text = flag_text(self, &settings[which], node);
-    else
-        TRY(list_text(self, &settings[which], node, &text));
-    TRY(set(self, which, text, line));
-    self->config->is_set[which] = true;
+    if (find_key(path, &which))
+        return take_setting(self, which, path, node);
+    struct config_key key = config_other_key(self->path, self->depth);
+    if (node->type == YAML_MAPPING_NODE && (key.kind == KEY_UNKNOWN || key.kind == KEY_SECTION))
+        return take_mapping(self, node);
+    struct other_pair *pair = ARENA_NEW(&self->config->arena, struct other_pair);
+    *pair = (struct other_pair){.key = key, .path = path, .value = node};
+    *self->others_end = pair;
+    self->others_end = &pair->next;
     return OK;
 }
-
-/* ── Mappings ───────────────────────────────────────────────────────────────────────────────── */
 
 static bool is_merge(const yaml_node_t *key)
 {
@@ -282,6 +452,15 @@ static err take_mapping(struct reader *self, const yaml_node_t *mapping)
     return OK;
 }
 
+static err take_root(struct reader *self, const yaml_node_t *root)
+{
+    self->others_end = &self->others;
+    self->is_taken = ARENA_ARRAY(&self->config->arena, bool,
+                                 self->document.nodes.top - self->document.nodes.start);
+    TRY(take_mapping(self, root));
+    return take_others(self);
+}
+
 /* Returns the number of the line, from 0, on which the parser gave up. */
 static size_t problem_line(const struct reader *self, const yaml_parser_t *parser)
 {
@@ -304,7 +483,7 @@ static err read_document(struct reader *self, yaml_parser_t *parser)
     const yaml_node_t *root = yaml_document_get_root_node(&self->document);
     err e = OK; /* an empty file has no root */
     if (root && root->type == YAML_MAPPING_NODE)
-        e = take_mapping(self, root);
+        e = take_root(self, root);
     else if (root && !is_null(root))
         e = refuse(self, root->start_mark.line, "error unmarshaling JSON: ", "the file",
                    "a mapping is expected");

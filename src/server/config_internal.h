@@ -41,3 +41,33 @@ MUST err config_verify(struct config *self, const char **ret_reason);
 MUST err config_read_log(struct config *self, const char **ret_reason);
 MUST err config_verify_tracing(struct config *self, const char **ret_reason);
 void config_notice(struct config *self, const char *msg, const char *key, const char *value);
+/* A setting of a kind that guards have (text, boolean, list), as a text for comparing. */
+const char *config_value(struct config *self, enum config_setting which);
+bool config_is_default(struct config *self, enum config_setting which);
+
+/* ── config_guards.c ── */
+
+bool config_is_guard(enum config_setting which);
+
+enum config_key_kind {
+    KEY_UNKNOWN,
+    KEY_SECTION,     /* of TLS settings */
+    KEY_SETTING,     /* another name of `setting` */
+    KEY_STRAY_GUARD, /* it seems to be meant as a guard, and is none */
+    /* The fields of struct config_tls_info. */
+    KEY_CIPHER_SUITES,
+    KEY_MIN_VERSION,
+    KEY_EMPTY_CN,
+    KEY_SERVER_NAME,
+    KEY_LOCAL_ADDRESS,
+    KEY_SKIP_VERIFY,
+};
+
+struct config_key {
+    enum config_key_kind kind;
+    enum config_setting setting;
+    bool peer; /* whose config_tls_info */
+};
+
+/* What a key of the file stands for, if it is not in the table. `path` begins at the top. */
+struct config_key config_other_key(const char *const *path, unsigned depth);

@@ -131,7 +131,8 @@ X(STR, client_key_file, "client-key-file", "", "client-transport-security.client
   "private key of client-cert-file")
 X(BOOL, client_cert_auth, "client-cert-auth", "false", "client-transport-security.client-cert-auth",
   LIVE, "clients must show a certificate")
-X(STR, client_crl_file, "client-crl-file", "", "-", LIVE, "revoked client certificates")
+X(STR, client_crl_file, "client-crl-file", "", "ClientTLSInfo.CRLFile", LIVE,
+  "revoked client certificates")
 X(STRS, client_allowed_hostname, "client-cert-allowed-hostname", "",
   "client-transport-security.allowed-hostname", LIVE, "host names allowed in client certificates")
 X(STRS, client_allowed_cn, "client-cert-allowed-cn", "", "client-transport-security.allowed-cn",
@@ -167,7 +168,8 @@ X(BOOL, peer_auto_tls, "peer-auto-tls", "false", "peer-transport-security.auto-t
   "use a self-signed certificate on the peer port")
 X(UINT, self_signed_validity_years, "self-signed-cert-validity", "1", NULL, LIVE,
   "years that self-signed certificates last")
-X(STR, peer_crl_file, "peer-crl-file", "", "-", LIVE, "revoked members' certificates")
+X(STR, peer_crl_file, "peer-crl-file", "", "PeerTLSInfo.CRLFile", LIVE,
+  "revoked members' certificates")
 X(STRS, cipher_suites, "cipher-suites", "", NULL, LIVE, "TLS cipher suites")
 X(STRS, cors, "cors", "*", NULL, LIVE, "origins allowed to use the JSON gateway")
 X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted on plain HTTP")

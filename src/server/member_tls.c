@@ -11,7 +11,7 @@
 
 /* The words in which the messages of the two sides differ. */
 struct side_words {
-    const char *name, *url_key, *auto_flag, *allowed_flags;
+    const char *name, *url_key, *auto_flag, *auth_flag, *allowed_flags, *listen_flag;
     const char *file_flags[TLS_GROUPS + 1];
     const char *files_ignored, *auth_ignored, *auto_ignored;
 };
@@ -21,6 +21,8 @@ static const struct side_words words[TLS_SIDES] = {
         {.name = "client",
          .url_key = "client-url",
          .auto_flag = "--auto-tls",
+         .auth_flag = "--client-cert-auth",
+         .listen_flag = "--listen-client-urls",
          .allowed_flags = "--client-cert-allowed-cn, --client-cert-allowed-hostname",
          .file_flags = {"--cert-file, --key-file", "--client-cert-file, --client-key-file",
                         "--trusted-ca-file", "--client-crl-file", "client TLS"},
@@ -33,6 +35,8 @@ static const struct side_words words[TLS_SIDES] = {
         .name = "peer",
         .url_key = "peer-url",
         .auto_flag = "--peer-auto-tls",
+        .auth_flag = "--peer-client-cert-auth",
+        .listen_flag = "--listen-peer-urls",
         .allowed_flags = "--peer-cert-allowed-cn, --peer-cert-allowed-hostname",
         .file_flags = {"--peer-cert-file, --peer-key-file",
                        "--peer-client-cert-file, --peer-client-key-file", "--peer-trusted-ca-file",
@@ -46,6 +50,7 @@ static const struct side_words words[TLS_SIDES] = {
 struct side {
     enum tls_side which;
     struct tls_settings settings;
+    const struct config_tls_info *info;
     bool automatic;
     const struct url_list *urls[URL_LISTS_MAX + 1]; /* that it listens on; ends with NULL */
 };
@@ -70,6 +75,7 @@ static struct side client_side(const struct config *config)
                      .require_client_cert = config->client_cert_auth,
                      .allowed_names = list_or_null(config->client_allowed_cn),
                      .allowed_hosts = list_or_null(config->client_allowed_hostname)},
+        .info = &config->client_tls_info,
         .automatic = config->auto_tls,
         .urls = {&config->listen_client_urls, &config->listen_client_http_urls,
                  &config->listen_metrics_urls}};
@@ -88,9 +94,11 @@ static struct side peer_side(const struct config *config)
                                       .ca_file = config->peer_trusted_ca_file,
                                       .crl_file = config->peer_crl_file,
                                       .require_client_cert = config->peer_client_cert_auth,
-                                      .server_name = domain,
+                                      .server_name = config->peer_tls_info.server_name ?: domain,
+                                      .skip_server_verify = config->peer_tls_info.skip_verify,
                                       .allowed_names = list_or_null(config->peer_allowed_cn),
                                       .allowed_hosts = list_or_null(config->peer_allowed_hostname)},
+                         .info = &config->peer_tls_info,
                          .automatic = config->peer_auto_tls,
                          .urls = {&config->listen_peer_urls}};
 }
@@ -108,12 +116,19 @@ static const struct url *first_secure(const struct url_list *list)
     return NULL;
 }
 
-/* A member that listens in plain text may have to dial members that do not. */
-static bool is_needed(const struct side *self, const struct config *config)
+static bool listens_with_tls(const struct side *self)
 {
     for (const struct url_list *const *list = self->urls; *list; list++)
         if (first_secure(*list))
             return true;
+    return false;
+}
+
+/* A member that listens in plain text may have to dial members that do not. */
+static bool is_needed(const struct side *self, const struct config *config)
+{
+    if (listens_with_tls(self))
+        return true;
     return self->which == TLS_SIDE_PEER &&
            (has_files(self) || self->automatic || self->settings.ca_file[0] ||
             first_secure(&config->advertise_peer_urls) ||
@@ -160,26 +175,51 @@ static void warn_of_plain_urls(const struct side *self, const struct config *con
     }
 }
 
-/* etcd is silent about these, and people believe that their port is protected. */
-static void warn_of_idle_checks(const struct side *self)
+/* The flag of a check of the other end's certificate that is set; NULL if there is none. */
+static const char *check_flag(const struct side *self)
 {
     const struct tls_settings *settings = &self->settings;
     const struct side_words *said = &words[self->which];
-    bool verifies = settings->require_client_cert || settings->ca_file[0];
-    bool narrows = settings->crl_file[0] || settings->allowed_names || settings->allowed_hosts;
-    if (self->automatic && (verifies || narrows))
-        LOGW(
-            "automatic TLS verifies nobody; ignoring client cert auth, trusted CA, CRL and "
-            "allowed names",
-            LOG_STR("flag", said->auto_flag));
-    else if (narrows && !verifies)
-        LOGW(
-            "clients are not asked for certificates, so the CRL and allowed names do not keep "
-            "them out",
-            LOG_STR("missing-flag", said->file_flags[TLS_GROUP_CA]));
-    else if (verifies && !settings->ca_file[0])
-        LOGW("client certificates of every authority that the system trusts are accepted",
-             LOG_STR("missing-flag", said->file_flags[TLS_GROUP_CA]));
+    if (settings->allowed_names || settings->allowed_hosts)
+        return said->allowed_flags;
+    if (settings->crl_file[0])
+        return said->file_flags[TLS_GROUP_CRL];
+    if (settings->require_client_cert)
+        return said->auth_flag;
+    return settings->ca_file[0] ? said->file_flags[TLS_GROUP_CA] : NULL;
+}
+
+/* etcd starts with such a check and never makes it, and people believe that their port is
+ * protected. NULL: each check that is set is made. */
+static const char *idle_check(const struct side *self, const struct config *config,
+                              struct arena *arena)
+{
+    const struct tls_settings *settings = &self->settings;
+    const struct side_words *said = &words[self->which];
+    const char *flag = check_flag(self);
+    if (!flag)
+        return NULL;
+    /* The peer side also checks the members that it dials. */
+    bool dials = first_secure(&config->advertise_peer_urls) ||
+                 strstr(config->initial_cluster, "https://") || config->discovery_srv[0] ||
+                 has_files(self);
+    bool checks_dialled = self->which == TLS_SIDE_PEER && dials && !settings->require_client_cert;
+    if (!listens_with_tls(self) && !checks_dialled)
+        return arena_printf(arena,
+                            "%s would keep nobody out, because %s has no https URL; use https, or "
+                            "remove the setting",
+                            flag, said->listen_flag);
+    if (self->automatic)
+        return arena_printf(arena,
+                            "%s would keep nobody out, because %s verifies nobody; give %s, or "
+                            "remove the setting",
+                            flag, said->auto_flag, said->file_flags[TLS_GROUP_CERT]);
+    if (listens_with_tls(self) && !settings->require_client_cert && !settings->ca_file[0])
+        return arena_printf(arena,
+                            "%s would keep nobody out, because nobody is asked for a certificate; "
+                            "give %s, or remove the setting",
+                            flag, said->file_flags[TLS_GROUP_CA]);
+    return NULL;
 }
 
 static const char *quoted(struct arena *arena, const char *const *list)
@@ -195,6 +235,9 @@ static const char *conflict_of(const struct side *self, const struct config *con
                                struct arena *arena)
 {
     const struct tls_settings *settings = &self->settings;
+    if (self->info->cipher_suites.count && config->cipher_suites.count)
+        return "TLSInfo.CipherSuites is already specified, and so is cipher-suites; keep one of "
+               "them";
     for (const struct url_list *const *list = self->urls; *list; list++) {
         const struct url *url = first_secure(*list);
         if (!url || has_files(self) || self->automatic)
@@ -229,22 +272,29 @@ static err open_side(struct member_tls *self, const struct config *config, struc
                      const char **ret_reason)
 {
     const struct side_words *said = &words[side.which];
-    side.settings.cipher_suites = list_or_null(config->cipher_suites);
-    side.settings.min_version = config->tls_min_version;
+    side.settings.cipher_suites = list_or_null(
+        side.info->cipher_suites.count ? side.info->cipher_suites : config->cipher_suites);
+    side.settings.refuse_common_name = side.info->empty_common_name;
+    side.settings.min_version = side.info->only_tls13 ? "TLS1.3" : config->tls_min_version;
     side.settings.max_version = config->tls_max_version;
     if (side.automatic && has_files(&side)) {
         LOGW(said->auto_ignored);
         side.automatic = false;
     }
     warn_of_plain_urls(&side, config);
-    if (!is_needed(&side, config))
-        return OK;
-    const char *conflict = conflict_of(&side, config, &self->arena);
+    const char *conflict =
+        is_needed(&side, config) ? conflict_of(&side, config, &self->arena) : NULL;
+    if (!conflict)
+        conflict = idle_check(&side, config, &self->arena);
     if (conflict) {
         *ret_reason = conflict;
         return ERR_USAGE;
     }
-    warn_of_idle_checks(&side);
+    if (!is_needed(&side, config))
+        return OK;
+    if (side.settings.require_client_cert && !side.settings.ca_file[0])
+        LOGW("client certificates of every authority that the system trusts are accepted",
+             LOG_STR("missing-flag", said->file_flags[TLS_GROUP_CA]));
 
     struct tls_monitor_config monitor = {.side = side.which, .settings = side.settings};
     if (side.automatic) {
@@ -311,6 +361,8 @@ err member_tls_open(struct member_tls *self, const struct config *config, const 
     self->dialer = (struct peer_dialer){.tls = tls_monitor_context(self->sides[TLS_SIDE_PEER]),
                                         .tls_failed = log_dial_failure,
                                         .ctx = self};
+    if (config->peer_tls_info.local_address)
+        TRY(io_address_parse(config->peer_tls_info.local_address, 0, &self->dialer.from));
     if (config->feature_gates.on[GATE_SetMemberLocalAddr])
         choose_local_address(&config->advertise_peer_urls, &self->dialer.from);
     return open_side(self, config, client_side(config), ret_reason);

@@ -6,6 +6,7 @@ server_src = files(
   'cluster_list.c',
   'config.c',
   'config_file.c',
+  'config_guards.c',
   'config_log.c',
   'config_text.c',
   'config_verify.c',
