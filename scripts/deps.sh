@@ -9,6 +9,10 @@ set -eu
 build_packages="gcc libc6-dev meson ninja-build pkg-config dpkg-dev
     libnghttp2-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler libssl-dev
     libjson-c-dev libyaml-dev libc-ares-dev libisal-dev libdeflate-dev libcrypt-dev"
+# Debian 12 has no such library; scripts/llhttp.sh takes its sources instead.
+if [ "$(. /etc/os-release && echo "$ID ${VERSION_ID:-}")" = "debian 13" ]; then
+    build_packages="$build_packages libllhttp-dev"
+fi
 test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev
     etcd-client etcd-server python3 python3-etcd3 python3-grpcio python3-pip mypy
     openssl python3-cryptography
@@ -73,8 +77,9 @@ if { [ "${1:-}" = --test ] || [ "${1:-}" = --long ]; } && [ ! -x "$tools/bin/ruf
 fi
 
 llhttp=$(dirname "$0")/llhttp.sh
-if ! "$llhttp" >/dev/null 2>&1; then
+if ! pkg-config --atleast-version=9.2.1 libllhttp && ! "$llhttp" >/dev/null &&
+    ! "$llhttp" --fetch >/dev/null 2>&1; then
     # Most likely there are no package lists yet.
     $as_root apt-get update -qq
-    "$llhttp" >/dev/null
+    "$llhttp" --fetch >/dev/null
 fi

@@ -1,22 +1,40 @@
 #!/bin/sh
-# Prints the root under which node-llhttp's files lie: / where the package is
-# installed, else .deps/llhttp, unpacked there first if need be. Installing it is
-# no way, since it conflicts with every nodejs but Debian's own.
+# For Debian 12, which has no libllhttp: prints the root under which the sources of llhttp 8.1.0 lie,
+# and fails if they are missing or differ from their checksums. With --fetch it first unpacks them
+# from the package node-llhttp into .deps/llhttp. Installing that package is no way, because it
+# conflicts with every nodejs except Debian's own.
 set -eu
-marker=usr/share/llhttp/llhttp.c
-if [ -f "/$marker" ]; then
-    echo /
-    exit 0
-fi
 deps=$(cd "$(dirname "$0")/.." && pwd)/.deps
-root=$deps/llhttp
-if [ ! -f "$root/$marker" ]; then
+
+# The files are pinned instead of the package, whose version changes with each update of undici.
+is_known() {
+    (cd "$1" && sha256sum --check --status) 2>/dev/null <<END
+d10cbae21267c5d08e0dac01c8584c799b50be7dddd0a0f3193d110922981c38  usr/share/include/llhttp/llhttp.h
+6e5a4528cd67bb79c3b1c1e08bb8b4d9beeac4775877098d28be0a8f0d000897  usr/share/llhttp/api.c
+c55eda50972fb150c093d54ba4a92921906f1f51ee60a6b1e0d13f5b9877f539  usr/share/llhttp/http.c
+af384dc4a9e83b4b2ef8a658117a42afa1ee1585344563818ac730604e150f5f  usr/share/llhttp/llhttp.c
+END
+}
+
+if [ "${1:-}" = --fetch ] && ! is_known "$deps/llhttp"; then
     mkdir -p "$deps"
     work=$(mktemp -d "$deps/llhttp.XXXXXX")
     trap 'rm -rf "$work"' EXIT
     (cd "$work" && apt-get -q -o APT::Sandbox::User=root download node-llhttp >&2)
     dpkg-deb -x "$work"/node-llhttp_*.deb "$work/root"
-    # Another configure may have been faster: then its copy stays.
-    mv -T "$work/root" "$root" 2>/dev/null || [ -f "$root/$marker" ]
+    if ! is_known "$work/root"; then
+        echo "llhttp.sh: node-llhttp holds other sources than those of Debian 12;" \
+            "install libllhttp 9.2.1 or later" >&2
+        exit 1
+    fi
+    rm -rf "$deps/llhttp"
+    mv -T "$work/root" "$deps/llhttp"
 fi
-echo "$root"
+
+for root in / "$deps/llhttp"; do
+    if is_known "$root"; then
+        echo "$root"
+        exit 0
+    fi
+done
+exit 1

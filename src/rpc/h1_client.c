@@ -6,6 +6,7 @@
  * that causes it. */
 #include "rpc/client_internal.h"
 #include "rpc/h1_head.h"
+#include "rpc/h1_syntax.h"
 
 #include "base/check.h"
 
@@ -32,6 +33,7 @@ struct http_fetch {
 struct h1_client {
     struct rpc_client *client;
     llhttp_t parser;
+    struct h1_syntax syntax;
     struct h1_head head;
     struct http_fetch *fetch; /* NULL: idle */
     bool keep_alive;          /* as the last whole response had it */
@@ -133,6 +135,7 @@ static int on_body(llhttp_t *parser, const char *at, size_t len)
 static int on_message_complete(llhttp_t *parser)
 {
     struct h1_client *self = parser->data;
+    self->syntax = (struct h1_syntax){0};
     if (self->fetch && parser->status_code / 100 != 1) {
         self->fetch->whole = true;
         self->keep_alive = llhttp_should_keep_alive(parser);
@@ -195,8 +198,8 @@ void h1_client_read(struct rpc_client *client, struct bytes in)
         h1_client_cut(client, ERR_SYNTAX);
         return;
     }
-    enum llhttp_errno e = llhttp_execute(&self->parser, (const char *)in.data, in.len);
-    if (e != HPE_OK) {
+    size_t used;
+    if (h1_syntax_execute(&self->syntax, &self->parser, in, &used) != HPE_OK) {
         struct http_fetch *fetch = self->fetch;
         client->closing = true;
         if (fetch && !fetch->whole)

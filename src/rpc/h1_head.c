@@ -86,15 +86,26 @@ static struct http_header header_at(const struct h1_head *self, unsigned i)
     return (struct http_header){text_at(self, field->name_at, field->name_len), value};
 }
 
+static bool has_name(const struct h1_head *self, unsigned i, const char *name)
+{
+    struct bytes own = header_at(self, i).name;
+    return own.len == strlen(name) && strncasecmp((const char *)own.data, name, own.len) == 0;
+}
+
 struct bytes h1_head_get(const struct h1_head *self, const char *name)
 {
-    size_t len = strlen(name);
-    for (unsigned i = 0; i < self->count; i++) {
-        struct http_header header = header_at(self, i);
-        if (header.name.len == len && strncasecmp((const char *)header.name.data, name, len) == 0)
-            return header.value;
-    }
+    for (unsigned i = 0; i < self->count; i++)
+        if (has_name(self, i, name))
+            return header_at(self, i).value;
     return BYTES_NONE;
+}
+
+unsigned h1_head_count(const struct h1_head *self, const char *name)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < self->count; i++)
+        count += has_name(self, i, name);
+    return count;
 }
 
 void h1_head_list(const struct h1_head *self, struct http_header *ret_headers)

@@ -33,6 +33,7 @@ int h1_head_target(struct h1_head *self, struct bytes piece);
 int h1_head_name(struct h1_head *self, struct bytes piece);
 int h1_head_value(struct h1_head *self, struct bytes piece);
 struct bytes h1_head_get(const struct h1_head *self, const char *name);
+unsigned h1_head_count(const struct h1_head *self, const char *name);
 /* Fills count headers that lie in text. */
 void h1_head_list(const struct h1_head *self, struct http_header *ret_headers);
 

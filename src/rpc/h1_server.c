@@ -9,6 +9,7 @@
  * An Upgrade is not taken: the request is served as it stands (RFC 9110, 7.8). */
 #include "rpc/conn_internal.h"
 #include "rpc/h1_head.h"
+#include "rpc/h1_syntax.h"
 
 #include "base/check.h"
 
@@ -18,6 +19,7 @@
 struct h1_server {
     struct rpc_conn *conn;
     llhttp_t parser;
+    struct h1_syntax syntax;
     struct h1_head head;
     struct http_exchange *exchange; /* NULL: IDLE or HEAD */
     struct buf kept;                /* input that waits for the answer */
@@ -67,6 +69,18 @@ static bool token_equal(struct bytes value, const char *token)
            strncasecmp((const char *)value.data, token, value.len) == 0;
 }
 
+/* The status for a head that a proxy in front might understand differently; 0 if there is none. */
+static unsigned ambiguity(const struct h1_head *head, const llhttp_t *parser)
+{
+    struct bytes coding = h1_head_get(head, "transfer-encoding");
+    if (h1_head_count(head, "host") > 1 || (coding.data && parser->http_minor == 0))
+        return 400;
+    if (coding.data &&
+        (!token_equal(coding, "chunked") || h1_head_count(head, "transfer-encoding") > 1))
+        return 501;
+    return 0;
+}
+
 static int on_headers_complete(llhttp_t *parser)
 {
     struct h1_server *self = parser->data;
@@ -81,6 +95,9 @@ static int on_headers_complete(llhttp_t *parser)
     struct bytes host = h1_head_get(head, "host");
     if (parser->http_minor == 1 && !host.data)
         return refuse(self, 400);
+    unsigned status = ambiguity(head, parser);
+    if (status)
+        return refuse(self, status);
     struct bytes expect = h1_head_get(head, "expect");
     if (expect.data && !token_equal(expect, "100-continue"))
         return refuse(self, 417);
@@ -121,6 +138,7 @@ static int on_body(llhttp_t *parser, const char *at, size_t len)
 static int on_message_complete(llhttp_t *parser)
 {
     struct h1_server *self = parser->data;
+    self->syntax = (struct h1_syntax){0};
     self->whole = true;
     return HPE_PAUSED;
 }
@@ -233,10 +251,8 @@ static struct bytes parse(struct h1_server *self, struct bytes in)
         }
         if (!self->exchange && !self->head_since_ms)
             self->head_since_ms = pool_now_ms(conn->pool);
-        enum llhttp_errno e = llhttp_execute(&self->parser, (const char *)in.data, in.len);
-        size_t used = e == HPE_OK
-                          ? in.len
-                          : (size_t)(llhttp_get_error_pos(&self->parser) - (const char *)in.data);
+        size_t used = 0;
+        enum llhttp_errno e = h1_syntax_execute(&self->syntax, &self->parser, in, &used);
         if (e == HPE_PAUSED && self->whole) {
             in = bytes_skip(in, used);
             exchange_body_end(self->exchange);

@@ -9,6 +9,7 @@ rpc_src = files(
   'h1_client.c',
   'h1_head.c',
   'h1_server.c',
+  'h1_syntax.c',
   'h2_client.c',
   'h2_head.c',
   'h2_link.c',
