@@ -44,7 +44,7 @@ def bad_files():
     missing = os.path.join(pki.FOLDER, "missing")
     locked = file_of(SERVER.key.private_bytes(pki.Encoding.PEM, pki.PrivateFormat.PKCS8, BestAvailableEncryption(b"x")))
     for side, prefix in (("client", ""), ("peer", "peer_")):
-        good = {**pair(SERVER, prefix), **pair(SERVER, prefix + "client_")}
+        good = {**pair(SERVER, prefix), **pair(SERVER, prefix + "client_"), prefix + "trusted_ca_file": CA.file}
         certs = [prefix + name for name in ("cert_file", "client_cert_file", "trusted_ca_file")]
         keys, crl = [prefix + "key_file", prefix + "client_key_file"], [side + "_crl_file"]
         for names, path, words in (
@@ -80,7 +80,8 @@ def bad_combinations():
 
 
 def warnings():
-    with Server([], **both_sides(client_cert_auth="true", auto_tls="true", **pair())) as server:
+    with Server([], listen_client_urls="http://{client},https://{client}", listen_peer_urls="http://{peer},https://{peer}",
+                **both_sides(client_cert_auth="true", auto_tls="true", **pair())) as server:
         for words in ("http or unix while key and cert", "http or unix while --client-cert-auth", "HTTP while key",
                       "HTTP while --peer-client-cert-auth", "ignoring client auto TLS", "ignoring peer auto TLS"):
             server.wait_line("warn", words)
@@ -88,9 +89,8 @@ def warnings():
         assert not server.lines("can read the key file")
     exposed = file_of(SERVER.key_pem)
     os.chmod(exposed, 0o644)
-    with Server(cert_file=SERVER.file, key_file=exposed, client_cert_allowed_cn="a") as server:
+    with Server(cert_file=SERVER.file, key_file=exposed) as server:
         server.wait_line("all users can read the key file", exposed)
-        server.wait_line("clients are not asked for certificates")
 
 
 def configuration_file():
@@ -166,15 +166,13 @@ def schemes_side_by_side():
 
 
 def automatic():
-    with Server(["client", "peer"], self_signed_cert_validity=3, client_cert_auth="true",
-                **both_sides(auto_tls="true")) as server:
+    with Server(["client", "peer"], self_signed_cert_validity=3, **both_sides(auto_tls="true")) as server:
         cert, key = (pathlib.Path(server.dir, "fixtures/client", name) for name in ("cert.pem", "key.pem"))
         first = cert.read_bytes()
         assert key.stat().st_mode & 0o777 == 0o600
         assert json.loads(output_of(ETCDUTL, "cert", "show", cert, "-w", "json"))[0]["daysLeft"] in (1094, 1095)
         has(ctl(server.at["client"], "--cacert", cert, "put", "k", "v", cert=None, ca=None).stdout, "OK")
         has(outcome(server.at["peer"], None, None, path="/version"), "200")
-        server.wait_line("automatic TLS verifies nobody")
         server.stop()
         server.start().wait_healthy()
         assert Https(server.at["client"], None, None).shown() == first

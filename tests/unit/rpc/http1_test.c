@@ -244,6 +244,55 @@ static void test_chunks(void **state)
     assert_false(rpc_conn_finished(pair.conn));
 }
 
+#define POST    "POST /echo HTTP/1.1\r\nHost: x\r\n"
+#define CHUNKED POST "Transfer-Encoding: chunked\r\n\r\n"
+
+static void test_loose_lines(void **state)
+{
+    static const char *const refused[] = {
+        POST "A:\rContent-Length: 0\r\n\r\n",
+        POST "A: b\r\n\rX",
+        POST "A: b\n\r\n",
+        POST "A: b\r\n c\r\n\r\n",
+        POST "Content-Length : 0\r\n\r\n",
+        POST ": b\r\n\r\n",
+        POST "Host: y\r\n\r\n",
+        "POST /echo HTTP/1.1\nHost: x\r\n\r\n",
+        "POST /echo HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+        CHUNKED "1\rXa\r\n0\r\n\r\n",
+        CHUNKED "1;a\nb\r\n0\r\n\r\n",
+        CHUNKED "1 \r\na\r\n0\r\n\r\n",
+        CHUNKED "1\r\naXX0\r\n\r\n",
+        CHUNKED "00000000000000001\r\na\r\n0\r\n\r\n",
+        CHUNKED "0\r\n\rX",
+        CHUNKED "0\r\n\n",
+    };
+    for (size_t step = 1; step <= 1000; step *= 1000) {
+        for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+            say(bytes_str(refused[i]), step);
+            expect_start("HTTP/1.1 400 Bad Request\r\n");
+            assert_true(rpc_conn_finished(pair.conn));
+            again();
+        }
+        say(BYTES_LIT("\nGET /hello HTTP/1.0\n\n"), step);
+        expect_start("HTTP/1.1 200 OK\r\n");
+        again();
+    }
+}
+
+static void test_chunk_overhead(void **state)
+{
+    const char *const chunks[] = {"1\r\na\r\n", "1;an-extension-that-outweighs-the-data\r\na\r\n"};
+    const char *const answers[] = {"HTTP/1.1 200 ", "HTTP/1.1 400 "};
+    for (size_t i = 0; i < 2; i++) {
+        say(BYTES_LIT(CHUNKED), 1000);
+        for (unsigned n = 0; n < 10000; n++)
+            say(bytes_str(chunks[i]), 1000);
+        say(BYTES_LIT("0\r\n\r\n"), 1000);
+        expect_start(answers[i]);
+    }
+}
+
 static void test_refusals(void **state)
 {
     char *long_head = malloc(100000);
@@ -728,6 +777,8 @@ int main(void)
         TEST(test_heads),
         TEST(test_chunks),
         TEST(test_refusals),
+        TEST(test_loose_lines),
+        TEST(test_chunk_overhead),
         TEST(test_body_too_long),
         TEST(test_upgrade_is_ignored),
         TEST(test_slow_header),

@@ -245,6 +245,67 @@ static void load_file(struct attempt *at, const char *text, char *path)
     assert_int_equal(unlink(path), 0);
 }
 
+/* Returns the reason of the refusal, or "". */
+static const char *load_text(struct attempt *at, const char *text)
+{
+    char path[] = "/tmp/coracle-config-XXXXXX";
+    load_file(at, text, path);
+    return at->outcome == CONFIG_GO ? "" : at->reason;
+}
+
+static void test_guards_under_other_names(void **state)
+{
+    struct attempt at;
+    assert_string_equal(
+        load_text(&at,
+                  "x-shared: &shared {trusted-ca-file: ca, allowed-hostname: [null]}\n"
+                  "client-transport-security: {<<: *shared, ca-file: ca, unheard-of: false}\n"
+                  "peer-transport-security: {client-cert-auth: false, peer-client-cert-auth: yes}\n"
+                  "peer-crl-file: crl\n"
+                  "peerTLSinfo: {AllowedCNs: ['a,b', c], ServerName: s, LocalAddr: '::1',\n"
+                  "              InsecureSkipVerify: true, SkipClientSANVerify: true}\n"),
+        "");
+    assert_string_equal(at.config.trusted_ca_file, "ca");
+    assert_int_equal(at.config.client_allowed_hostname.count, 1);
+    assert_true(at.config.peer_client_cert_auth && at.config.peer_tls_info.skip_verify);
+    assert_false(at.config.peer_skip_san); /* etcd overwrites it */
+    assert_string_equal(at.config.peer_crl_file, "crl");
+    assert_int_equal(at.config.peer_allowed_cn.count, 2);
+    assert_string_equal(at.config.peer_allowed_cn.items[0], "a,b");
+    assert_string_equal(at.config.peer_tls_info.server_name, "s");
+    assert_string_equal(at.config.peer_tls_info.local_address, "::1");
+    config_done(&at.config);
+}
+
+static void test_guards_are_not_ignored(void **state)
+{
+    static const char *const cases[][2] = {
+        {"client-transport-security: {alowed-cn: [a]}", "no such setting"},
+        {"peer-transport-security: {client-crl-file: crl}", "no such setting"},
+        {"security: {client-cert-auth: true}", "no such setting"},
+        {"allowed-cn: [a]", "no such setting"},
+        {"ListenClientUrls: [{Scheme: https}]", "no such setting"},
+        {"HostWhitelist: {a: {}}", "not a mapping"},
+        {"client-transport-security: [{client-cert-auth: true}]", "a mapping is expected"},
+        {"client-transport-security: {allowed-cn: 'Acme, Inc'}", "one name or several"},
+        {"client-crl-file: a\nClientTLSInfo: {CRLFile: b}", "a different value"},
+        {"ClientTLSInfo: {CipherSuites: [1]}", "numbers of known cipher suites"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct attempt at;
+        if (!strstr(load_text(&at, cases[i][0]), cases[i][1]))
+            fail_msg("%s: \"%s\"", cases[i][0], at.reason);
+        config_done(&at.config);
+    }
+    struct attempt at;
+    load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_CLIENT_CERT_AUTH=false", "ETCD_CORS="));
+    assert_int_equal(at.outcome, CONFIG_GO);
+    config_done(&at.config);
+    load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_CLIENT_CERT_AUTH=true"));
+    assert_non_null(strstr(at.reason, "ETCD_CLIENT_CERT_AUTH would be ignored"));
+    config_done(&at.config);
+}
+
 static void test_file(void **state)
 {
     char path[] = "/tmp/coracle-config-XXXXXX";
@@ -479,6 +540,8 @@ int main(void)
         cmocka_unit_test(test_flag_and_variable_clash),
         cmocka_unit_test(test_cluster_mismatches),
         cmocka_unit_test(test_file),
+        cmocka_unit_test(test_guards_under_other_names),
+        cmocka_unit_test(test_guards_are_not_ignored),
         cmocka_unit_test(test_file_json_and_bad),
         cmocka_unit_test(test_file_words),
         cmocka_unit_test(test_file_names_the_place),
