@@ -9,6 +9,7 @@
 #include "wire/encode.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 enum check_kind { CHECK_DATA_CORRUPTION, CHECK_SERIALIZABLE, CHECK_LINEARIZABLE, CHECK_LEARNER };
@@ -18,6 +19,9 @@ static const char *const check_names[CHECK_COUNT] = {"data_corruption", "seriali
                                                      "linearizable_read", "non_learner"};
 
 static const char not_started[] = "the member has not published its name and client URLs yet";
+
+/* How often a stream of grpc.health.v1 looks whether the status has changed. */
+#define STATUS_POLL_MS 1000
 
 struct health {
     bool is_health; /* /health: JSON of its own */
@@ -106,6 +110,11 @@ static bool has_started(struct front *front)
            replica_view_is_ready(view, io_loop_now_ms(front->config.loop));
 }
 
+static bool is_damaged(const struct replica_view *view)
+{
+    return revlog_is_damaged(view->mvcc->log, NULL);
+}
+
 static void respond(struct request *request, unsigned status, const char *type, struct buf *body)
 {
     struct http_header headers[] = {{BYTES_LIT("Content-Type"), bytes_str(type)},
@@ -162,7 +171,9 @@ static void health_run(struct request *request, const struct health *self)
     if (view->auth_standing.serves_nobody)
         health_answer(request, err_text(ERR_AUTH_STATE_INCOMPLETE));
     else if (self->serializable)
-        health_answer(request, "");
+        health_answer(request, ""); /* a probe of liveness: a restart does not mend a value */
+    else if (is_damaged(view) && !excluded(self, "CORRUPT"))
+        health_answer(request, err_text(ERR_CORRUPT));
     else if (view->is_learner)
         health_pass_if_started(request);
     else if (view->leader_id == 0)
@@ -181,7 +192,7 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
         for (size_t i = 0; i < view->alarms->count; i++)
             if (view->alarms->items[i].type == ALARM_CORRUPT)
                 return "alarm activated: CORRUPT";
-        return NULL;
+        return is_damaged(view) ? err_text(ERR_CORRUPT) : NULL;
     case CHECK_SERIALIZABLE:
         return NULL; /* the view is there, and with it every key */
     case CHECK_LINEARIZABLE:
@@ -271,6 +282,15 @@ static void health_serve(struct request *request, struct bytes request_body)
 
 /* ── grpc.health.v1 ─────────────────────────────────────────────────────────────────────────── */
 
+static Grpc__Health__V1__HealthCheckResponse status_of(struct front *front)
+{
+    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+    response.status = is_damaged(front_view(front))
+                          ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING
+                          : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    return response;
+}
+
 static void health_check(struct request *request, const ProtobufCMessage *message)
 {
     const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;
@@ -278,34 +298,76 @@ static void health_check(struct request *request, const ProtobufCMessage *messag
         request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("unknown service"));
         return;
     }
-    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    response.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    Grpc__Health__V1__HealthCheckResponse response = status_of(request->front);
     request_answer_message(request, &response.base);
 }
 
-/* The status never changes, because a member serves also while it defragments. The stream stays
- * open until the member stops. */
+struct status_stream {
+    struct request *request;
+    struct io_timer timer;
+    Grpc__Health__V1__HealthCheckResponse told;
+};
+
+static void status_tell(struct status_stream *self)
+{
+    struct bytes encoded = wire_encode_arena(&self->told.base, &self->request->arena);
+    request_send(self->request, &encoded, 1);
+}
+
+static void status_poll(void *ctx)
+{
+    struct status_stream *self = ctx;
+    struct front *front = self->request->front;
+    if (self->request->state == REQUEST_ANSWERED)
+        return;
+    io_loop_timer_after(front->config.loop, &self->timer, STATUS_POLL_MS);
+    if (!front->config.replica) /* between two stores */
+        return;
+    front_guard_enter(front);
+    Grpc__Health__V1__HealthCheckResponse now = status_of(front);
+    if (now.status != self->told.status) {
+        self->told = now;
+        status_tell(self);
+    }
+    front_guard_leave(front);
+}
+
+static void status_release(struct request *request)
+{
+    struct status_stream *self = request->data;
+    io_loop_timer_stop(request->front->config.loop, &self->timer);
+    free(self);
+}
+
+/* Only damage changes the status, because a member serves also while it defragments. The stream
+ * stays open until the member stops. */
 static void health_watch(struct request *request, const ProtobufCMessage *message)
 {
     const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;
-    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    response.status = check->service[0]
-                          ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN
-                          : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
     err e = request_rest(request);
     if (e.code) {
         request_fail(request, e);
         return;
     }
-    struct bytes encoded = wire_encode_arena(&response.base, &request->arena);
-    request_send(request, &encoded, 1);
+    struct status_stream *self = calloc(1, sizeof(*self));
+    CHECK(self);
+    *self = (struct status_stream){.request = request, .told = status_of(request->front)};
+    io_timer_init(&self->timer, status_poll, self);
+    request->data = self;
+    request->release = status_release;
+    request->outlives_store = request_outlives_always;
+    if (check->service[0])
+        self->told.status =
+            GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN;
+    else
+        io_loop_timer_after(request->front->config.loop, &self->timer, STATUS_POLL_MS);
+    status_tell(self);
     request_forget_message(request);
 }
 
 static void health_list(struct request *request, const ProtobufCMessage *message)
 {
-    Grpc__Health__V1__HealthCheckResponse status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    status.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    Grpc__Health__V1__HealthCheckResponse status = status_of(request->front);
     Grpc__Health__V1__HealthListResponse__StatusesEntry entry =
         GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__STATUSES_ENTRY__INIT;
     entry.key = "";

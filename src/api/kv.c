@@ -204,7 +204,6 @@ static void put_done(struct request *request, const struct replica_reply *reply)
     struct mvcc_range_options options = {.span = *span, .skip_count = true};
     struct answer *answer = answer_new_of_write(request);
     ctx->walk = answer_walk(answer, &options, result->op.seq, 2);
-    ctx->walk->is_replaced = true;
     answer_start(answer, compose_put, ctx);
 }
 
@@ -224,6 +223,8 @@ static void kv_put(struct request *request, const ProtobufCMessage *message)
     if (!quota_admits(request, put_cost(put)))
         return;
     err e = kv_check_put(put);
+    if (err_ok(e))
+        e = kv_damage_of_put(front_view(request->front)->mvcc, put);
     if (e.code) {
         request_fail(request, e);
         return;
@@ -259,7 +260,6 @@ static void delete_done(struct request *request, const struct replica_reply *rep
     if (span && ctx->deleted) {
         struct mvcc_range_options options = {.span = *span, .skip_count = true};
         ctx->walk = answer_walk(answer, &options, result->op.seq, 3);
-        ctx->walk->is_replaced = true;
     }
     answer_start(answer, compose_delete, ctx);
 }

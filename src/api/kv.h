@@ -24,6 +24,10 @@ bool kv_txn_is_read_only(const Etcdserverpb__TxnRequest *txn);
 /* All its ranges are serializable (true if there is none): it needs no barrier. */
 bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn);
 
+/* Before a write is proposed: reads the stored values that applying it needs. Fail: ERR_CORRUPT. */
+MUST err kv_damage_of_put(const struct mvcc_view *view, const Etcdserverpb__PutRequest *put);
+MUST err kv_damage_of_txn(const struct mvcc_view *view, const Etcdserverpb__TxnRequest *txn);
+
 struct mvcc_range_options kv_range_options(struct front *front,
                                            const Etcdserverpb__RangeRequest *range);
 

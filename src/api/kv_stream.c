@@ -198,8 +198,6 @@ static bool stream_job(struct request *request)
     else if (err_ok(e))
         e = fill_chunk(request, front_view(front)->mvcc, &full, &end);
     mvcc_range_pause(&self->range);
-    if (err_is(e, ERR_CORRUPT))
-        front_note_damage(front, &self->range.fault);
     if (e.code) {
         mvcc_range_done(&self->range); /* the request stays until the client has read the error */
         request_fail(request, e);

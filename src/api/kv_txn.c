@@ -44,7 +44,6 @@ static void plan_previous(struct answer *answer, struct mvcc_span span, uint32_t
 {
     struct mvcc_range_options options = {.span = span, .skip_count = true};
     part->walk = answer_walk(answer, &options, part->op->seq, field);
-    part->walk->is_replaced = true;
 }
 
 static void plan_op(struct answer *answer, const Etcdserverpb__RequestOp *request,
@@ -303,6 +302,8 @@ void kv_txn(struct request *request, const ProtobufCMessage *message)
         return;
     err e = kv_check_txn(&request->arena, txn, request->front->config.max_txn_ops);
     request->only_reads = !e.code && kv_txn_is_read_only(txn);
+    if (err_ok(e) && !request->only_reads)
+        e = kv_damage_of_txn(front_view(request->front)->mvcc, txn);
     if (e.code)
         request_fail(request, e);
     else if (!request->only_reads)

@@ -337,8 +337,6 @@ static bool search_run(struct request *request)
         enum mvcc_range_step step;
         err e = mvcc_range_run(&self->walk, view, &budget, &step);
         if (e.code) {
-            if (err_is(e, ERR_CORRUPT))
-                front_note_damage(request->front, &self->walk.fault);
             search_end(request);
             lock_queue_fail(request, e);
             return false;

@@ -79,10 +79,7 @@ static void hash_begin(struct request *request, bool is_kv, int64_t revision)
     uint64_t now_ms = io_loop_now_ms(front->config.loop);
     struct hash_request *self = ARENA_NEW(&request->arena, struct hash_request);
     self->is_kv = is_kv;
-    /* The hash is made of the checksums that are stored beside the values. */
-    err e = front_damage(view);
-    if (err_ok(e))
-        e = is_kv ? mvcc_hash_job_begin(&self->job, view, revision, pins, now_ms)
+    err e = is_kv ? mvcc_hash_job_begin(&self->job, view, revision, pins, now_ms)
                   : mvcc_hash_job_begin_all(&self->job, view, pins, now_ms);
     if (e.code) {
         request_fail(request, e);

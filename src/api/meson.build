@@ -12,6 +12,7 @@ api_src = files(
   'info_pages.c',
   'kv.c',
   'kv_check.c',
+  'kv_damage.c',
   'kv_spare_v2.c',
   'kv_stream.c',
   'kv_txn.c',

@@ -251,7 +251,7 @@ static bool client_work(struct watch_owner *owner, unsigned *budget)
         if (e.code) {
             watch_parts_free(TAKE(self->parts), self->request->front);
             call_metrics_stream_failed(self->request->method, true);
-            request_fail(self->request, ERR_UNHEALTHY);
+            request_fail(self->request, err_is(e, ERR_CORRUPT) ? e : ERR_UNHEALTHY);
         } else if (done) {
             parts_done(self);
         }
@@ -316,12 +316,19 @@ static bool client_outlives_store(const struct request *request)
     return !self->parts;
 }
 
-static void client_lost(struct watch_owner *owner, err why)
+/* After Unavailable, etcd's Go client resumes its watches without a word, at this member if it
+ * knows no other. That suits a stream that has only shared the hub with a reader of damaged bytes.
+ * A stream that may need these bytes would resume for ever, so it gets DataLoss, which is shown. */
+static void client_lost(struct watch_owner *owner, err why, bool was_behind)
 {
     struct request *request = ((struct watch_client *)owner)->request;
-    (void)why;
     call_metrics_stream_failed(request->method, true);
-    request_fail(request, ERR_UNHEALTHY);
+    if (!err_is(why, ERR_CORRUPT))
+        request_fail(request, ERR_UNHEALTHY);
+    else if (was_behind)
+        request_fail(request, why);
+    else
+        request_fail_text(request, GRPC_UNAVAILABLE, bytes_str(err_text(why)));
 }
 
 static void client_writable(struct request *request)

@@ -83,8 +83,9 @@ static void lose_hub(struct watch_front *self, err why)
     LIST_FOREACH_SAFE (node, after, &self->owners) {
         struct watch_owner *owner = LIST_ENTRY(node, struct watch_owner, node);
         list_remove(node);
+        bool was_behind = watch_stream_is_behind(owner->stream);
         owner->stream = NULL;
-        owner->lost(owner, why);
+        owner->lost(owner, why, was_behind);
     }
     replace_hub(self);
 }

@@ -16,8 +16,9 @@
 /* The first field of anything that owns a stream of the hub. */
 struct watch_owner {
     const struct watch_ops *ops;
-    /* The hub has failed and is being replaced; this stream is gone. */
-    void (*lost)(struct watch_owner *self, err why);
+    /* The hub has failed and is being replaced; this stream is gone. was_behind: it had watchers
+     * that were reading the history. */
+    void (*lost)(struct watch_owner *self, err why, bool was_behind);
     /* A slice of work, while it is in watch_front.busy. True: done, or waiting for its client. */
     bool (*work)(struct watch_owner *self, unsigned *budget);
     /* Users or roles have changed. May be NULL. */

@@ -32,6 +32,7 @@ struct large {
     struct watch_keep *keep;
     struct watch_reader reader; /* its span lies behind the struct */
     struct place taken, shown;
+    struct item cut; /* the last event that did not fit its slice */
     struct item *items;
     unsigned item_count, item_cap;
     size_t head_len;
@@ -79,20 +80,21 @@ static bool show_event(struct large *self, const struct watch_event *event, stru
     return room;
 }
 
-/* The event at the shown place; *ret_found false: the end. */
-static err read_event(struct large *self, const struct mvcc_view *view,
+/* The event at the shown place; *ret_found false: the end. An event is read again for each frame,
+ * and checking it each time would cost the square of its size. So it is checked for its first frame
+ * and for its last, without which the client has no event. */
+static err read_event(struct large *self, const struct mvcc_view *view, size_t room,
                       struct watch_event *ret_event, bool *ret_found)
 {
     struct watch_reader reader = self->reader;
     reader.next = self->shown.next;
+    if (self->shown.offset > 0 && self->shown.offset + room < self->cut.bytes)
+        reader.unchecked = self->cut.next - 1;
     *ret_found = false;
     while (!*ret_found && reader.next <= reader.last) {
         unsigned budget = READ_BUDGET;
         TRY(watch_reader_next(&reader, view, &budget, ret_event, ret_found));
     }
-    /* An event is read again for each frame. Checking it each time costs the square of its size. */
-    if (*ret_found && ret_event->seq > self->reader.checked)
-        self->reader.checked = ret_event->seq;
     return OK;
 }
 
@@ -105,7 +107,7 @@ static err show(struct large *self, const struct mvcc_view *view, struct rpc_sli
     while (room && rpc_slice_room(slice) > 0) {
         struct watch_event event;
         bool found;
-        TRY(read_event(self, view, &event, &found));
+        TRY(read_event(self, view, rpc_slice_room(slice), &event, &found));
         if (!found)
             return OK;
         push_item(self, event.seq + 1, watch_event_size(&event, event.kv.len, event.before.len));
@@ -113,6 +115,8 @@ static err show(struct large *self, const struct mvcc_view *view, struct rpc_sli
         at->next = room ? event.seq + 1 : event.seq;
         if (room)
             at->offset = 0;
+        else
+            self->cut = self->items[self->item_count - 1];
     }
     return OK;
 }
@@ -382,7 +386,9 @@ static void send_gathered(struct request *request, const struct watch_delivery *
     }
     struct bytes parts[] = {bytes_of(bytes, watch_head_put(request, &head, bytes)),
                             buf_bytes(&events)};
-    if (e.code)
+    if (err_is(e, ERR_CORRUPT))
+        request_fail(request, e);
+    else if (e.code)
         request_fail(request, err_is(e, ERR_LIMIT) ? ERR_RESPONSE_TOO_LARGE : ERR_UNHEALTHY);
     else
         request_send(request, parts, 2);

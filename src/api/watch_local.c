@@ -73,8 +73,9 @@ static void local_progress(void *owner, int64_t watch_id, int64_t revision)
     (void)revision;
 }
 
-static void local_lost(struct watch_owner *owner, err why)
+static void local_lost(struct watch_owner *owner, err why, bool was_behind)
 {
+    (void)was_behind;
     local_end((struct watch_local *)owner, err_is(why, ERR_CORRUPT) ? why : ERR_UNHEALTHY);
 }
 

@@ -15,6 +15,9 @@
 #include <unistd.h>
 
 #define SLOTS 1024
+/* Each replaced page splits its mapping, and a process may have only about 65,000 of them. Once
+ * this many pages are lost, a further fault replaces its whole mapping. */
+#define PAGES_MAX 4096
 
 struct slots {
     _Atomic uintptr_t begin[SLOTS]; /* 0: free */
@@ -28,16 +31,30 @@ static pthread_mutex_t table_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic uintptr_t page_bytes;
 static _Atomic uint64_t faults;
 
-/* Where the mapping around `at` records a lost page. NULL if it is not guarded. */
-static _Atomic uintptr_t *lost_of(uintptr_t at)
+struct mapping {
+    uintptr_t begin, end;
+    _Atomic uintptr_t *lost; /* NULL: the address is not guarded */
+};
+
+static struct mapping mapping_around(uintptr_t at)
 {
     for (struct slots *slots = &table; slots; slots = atomic_load(&slots->next))
         for (unsigned i = 0; i < SLOTS; i++) {
             uintptr_t begin = atomic_load(&slots->begin[i]);
-            if (begin && at >= begin && at < atomic_load(&slots->end[i]))
-                return &slots->lost[i];
+            uintptr_t end = atomic_load(&slots->end[i]);
+            if (begin && at >= begin && at < end)
+                return (struct mapping){begin, end, &slots->lost[i]};
         }
-    return NULL;
+    return (struct mapping){0};
+}
+
+static bool replace(const struct mapping *mapping, uintptr_t page)
+{
+    bool whole = atomic_load(&faults) >= PAGES_MAX;
+    uintptr_t from = whole ? mapping->begin : page;
+    size_t bytes = whole ? mapping->end - mapping->begin : atomic_load(&page_bytes);
+    return mmap((void *)from, bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) !=
+           MAP_FAILED;
 }
 
 static void on_bus_error(int number, siginfo_t *info, void *context)
@@ -46,10 +63,9 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
     int saved = errno;
     uintptr_t bytes = atomic_load(&page_bytes), page = (uintptr_t)info->si_addr / bytes * bytes;
     /* A code above zero: the kernel speaks, and the address is that of the read. */
-    _Atomic uintptr_t *lost = info->si_code > 0 ? lost_of(page) : NULL;
-    if (lost && mmap((void *)page, bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1,
-                     0) != MAP_FAILED) {
-        atomic_store(lost, page);
+    struct mapping mapping = info->si_code > 0 ? mapping_around(page) : (struct mapping){0};
+    if (mapping.lost && replace(&mapping, page)) {
+        atomic_store(mapping.lost, page);
         atomic_fetch_add(&faults, 1);
         errno = saved;
         return;
@@ -109,7 +125,7 @@ void map_guard_remove(const void *address)
 
 const void *map_guard_lost_page(const void *address)
 {
-    _Atomic uintptr_t *lost = map_guard_faults() ? lost_of((uintptr_t)address) : NULL;
+    _Atomic uintptr_t *lost = map_guard_faults() ? mapping_around((uintptr_t)address).lost : NULL;
     return lost ? (const void *)atomic_load(lost) : NULL;
 }
 

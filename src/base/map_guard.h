@@ -5,9 +5,8 @@
  * fails, and the loss is reported like any other damage, with file and offset. The same happens if
  * the file was truncated.
  *
- * A mapping that is written to must not be guarded. A reader that verifies bytes only once asks
- * map_guard_faults whether it must do so again: a page that was good may have left memory and not
- * come back. A reader without checksums asks map_guard_lost_page after it has read.
+ * A mapping that is written to must not be guarded. A reader without checksums asks
+ * map_guard_lost_page after it has read.
  *
  * Thread: any. Each call of map_guard_add installs the process's handler of SIGBUS. A SIGBUS of any
  * other address ends the process as before. */

@@ -85,29 +85,28 @@ struct request *answer_request(const struct answer *self)
 
 /* ── Sending ────────────────────────────────────────────────────────────────────────────────── */
 
-/* Gives the item's bytes, checked as far as the slice can take them from offset on. Damage in a
- * large value is found before its last half is shown, so the client never receives it whole. */
+/* Gives the item's bytes. A large value is shown in many frames, and is checked only for the last,
+ * without which the client has no message. */
 static err shown_blob(struct answer *self, const struct answer_walk *walk,
-                      const struct mvcc_view *view, struct answer_shown *shown, uint64_t offset,
+                      const struct mvcc_view *view, const struct answer_item *item, uint64_t offset,
                       const struct rpc_slice *slice, struct bytes *ret_blob)
 {
-    const struct answer_item *item = &shown->item;
-    if (item->blob_bytes <= WHOLE_BYTES || item->plain.data || walk->options.keys_only)
+    if (item->blob_bytes <= WHOLE_BYTES || walk->options.keys_only ||
+        offset + rpc_slice_room(slice) >= item->len)
         return answer_item_blob(self, walk, view, item, ret_blob);
     struct mvcc_record record;
-    size_t end = (size_t)offset + rpc_slice_room(slice);
-    TRY(mvcc_view_read_part(view, item->seq, 2 * end, &shown->check, &record, &self->range.fault));
+    TRY(revlog_peek(view->log, item->seq, &record, &self->range.fault));
     *ret_blob = record.blob;
     return OK;
 }
 
 /* Shows one item from offset on; *ret_took of it went in. */
 static err show_item(struct answer *self, const struct answer_walk *walk,
-                     const struct mvcc_view *view, struct answer_shown *shown, uint64_t offset,
+                     const struct mvcc_view *view, const struct answer_item *item, uint64_t offset,
                      struct rpc_slice *slice, uint64_t *ret_took)
 {
     struct bytes blob;
-    TRY(shown_blob(self, walk, view, shown, offset, slice, &blob));
+    TRY(shown_blob(self, walk, view, item, offset, slice, &blob));
     uint8_t frame[2 * FRAME_BYTES_MAX];
     uint8_t numbers[6 * (1 + VARINT_BYTES_MAX)];
     struct bytes runs[3] = {BYTES_NONE, blob, BYTES_NONE};
@@ -145,7 +144,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
     return OK;
 }
 
-static struct answer_shown *ring_at(struct answer *self, unsigned i)
+static struct answer_item *ring_at(struct answer *self, unsigned i)
 {
     return &self->ring[(self->ring_first + i) & (self->ring_cap - 1)];
 }
@@ -153,7 +152,7 @@ static struct answer_shown *ring_at(struct answer *self, unsigned i)
 static void ring_grow(struct answer *self)
 {
     unsigned cap = self->ring_cap ? self->ring_cap * 2 : RING_ITEMS;
-    struct answer_shown *grown = malloc(cap * sizeof(*grown));
+    struct answer_item *grown = malloc(cap * sizeof(*grown));
     CHECK(grown);
     for (unsigned i = 0; i < self->ring_count; i++)
         grown[i] = *ring_at(self, i);
@@ -173,12 +172,11 @@ static err ring_fill(struct answer *self, const struct mvcc_view *view)
     if (self->ring_count == self->ring_cap)
         ring_grow(self);
     for (; left > 0 && budget > 0 && self->ring_count < self->ring_cap; left--) {
-        struct answer_shown *next = ring_at(self, self->ring_count);
+        struct answer_item *next = ring_at(self, self->ring_count);
         bool found;
-        TRY(answer_next_item(self, part, view, &budget, &next->item, &found));
+        TRY(answer_next_item(self, part, view, &budget, next, &found));
         if (!found)
             break;
-        next->check = (struct mvcc_check){0};
         self->ring_count++;
     }
     return OK;
@@ -193,11 +191,11 @@ static err show_walk(struct answer *self, const struct mvcc_view *view, struct r
         /* A sparse walk may look at many keys for its next item: that much must be shown. */
         while (self->ring_shown == self->ring_count)
             TRY(ring_fill(self, view));
-        struct answer_shown *shown = ring_at(self, self->ring_shown);
+        const struct answer_item *shown = ring_at(self, self->ring_shown);
         uint64_t took;
         TRY(show_item(self, at->part->walk, view, shown, at->offset, slice, &took));
         at->offset += took;
-        if (at->offset < shown->item.len) {
+        if (at->offset < shown->len) {
             *ret_room = false;
             return OK;
         }
@@ -236,8 +234,6 @@ static err produce(void *ctx, struct rpc_slice *slice)
     }
     if (self->range_open)
         mvcc_range_pause(&self->range);
-    if (err_is(e, ERR_CORRUPT))
-        front_note_damage(front, &self->range.fault);
     front_guard_leave(front);
     return e;
 }
@@ -255,7 +251,7 @@ static uint64_t take_from_part(struct answer *self, uint64_t n)
     }
     while (took < n && at->items < at->part->walk->items) {
         CHECK(self->ring_count > 0); /* what was taken was shown */
-        uint64_t left = ring_at(self, 0)->item.len - at->offset;
+        uint64_t left = ring_at(self, 0)->len - at->offset;
         uint64_t step = n - took < left ? n - took : left;
         took += step;
         at->offset += step;
@@ -427,6 +423,10 @@ static bool answer_job(struct request *request)
     struct answer *self = request->data;
     const struct mvcc_view *view = front_view(request->front)->mvcc;
     unsigned budget = ANSWER_BUDGET;
+    if (cold_is_damaged(self->cold)) {
+        answer_fail(self, ERR_CORRUPT);
+        return false;
+    }
     if (self->cold && cold_wait(&self->cold))
         return true;
     err e = mvcc_pin_touch(&self->pin, io_loop_now_ms(request->front->config.loop));

@@ -5,6 +5,9 @@
  * answer from literals and walks. A small answer is copied into a buffer and sent. A large one
  * becomes a data source, which reads the values when the socket takes them.
  *
+ * Measuring checks each value, because gRPC cannot give an error's text inside a message. Sending
+ * checks it again, because a slow client leaves it time to be damaged; the call is then reset.
+ *
  *     answer_new ─> answer_walk… ─> answer_start ──measure──> compose() ─> answer_literal,
  *                                                             answer_splice… ──> sent
  *
@@ -20,8 +23,7 @@ struct answer;
 struct answer_walk {
     struct mvcc_range_options options;
     uint64_t seq;
-    uint32_t field;   /* number of the repeated or single KeyValue in its message */
-    bool is_replaced; /* what a write that was applied replaced or deleted */
+    uint32_t field; /* number of the repeated or single KeyValue in its message */
     /* Known once measured. */
     uint64_t bytes; /* framed: tag, length, KeyValue for each */
     uint64_t items;
@@ -35,8 +37,7 @@ struct answer_walk {
     struct buf seqs;          /* or their seqs and lengths (answer_walk.c), */
     struct answer_notes {
         struct answer_note *first, *last;
-    } gaps;                   /* or keys to go on at, behind many that are not given */
-    struct answer_notes lost; /* what is shown instead of damaged KeyValues */
+    } gaps; /* or keys to go on at, behind many that are not given */
 };
 
 struct answer *answer_new(struct request *request);

@@ -7,8 +7,8 @@
 
 /* Keys looked at in one slice. */
 #define ANSWER_BUDGET 2000
-/* Values up to this size are checked as a whole whenever they are shown, larger ones piece by
- * piece. */
+/* Values up to this size are checked at once, and whenever they are shown. Larger ones are checked
+ * piece by piece in measuring, and again before their last byte is shown. */
 #define WHOLE_BYTES ((size_t)64 << 10)
 /* So many bytes that are read count as one key. */
 #define READ_COST_BYTES 4096
@@ -16,8 +16,7 @@
 struct answer_item {
     uint64_t seq;
     uint32_t blob_bytes;
-    uint64_t len;       /* framed */
-    struct bytes plain; /* shown instead of the stored KeyValue, where that is damaged */
+    uint64_t len; /* framed */
 };
 
 /* What measuring has found out about an item of a walk, for sending. */
@@ -25,12 +24,6 @@ struct answer_note {
     uint64_t item;
     struct bytes bytes;
     struct answer_note *next;
-};
-
-/* One that is being sent, and how far its value has been checked. */
-struct answer_shown {
-    struct answer_item item;
-    struct mvcc_check check;
 };
 
 /* Where sending stands: in a part, and of a walk so many items and so many bytes of the next. */
@@ -68,12 +61,12 @@ struct answer {
     size_t len;
     /* Sending. Shown items wait in the ring until they are taken; then they are dropped. */
     struct answer_place taken, shown;
-    struct answer_shown *ring;
+    struct answer_item *ring;
     unsigned ring_cap, ring_first, ring_count; /* cap: a power of two */
     unsigned ring_shown;                       /* of ring_count */
     struct answer_part *filling;               /* the walk that the ring is filled from */
     uint64_t given;                            /* its items that were given out */
-    const struct answer_note *gap, *lost;      /* its next ones */
+    const struct answer_note *gap;             /* its next one */
     struct answer_json *json;                  /* NULL: not as JSON, or small */
 };
 

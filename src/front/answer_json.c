@@ -207,8 +207,6 @@ bool answer_json_run(struct request *request)
         return false;
     }
     if (e.code) {
-        if (err_is(e, ERR_CORRUPT))
-            front_note_damage(front, &self->range.fault);
         request_break_json(request, e);
         return false;
     }

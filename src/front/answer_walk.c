@@ -38,31 +38,22 @@ static void note(struct answer *self, struct answer_notes *notes, uint64_t item,
     notes->last = one;
 }
 
-/* Checks a previous value before the answer begins. If it is damaged the write still holds, so the
- * answer names the key and its revision without a value. */
-static err item_check_replaced(struct answer *self, struct answer_walk *walk,
-                               const struct mvcc_view *view, unsigned *budget)
+/* Checks the item's value, as far as the budget allows. */
+static err item_check(struct answer *self, const struct mvcc_view *view, unsigned *budget)
 {
-    struct answer_item *item = &self->item;
+    const struct answer_item *item = &self->item;
     struct mvcc_record record;
-    err e = OK;
-    while (*budget > 0 && err_ok(e) && self->check.bytes < item->blob_bytes) {
+    if (item->blob_bytes <= WHOLE_BYTES && self->check.bytes == 0) {
+        self->check.bytes = item->blob_bytes;
+        budget_spend(budget, item->blob_bytes / READ_COST_BYTES);
+        return mvcc_view_read(view, item->seq, &record, &self->range.fault);
+    }
+    while (*budget > 0 && self->check.bytes < item->blob_bytes) {
         size_t before = self->check.bytes;
-        e = mvcc_view_read_part(view, item->seq, before + WHOLE_BYTES, &self->check, &record,
-                                &self->range.fault);
+        TRY(mvcc_view_read_part(view, item->seq, before + WHOLE_BYTES, &self->check, &record,
+                                &self->range.fault));
         budget_spend(budget, (self->check.bytes - before) / READ_COST_BYTES);
     }
-    if (!err_is(e, ERR_CORRUPT))
-        return e;
-    struct arena *arena = &self->request->arena;
-    front_note_damage(self->request->front, &self->range.fault);
-    struct wire_kv kv = {.key = walk->options.span.kind == MVCC_SPAN_KEY
-                                    ? walk->options.span.key
-                                    : mvcc_range_key(&self->range),
-                         .mod_revision = self->range.item.main};
-    item->plain = bytes_of(arena_alloc_bytes(arena, wire_kv_size(&kv)), wire_kv_size(&kv));
-    wire_put_kv((uint8_t *)(uintptr_t)item->plain.data, &kv);
-    note(self, &walk->lost, walk->items, item->plain);
     return OK;
 }
 
@@ -84,15 +75,13 @@ static err item_measure(struct answer *self, struct answer_walk *walk, const str
     struct mvcc_record record;
     uint64_t inner = item->blob_bytes;
     *ret_done = true;
-    if (walk->is_replaced) {
-        TRY(item_check_replaced(self, walk, view, budget));
-        *ret_done = item->plain.data || self->check.bytes == item->blob_bytes;
-        if (item->plain.data)
-            inner = item->plain.len;
-    } else if (walk->options.keys_only) {
+    if (walk->options.keys_only) {
         budget_spend(budget, item->blob_bytes / READ_COST_BYTES);
         TRY(mvcc_view_read(view, item->seq, &record, &self->range.fault));
         TRY(plain_bytes(walk, record.blob, &inner));
+    } else {
+        TRY(item_check(self, view, budget));
+        *ret_done = self->check.bytes == item->blob_bytes;
     }
     item->len = wire_message_field_size(walk->field, inner);
     return OK;
@@ -104,11 +93,7 @@ static err item_measure_again(struct answer *self, const struct answer_walk *wal
 {
     struct bytes blob;
     uint64_t inner = item->blob_bytes;
-    if (self->lost && self->lost->item == self->given) {
-        item->plain = self->lost->bytes;
-        inner = item->plain.len;
-        self->lost = self->lost->next;
-    } else if (walk->options.keys_only) {
+    if (walk->options.keys_only) {
         TRY(answer_item_blob(self, walk, view, item, &blob));
         TRY(plain_bytes(walk, blob, &inner));
     }
@@ -122,11 +107,6 @@ static void item_init(struct answer_item *self, const struct mvcc_state *state)
     *self = (struct answer_item){.seq = state->seq, .blob_bytes = state->blob_bytes};
 }
 
-static bool measuring_reads(const struct answer_walk *walk)
-{
-    return walk->is_replaced || walk->options.keys_only;
-}
-
 /* Finds and measures the walk's next item, in self->item. */
 static err walk_next(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
                      unsigned *budget, enum mvcc_range_step *ret_step)
@@ -138,8 +118,11 @@ static err walk_next(struct answer *self, struct answer_walk *walk, const struct
         item_init(&self->item, &self->range.item);
         self->check = (struct mvcc_check){0};
         self->item_open = true;
-        if (cold_note(&self->cold, self->request, view, self->item.seq, self->item.blob_bytes) &&
-            (measuring_reads(walk) || cold_is_full(self->cold))) {
+        bool is_cold =
+            cold_note(&self->cold, self->request, view, self->item.seq, self->item.blob_bytes);
+        if (is_cold) /* the worker checks it */
+            self->check.bytes = self->item.blob_bytes;
+        if (is_cold && (walk->options.keys_only || cold_is_full(self->cold))) {
             *ret_step = MVCC_RANGE_MORE;
             return OK;
         }
@@ -275,11 +258,10 @@ err answer_item_blob(struct answer *self, const struct answer_walk *walk,
                      const struct mvcc_view *view, const struct answer_item *item,
                      struct bytes *ret_blob)
 {
-    struct mvcc_record record = {.blob = item->plain};
-    struct mvcc_check none = {0};
-    if (walk->options.keys_only) /* measuring has checked it, and its value is not shown */
-        TRY(mvcc_view_read_part(view, item->seq, 0, &none, &record, &self->range.fault));
-    else if (!item->plain.data)
+    struct mvcc_record record;
+    if (walk->options.keys_only)
+        TRY(mvcc_view_read_keys_only(view, item->seq, &record, &self->range.fault));
+    else
         TRY(mvcc_view_read(view, item->seq, &record, &self->range.fault));
     *ret_blob = record.blob;
     return OK;
@@ -345,7 +327,6 @@ err answer_next_item(struct answer *self, struct answer_part *part, const struct
         self->filling = part;
         self->given = 0;
         self->gap = walk->gaps.first;
-        self->lost = walk->lost.first;
     }
     *ret_found = true;
     if (walk->kept)
@@ -360,8 +341,6 @@ err answer_next_item(struct answer *self, struct answer_part *part, const struct
 
 void answer_fail(struct answer *self, err e)
 {
-    if (err_is(e, ERR_CORRUPT))
-        front_note_damage(self->request->front, &self->range.fault);
     walk_close(self); /* other sorted ranges must not wait until the client has read the error */
     if (self->of_write)
         request_fail_text(self->request, (enum grpc_status)err_grpc_code(e),

@@ -22,6 +22,7 @@ struct cold {
     const struct revlog *log;
     enum cold_state state;
     atomic_bool cancelled; /* the request is gone */
+    bool is_damaged;       /* the worker's, until COLD_FETCHED */
     size_t bytes;
     unsigned count;
     uint64_t seqs[CHANGES_MAX];
@@ -53,12 +54,14 @@ static void request_all(const struct cold *self, struct epoch_slot *slot)
  * nothing meanwhile. */
 static void fetch(struct io_job *job)
 {
-    const struct cold *self = LIST_ENTRY(job, struct cold, job);
+    struct cold *self = LIST_ENTRY(job, struct cold, job);
     struct epoch_slot *slot = epoch_thread_slot(self->epoch);
     request_all(self, slot);
     for (unsigned i = 0; i < self->count && !self->cancelled; i++) {
+        struct mvcc_record record;
         epoch_enter(self->epoch, slot);
-        pages_touch(revlog_place(self->log, self->seqs[i]));
+        if (err_is(revlog_read(self->log, self->seqs[i], &record, NULL), ERR_CORRUPT))
+            self->is_damaged = true;
         epoch_leave(slot);
     }
 }
@@ -106,6 +109,11 @@ bool cold_note(struct cold **self, struct request *request, const struct mvcc_vi
 bool cold_is_full(const struct cold *self)
 {
     return self && (self->count == CHANGES_MAX || self->bytes >= BYTES_MAX);
+}
+
+bool cold_is_damaged(const struct cold *self)
+{
+    return self && self->state == COLD_FETCHED && self->is_damaged;
 }
 
 bool cold_wait(struct cold **self)

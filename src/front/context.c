@@ -67,25 +67,3 @@ void front_add_job(struct request *request, bool (*job)(struct request *))
     list_remove(&request->node);
     list_push(&request->front->jobs, &request->node);
 }
-
-/* The seqs of the damaged changes that any front found last. Hashes read no values, so without this
- * list they would vouch for data that cannot be read. */
-#define DAMAGES_KEPT 16
-static _Atomic uint64_t damages[DAMAGES_KEPT];
-static atomic_uint damage_count;
-
-void front_note_damage(struct front *self, const struct revlog_fault *fault)
-{
-    if (fault->seq)
-        damages[atomic_fetch_add(&damage_count, 1) % DAMAGES_KEPT] = fault->seq;
-    self->config.damaged(fault);
-}
-
-err front_damage(const struct mvcc_view *view)
-{
-    struct mvcc_record record;
-    for (unsigned i = 0; i < DAMAGES_KEPT; i++)
-        if (damages[i] && err_is(mvcc_view_read(view, damages[i], &record, NULL), ERR_CORRUPT))
-            return ERR_CORRUPT;
-    return OK;
-}

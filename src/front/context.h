@@ -95,8 +95,3 @@ bool front_is_late(struct front *self);
 /* Calls job, in turn with other requests' jobs, for as long as it returns true. If the request's
  * running job calls this, the new job replaces it, whatever the running job returns. */
 void front_add_job(struct request *request, bool (*job)(struct request *));
-
-/* Logs and remembers that a read found damaged bytes in the store. */
-void front_note_damage(struct front *self, const struct revlog_fault *fault);
-/* Fails: ERR_CORRUPT if damage that a read has found is still in the view. */
-MUST err front_damage(const struct mvcc_view *view);

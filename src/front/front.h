@@ -73,8 +73,6 @@ struct front_config {
     void (*slow)(const struct front_slow_call *call);
     /* A snapshot's first bytes are about to be sent; version of the storage, "" where unknown. */
     void (*snapshot)(uint64_t bytes, const char *version);
-    /* Stored bytes that a client asked for are bad. */
-    void (*damaged)(const struct revlog_fault *fault);
     struct io_workers *workers; /* for what reads long */
     struct io_workers *readers; /* for cold values (cold.h) */
     int64_t quota_bytes;        /* shown by Status */

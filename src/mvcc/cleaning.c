@@ -149,6 +149,7 @@ err cleaning_run_copy(struct cleaning_run *self, struct segment_writer *writer,
                       uint64_t budget_bytes)
 {
     CHECK(!self->done);
+    bool checked = false; /* the group of self->row, in this slice */
     while (self->input < self->count) {
         const struct segment *from = self->inputs[self->input];
         if (self->row == segment_row_count(from)) {
@@ -158,8 +159,9 @@ err cleaning_run_copy(struct cleaning_run *self, struct segment_writer *writer,
         }
         if (segment_writer_planned(writer).len >= budget_bytes)
             return OK;
-        if (self->row % SEGMENT_ROWS_PER_PAGE == 0)
-            TRY(segment_row_check_page(from, self->row));
+        if (!checked || self->row % SEGMENT_ROWS_PER_GROUP == 0)
+            TRY(segment_row_check(from, self->row));
+        checked = true;
         TRY(copy_row(self, from, writer));
         self->row++;
     }
@@ -175,6 +177,7 @@ err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, 
     uint32_t count = segment_row_count(result);
     unsigned input = 0;
     for (; *row < count && budget; (*row)++, budget--) {
+        TRY(segment_row_check(result, *row));
         uint64_t seq = segment_row_seq(result, *row);
         while (self->inputs[input]->name.last < seq)
             input++;
@@ -182,6 +185,7 @@ err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, 
         uint32_t i = segment_row_find(from, seq);
         if (i >= segment_row_count(from) || segment_row_seq(from, i) != seq)
             return ERR_CORRUPT; /* it was there when it was copied */
+        TRY(segment_row_check(from, i));
         if (segment_dead_get(from->dead, i))
             segment_mark_dead(result, *row);
     }

@@ -72,7 +72,7 @@ MUST err cleaning_run_copy(struct cleaning_run *self, struct segment_writer *wri
 /* Marks in the result the records that died during the copy. Call it once the inputs are no longer
  * published, so that their bits are final. Looks at `budget` rows from *row on; *ret_more is false
  * when all are done.
- * Fails: ERR_CORRUPT: an input's rows have changed since they were copied. */
+ * Fails: ERR_CORRUPT: rows of an input or of the result have changed since the copy. */
 MUST err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, uint32_t *row,
                             uint32_t budget, bool *ret_more);
 

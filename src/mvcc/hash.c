@@ -26,6 +26,8 @@
 /* In rows that are walked: what finding a change in its block costs, and a block's rows. */
 #define TAKE_OUT_COST 4
 #define SEEK_COST     32
+/* So many bytes of a value count as one row. Few, because they may have to come from the disk. */
+#define VALUE_COST_BYTES 256
 
 enum hash_phase { HASH_SCAN, HASH_FOLD, HASH_NEWER, HASH_BLOCKS, HASH_DONE };
 enum hash_mode { HASH_OF_REVISION, HASH_OF_COMPACTION, HASH_OF_ALL };
@@ -132,7 +134,8 @@ err mvcc_hash_begin_on(struct mvcc_hash *self, const struct mvcc_view *view, int
         return OK;
     if (base->revision > 0 && base->revision < self->hash_revision &&
         base->compact_revision == self->compact_revision &&
-        base->compact_seq == self->compact_seq && base->end <= self->end)
+        base->compact_seq == self->compact_seq && base->end <= self->end &&
+        !revlog_is_damaged(view->log, NULL))
         hash_go_on(self, base);
     else
         hash_leave_later(self);
@@ -327,6 +330,17 @@ static void hash_end_of_rows(struct mvcc_hash *self)
     }
 }
 
+static err hash_check_value(struct mvcc_hash *self, const struct mvcc_view *view,
+                            const struct revlog_row *row, unsigned *budget)
+{
+    if (self->mode == HASH_OF_COMPACTION || row->dead)
+        return OK;
+    struct mvcc_record record;
+    budget_spend(budget, row->blob_bytes / VALUE_COST_BYTES);
+    err e = revlog_read_ahead(view->log, row->seq, &self->ahead, &record, &self->fault);
+    return err_is(e, ERR_NOT_FOUND) ? OK : e; /* it has died and was cleaned away meanwhile */
+}
+
 static err hash_rows(struct mvcc_hash *self, const struct mvcc_view *view, unsigned *budget)
 {
     struct revlog_rows rows;
@@ -345,6 +359,8 @@ static err hash_rows(struct mvcc_hash *self, const struct mvcc_view *view, unsig
         self->next = row.seq + 1;
         if (row.kind != MVCC_PUT && row.kind != MVCC_TOMBSTONE)
             continue;
+        if (self->phase != HASH_SCAN)
+            TRY(hash_check_value(self, view, &row, budget));
         if (self->phase == HASH_SCAN)
             hash_scan_row(self, &row);
         else if (self->phase == HASH_FOLD)

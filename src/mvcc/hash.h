@@ -15,9 +15,12 @@
  * Hash (the rpc) goes over all buckets in order of their names: name, then keys and values, without
  * meta's consistent_index, term and storageVersion.
  *
- * No value is read: a row's checksum covers exactly what the hash sees of the change, so hashing is
- * combining checksums (20 ns a change). Resumable: each run is given the newest view under a guard;
- * between runs hold a pin on pin_seq. A HashKV may go on from what the last one left
+ * A row's checksum covers exactly what the hash sees of the change, so hashing is combining
+ * checksums (20 ns a change). HashKV and Hash also check each value against its checksum, or they
+ * would vouch for data that cannot be read. The hash of a compaction reads no value.
+ *
+ * Resumable: each run is given the newest view under a guard; between runs hold a pin on pin_seq. A
+ * HashKV may go on from what the last one left, and then reads only the newer values
  * (hash_base.h).
  *
  * Thread: any, one at a time.  Owns: a set of superseded seqs while it runs, what it leaves. */
@@ -52,7 +55,8 @@ struct mvcc_hash {
     uint64_t after_bytes;
     bool leaves;                /* builds a whole base for the next hash, not only its late part */
     struct mvcc_hash_base base; /* of this hash, once it is done */
-    size_t block;               /* of the base: the next to be combined */
+    struct revlog_ahead ahead;
+    size_t block; /* of the base: the next to be combined */
 };
 
 /* Begins a HashKV. Revision 0 means the current one; below 0 the hash covers no change, whatever
@@ -60,8 +64,8 @@ struct mvcc_hash {
  * the answer at once, even after later compactions.
  * Fails: ERR_COMPACTED, ERR_FUTURE_REV. */
 MUST err mvcc_hash_begin(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision);
-/* The same, but continues from *base if that gives the exact result. *base is then empty until
- * mvcc_hash_leave. */
+/* The same, but continues from *base if that gives the exact result and no damage is known. *base
+ * is then empty until mvcc_hash_leave. */
 MUST err mvcc_hash_begin_on(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision,
                             struct mvcc_hash_base *base);
 /* After the hash is done: stores its state in *base, for the next hash. *base stays unchanged if

@@ -4,11 +4,21 @@
 #include "base/pages.h"
 #include "base/pause.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 #define AHEAD_ROWS (32 * SEGMENT_ROWS_PER_PAGE)
 
+/* Apart from the log, because readers change it. */
+struct damage {
+    atomic_bool any;
+    pthread_mutex_t lock; /* of latest */
+    struct revlog_fault latest;
+    void (*found)(const struct revlog_fault *fault);
+};
+
 struct revlog {
+    struct damage *damage;
     struct epoch *epoch;
     _Atomic(struct tail *) tail;
     _Atomic(struct segment_table *) table;
@@ -18,6 +28,8 @@ struct revlog *revlog_new(struct epoch *epoch, struct tail *tail)
 {
     struct revlog *self = calloc(1, sizeof(*self));
     CHECK(self != NULL);
+    self->damage = calloc(1, sizeof(*self->damage));
+    CHECK(self->damage != NULL && pthread_mutex_init(&self->damage->lock, NULL) == 0);
     self->epoch = epoch;
     atomic_init(&self->tail, tail);
     atomic_init(&self->table, segment_table_new(0));
@@ -32,6 +44,8 @@ void revlog_free(struct revlog *self)
     for (unsigned i = 0; i < table->count; i++)
         segment_unref(table->segments[i]);
     free(table);
+    pthread_mutex_destroy(&self->damage->lock);
+    free(self->damage);
     free(self);
 }
 
@@ -50,44 +64,65 @@ const struct segment_table *revlog_table(const struct revlog *self)
     return atomic_load_explicit(&self->table, memory_order_acquire);
 }
 
-static err corrupt(const struct segment *segment, uint32_t row, uint64_t seq,
-                   struct revlog_fault *fault)
+void revlog_on_damage(struct revlog *self, void (*found)(const struct revlog_fault *fault))
 {
-    if (fault) {
-        segment_name_print(&segment->name, ".seg", fault->file);
-        fault->offset =
-            row < segment_row_count(segment) ? segment_row_at(segment, row)->offset8 * 8ull : 0;
-        fault->seq = seq;
+    self->damage->found = found;
+}
+
+void revlog_note_damage(const struct revlog *self, const struct revlog_fault *fault)
+{
+    struct damage *damage = self->damage;
+    pthread_mutex_lock(&damage->lock);
+    damage->latest = *fault;
+    pthread_mutex_unlock(&damage->lock);
+    atomic_store(&damage->any, true);
+    if (damage->found)
+        damage->found(fault);
+}
+
+bool revlog_is_damaged(const struct revlog *self, struct revlog_fault *ret_fault)
+{
+    struct damage *damage = self->damage;
+    if (!atomic_load(&damage->any))
+        return false;
+    if (ret_fault) {
+        pthread_mutex_lock(&damage->lock);
+        *ret_fault = damage->latest;
+        pthread_mutex_unlock(&damage->lock);
     }
+    return true;
+}
+
+/* The row or its record is damaged. */
+__attribute__((cold)) static err corrupt(const struct revlog *self, const struct segment *segment,
+                                         uint32_t row, uint64_t seq, struct revlog_fault *fault)
+{
+    struct revlog_fault found;
+    segment_fault_at(segment, row, &found);
+    found.seq = seq;
+    revlog_note_damage(self, &found);
+    if (fault)
+        *fault = found;
     return ERR_CORRUPT;
 }
 
-static err row_page_corrupt(const struct segment *segment, uint32_t row, uint64_t seq,
-                            struct revlog_fault *fault)
+static err row_check(const struct revlog *self, const struct segment *segment, uint32_t row,
+                     uint64_t seq, struct revlog_fault *fault)
 {
-    if (fault) {
-        segment_name_print(&segment->name, ".row", fault->file);
-        fault->offset =
-            (uint64_t)((const uint8_t *)segment_row_at(segment, row) - segment->row_map.data);
-        fault->seq = seq;
-    }
-    return ERR_CORRUPT;
+    return err_ok(segment_row_check(segment, row)) ? OK : corrupt(self, segment, row, seq, fault);
 }
 
-/* A binary search's result is right if the rows on both sides of it are, so check only their
- * pages. */
-static err rows_check_around(const struct segment *segment, uint32_t row, uint64_t seq,
-                             struct revlog_fault *fault)
+static err rows_check_around(const struct revlog *self, const struct segment *segment, uint32_t row,
+                             uint64_t seq, struct revlog_fault *fault)
 {
-    uint32_t count = segment_row_count(segment);
-    for (uint32_t near = row ? row - 1 : 0; near <= row && near < count; near++)
-        if (!err_ok(segment_row_check_page(segment, near)))
-            return row_page_corrupt(segment, near, seq, fault);
-    return OK;
+    uint32_t bad;
+    if (err_ok(segment_row_check_around(segment, row, &bad)))
+        return OK;
+    return corrupt(self, segment, bad, seq, fault);
 }
 
-/* The row of seq. Where it is not there the rows around are checked, so that a bad row is never
- * taken for a change that cleaning dropped. */
+/* The row that claims seq; the caller checks it, or its record. If there is none the rows around
+ * are checked, so that a bad row is never taken for a change that cleaning dropped. */
 static err row_locate(const struct revlog *self, uint64_t seq, const struct segment **ret_segment,
                       uint32_t *ret_row, struct revlog_fault *fault)
 {
@@ -97,15 +132,12 @@ static err row_locate(const struct revlog *self, uint64_t seq, const struct segm
         return ERR_NOT_FOUND;
     const struct segment *segment = table->segments[at];
     uint32_t row = segment_row_find(segment, seq);
-    uint32_t count = segment_row_count(segment);
-    if (row < count && segment_row_seq(segment, row) == seq) {
-        if (!err_ok(segment_row_check_page(segment, row)))
-            return row_page_corrupt(segment, row, seq, fault);
+    if (row < segment_row_count(segment) && segment_row_seq(segment, row) == seq) {
         *ret_segment = segment;
         *ret_row = row;
         return OK;
     }
-    TRY(rows_check_around(segment, row, seq, fault));
+    TRY(rows_check_around(self, segment, row, seq, fault));
     return ERR_NOT_FOUND;
 }
 
@@ -124,7 +156,7 @@ static err record_of(const struct revlog *self, uint64_t seq,
     uint32_t row;
     TRY(row_locate(self, seq, &segment, &row, fault));
     if (!err_ok(read(segment, row, ret_record)))
-        return corrupt(segment, row, seq, fault);
+        return corrupt(self, segment, row, seq, fault);
     return OK;
 }
 
@@ -160,7 +192,7 @@ err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlog_ahe
     TRY(row_locate(self, seq, &segment, &row, fault));
     ahead_move(ahead, segment->map, segment_record_place(segment, row));
     if (!err_ok(segment_record_read(segment, row, ret_record)))
-        return corrupt(segment, row, seq, fault);
+        return corrupt(self, segment, row, seq, fault);
     return OK;
 }
 
@@ -235,6 +267,7 @@ err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_r
         e = row_locate(self, seq, &segment, &row, fault); /* written and trimmed meanwhile */
     }
     TRY(e);
+    TRY(row_check(self, segment, row, seq, fault));
     row_from_segment(segment, row, ret_row);
     return OK;
 }
@@ -308,15 +341,16 @@ err revlog_find_revision(const struct revlog *self, int64_t revision, uint64_t m
     const struct segment_table *table = revlog_table(self);
     unsigned at = segments_before(table, revision, max_seq);
     if (at < table->count)
-        TRY(rows_check_around(table->segments[at], 0, table->segments[at]->name.first, fault));
+        TRY(rows_check_around(self, table->segments[at], 0, table->segments[at]->name.first,
+                              fault));
     while (at-- > 0 && !*ret_seq) { /* more than once only where segments are empty */
         const struct segment *segment = table->segments[at];
         uint32_t rows = segment_row_find_main(segment, revision);
         uint32_t bound = max_seq < segment->name.last ? segment_row_find(segment, max_seq + 1)
                                                       : segment_row_count(segment);
-        TRY(rows_check_around(segment, 0, segment->name.first, fault));
-        TRY(rows_check_around(segment, rows, segment->name.first, fault));
-        TRY(rows_check_around(segment, bound, segment->name.first, fault));
+        TRY(rows_check_around(self, segment, 0, segment->name.first, fault));
+        TRY(rows_check_around(self, segment, rows, segment->name.first, fault));
+        TRY(rows_check_around(self, segment, bound, segment->name.first, fault));
         if (bound < rows)
             rows = bound;
         if (rows)
@@ -331,7 +365,7 @@ static void rows_enter(struct revlog_rows *self, unsigned at)
 {
     self->segment = at;
     self->row = self->row_count = 0;
-    self->page_checked = false;
+    self->entered = false;
     if (at < self->table->count)
         self->row_count = segment_row_count(self->table->segments[at]);
 }
@@ -362,9 +396,11 @@ static err next_in_segments(struct revlog_rows *self, struct revlog_row *ret_row
                 bytes_of(segment->rows + self->row,
                          (self->row_count - self->row) * sizeof(segment->rows[0])));
         /* Also where a search has come to the end, past a row that it took for a smaller one. */
-        if (!self->page_checked || self->row % SEGMENT_ROWS_PER_PAGE == 0)
-            TRY(rows_check_around(segment, self->row, self->next, fault));
-        self->page_checked = true;
+        if (!self->entered)
+            TRY(rows_check_around(self->log, segment, self->row, self->next, fault));
+        else if (self->row % SEGMENT_ROWS_PER_GROUP == 0 && self->row < self->row_count)
+            TRY(row_check(self->log, segment, self->row, self->next, fault));
+        self->entered = true;
         if (self->row >= self->row_count) {
             rows_enter(self, self->segment + 1);
             continue;
@@ -411,36 +447,22 @@ err revlog_rows_next(struct revlog_rows *self, struct revlog_row *ret_row, bool 
     return OK;
 }
 
-static bool dead_locate(const struct revlog *self, uint64_t seq, const struct segment **ret_segment,
-                        uint32_t *ret_row)
-{
-    const struct segment_table *table = revlog_table(self);
-    unsigned at = segment_table_find(table, seq);
-    if (at == table->count)
-        return false;
-    const struct segment *segment = table->segments[at];
-    uint32_t row = segment_row_find(segment, seq);
-    if (row >= segment_row_count(segment) || segment_row_seq(segment, row) != seq)
-        return false;
-    *ret_segment = segment;
-    *ret_row = row;
-    return true;
-}
-
-bool revlog_mark_dead(struct revlog *self, uint64_t seq)
+err revlog_mark_dead(struct revlog *self, uint64_t seq, struct revlog_fault *fault)
 {
     const struct segment *segment;
     uint32_t row;
-    if (!dead_locate(self, seq, &segment, &row))
-        return false;
-    return segment_mark_dead(segment, row);
+    err e = row_locate(self, seq, &segment, &row, fault);
+    if (!err_ok(e))
+        return err_is(e, ERR_NOT_FOUND) ? OK : e;
+    TRY(row_check(self, segment, row, seq, fault));
+    segment_mark_dead(segment, row);
+    return OK;
 }
 
 bool revlog_is_dead(const struct revlog *self, uint64_t seq)
 {
-    const struct segment *segment;
-    uint32_t row;
-    return dead_locate(self, seq, &segment, &row) && segment_dead_get(segment->dead, row);
+    struct revlog_row row;
+    return err_ok(revlog_row(self, seq, &row, NULL)) && row.dead;
 }
 
 void revlog_sizes(const struct revlog *self, struct revlog_sizes *ret_sizes)

@@ -10,7 +10,8 @@
  *
  * Thread: any may read, under a guard of the epoch; only a page fault can block. install and
  * mark_dead: the core.
- * Errors: a bad byte is ERR_CORRUPT and says where in *fault (which may be NULL). */
+ * Errors: a bad byte is ERR_CORRUPT and says where in *fault (which may be NULL). The log also
+ * remembers it (revlog_is_damaged), so no reader has to report what it finds. */
 #pragma once
 
 #include "base/epoch.h"
@@ -19,13 +20,6 @@
 #include "mvcc/tail.h"
 
 struct revlog;
-
-/* Where stored bytes are bad. */
-struct revlog_fault {
-    char file[SEGMENT_NAME_BYTES];
-    uint64_t offset; /* in that file */
-    uint64_t seq;    /* the one wanted there */
-};
 
 /* What is known of a change without touching its value. */
 struct revlog_row {
@@ -53,14 +47,22 @@ struct revlog *revlog_new(struct epoch *epoch, struct tail *tail);
 void revlog_free(struct revlog *self);
 void revlog_set_tail(struct revlog *self, struct tail *tail);
 
+/* `found` is called for each damage from now on, on the thread that finds it. Call this before
+ * other threads read. */
+void revlog_on_damage(struct revlog *self, void (*found)(const struct revlog_fault *fault));
+/* For damage that was found in the member's files by other means than the reads below. */
+void revlog_note_damage(const struct revlog *self, const struct revlog_fault *fault);
+/* Whether any damage has been found since the log was made. *ret_fault (may be NULL) is the
+ * latest. */
+bool revlog_is_damaged(const struct revlog *self, struct revlog_fault *ret_fault);
+
 /* Reads the change with this seq, and checks both checksums, the seq and the row. The blob is valid
  * until the guard is left. Cleaning may move it afterwards, so ask again by seq under the next
  * guard.
  * Fails: ERR_NOT_FOUND if cleaning dropped it or it never existed; ERR_CORRUPT. */
 MUST err revlog_read(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
                      struct revlog_fault *fault);
-/* The same without checking the blob: for bytes that were checked before, or will be
- * (mvcc_view_read_part). */
+/* The same without checking the blob. The caller must check it before a client can act on it. */
 MUST err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
                      struct revlog_fault *fault);
 /* The same without the value. Fails: ERR_NOT_FOUND; ERR_CORRUPT. */
@@ -76,7 +78,7 @@ MUST err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlo
                            struct mvcc_record *ret_record, struct revlog_fault *fault);
 /* Whether revlog_read would get by without the disk (base/pages.h). Never waits for it. */
 bool revlog_is_resident(const struct revlog *self, uint64_t seq, uint64_t now_ms);
-/* The mapped bytes of a change, unread and unchecked. Empty if no segment has a good row for it. */
+/* The mapped bytes of a change, unread and unchecked. Empty if no segment has a row for it. */
 struct bytes revlog_place(const struct revlog *self, uint64_t seq);
 
 /* The greatest seq whose main <= revision and that is still there; 0 where none is. Binary search
@@ -89,7 +91,7 @@ uint64_t revlog_written_seq(const struct revlog *self);
 uint64_t revlog_last_seq(const struct revlog *self);
 
 /* Rows of (seqs) [from, to] in order, each once, dead ones included, dropped ones skipped, whatever
- * the store thread flushes meanwhile; each page of rows is checked as it is entered. Valid within
+ * the store thread flushes meanwhile; each group of rows is checked as it is entered. Valid within
  * one guard; go on later with from = last seen + 1. */
 struct revlog_rows {
     const struct revlog *log;
@@ -100,7 +102,7 @@ struct revlog_rows {
     uint32_t row;       /* in the segment */
     uint32_t row_count; /* that the segment had when it was entered: its end for this reader */
     bool in_tail;
-    bool page_checked; /* the one that row lies in */
+    bool entered; /* the rows around the first one in this segment have been checked */
 };
 void revlog_rows_begin(struct revlog_rows *self, const struct revlog *log, uint64_t from,
                        uint64_t to);
@@ -108,10 +110,10 @@ void revlog_rows_begin(struct revlog_rows *self, const struct revlog *log, uint6
 MUST err revlog_rows_next(struct revlog_rows *self, struct revlog_row *ret_row, bool *ret_found,
                           struct revlog_fault *fault);
 
-/* Core: marks a change that no revision at or above the floor needs. Returns false if it is already
- * marked or dropped. Changes that are only in the tail are never marked, because the floor is <=
- * synced. */
-bool revlog_mark_dead(struct revlog *self, uint64_t seq);
+/* Core: marks a change that no revision at or above the floor needs, unless it is dropped already.
+ * Changes that are only in the tail are never marked, because the floor is <= synced.
+ * Fails: ERR_CORRUPT. */
+MUST err revlog_mark_dead(struct revlog *self, uint64_t seq, struct revlog_fault *fault);
 bool revlog_is_dead(const struct revlog *self, uint64_t seq);
 void revlog_sizes(const struct revlog *self, struct revlog_sizes *ret_sizes);
 

@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/crc.h"
-#include "base/map_guard.h"
 #include "base/pages.h"
 #include "mvcc/segment_format.h"
 
@@ -12,6 +11,8 @@
 #include <stdlib.h>
 
 #define NARROW_ROWS_MIN 64
+#define GROUPS_PER_PAGE (SEGMENT_ROWS_PER_PAGE / SEGMENT_ROWS_PER_GROUP)
+#define GROUP_BYTES     (SEGMENT_ROWS_PER_GROUP * sizeof(struct segment_row))
 
 void segment_name_print(const struct segment_name *self, const char *suffix,
                         char out[SEGMENT_NAME_BYTES])
@@ -145,23 +146,56 @@ uint32_t segment_row_find_main(const struct segment *self, int64_t revision)
 
 static bool page_is_checked(const struct segment *self, uint32_t page)
 {
-    uint64_t word = atomic_load_explicit(&self->pages_checked[page / 64], memory_order_relaxed);
+    uint64_t word = atomic_load_explicit(&self->pages_checked[page / 64], memory_order_acquire);
     return word >> (page % 64) & 1;
 }
 
-err segment_row_check_page(const struct segment *self, uint32_t i)
+/* Threads that come here together store the same checksums. */
+static err page_check(const struct segment *self, uint32_t page, const uint8_t *bytes)
+{
+    uint32_t crcs[GROUPS_PER_PAGE], crc = 0;
+    for (size_t i = 0; i < GROUPS_PER_PAGE; i++)
+        crcs[i] = crc = crc32c(crc, bytes_of(bytes + i * GROUP_BYTES, GROUP_BYTES));
+    if (crc != self->page_crcs[page])
+        return ERR_CORRUPT;
+    for (size_t i = 0; i < GROUPS_PER_PAGE; i++)
+        atomic_store_explicit(&self->group_crcs[(size_t)page * GROUPS_PER_PAGE + i], crcs[i],
+                              memory_order_relaxed);
+    atomic_fetch_or_explicit(&self->pages_checked[page / 64], UINT64_C(1) << (page % 64),
+                             memory_order_release);
+    return OK;
+}
+
+static uint32_t group_crc(const struct segment *self, uint32_t group)
+{
+    return atomic_load_explicit(&self->group_crcs[group], memory_order_relaxed);
+}
+
+err segment_row_check(const struct segment *self, uint32_t i)
 {
     if (!self->rows)
         return OK;
-    uint32_t page = i / SEGMENT_ROWS_PER_PAGE;
-    uint64_t bit = UINT64_C(1) << (page % 64);
-    if (page_is_checked(self, page) && !map_guard_faults())
-        return OK;
-    struct bytes bytes =
-        bytes_of(self->rows + (size_t)page * SEGMENT_ROWS_PER_PAGE, SEGMENT_ROW_PAGE_BYTES);
-    if (crc32c(0, bytes) != self->page_crcs[page])
+    const uint8_t *rows = (const uint8_t *)self->rows;
+    uint32_t page = i / SEGMENT_ROWS_PER_PAGE, group = i / SEGMENT_ROWS_PER_GROUP;
+    if (!page_is_checked(self, page))
+        return page_check(self, page, rows + (size_t)page * SEGMENT_ROW_PAGE_BYTES);
+    uint32_t before = group % GROUPS_PER_PAGE ? group_crc(self, group - 1) : 0;
+    uint32_t crc = crc32c(before, bytes_of(rows + group * GROUP_BYTES, GROUP_BYTES));
+    return crc == group_crc(self, group) ? OK : ERR_CORRUPT;
+}
+
+err segment_row_check_around(const struct segment *self, uint32_t i, uint32_t *ret_row)
+{
+    bool exists = i < segment_row_count(self);
+    bool shares_group = exists && i % SEGMENT_ROWS_PER_GROUP != 0;
+    if (i > 0 && !shares_group && !err_ok(segment_row_check(self, i - 1))) {
+        *ret_row = i - 1;
         return ERR_CORRUPT;
-    atomic_fetch_or_explicit(&self->pages_checked[page / 64], bit, memory_order_relaxed);
+    }
+    if (exists && !err_ok(segment_row_check(self, i))) {
+        *ret_row = i;
+        return ERR_CORRUPT;
+    }
     return OK;
 }
 
@@ -169,10 +203,7 @@ err segment_row_check_pages(const struct segment *self, uint32_t first, struct b
 {
     for (uint32_t page = first; pages.len; page++) {
         CHECK(pages.len >= SEGMENT_ROW_PAGE_BYTES);
-        if (crc32c(0, bytes_of(pages.data, SEGMENT_ROW_PAGE_BYTES)) != self->page_crcs[page])
-            return ERR_CORRUPT;
-        atomic_fetch_or_explicit(&self->pages_checked[page / 64], UINT64_C(1) << (page % 64),
-                                 memory_order_relaxed);
+        TRY(page_check(self, page, pages.data));
         pages = bytes_skip(pages, SEGMENT_ROW_PAGE_BYTES);
     }
     return OK;
@@ -211,18 +242,23 @@ err segment_record_read(const struct segment *self, uint32_t i, struct mvcc_reco
     return OK;
 }
 
+void segment_fault_at(const struct segment *self, uint32_t i, struct revlog_fault *ret_fault)
+{
+    const struct segment_row *row = segment_row_at(self, i);
+    bool in_row = !err_ok(segment_row_check(self, i));
+    *ret_fault = (struct revlog_fault){
+        .offset = in_row ? SEGMENT_ROW_HEADER_BYTES + i * sizeof(*row) : (uint64_t)row->offset8 * 8,
+        .seq = segment_row_seq(self, i)};
+    segment_name_print(&self->name, in_row ? ".row" : ".seg", ret_fault->file);
+}
+
 struct bytes segment_record_place(const struct segment *self, uint32_t i)
 {
     const struct segment_row *row = segment_row_at(self, i);
     return pages_part(self->map, (uint64_t)row->offset8 * 8, mvcc_record_bytes(row->blob_bytes));
 }
 
-static bool row_file_has(const struct segment *self, const void *at, size_t len, uint64_t now_ms)
-{
-    return pages_are_resident(self->row_memo, self->row_map, bytes_of(at, len), now_ms);
-}
-
-/* Covers what segment_row_find and segment_row_check_page read of a sealed segment. */
+/* Covers what segment_row_find reads of a sealed segment. */
 static bool rows_are_resident(const struct segment *self, uint64_t seq, uint64_t now_ms)
 {
     uint32_t lo = 0, hi = segment_row_count(self);
@@ -230,15 +266,11 @@ static bool rows_are_resident(const struct segment *self, uint64_t seq, uint64_t
     if (is_dense(self, hi)) {
         lo = (uint32_t)delta;
         hi = lo + 1;
-    } else if (row_file_has(self, self->coarse, sizeof(self->coarse[0]), now_ms)) {
-        coarse_bounds(self, delta, &lo, &hi);
     } else {
-        return false;
+        coarse_bounds(self, delta, &lo, &hi);
     }
-    uint32_t page = lo / SEGMENT_ROWS_PER_PAGE;
-    return row_file_has(self, self->rows + lo, (hi - lo) * sizeof(self->rows[0]), now_ms) &&
-           (page_is_checked(self, page) ||
-            row_file_has(self, self->page_crcs + page, sizeof(self->page_crcs[0]), now_ms));
+    struct bytes rows = bytes_of(self->rows + lo, (hi - lo) * sizeof(self->rows[0]));
+    return pages_are_resident(self->row_memo, self->row_map, rows, now_ms);
 }
 
 bool segment_is_resident(const struct segment *self, uint64_t seq, uint64_t now_ms)
@@ -363,11 +395,14 @@ err segment_open_sealed(struct segment_name name, struct segment_owner owner, st
     self->rows = (const struct segment_row *)(const void *)(p + SEGMENT_ROW_HEADER_BYTES);
     self->page_crcs = (const uint32_t *)(const void *)(p + SEGMENT_ROW_HEADER_BYTES +
                                                        pages * SEGMENT_ROW_PAGE_BYTES);
-    self->coarse = (const uint32_t *)(const void *)(p + 64);
+    self->coarse = malloc(SEGMENT_COARSE_COUNT * sizeof(self->coarse[0]));
+    CHECK(self->coarse != NULL);
+    memcpy(self->coarse, p + 64, SEGMENT_COARSE_COUNT * sizeof(self->coarse[0]));
     self->coarse_shift = bytes_get_le32(p + 40);
     self->dead = dead ? dead : segment_dead_new(rows);
     self->pages_checked = calloc(pages / 64 + 1, sizeof(self->pages_checked[0]));
-    CHECK(self->pages_checked != NULL);
+    self->group_crcs = calloc(pages * GROUPS_PER_PAGE + 1, sizeof(self->group_crcs[0]));
+    CHECK(self->pages_checked != NULL && self->group_crcs != NULL);
     self->refs = 1;
     *ret_segment = self;
     return OK;
@@ -386,6 +421,8 @@ void segment_free(struct segment *self)
     free(self->row_memo);
     free(self->dead);
     free(self->pages_checked);
+    free(self->group_crcs);
+    free(self->coarse);
     free(self);
 }
 

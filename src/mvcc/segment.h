@@ -38,6 +38,8 @@
  * 3. Rows are added only to the segment that is written to. The rows of others never change.
  * 4. A row is counted in row_count only after its record can be read in the mapping.
  * 5. Dead bits are set but never cleared. A segment shares them with its sealed successor.
+ * 6. A mapped byte can change at any time: the kernel may drop its page and read it again from a
+ *    failing disk. So a row or a record is checked each time it is used.
  *
  * Thread: rows and bytes, any under a guard; counts of references, the core; the rest as stated. */
 #pragma once
@@ -56,6 +58,7 @@
 #define SEGMENT_BYTES_MAX      ((uint64_t)1 << 34)
 #define SEGMENT_ROWS_PER_PAGE  128
 #define SEGMENT_ROW_PAGE_BYTES 4096
+#define SEGMENT_ROWS_PER_GROUP 8 /* the unit in which rows are checked again */
 #define SEGMENT_COARSE_COUNT   512
 
 /* Which store a file belongs to. */
@@ -68,6 +71,13 @@ struct segment_name {
     uint64_t first;
     uint64_t last;
     uint32_t generation;
+};
+
+/* Where stored bytes are bad. */
+struct revlog_fault {
+    char file[SEGMENT_NAME_BYTES];
+    uint64_t offset; /* in that file */
+    uint64_t seq;    /* the one wanted there */
 };
 
 struct segment_row {
@@ -111,8 +121,9 @@ struct segment {
     const struct segment_row *rows;  /* sealed: in the mapping of the row file */
     struct segment_row **pages;      /* written to: on the heap, row_count shown at a time */
     const uint32_t *page_crcs;       /* sealed */
-    _Atomic uint64_t *pages_checked; /* sealed: one bit a page of rows whose checksum was right */
-    const uint32_t *coarse;          /* sealed */
+    _Atomic uint64_t *pages_checked; /* sealed: one bit a page of rows that has its group_crcs */
+    _Atomic uint32_t *group_crcs;    /* sealed: of a page, from its start to each group's end */
+    uint32_t *coarse;                /* sealed: a copy, because it bounds the searches */
     uint32_t coarse_shift;
     struct bytes row_map; /* sealed: the row file's bytes */
     struct pages_memo *map_memo, *row_memo;
@@ -183,21 +194,28 @@ static inline uint64_t segment_row_seq(const struct segment *self, uint32_t i)
 uint32_t segment_row_find(const struct segment *self, uint64_t seq);
 /* The last row with main <= revision, plus 1; 0 where none is. */
 uint32_t segment_row_find_main(const struct segment *self, int64_t revision);
-/* Checks the page that holds row i of a sealed segment (an open segment's rows are on the heap).
- * Each page is checked only once, so call this before every use. After the disk has failed to
- * deliver a page of any mapping, pages are checked every time.
+/* Checks the group that holds row i of a sealed segment (an open segment's rows are on the heap).
+ * The first call for a page checks the whole page, and keeps a checksum for each of its groups.
  * Fails: ERR_CORRUPT. */
-MUST err segment_row_check_page(const struct segment *self, uint32_t i);
+MUST err segment_row_check(const struct segment *self, uint32_t i);
+/* Checks the rows i - 1 and i, as far as they exist. A search that ends at i is right if they are.
+ * Fails: ERR_CORRUPT, with the damaged row in *ret_row. */
+MUST err segment_row_check_around(const struct segment *self, uint32_t i, uint32_t *ret_row);
 /* Checks whole pages of a sealed segment's rows, from page number `first` on, that were read from
- * the file instead of the mapping. They count as checked from then on.
+ * the file instead of the mapping, and keeps the checksums of their groups.
  * Fails: ERR_CORRUPT. */
 MUST err segment_row_check_pages(const struct segment *self, uint32_t first, struct bytes pages);
-/* Reads the record of row i, checks it against the row. Fails: ERR_CORRUPT. */
+/* Reads the record of row i and checks it against the row, which thus needs no check of its own.
+ * Fails: ERR_CORRUPT. */
 MUST err segment_record_read(const struct segment *self, uint32_t i,
                              struct mvcc_record *ret_record);
 /* The same but for the blob's checksum (mvcc_record_peek). */
 MUST err segment_record_peek(const struct segment *self, uint32_t i,
                              struct mvcc_record *ret_record);
+
+/* After a check of row i or of its record has failed: which of the two files is damaged, and where.
+ */
+void segment_fault_at(const struct segment *self, uint32_t i, struct revlog_fault *ret_fault);
 
 /* Where row i says that its record lies. Nothing is checked, except that it is within the file. */
 struct bytes segment_record_place(const struct segment *self, uint32_t i);

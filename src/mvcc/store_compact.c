@@ -188,33 +188,36 @@ static err sweep_hash(struct mvcc_store *self, unsigned *budget, struct revlog_f
 }
 
 /* Marks a tombstone below the compaction, and removes its key from the index if it has no later
- * change. */
+ * change. If the tombstone is damaged its key is unknown, and stays in the index as a dead one
+ * until a start leaves it out. Failing instead would end the member again at each start. */
 static err sweep_tombstone(struct mvcc_store *self, uint64_t seq, struct revlog_fault *fault)
 {
     struct mvcc_record record;
     struct bytes key;
     struct mvcc_head head;
-    TRY(revlog_read_ahead(self->log, seq, &self->mark_ahead, &record, fault));
-    TRY(mvcc_record_key(&record, &key));
-    if (mvcc_index_find(self->index, key, &head) && head.seq == seq)
-        mvcc_index_remove(self->index, key);
-    revlog_mark_dead(self->log, seq);
+    err e = revlog_read_ahead(self->log, seq, &self->mark_ahead, &record, fault);
+    if (!err_is(e, ERR_CORRUPT)) {
+        TRY(e);
+        TRY(mvcc_record_key(&record, &key));
+        if (mvcc_index_find(self->index, key, &head) && head.seq == seq)
+            mvcc_index_remove(self->index, key);
+    }
     self->swept_count++;
-    return OK;
+    return revlog_mark_dead(self->log, seq, fault);
 }
 
-static void mark_superseded(struct mvcc_store *self, const struct revlog_row *row)
+static err mark_superseded(struct mvcc_store *self, const struct revlog_row *row,
+                           struct revlog_fault *fault)
 {
     if (row->prev)
-        revlog_mark_dead(self->log, row->prev);
-    if (row->kind == MVCC_BUCKET_DELETE)
-        revlog_mark_dead(self->log, row->seq);
+        TRY(revlog_mark_dead(self->log, row->prev, fault));
+    return row->kind == MVCC_BUCKET_DELETE ? revlog_mark_dead(self->log, row->seq, fault) : OK;
 }
 
 static err sweep_row(struct mvcc_store *self, const struct revlog_row *row, unsigned *budget,
                      struct revlog_fault *fault)
 {
-    mark_superseded(self, row);
+    TRY(mark_superseded(self, row, fault));
     self->swept_count += row->prev != 0;
     int64_t kept_from = self->compaction.revision + BUG(tombstone_at_compaction_dropped);
     if (row->kind != MVCC_TOMBSTONE || row->main >= kept_from)
@@ -310,7 +313,7 @@ static err sweep_buckets(struct mvcc_store *self, unsigned *budget, bool *ret_mo
         bool found;
         TRY(revlog_rows_next(&rows, &row, &found, fault));
         if (found && (row.kind == MVCC_BUCKET_PUT || row.kind == MVCC_BUCKET_DELETE))
-            mark_superseded(self, &row);
+            TRY(mark_superseded(self, &row, fault));
         sweep->seq = found ? row.seq : end;
     }
     *ret_more = sweep->seq < end;

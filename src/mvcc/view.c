@@ -6,6 +6,9 @@
 #include "mvcc/index_tree.h"
 #include "mvcc/store_bucket.h"
 
+/* Checking a blob of this size costs about as much as finding its key in the index. */
+#define KEYS_ONLY_CHECKED_BYTES 4096
+
 err mvcc_view_seq_of(const struct mvcc_view *self, int64_t revision, uint64_t *ret_seq)
 {
     if (revision <= 0 || revision == self->revision) {
@@ -27,6 +30,28 @@ err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_recor
                    struct revlog_fault *fault)
 {
     return revlog_read(self->log, seq, ret_record, fault);
+}
+
+static bool index_vouches(const struct mvcc_view *self, const struct mvcc_record *record)
+{
+    struct mvcc_kv kv;
+    struct mvcc_head head;
+    return err_ok(mvcc_kv_decode(record->blob, &kv)) && kv.key.len > 0 &&
+           mvcc_root_find(self->root, kv.key, &head) && head.seq == record->seq &&
+           head.main == kv.mod && head.create == kv.create && head.version == kv.version &&
+           head.lease == kv.lease;
+}
+
+err mvcc_view_read_keys_only(const struct mvcc_view *self, uint64_t seq,
+                             struct mvcc_record *ret_record, struct revlog_fault *fault)
+{
+    struct mvcc_record record;
+    TRY(revlog_peek(self->log, seq, &record, fault));
+    bool vouched = record.blob.len > KEYS_ONLY_CHECKED_BYTES && index_vouches(self, &record);
+    if (!vouched && mvcc_record_crc(&record) != record.crc)
+        return mvcc_view_read(self, seq, ret_record, fault); /* says where it is */
+    *ret_record = record;
+    return OK;
 }
 
 err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,

@@ -73,6 +73,11 @@ MUST err mvcc_view_fill(const struct mvcc_view *self, struct mvcc_state *state,
 MUST err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_record *ret_record,
                         struct revlog_fault *fault);
 
+/* The KeyValue that a put stored, for a reader that does not use the value's bytes. These are not
+ * checked if they are many and the index vouches for the other fields. */
+MUST err mvcc_view_read_keys_only(const struct mvcc_view *self, uint64_t seq,
+                                  struct mvcc_record *ret_record, struct revlog_fault *fault);
+
 /* A large change that is read in many pieces, over many guards: how far its blob has been checked.
  * Zero it before the first piece. */
 struct mvcc_check {
@@ -81,7 +86,7 @@ struct mvcc_check {
     uint32_t crc; /* of these */
 };
 /* Reads a change, and adds its blob's bytes up to `end` to the running checksum. Damage shows only
- * at the blob's end, so a caller that passes bytes on must read ahead of them.
+ * at the blob's end, so a caller must pass none of them on before that.
  * Fails: as mvcc_view_read. */
 MUST err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,
                              struct mvcc_check *check, struct mvcc_record *ret_record,

@@ -576,6 +576,11 @@ err watch_hub_fault(const struct watch_hub *self)
     return self->fault;
 }
 
+bool watch_stream_is_behind(const struct watch_stream *self)
+{
+    return self->behind > 0;
+}
+
 void watch_hub_counts(const struct watch_hub *self, struct watch_counts *ret_counts)
 {
     *ret_counts = (struct watch_counts){

@@ -113,13 +113,16 @@ bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *vi
  * read. The caller then ends all streams and makes a new hub. */
 err watch_hub_fault(const struct watch_hub *self);
 
-/* Lets go of the store: the hub drops its pin and all keeps. Until watch_hub_enter_store it may only
- * be freed, or have streams freed. */
+/* Lets go of the store: the hub drops its pin and all keeps. Until watch_hub_enter_store it may
+ * only be freed, or have streams freed. */
 void watch_hub_leave_store(struct watch_hub *self);
 /* Goes on in another store with the same history. Each watcher is treated as if it had just been
  * created for the first revision that it has not been told. */
 void watch_hub_enter_store(struct watch_hub *self, struct mvcc_pins *pins,
                            const struct mvcc_view *view, uint64_t now_ms);
+
+/* Whether any of the stream's watchers still has to read the history. */
+bool watch_stream_is_behind(const struct watch_stream *self);
 
 /* Whether the hub holds a pin. If a compaction waits for that pin, the hub needs another run. */
 bool watch_hub_holds(const struct watch_hub *self);

@@ -82,7 +82,7 @@ void watch_chunk_begin(struct watch_chunk *self, const struct mvcc_view *view, u
     self->revision_begin = 0;
     self->long_revision = 0;
     self->at_change = self->kept_count = 0;
-    self->key_matched = self->sending = false;
+    self->key_matched = self->is_told = self->sending = false;
     self->ref_count = self->pending_count = 1;
     self->payload_pending = 0;
 }
@@ -217,6 +217,7 @@ static void match_range(struct watch_hub *hub, struct watch_chunk *self, uint32_
     const struct chunk_change *change = &self->changes[self->at_change];
     struct chunk_pending *pending = pending_of(hub, self, number);
     unsigned kind = kind_of(change);
+    self->is_told = true;
     pending->last_seq = change->row.seq;
     pending->last_revision = change->row.main;
     pending->counts[kind]++;
@@ -230,7 +231,17 @@ static void next_change(struct watch_chunk *self)
     if (self->ref_count > 1 && self->refs[self->ref_count - 1].change == self->kept_count)
         self->changes[self->kept_count++] = self->changes[self->at_change];
     self->at_change++;
-    self->key_matched = false;
+    self->key_matched = self->is_told = false;
+}
+
+/* A large response is read while it is sent, when no error can be put into words any more. So its
+ * previous values are checked here. */
+static err check_before(const struct watch_chunk *self, const struct mvcc_view *view)
+{
+    struct mvcc_record record;
+    uint64_t seq = self->changes[self->at_change].before_seq;
+    bool is_large = self->revision_begin == 0 && self->read_bytes > WATCH_EVENTS_BYTES_MAX;
+    return seq && is_large && self->is_told ? mvcc_view_read(view, seq, &record, NULL) : OK;
 }
 
 static err match_change(struct watch_hub *hub, struct watch_chunk *self,
@@ -256,6 +267,7 @@ static err match_change(struct watch_hub *hub, struct watch_chunk *self,
             watch_ranges_unref(&hub->ranges, self->at_range);
         self->at_range = number;
         if (!number) {
+            TRY(check_before(self, view));
             next_change(self);
             return OK;
         }

@@ -90,11 +90,11 @@ static bool reader_wants(const struct watch_reader *self, const struct revlog_ro
            (!(self->flags & filter) || BUG(watch_filter_ignored));
 }
 
-static err read_record(const struct mvcc_view *view, uint64_t seq, bool checked,
+static err read_record(const struct mvcc_view *view, uint64_t seq, bool unchecked,
                        struct mvcc_record *ret_record)
 {
-    return checked ? revlog_peek(view->log, seq, ret_record, NULL)
-                   : mvcc_view_read(view, seq, ret_record, NULL);
+    return unchecked ? revlog_peek(view->log, seq, ret_record, NULL)
+                     : mvcc_view_read(view, seq, ret_record, NULL);
 }
 
 static err reader_read(const struct watch_reader *self, const struct mvcc_view *view,
@@ -102,12 +102,13 @@ static err reader_read(const struct watch_reader *self, const struct mvcc_view *
 {
     struct mvcc_record record;
     struct bytes key;
-    bool checked = row->seq <= self->checked;
-    TRY(read_record(view, row->seq, checked, &record));
-    TRY(mvcc_record_key(&record, &key));
-    *ret_found = mvcc_span_has(&self->span, key);
-    if (!*ret_found)
-        return OK;
+    bool unchecked = row->seq == self->unchecked;
+    TRY(read_record(view, row->seq, unchecked, &record));
+    if (!unchecked) { /* a damaged key must not make the event vanish */
+        TRY(mvcc_record_key(&record, &key));
+        if (!mvcc_span_has(&self->span, key))
+            return OK;
+    }
     struct watch_event event = {.seq = row->seq,
                                 .revision = row->main,
                                 .is_delete = row->kind == MVCC_TOMBSTONE,
@@ -117,11 +118,12 @@ static err reader_read(const struct watch_reader *self, const struct mvcc_view *
         uint32_t bytes;
         TRY(watch_before(view, row, self->floor, &event.before_seq, &bytes));
         if (event.before_seq) {
-            TRY(read_record(view, event.before_seq, checked, &record));
+            TRY(read_record(view, event.before_seq, unchecked, &record));
             event.before = record.blob;
         }
     }
     *ret_event = event;
+    *ret_found = true;
     return OK;
 }
 

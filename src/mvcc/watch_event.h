@@ -70,7 +70,7 @@ struct watch_reader {
     int64_t least;         /* the least revision that it may be told */
     int64_t floor;         /* of prev_kv: the compacted revision when the run was measured */
     uint64_t next, last;   /* seqs */
-    uint64_t checked;      /* changes up to this seq were read before, and are not checksummed */
+    uint64_t unchecked;    /* the values of this seq's event are not checksummed; 0: none */
 };
 /* The next event, looking at no more than *budget changes, which it counts down. *ret_found false:
  * the budget is used up, or self->next > self->last: the end.

@@ -132,6 +132,7 @@ struct watch_chunk {
     struct revlog_ahead read_ahead;
     uint32_t at_change;  /* matching */
     uint32_t at_range;   /* the interval matched last, counted; 0: none */
+    bool is_told;        /* the change at hand, to any range */
     bool key_matched;    /* the change's own key has been looked up */
     uint32_t at_pending; /* sending */
     uint32_t at_watcher; /* the next one; 0: the pending is not begun, or done */

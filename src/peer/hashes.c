@@ -97,6 +97,8 @@ static err read_answer(const struct hash_question *self, unsigned status,
         return peer_hash_parse(text, ret_hash);
     if (status != 400)
         return ERR_REFUSED;
+    if (contains(text, bytes_str(err_text(ERR_CORRUPT))))
+        return ERR_CORRUPT;
     if (contains(text, BYTES_LIT("has been compacted")))
         return ERR_COMPACTED;
     return contains(text, BYTES_LIT("future revision")) ? ERR_FUTURE_REV : ERR_REFUSED;

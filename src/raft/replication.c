@@ -98,7 +98,8 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
     if (room && peer->next <= last) {
         err e = raft_log_slice(&self->log, peer->next, last + 1, self->config.max_size_per_msg,
                                &entries, &count);
-        if (err_is(e, ERR_COMPACTED_LOG))
+        /* A damaged entry is as good as gone. */
+        if (err_is(e, ERR_COMPACTED_LOG) || err_is(e, ERR_CORRUPT))
             return send_snapshot(self, peer);
         if (!err_ok(e)) {
             raft_trace(self, RAFT_TRACE_WARN, "%" PRIx64 " cannot read entry %" PRIu64 ": %s",

@@ -24,7 +24,7 @@ struct core {
     bool running;
     bool woken;
     bool told_stopped;
-    bool store_full, store_fault; /* as last reported */
+    bool store_full, store_fault, log_fault; /* as last reported */
     struct defragment defragment;
 };
 
@@ -125,8 +125,10 @@ static void watch_store(struct core *self, const struct storage_store_status *st
     if (status->disk_full != self->store_full)
         config->notice(config->ctx, status->disk_full ? CORE_STORE_FULL : CORE_STORE_ROOM, NULL);
     self->store_full = status->disk_full;
-    if (status->fault.seq && !self->store_fault)
+    if (status->fault.seq && !self->store_fault) {
+        revlog_note_damage(config->revlog, &status->fault);
         config->notice(config->ctx, CORE_STORE_FAULT, &status->fault);
+    }
     self->store_fault = status->fault.seq != 0;
 }
 
@@ -244,12 +246,34 @@ static void flush(struct core *self, const struct replica_flush *flush)
         storage_store_spill(self->config.store, flush->open_seq);
 }
 
+/* A follower gets a snapshot in place of a damaged entry, but this member's disk is failing. */
+static void watch_log_reads(struct core *self)
+{
+    struct wal_fault read = storage_log_read_fault(self->config.log);
+    if (!read.what || self->log_fault)
+        return;
+    self->log_fault = true;
+    struct revlog_fault fault = {.offset = read.offset};
+    _Static_assert(sizeof(fault.file) >= WAL_NAME_BYTES, "the name fits");
+    wal_name_format(read.segment, fault.file);
+    revlog_note_damage(self->config.revlog, &fault);
+}
+
+static void fail(struct core *self, err e)
+{
+    const struct core_config *config = &self->config;
+    struct revlog_fault fault;
+    if (err_is(e, ERR_CORRUPT) && revlog_is_damaged(config->revlog, &fault))
+        config->fatal(config->ctx, "a write or a compaction needs damaged bytes", fault.file, e);
+    config->fatal(config->ctx, "this member's own data contradict each other", NULL, e);
+}
+
 static void carry_out(struct core *self, const struct replica_effects *effects)
 {
     const struct core_config *config = &self->config;
+    watch_log_reads(self);
     if (effects->failure.code)
-        config->fatal(config->ctx, "this member's own data contradict each other",
-                      effects->failure);
+        fail(self, effects->failure);
     if (effects->view_changed)
         config->view_changed(config->ctx);
     if (effects->send_count)

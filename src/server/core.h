@@ -58,8 +58,8 @@ struct core_config {
     uint64_t warning_apply_ns; /* slower applying is logged; 0: never */
     /* replica_stop has done what it could. */
     void (*stopped)(void *ctx);
-    /* The member cannot go on. Must not return. */
-    void (*fatal)(void *ctx, const char *what, err e);
+    /* The member cannot go on. file: the damaged one, or NULL. Must not return. */
+    void (*fatal)(void *ctx, const char *what, const char *file, err e);
     void *ctx;
 };
 

@@ -185,6 +185,16 @@ static bool damage_is_new(struct damages *self, const struct revlog_fault *fault
     return true;
 }
 
+const char *event_log_way_out(const char *file, err e)
+{
+    const char *suffix = file ? strrchr(file, '.') : NULL;
+    if (!err_is(e, ERR_CORRUPT))
+        return "repair the disk and start this member; if it refuses to start, replace it";
+    if (suffix && strcmp(suffix, ".row") == 0)
+        return "check the disk and restart this member, which makes the file anew";
+    return "check the disk and replace this member; if it is the only one, restore a backup";
+}
+
 void event_log_damage(const struct revlog_fault *fault)
 {
     static struct damages damages = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -192,9 +202,9 @@ void event_log_damage(const struct revlog_fault *fault)
     bool is_new = damage_is_new(&damages, fault, clock_mono_ms());
     pthread_mutex_unlock(&damages.lock);
     if (is_new)
-        LOGE("bad bytes in the store; a client was told that data is lost",
-             LOG_STR("file", fault->file), LOG_UINT("offset", fault->offset),
-             LOG_UINT("change", fault->seq));
+        LOGE("bad bytes in the store; this member is not ready", LOG_STR("file", fault->file),
+             LOG_UINT("offset", fault->offset), LOG_UINT("change", fault->seq),
+             LOG_STR("way-out", event_log_way_out(fault->file, ERR_CORRUPT)));
 }
 
 void event_log_slow_call(const struct front_slow_call *call)

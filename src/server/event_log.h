@@ -21,8 +21,9 @@ void event_log_disk(enum core_notice kind, const struct revlog_fault *fault);
 /* Any thread. */
 void event_log_slow_call(const struct front_slow_call *call);
 void event_log_snapshot(uint64_t bytes, const char *version);
-/* Logs damaged bytes that a client's read found: once for each place, and at most one line a
- * second. */
+/* What the operator is to do about a file that is damaged or cannot be written. NULL is legal. */
+const char *event_log_way_out(const char *file, err e);
+/* Logs damaged bytes that a read found: once for each place, and at most one line a second. */
 void event_log_damage(const struct revlog_fault *fault);
 /* A pass of the core, or an entry that took several; index: of the last one applied. */
 void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index);

@@ -95,7 +95,6 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .warning_unary_ns = config->warning_unary_ns > 0 ? (uint64_t)config->warning_unary_ns : 0,
         .slow = event_log_slow_call,
         .snapshot = event_log_snapshot,
-        .damaged = event_log_damage,
         .workers = store.workers,
         .readers = store.readers,
         .quota_bytes = config_quota_bytes(config),

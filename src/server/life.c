@@ -14,7 +14,7 @@
 __attribute__((noreturn)) static void die(const char *what, const char *file, err e)
 {
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", file ? file : ""),
-         LOG_ERR(e));
+         LOG_ERR(e), LOG_STR("way-out", event_log_way_out(file, e)));
     log_done();
     _exit(1);
 }
@@ -23,12 +23,6 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
     (void)ctx;
     die(what, file, e);
-}
-
-static void core_fatal(void *ctx, const char *what, err e)
-{
-    (void)ctx;
-    die(what, NULL, e);
 }
 
 /* Changes of role and elections are logged as info, everything else as debug. */
@@ -270,7 +264,7 @@ void life_start(struct life *self, struct front_inbox *const *fronts)
                                      .notice = core_notice,
                                      .warning_apply_ns = self->config.settings->warning_apply_ns,
                                      .stopped = core_has_stopped,
-                                     .fatal = core_fatal,
+                                     .fatal = storage_fatal,
                                      .ctx = self};
     member_changes_init(&self->changes, self->boot.member_id, self->boot.cluster_id,
                         state_members(self->boot.store.state));

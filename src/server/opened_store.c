@@ -1,6 +1,7 @@
 #include "server/opened_store.h"
 
 #include "base/log.h"
+#include "server/event_log.h"
 
 #include <string.h>
 
@@ -88,6 +89,7 @@ err opened_store_open(struct opened_store *self, const struct storage_store_conf
                                err_text(e));
         return e;
     }
+    revlog_on_damage(self->recovery.log, event_log_damage);
     storage_store_loaded(self->storage, self->tail);
     mvcc_checkpoint_source_init(&self->source, self->mvcc, storage_config->epoch);
     self->has_source = true;

@@ -337,23 +337,27 @@ static err check_op(struct txn_run *self, const Etcdserverpb__RequestOp *request
     }
 }
 
-static void run_checks(struct txn_run *self, unsigned *budget)
+static err run_checks(struct txn_run *self, unsigned *budget)
 {
     const Etcdserverpb__RequestOp *request;
     struct state_op *op;
     while (walk_op(self, &request, &op)) {
         if (!spend(budget))
-            return;
+            return OK;
         self->error = check_op(self, request, op);
+        /* Damage is no result of the txn: the other members go on to apply it. */
+        if (err_is(self->error, ERR_CORRUPT))
+            return self->error;
         if (!err_ok(self->error)) {
             self->phase = TXN_DONE;
-            return;
+            return OK;
         }
         walk_next(self);
     }
     walk_begin(self, TXN_EFFECTS);
     if (self->store)
         mvcc_txn_begin(self->store);
+    return OK;
 }
 
 /* --- effects ----------------------------------------------------------------------------- */
@@ -487,7 +491,7 @@ err txn_step(struct txn_run *self, unsigned *budget, bool *ret_done)
         else if (before == TXN_EFFECTS)
             TRY(run_effects(self, budget));
         else if (before != TXN_DONE)
-            run_checks(self, budget);
+            TRY(run_checks(self, budget));
     } while (self->phase != before);
     *ret_done = self->phase == TXN_DONE;
     return OK;

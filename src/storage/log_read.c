@@ -79,16 +79,19 @@ static err entry_read(struct storage_log *self, uint64_t index, struct raft_entr
     TRY(wal_places_term(&self->places, index, &term));
     struct log_segment *segment = segment_find(self, place.segment);
     CHECK(segment);
-    struct log_map *map;
-    TRY(segment_map(self, segment, segment->bytes, &map));
-    /* A closed file may be truncated at segment->bytes, so never touch the mapping beyond that. */
-    size_t len = segment->bytes < map->len ? (size_t)segment->bytes : map->len;
-    err e = wal_entry_at(bytes_of(map->address, len), place, index, term, ret_entry);
-    if (!err_ok(e)) {
+    struct log_map *map = NULL;
+    err e = segment_map(self, segment, segment->bytes, &map);
+    if (err_ok(e)) {
+        /* A closed file may be truncated at segment->bytes, so never touch the mapping beyond. */
+        size_t len = segment->bytes < map->len ? (size_t)segment->bytes : map->len;
+        e = wal_entry_at(bytes_of(map->address, len), place, index, term, ret_entry);
+    }
+    if (err_is(e, ERR_CORRUPT) || err_is(e, ERR_NOT_FOUND)) {
         self->read_fault = (struct wal_fault){segment->name, place.offset, index,
                                               "an entry does not read back as it was written"};
-        return e;
+        return ERR_CORRUPT;
     }
+    TRY(e);
     ret_entry->blob = raft_blob_ref(&map->blob);
     return OK;
 }

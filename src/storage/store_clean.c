@@ -300,10 +300,7 @@ static void blocked(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
     const struct segment *bad = clean->run.inputs[clean->run.input];
-    struct revlog_fault *fault = &store_reply(self)->status.fault;
-    segment_name_print(&bad->name, ".seg", fault->file);
-    fault->offset = (uint64_t)segment_row_at(bad, clean->run.row)->offset8 * 8;
-    fault->seq = segment_row_seq(bad, clean->run.row);
+    segment_fault_at(bad, clean->run.row, &store_reply(self)->status.fault);
     output_discard(self);
     stop(self);
     clean->blocked = true;

@@ -64,19 +64,25 @@ bool v2_move_is_due(const struct replica_view *view, int64_t *ret_progress)
 }
 
 /* The move's key holds the tree's index, which may be far above the store's revision. */
-static uint64_t moved_index(const struct mvcc_view *view)
+static err moved_index(const struct mvcc_view *view, uint64_t *ret_index)
 {
     struct mvcc_state state = state_of(view, V2_TREE_MOVE_KEY);
     struct mvcc_record record;
-    struct mvcc_kv kv;
-    bool has_moved = state.main && err_ok(mvcc_view_read(view, state.seq, &record, NULL)) &&
-                     err_ok(mvcc_kv_decode(record.blob, &kv)) && kv.value.len == 8;
-    return has_moved ? bytes_get_be64(kv.value.data) : 0;
+    struct mvcc_kv kv = {0};
+    if (state.main) {
+        TRY(mvcc_view_read(view, state.seq, &record, NULL));
+        TRY(mvcc_kv_decode(record.blob, &kv));
+    }
+    *ret_index = kv.value.len == 8 ? bytes_get_be64(kv.value.data) : 0;
+    return OK;
 }
 
-uint64_t v2_move_last_name(const struct mvcc_view *view)
+err v2_move_last_name(const struct mvcc_view *view, uint64_t *ret_name)
 {
-    return moved_index(view) + (uint64_t)view->revision;
+    uint64_t index;
+    TRY(moved_index(view, &index));
+    *ret_name = index + (uint64_t)view->revision;
+    return OK;
 }
 
 /* ── From the tree into the store ───────────────────────────────────────────────────────────── */
@@ -251,7 +257,9 @@ err v2_move_back(struct mvcc_store *store, bool *ret_copied)
         newest = range.item.main > newest ? range.item.main : newest;
     }
     if (copied) {
-        uint64_t ours = moved_index(view) + (uint64_t)newest, theirs = v2_tree_index(view);
+        uint64_t moved;
+        TRY(moved_index(view, &moved));
+        uint64_t ours = moved + (uint64_t)newest, theirs = v2_tree_index(view);
         v2_tree_put(store, &(struct v2_tree_node){.path = EXPORTED});
         v2_tree_set_index(store, ours > theirs ? ours : theirs);
     }

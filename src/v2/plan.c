@@ -286,7 +286,7 @@ static err plan_delete(struct planner *self)
 
 /* The name that the next index gives: greater than all before it, as no change of the API may come
  * between. */
-static struct bytes path_in_order(struct planner *self)
+static struct bytes path_in_order(struct planner *self, uint64_t last_name)
 {
     struct bytes log = v2_key(self->arena, BYTES_LIT("/"));
     struct mvcc_state state = {.main = 0};
@@ -297,8 +297,7 @@ static struct bytes path_in_order(struct planner *self)
                        state.main);
     struct bytes dir = self->params->path;
     return bytes_str(arena_printf(self->arena, "%.*s/%020llu", dir.len > 1 ? (int)dir.len : 0,
-                                  (const char *)dir.data,
-                                  (unsigned long long)v2_move_last_name(self->view) + 1));
+                                  (const char *)dir.data, (unsigned long long)last_name + 1));
 }
 
 struct bytes v2_plan_leftovers(struct arena *arena, struct bytes dir, bool full)
@@ -324,8 +323,11 @@ err v2_plan(const struct mvcc_view *view, struct arena *arena, const struct v2_p
                            .path = input->params->path,
                            .txn = v2_txn_new(arena)};
     self.place = ARENA_NEW(arena, struct v2_place);
-    if (input->in_order)
-        self.path = path_in_order(&self);
+    if (input->in_order) {
+        uint64_t last_name;
+        TRY(v2_move_last_name(view, &last_name));
+        self.path = path_in_order(&self, last_name);
+    }
     TRY(v2_find(view, arena, self.path, self.place));
     bool deletes = input->action == V2_DELETE || input->action == V2_COMPARE_AND_DELETE;
     if (self.place->count == 0)

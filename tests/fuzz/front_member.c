@@ -182,11 +182,6 @@ static void snapshot_begun(uint64_t bytes, const char *version)
 {
 }
 
-static void damaged(const struct revlog_fault *fault)
-{
-    CHECK(false); /* nothing damages memory */
-}
-
 static void make_front(struct lone_member *self)
 {
     static const char *const all[] = {"*", NULL};
@@ -210,7 +205,6 @@ static void make_front(struct lone_member *self)
                                         .max_concurrent_streams = UINT32_MAX,
                                         .election_timeout_ms = HEARTBEAT_MS * ELECTION_TICKS,
                                         .snapshot = snapshot_begun,
-                                        .damaged = damaged,
                                         .workers = self->workers,
                                         .readers = self->workers,
                                         .quota_bytes = 1 << 20,

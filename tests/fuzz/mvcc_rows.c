@@ -35,7 +35,7 @@ static void use(struct segment *segment, struct bytes dead)
         CHECK(segment_row_find_main(segment, main) <= segment_row_count(segment));
     for (uint32_t i = 0; i < segment_row_count(segment) && i < 200; i++) {
         struct mvcc_record record;
-        (void)!err_ok(segment_row_check_page(segment, i));
+        (void)!err_ok(segment_row_check(segment, i));
         if (err_ok(segment_record_read(segment, i, &record)))
             CHECK(record.blob.len <= segment->map.len);
     }

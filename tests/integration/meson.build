@@ -2,6 +2,7 @@
 subdir('article')
 subdir('auth')
 subdir('ctl')
+subdir('damage')
 subdir('faults')
 subdir('guards')
 subdir('hostile')

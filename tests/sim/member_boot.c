@@ -15,7 +15,7 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
     member_leave(self, LEAVE_FATAL);
 }
 
-static void core_fatal(void *ctx, const char *what, err e)
+static void core_fatal(void *ctx, const char *what, const char *file, err e)
 {
     struct node *self = ctx;
     if (!self->suspect)

@@ -342,9 +342,8 @@ def damaged_values(binary):
     with Cluster(binary) as cluster:
         member = cluster.members[0]
         client = Client(member)
-        revisions = {}
         for n in range(3):
-            revisions[n] = client.put(b"bad%d" % n, b"v" * 5000).header.revision
+            client.put(b"bad%d" % n, b"v" * 5000)
         client.put(b"bad3", b"v")
         for n in range(200):
             client.put(b"many%03d" % n, b"v" * 300)
@@ -362,17 +361,12 @@ def damaged_values(binary):
         lines = damage_lines(member)
         assert len(lines) == 1 and ".seg" in lines[0], lines
         assert error_of(client.maintenance.Hash, rpc.HashRequest())[0] == "DATA_LOSS"
-        answer = client.put(b"bad0", b"new", prev_kv=True)
-        assert (answer.prev_kv.key, answer.prev_kv.mod_revision, answer.prev_kv.value) == \
-            (b"bad0", revisions[0], b""), answer
+        assert "was applied" in error_of(client.put, b"bad0", b"new", prev_kv=True)[1]
         assert client.get(b"bad0").kvs[0].value == b"new"
-        answer = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"bad1", range_end=b"bad4", prev_kv=True))
-        assert answer.deleted == 3
-        assert [(kv.key, kv.value) for kv in answer.prev_kvs] == [(b"bad1", b""), (b"bad2", b""), (b"bad3", b"v")]
-        assert client.get(b"bad", end=b"bae", count_only=True).count == 1
-        answer = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"many", range_end=b"mao", prev_kv=True))
-        assert [kv.key for kv in answer.prev_kvs] == [b"many%03d" % n for n in range(200)]
-        assert [n for n, kv in enumerate(answer.prev_kvs) if kv.value != b"v" * 300] == [100, 199]
+        for key, end in ((b"bad1", b"bad4"), (b"many", b"mao")):
+            request = rpc.DeleteRangeRequest(key=key, range_end=end, prev_kv=True)
+            assert "was applied" in error_of(client.kv.DeleteRange, request)[1]
+            assert client.get(key, end=end, count_only=True).count == 0
 
 
 def unknown_alarms(binary):

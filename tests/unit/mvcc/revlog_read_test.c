@@ -269,8 +269,8 @@ static void sizes_count_what_is_not_dead(void **state)
         struct revlog_row row;
         assert_true(err_ok(revlog_row(fixture.log, seq, &row, NULL)));
         assert_false(row.dead);
-        assert_true(revlog_mark_dead(fixture.log, seq));
-        assert_false(revlog_mark_dead(fixture.log, seq));
+        assert_true(err_ok(revlog_mark_dead(fixture.log, seq, NULL)));
+        assert_true(err_ok(revlog_mark_dead(fixture.log, seq, NULL))); /* counts once */
         assert_true(revlog_is_dead(fixture.log, seq));
         dead_bytes += mvcc_record_bytes(row.blob_bytes);
     }
@@ -296,26 +296,16 @@ static void sizes_count_what_is_not_dead(void **state)
     fixture_done(&fixture);
 }
 
-/* Forgets which pages were found right. */
-static void pages_unchecked(const struct segment_table *table)
-{
-    for (unsigned i = 0; i < table->count; i++)
-        if (table->segments[i]->rows)
-            table->segments[i]->pages_checked[0] = 0; /* they have fewer than 64 */
-}
-
 static void right_or_corrupt(const struct revlog *log, int64_t revision, bool *corrupt)
 {
     struct revlog_rows rows;
     struct revlog_row row;
     bool found;
     uint64_t seq, want = (uint64_t)revision - 1;
-    pages_unchecked(revlog_table(log));
     err e = revlog_find_revision(log, revision, UINT64_MAX, &seq, NULL);
     *corrupt |= err_is(e, ERR_CORRUPT);
     if (err_ok(e))
         assert_int_equal(seq, want);
-    pages_unchecked(revlog_table(log));
     revlog_rows_begin(&rows, log, want, want + 1);
     e = revlog_rows_next(&rows, &row, &found, NULL);
     *corrupt |= err_is(e, ERR_CORRUPT);
@@ -323,7 +313,6 @@ static void right_or_corrupt(const struct revlog *log, int64_t revision, bool *c
         assert_true(found);
         assert_int_equal(row.seq, want);
     }
-    pages_unchecked(revlog_table(log));
     e = revlog_row(log, want, &row, NULL);
     *corrupt |= err_is(e, ERR_CORRUPT);
     assert_true(err_ok(e) ? row.seq == want : err_is(e, ERR_CORRUPT));

@@ -250,7 +250,7 @@ static void every_flipped_bit_of_rows_is_seen(void **state)
         err e = segment_open_sealed(sealed, owner, bytes_of(made.bytes, CAPACITY),
                                     bytes_of(copy, rows.len), NULL, &segment);
         if (err_ok(e)) {
-            assert_true(err_is(segment_row_check_page(segment, 0), ERR_CORRUPT));
+            assert_true(err_is(segment_row_check(segment, 0), ERR_CORRUPT));
             size_t in_rows = bit / 8 - SEGMENT_ROW_HEADER_BYTES;
             if (in_rows < (size_t)ENTRIES * PER * sizeof(struct segment_row)) {
                 struct mvcc_record record;

@@ -562,8 +562,8 @@ static void test_a_start_without_checkpoint_goes_by_the_marks(void **state)
     mvcc_store_bucket_put(rig.store, MVCC_BUCKET_LEASE, BYTES_LIT("ended"), BYTES_LIT("1"));
     rig_publish(&rig);
     rig_flush(&rig);
-    revlog_mark_dead(rig.log, seq);
-    revlog_mark_dead(rig.log, seq + 1);
+    MUST_OK(revlog_mark_dead(rig.log, seq, NULL));
+    MUST_OK(revlog_mark_dead(rig.log, seq + 1, NULL));
     rig_reopen(&rig);
     assert_value(&rig, "kept", revision, "1", revision - 1, 1);
     assert_value(&rig, "deleted", revision, NULL, 0, 0);

@@ -172,11 +172,11 @@ static inline void fixture_sweep(struct fixture *self, uint64_t floor)
         uint64_t prev = model->changes[seq].prev;
         if (prev) {
             model->changes[prev].dead = true;
-            revlog_mark_dead(self->log, prev);
+            assert_true(err_ok(revlog_mark_dead(self->log, prev, NULL)));
         }
         if (model->changes[seq].kind == MVCC_TOMBSTONE) {
             model->changes[seq].dead = true;
-            revlog_mark_dead(self->log, seq);
+            assert_true(err_ok(revlog_mark_dead(self->log, seq, NULL)));
         }
     }
     model->floor = floor;

@@ -1,0 +1,84 @@
+"""Damages the files of a running member as a failing disk does, for the tests of damage/.
+
+The bytes of a store's files are described in src/mvcc/segment.h.
+"""
+import contextlib
+import glob
+import os
+
+from harness import damage
+from harness.client import error_of
+from harness.cluster import http_get
+from harness.waiting import wait_for
+
+CAUSE = "stored data is corrupt"
+DATA_LOSS = ("DATA_LOSS", CAUSE)
+ROW_HEADER_BYTES, ROW_BYTES = 4096, 32
+
+
+def store_files(member, pattern):
+    return sorted(glob.glob(os.path.join(member.dir, "member/store/*", pattern)))
+
+
+def settle(client, members, megabytes=14):
+    """Writes until the members read all earlier changes from sealed files, and no longer from memory."""
+    for _ in range(megabytes):
+        client.put(b"~filler", bytes(1000000))
+    for member in members:
+        wait_for(lambda member=member: len(store_files(member, "*.row")) >= 3, "three segments are sealed")
+
+
+def flip(path, offset, bit=0):
+    with open(path, "r+b", buffering=0) as f:
+        byte, = os.pread(f.fileno(), 1, offset)
+        os.pwrite(f.fileno(), bytes([byte ^ 1 << bit]), offset)
+
+
+@contextlib.contextmanager
+def flipped(path, offset, bit=0):
+    flip(path, offset, bit)
+    try:
+        yield
+    finally:
+        flip(path, offset, bit)
+
+
+def value_at(member, revision):
+    """(file, offset) of the last byte of the value that this revision has put."""
+    for path in store_files(member, "*.seg"):
+        with open(path, "rb") as f:
+            for _, main, _, blob, length in damage.records(f.read()):
+                if main == revision:
+                    return path, blob + length - 1
+    raise AssertionError("no put of revision %d" % revision)
+
+
+def row_at(member, revision):
+    """(file, offset) of the revision's number in its first row."""
+    for path in store_files(member, "*.row"):
+        with open(path, "rb") as f:
+            data = f.read()
+        for row in range(int.from_bytes(data[32:36], "little")):
+            at = ROW_HEADER_BYTES + row * ROW_BYTES + 16
+            if int.from_bytes(data[at:at + 8], "little") == revision:
+                return path, at
+    raise AssertionError("no row of revision %d" % revision)
+
+
+def page(member, path):
+    return http_get("http://%s%s" % (member.client, path), 60)
+
+
+def assert_reports(member, path):
+    """The member has logged the file and a remedy, and is not ready."""
+    member.wait_for_log("bad bytes in the store", os.path.basename(path), "way-out")
+    for check in ("/readyz", "/readyz/data_corruption", "/health"):
+        status, body = page(member, check)
+        assert status == 503 and CAUSE in body, (check, status, body)
+    for check in ("/livez", "/health?serializable=true"):
+        assert page(member, check)[0] == 200, check
+
+
+def assert_lost(call, *args, **more):
+    error = error_of(call, *args, **more)
+    assert error == DATA_LOSS, error

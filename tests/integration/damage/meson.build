@@ -1,0 +1,8 @@
+# Files that a failing disk damages under a running member.
+process_tests += [
+  ['damage-member', 'ordinary', [files('member_test.py'), etcd_exe]],
+  ['damage-cluster', 'ordinary', [files('cluster_test.py'), etcd_exe]],
+  ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '1', '24']],
+  ['damage-flips-long', 'long-faults', [files('flips_test.py'), etcd_exe, '2', '600']],
+  ['damage-flips-one-thread', 'long-faults', [files('flips_test.py'), etcd_exe, '3', '200'], {'fronts': 0}],
+]
