@@ -9,6 +9,7 @@ import queue
 import signal
 import threading
 
+from harness import watching
 from harness.certificates import make_certificates
 from harness.client import OPTIONS, Client, grpc, rpc, wait_same
 from harness.cluster import STEADY_LEADER, Cluster
@@ -18,11 +19,15 @@ from harness.waiting import PATIENCE_S, wait_for
 
 FRONTS = [3, 8, 1]
 KEYS = 400
+FLOOD_WATCHES = 20
 
 
 def fill(member):
     """Returns the revisions of the keys."""
     with Client(member) as client:
+        puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=b"long/%d" % n)) for n in range(128)]
+        for _ in range(400):
+            client.txn(*puts)
         return [client.put(b"old/%04d" % n, b"v" * 500, wait=True).header.revision for n in range(KEYS)]
 
 
@@ -33,8 +38,8 @@ class Busy:
         self.member, self.revisions = member, revisions
         self.done = collections.Counter()
         self.stopping = threading.Event()
-        self.works = [(self.watch, False), (self.watch, False), (self.watch, True), (self.list, False),
-                      (self.list, True), (self.lock, False), (self.lock, False)]
+        self.works = [(self.flood, False), (self.flood, True), (self.watch, False), (self.watch, True),
+                      (self.list, False), (self.list, True), (self.lock, False), (self.lock, False)]
         self.threads = [threading.Thread(target=self.repeat, args=(n,)) for n in range(len(self.works))]
 
     def __enter__(self):
@@ -80,6 +85,25 @@ class Busy:
                 assert seen == self.revisions[:len(seen)], seen
                 if len(seen) == KEYS:
                     return
+        finally:
+            requests.put(None)
+
+    def flood(self, channel, n):
+        """One stream keeps opening watches of a long history, and filters all events out. That costs the client
+        little, and keeps its front at work until the very end."""
+        requests = queue.Queue()
+        request = watching.create(b"long/", b"long0", start=1, filters=[watching.NO_PUT])
+        requests.put(request)
+        try:
+            for data in channel.stream_stream(watching.WATCH)(iter(requests.get, None)):
+                response = watching.Response(data)
+                if self.stopping.wait(0.002):  # the pace
+                    return
+                if response.created:
+                    if response.watch_id >= FLOOD_WATCHES:
+                        requests.put(watching.cancel(response.watch_id - FLOOD_WATCHES))
+                    requests.put(request)
+                    self.done[n] += 1
         finally:
             requests.put(None)
 
