@@ -32,7 +32,7 @@ def answered(journal: str) -> int:
 
 
 def group_go_puts(binary: str, bench: Bench, quick: bool) -> Figures:
-    program = foreign.program("go-client")
+    program = foreign.build("go-client")
     with Cluster(binary, 3) as cluster:
         def put_for(seconds: int) -> int:
             done = subprocess.run([program, cluster.endpoints(), "puts", "1000", str(seconds)],
@@ -48,7 +48,7 @@ def group_go_puts(binary: str, bench: Bench, quick: bool) -> Figures:
 
 
 def group_clients(binary: str, bench: Bench, quick: bool) -> Figures:
-    program = foreign.program("go-gauntlet")
+    program = foreign.build("go-gauntlet")
     seconds = 10 if quick else 30
     with tempfile.TemporaryDirectory() as folder, Cluster(binary, 1) as cluster:
         journal = os.path.join(folder, "journal")

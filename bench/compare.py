@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Runs the same work on our etcd and on another one in turn, on this machine, and prints a table.
 
     bench/compare.py [--quick] [--rounds N] [--seconds S] [--groups one,three,…] [--ours BINARY]
@@ -18,6 +18,7 @@ import subprocess
 import sys
 
 import clients
+import failover
 import footprint
 import growth
 import large
@@ -30,6 +31,7 @@ import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
 
 from harness import foreign
+from harness.verdict import leave
 
 MODULES = [
     plain,
@@ -37,6 +39,7 @@ MODULES = [
     watches,
     footprint,
     live,
+    failover,
     large,
     growth,
     clients,
@@ -133,7 +136,7 @@ def main() -> None:
                 wait_for_disk()
                 try:
                     results[side].append(GROUPS[group](binary, bench, args.quick))
-                except AssertionError as e:
+                except (AssertionError, foreign.Unavailable) as e:
                     failures.append("%s, %s: %s" % (group, side, e))
                     print("  failed: %s" % e, file=sys.stderr)
     print("Machine: %s, %s cores, Linux %s; fdatasync of 4 KiB %.0f µs (median)." % (
@@ -151,7 +154,7 @@ def main() -> None:
     if args.raw:
         with open(args.raw, "w") as f:
             json.dump(results, f, indent=1)
-    sys.exit(1 if failures else 0)
+    leave(1 if failures else 0)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from harness import foreign
 @contextlib.contextmanager
 def crowd(load: str, **flags: object) -> Iterator[Report]:
     """Gives the load's report. Its connections stay open until the block ends."""
-    command = [foreign.program("go-crowd"), *("-%s=%s" % flag for flag in flags.items()), load]
+    command = [foreign.build("go-crowd"), *("-%s=%s" % flag for flag in flags.items()), load]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdout
         line = process.stdout.readline()
