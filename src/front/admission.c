@@ -8,8 +8,6 @@
 
 #include <stdlib.h>
 
-#define RESTING_STEP_BYTES ((size_t)16 << 10)
-
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
 bool admission_has_credit(struct front *front)
 {
@@ -74,14 +72,13 @@ static void count(struct request *self, int sign)
     }
 }
 
-/* Only large changes are reported, so that fronts seldom write to the counter that they share. */
-static void report_resting(struct front *front)
+/* Tells the other fronts of this front's resting requests, and returns the bytes of all. */
+static size_t share_resting(struct front *front)
 {
     struct admission *self = &front->admission;
-    if (self->resting_bytes > self->resting_reported_bytes + RESTING_STEP_BYTES ||
-        self->resting_reported_bytes > self->resting_bytes + RESTING_STEP_BYTES)
-        shared_bound_report(&front->config.bounds->resting, &self->resting_reported_bytes,
-                            self->resting_bytes);
+    return self->resting_bytes + shared_bound_update(&front->config.bounds->resting,
+                                                     &self->resting_reported_bytes,
+                                                     self->resting_bytes);
 }
 
 void request_set_credit(struct request *self, enum request_credit credit)
@@ -89,7 +86,7 @@ void request_set_credit(struct request *self, enum request_credit credit)
     count(self, -1);
     self->credit = credit;
     count(self, 1);
-    report_resting(self->front);
+    (void)share_resting(self->front);
 }
 
 void request_count_as(struct request *self, enum request_credit credit)
@@ -99,18 +96,16 @@ void request_count_as(struct request *self, enum request_credit credit)
     self->bytes = REQUEST_BYTES + self->arena.used_bytes + self->held.len +
                   (self->kept ? self->message_bytes : 0);
     count(self, 1);
-    report_resting(self->front);
+    (void)share_resting(self->front);
 }
 
 err request_rest(struct request *self)
 {
     if (self->credit == CREDIT_RESTS)
         return OK;
-    const struct admission *admission = &self->front->admission;
     const struct shared_bound *bound = &self->front->config.bounds->resting;
     request_count_as(self, self->credit); /* its handler may have copied the message */
-    size_t used =
-        admission->resting_bytes + shared_bound_others(bound, admission->resting_reported_bytes);
+    size_t used = share_resting(self->front);
     /* While half of the bound is free, a request of any size passes. */
     if (used + self->bytes > bound->max_bytes && used > bound->max_bytes / 2)
         return ERR_REQUEST_TOO_MANY_REQUESTS;

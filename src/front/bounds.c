@@ -20,6 +20,7 @@
 
 #define CONN_BYTES_FULL        (64 * MIB)
 #define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
+#define REPORT_STEP_BYTES      ((size_t)32 << 10)
 /* No bound shrinks below the headers and windows of a few calls. */
 #define BOUND_BYTES_MIN ((size_t)512 << 10)
 
@@ -39,8 +40,8 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .request_bytes = part_of(REQUEST_BYTES_FULL, room, front_count),
         .waiting_bytes = part_of(WAITING_BYTES_FULL, room, front_count),
         .large_bytes = part_of(LARGE_BYTES_FULL, room, front_count),
-        .arriving_bytes = part_of(ARRIVING_BYTES_FULL, room, front_count),
-        .bodies_bytes = part_of(BODIES_BYTES_FULL, room, front_count),
+        .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
+        .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
         .unsent_bytes = part_of(UNSENT_BYTES_FULL, room, front_count),
         .sort_bytes = part_of(SORT_BYTES_FULL, room, front_count),
         .remembering_walks =
@@ -54,14 +55,14 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         self->conn_request_bytes = self->request_bytes / 2;
 }
 
-void shared_bound_report(struct shared_bound *self, size_t *reported_bytes, size_t bytes)
+size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, size_t bytes)
 {
-    /* If the front uses less than before, the difference wraps around and so subtracts. */
-    atomic_fetch_add_explicit(&self->used_bytes, bytes - *reported_bytes, memory_order_relaxed);
-    *reported_bytes = bytes;
-}
-
-size_t shared_bound_others(const struct shared_bound *self, size_t reported_bytes)
-{
-    return atomic_load_explicit(&self->used_bytes, memory_order_relaxed) - reported_bytes;
+    size_t before = *reported_bytes;
+    if (bytes > before + REPORT_STEP_BYTES || before > bytes + REPORT_STEP_BYTES ||
+        (bytes == 0 && before != 0)) {
+        /* If the front uses less than before, the difference wraps around and so subtracts. */
+        atomic_fetch_add_explicit(&self->used_bytes, bytes - before, memory_order_relaxed);
+        *reported_bytes = bytes;
+    }
+    return atomic_load_explicit(&self->used_bytes, memory_order_relaxed) - *reported_bytes;
 }

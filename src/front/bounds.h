@@ -2,16 +2,15 @@
  *
  * The bounds on memory hold for the process, and shrink to fit half of a container's limit. Where a
  * bound makes clients wait, each front gets an equal part, so no front has to wake another. Where a
- * bound ends a stream or a connection, the fronts count together, because one client may rightly
- * need most of it at one front.
- * Thread: any, after bounds_init. */
+ * bound refuses a call or ends a connection, the fronts count together, because one client may
+ * rightly need most of it at one front. Thread: any, after bounds_init. */
 #pragma once
 
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* Memory that all fronts count together. Each front reports its own part now and then. */
+/* Memory that all fronts count together. */
 struct shared_bound {
     size_t max_bytes;
     _Atomic size_t used_bytes;
@@ -22,7 +21,7 @@ struct bounds {
     size_t request_bytes; /* requests being worked on; further calls wait undecoded */
     size_t waiting_bytes; /* their messages; above it only connections without any are read */
     size_t large_bytes;   /* large requests that have arrived only in part */
-    size_t arriving_bytes, bodies_bytes, unsent_bytes; /* see rpc/limits.h */
+    size_t unsent_bytes;  /* answers that wait for clients; above it their next calls wait too */
     size_t sort_bytes; /* items that sorted ranges collect before they answer; further ones wait */
     /* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones
      * walk the index again. */
@@ -41,15 +40,16 @@ struct bounds {
     struct shared_bound resting;
     /* Output that waits for slow clients. Above this, those with the most are disconnected. */
     struct shared_bound unsent;
+    /* Small partial messages and headers, and HTTP bodies (rpc/limits.h). */
+    struct shared_bound arriving, bodies;
 };
 
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes);
 
-/* A front now uses `bytes`. *reported_bytes is the front's own note of its last report. */
-void shared_bound_report(struct shared_bound *self, size_t *reported_bytes, size_t bytes);
-/* What the other fronts have reported. */
-size_t shared_bound_others(const struct shared_bound *self, size_t reported_bytes);
+/* A front now uses `bytes`. Returns what the other fronts use. Only large changes are reported, so
+ * fronts seldom write to the counter. *reported_bytes is the front's note of its last report. */
+size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, size_t bytes);
 
 /* bounds.unsent before it shrinks. A client that is the only slow one may always hold this much. */
 #define UNSENT_BYTES_FULL ((size_t)512 << 20)

@@ -62,8 +62,7 @@ static size_t add_up(struct client_conns *set, bool *ret_any, struct client_conn
 static bool is_too_much(struct client_conns *set, size_t own, const struct client_conn *largest)
 {
     struct bounds *bounds = set->config.bounds;
-    shared_bound_report(&bounds->unsent, &set->slow.reported_bytes, own);
-    size_t all = own + shared_bound_others(&bounds->unsent, own);
+    size_t all = own + shared_bound_update(&bounds->unsent, &set->slow.reported_bytes, own);
     if (!largest || own <= bounds->unsent_bytes)
         return false;
     /* One large answer must pass in a small container too. */
@@ -94,6 +93,6 @@ void slow_clients_init(struct client_conns *set)
 
 void slow_clients_done(struct client_conns *set)
 {
-    shared_bound_report(&set->config.bounds->unsent, &set->slow.reported_bytes, 0);
+    (void)shared_bound_update(&set->config.bounds->unsent, &set->slow.reported_bytes, 0);
     io_loop_timer_stop(set->config.loop, &set->slow.timer);
 }

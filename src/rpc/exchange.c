@@ -208,7 +208,8 @@ void exchange_body(struct http_exchange *self, struct bytes piece)
         return;
     }
     struct rpc_pool *pool = conn->pool;
-    if (pool->bodies_bytes + piece.len > pool->limits.bodies_bytes_max)
+    if (pool->bodies_bytes + pool->bodies_elsewhere_bytes + piece.len >
+        pool->limits.bodies_bytes_max)
         exchange_refuse(self, 503);
     else if (self->body.len + piece.len > pool->limits.body_bytes_max ||
              !err_ok(buf_append(&self->body, piece)))

@@ -103,7 +103,8 @@ void h2_stream_count_arriving(struct h2_stream *self)
 static size_t room_left(const struct rpc_pool *pool)
 {
     size_t max = pool->limits.arriving_bytes_max;
-    return pool->arriving_bytes < max ? max - pool->arriving_bytes : 0;
+    size_t used = pool->arriving_bytes + pool->arriving_elsewhere_bytes;
+    return used < max ? max - used : 0;
 }
 
 /* Whether the connection exceeds its share of the remaining room. Shares shrink as the room fills,

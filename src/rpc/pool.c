@@ -259,6 +259,17 @@ size_t rpc_pool_bytes(const struct rpc_pool *self)
     return self->used_bytes + self->kept_bytes + (self->scratch ? self->limits.slice_bytes : 0);
 }
 
+size_t rpc_pool_bodies_bytes(const struct rpc_pool *self)
+{
+    return self->bodies_bytes;
+}
+
+void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t bodies_bytes)
+{
+    self->arriving_elsewhere_bytes = arriving_bytes;
+    self->bodies_elsewhere_bytes = bodies_bytes;
+}
+
 size_t rpc_pool_freed_bytes(const struct rpc_pool *self)
 {
     return self->most_bytes - self->used_bytes;

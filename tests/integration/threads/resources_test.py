@@ -10,6 +10,7 @@ import contextlib
 import glob
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
@@ -144,6 +145,18 @@ def limits_hold_for_the_process_and_fit_its_container(etcd):
             assert http_get("http://%s/health" % member.client, PATIENCE_S)[0] == 200
 
 
+def bodies_count_for_the_process(etcd):
+    """In 256 MiB, HTTP bodies that are still arriving get 15.4 MiB, although each thread holds only 3 MiB."""
+    request = http1("POST", "/v3/kv/put", body=bytes(3 * MIB))
+    with running(etcd, variable="8", limits={"memory.max": 256 * MIB}) as member, contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(connect(member)) for _ in range(8)]
+        for s in connections:
+            with contextlib.suppress(ConnectionError):  # it was refused, and has its answer
+                s.sendall(request[:-1])
+        refused = select.select(connections, [], [], PATIENCE_S)[0]
+        assert refused and refused[0].recv(12) == b"HTTP/1.1 503"
+
+
 def the_largest_request_passes_the_smallest_limits(etcd):
     value = b"v" * (4 * MIB - 100)
     body = b'{"key":"aw==","value":"%s"}' % base64.b64encode(value)
@@ -165,6 +178,7 @@ def main(etcd):
         return
     threads_follow_the_processors(etcd)
     limits_hold_for_the_process_and_fit_its_container(etcd)
+    bodies_count_for_the_process(etcd)
     the_largest_request_passes_the_smallest_limits(etcd)
 
 

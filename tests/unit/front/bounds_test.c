@@ -13,9 +13,8 @@ static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
     struct bounds b;
     bounds_init(&b, fronts, memory_bytes);
     assert_true(b.conn_request_bytes > 0 && b.conn_request_bytes < b.request_bytes);
-    return b.resting.max_bytes + b.unsent.max_bytes +
-           fronts * (b.request_bytes + b.waiting_bytes + b.large_bytes + b.arriving_bytes +
-                     b.bodies_bytes + b.sort_bytes);
+    return b.resting.max_bytes + b.unsent.max_bytes + b.arriving.max_bytes + b.bodies.max_bytes +
+           fronts * (b.request_bytes + b.waiting_bytes + b.large_bytes + b.sort_bytes);
 }
 
 static void more_fronts_get_no_more_memory(void **state)
