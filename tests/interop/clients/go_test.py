@@ -2,7 +2,7 @@
 """etcd's own Go client, its concurrency package included, against members of ours: every call, and
 sessions, locks, elections and leases kept alive while members are killed or stand still.
 
-    go_test.py OURS [--clients N] [--seconds N]
+    go_test.py OURS [--clients N] [--seconds N] [--burst]
 """
 import argparse
 import random
@@ -15,7 +15,7 @@ from harness import foreign
 from harness.cluster import Cluster
 
 CALLS = "kv,watch,lease,maintenance,cluster,session,stm"
-LOAD = "sizes,burst,fickle,busy"
+LOAD = "sizes,fickle,busy"
 UNDER_KILLS = (("locks", 0.2), ("elections", 0.1), ("keepalive", 1.5))  # and pauses between kills
 
 
@@ -64,13 +64,16 @@ def main():
     parser.add_argument("ours")
     parser.add_argument("--clients", type=int, default=20)
     parser.add_argument("--seconds", type=int, default=4, help="of each part under kills")
+    parser.add_argument("--burst", action="store_true", help="also thousands of large calls at once")
     args = parser.parse_args()
     program = foreign.program("go-client")
-    # A request's time limit follows from the election timeout, and a burst of 100 MB takes long on a busy machine.
-    with Cluster(args.ours, members=3, flags=["--election-timeout=25000"]) as cluster:
-        finish(start(program, cluster, LOAD, args.clients, max(1, args.seconds // 5)), "load")
+    if args.burst:
+        # A request's time limit follows from the election timeout, and 100 MB at once take long on a busy machine.
+        with Cluster(args.ours, members=3, flags=["--election-timeout=25000"]) as cluster:
+            finish(start(program, cluster, "burst", args.clients, 0), "burst")
     with Cluster(args.ours, members=3) as cluster:
         finish(start(program, cluster, CALLS, args.clients, 0), "calls")
+        finish(start(program, cluster, LOAD, args.clients, max(1, args.seconds // 5)), "load")
         rng = random.Random(1)
         for part, pause_s in UNDER_KILLS:
             under_kills(program, cluster, part, pause_s, args, rng)

@@ -1,7 +1,8 @@
 # Client libraries that others wrote.
 process_tests += [
   ['clients-go', 'ordinary', [files('go_test.py'), etcd_exe]],
-  ['clients-go-long', 'long-clients', [files('go_test.py'), etcd_exe, '--clients', '60', '--seconds', '20']],
+  ['clients-go-long', 'long-clients', [files('go_test.py'), etcd_exe, '--clients', '60', '--seconds', '20',
+    '--burst']],
   ['clients-npm', 'ordinary', [files('npm_test.py'), etcd_exe], {'fronts': 2}],
   ['clients-python', 'ordinary', [files('python_test.py'), etcd_exe], {'fronts': 0}],
   # Rust's client takes minutes to build, so only the long runs have it.

@@ -5,7 +5,7 @@ process_tests += [
   ['compare-wal', 'ordinary', [files('wal_test.py'), wal_tool]],
   ['compare-canonical-3.7', 'ordinary', [files('canonical_test.py'), canonical_tool, '3.7']],
   ['compare-canonical-3.6', 'long-versions', [files('canonical_test.py'), canonical_tool, '3.6']],
-  ['compare-ctl', 'ordinary', [files('ctl_test.py'), etcdctl_exe, files('../../integration/ctl/compare_test.py')]],
+  ['compare-ctl', 'long-clients', [files('ctl_test.py'), etcdctl_exe, files('../../integration/ctl/compare_test.py')]],
   ['compare-ctl-streams', 'long-clients', [files('ctl_test.py'), etcdctl_exe,
     files('../../integration/ctl/streams_test.py')]],
   ['compare-members', 'ordinary', [files('members_test.py'), etcd_exe,

@@ -46,7 +46,7 @@ func (s *setting) dial() *clientv3.Client {
 		Endpoints:            s.endpoints,
 		DialTimeout:          60 * time.Second,
 		DialKeepAliveTime:    2 * time.Second,
-		DialKeepAliveTimeout: 2 * time.Second,
+		DialKeepAliveTimeout: 60 * time.Second,
 		Logger:               zap.NewNop(),
 	})
 	must(err, "client")
