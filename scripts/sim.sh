@@ -9,6 +9,7 @@
 #   --seconds S    no seed is begun after so long
 #   --profile NAME any, churn, even, leases, chase, power or leave (tests/sim/sim.h), instead of
 #                  what the seed says
+#   --restores     the cluster is restored from snapshots, rightly and wrongly
 #   --tls          messages between members pass through TLS
 #   --trace-hash   runs each seed twice: all that happens must be the same
 #   --shrink       where a seed fails, looks for the few faults that it takes

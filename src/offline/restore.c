@@ -6,18 +6,11 @@
 #include "offline/export.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
-#include "server/founding.h"
-#include "state/ids.h"
-#include "storage/log.h"
-#include "storage/store_build.h"
-#include "wal/raft_codec.h"
+#include "server/restored.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <unistd.h>
-
-#define CONF_STATE_BYTES_MAX 4096
-#define TERM                 1
 
 struct restoring {
     const struct restore_options *options;
@@ -27,12 +20,11 @@ struct restoring {
     struct founding founding;
     const char *data, *unfinished; /* DATA, DATA/member.restoring */
     const char *wal;               /* where the log is made */
+    const char *wal_apart;         /* --wal-dir; "" if the log lies within DATA/member */
     const char *wal_mark;          /* DATA/member.restoring/wal-dir, which names it */
     bool made_data;                /* DATA was not there before */
     struct snapshot_file file;
-    struct buf conf_state; /* raftpb.ConfState */
-    struct wal_snapshot log_snapshot;
-    struct storage_log_bootstrap log_bootstrap;
+    struct restored restored;
     struct storage_log_config log;
 };
 
@@ -66,14 +58,42 @@ static const char *whole_path(struct restoring *self, const char *path)
                : arena_printf(self->arena, "%s/%s", here, path);
 }
 
-/* By name: whether the path lies in the folder. */
-static bool is_within(struct restoring *self, const char *path, const char *folder)
+/* Whole, and with one slash before each name and no other. */
+static const char *plain_path(struct restoring *self, const char *path)
 {
-    struct bytes inner = bytes_str(whole_path(self, path)),
-                 outer = bytes_str(whole_path(self, folder));
-    while (outer.len && outer.data[outer.len - 1] == '/')
-        outer.len--;
-    return bytes_has_prefix(inner, outer) && inner.data[outer.len] == '/';
+    char *plain = arena_copy_str(self->arena, bytes_str(whole_path(self, path)));
+    char *to = plain;
+    for (const char *from = plain; *from; from++)
+        if (*from != '/' || (from[1] && from[1] != '/'))
+            *to++ = *from;
+    *to = 0;
+    return plain;
+}
+
+/* By name: the rest of a path that lies in the folder, else NULL. */
+static const char *path_within(struct restoring *self, const char *path, const char *folder)
+{
+    const char *inner = plain_path(self, path), *outer = plain_path(self, folder);
+    size_t len = strlen(outer);
+    return strncmp(inner, outer, len) == 0 && inner[len] == '/' ? inner + len + 1 : NULL;
+}
+
+/* An earlier try has given its log another id, and perhaps another origin. */
+static bool wal_is_unused(struct restoring *self)
+{
+    struct restored earlier = self->restored;
+    struct storage_log *log;
+    struct bytes bytes;
+    if (err_ok(storage_log_lock(&self->log, &log, &bytes))) {
+        struct log_metadata found;
+        if (err_ok(log_metadata_decode(bytes, &found))) {
+            earlier.metadata.log_id = found.log_id;
+            earlier.metadata.origin = found.origin;
+        }
+        storage_log_free(log);
+    }
+    const struct storage_log_bootstrap bootstrap = restored_log(&earlier);
+    return storage_log_is_unused(&self->log, &bootstrap);
 }
 
 /* Whether the log's directory holds what an unfinished restore has left. The mark alone does not
@@ -88,11 +108,12 @@ static bool wal_is_left_over(struct restoring *self)
     err e = io_read(&io_fs_real, file, text, sizeof(text), 0, &len);
     io_close(&io_fs_real, file);
     return err_ok(e) &&
-           bytes_equal(bytes_of(text, len), bytes_str(whole_path(self, self->options->wal_dir))) &&
-           storage_log_is_unused(&self->log, &self->log_bootstrap);
+           bytes_equal(bytes_of(text, len), bytes_str(whole_path(self, self->wal_apart))) &&
+           wal_is_unused(self);
 }
 
-/* A directory that is not there, or is empty except for `passed` and lost+found. */
+/* A directory that is not there, or is empty except for `passed`, lost+found and the log's
+ * directory, which is checked by itself. */
 static err check_empty(struct restoring *self, const char *path, const char *what,
                        const char *passed)
 {
@@ -105,9 +126,11 @@ static err check_empty(struct restoring *self, const char *path, const char *wha
         e = io_list(offline_fs(), dir, &names);
         io_close(offline_fs(), dir);
     }
+    const char *wal = *self->wal_apart ? path_within(self, self->wal_apart, path) : NULL;
     bool empty = true;
     for (size_t i = 0; i < names.count; i++)
         empty &= strcmp(names.names[i].text, passed) == 0 ||
+                 (wal && strcmp(names.names[i].text, wal) == 0) ||
                  strcmp(names.names[i].text, OFFLINE_LOST_AND_FOUND) == 0;
     if (err_ok(e) && empty)
         return OK;
@@ -157,7 +180,7 @@ static err set_owner(struct restoring *self)
     }
     offline_fs_set_owner(owner);
     TRY(give_existing(self, self->data, owner));
-    return give_existing(self, options->wal_dir, owner);
+    return give_existing(self, self->wal_apart, owner);
 }
 
 /* Begins anew where an earlier restore was ended half-way. Its mark goes last: with it the next one
@@ -166,9 +189,8 @@ static err prepare_unfinished(struct restoring *self)
 {
     bool made;
     TRY(make_dirs(self, self->data, &self->made_data));
-    err e = *self->options->wal_dir && wal_is_left_over(self)
-                ? offline_empty_dir(IO_CWD, self->wal, 1)
-                : OK;
+    err e =
+        *self->wal_apart && wal_is_left_over(self) ? offline_empty_dir(IO_CWD, self->wal, 1) : OK;
     if (e.code)
         return refuse(self, e, arena_printf(self->arena, "cannot empty %s", self->wal));
     e = offline_remove_tree(IO_CWD, self->unfinished, 3);
@@ -182,8 +204,7 @@ static err mark_wal(struct restoring *self)
 {
     int file;
     TRY(io_open(offline_fs(), IO_CWD, self->wal_mark, IO_WRITE | IO_CREATE, 0600, &file));
-    err e =
-        io_write_bytes(&io_fs_real, file, bytes_str(whole_path(self, self->options->wal_dir)), 0);
+    err e = io_write_bytes(&io_fs_real, file, bytes_str(whole_path(self, self->wal_apart)), 0);
     if (err_ok(e))
         e = io_sync(&io_fs_real, file);
     io_close(&io_fs_real, file);
@@ -194,7 +215,7 @@ static err mark_wal(struct restoring *self)
 
 static err prepare_wal(struct restoring *self)
 {
-    if (!*self->options->wal_dir)
+    if (!*self->wal_apart)
         return OK;
     err e = mark_wal(self);
     if (e.code)
@@ -223,109 +244,32 @@ static err copy_member(struct restoring *self)
 
 /* ── Store and log ──────────────────────────────────────────────────────────────────────────── */
 
-static err put_members(struct restoring *self, struct mvcc_store *store)
-{
-    const struct membership *members = self->founding.members;
-    for (size_t i = 0; i < members->count; i++) {
-        char id[ID_TEXT_MAX];
-        AUTO(buf_done) struct buf json = {0};
-        TRY(member_put_json(&members->members[i], &json));
-        TRY(mvcc_store_import_bucket(store, MVCC_BUCKET_MEMBERS,
-                                     bytes_str(id_text(members->members[i].id, id)),
-                                     buf_bytes(&json)));
-    }
-    return OK;
-}
-
-/* As etcd does it: one change without a key far ahead, and all before it compacted. */
-static err bump_revision(struct restoring *self, struct mvcc_store *store)
-{
-    uint8_t revision[17] = {0};
-    uint64_t latest = (uint64_t)mvcc_store_revision(store);
-    if (self->options->bump_revision > (uint64_t)INT64_MAX - latest) {
-        *self->ret_reason = "--bump-revision is too large";
-        return ERR_LIMIT;
-    }
-    const struct mvcc_import change = {.main = (int64_t)(latest + self->options->bump_revision)};
-    bytes_put_be64(revision, (uint64_t)change.main);
-    revision[8] = '_';
-    TRY(mvcc_store_import(store, &change));
-    return mvcc_store_import_bucket(store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
-                                    bytes_of(revision, sizeof(revision)));
-}
-
-static err fill_store(struct restoring *self, struct storage_build *build)
-{
-    struct bolt_fault fault = {0};
-    err e = storage_build_load(build, &self->file.bolt, true, &fault);
-    if (err_is(e, ERR_DISK_FULL) || err_is(e, ERR_READ_ONLY) || err_is(e, ERR_IO))
-        return refuse(self, e, arena_printf(self->arena, "cannot write %s", self->unfinished));
-    if (e.code) {
-        *self->ret_reason = arena_printf(self->arena, "%s holds what is no store of etcd: %s",
-                                         self->options->member ? self->options->member->data_dir
-                                                               : self->options->snapshot,
-                                         fault.what ? fault.what : err_text(e));
-        return e;
-    }
-    struct mvcc_store *store = storage_build_store(build);
-    e = put_members(self, store);
-    if (err_ok(e) && self->options->bump_revision)
-        e = bump_revision(self, store);
-    if (err_ok(e))
-        e = storage_build_end(build, TERM, buf_bytes(&self->conf_state));
-    return e.code && !*self->ret_reason ? refuse(self, e, "cannot write the store") : e;
-}
-
 static err make_store(struct restoring *self)
 {
-    struct storage_build *build;
+    const struct restore_options *options = self->options;
+    struct bolt_fault fault = {0};
     const struct storage_build_config config = {
         .fs = offline_fs(),
         .parent = arena_printf(self->arena, "%s/store", self->unfinished),
-        .index = self->founding.members->count,
-        .owner = {.cluster_id = self->founding.cluster_id, .member_id = self->founding.member_id},
         .seed = seed_new(),
         .fatal = offline_disk_failed};
-    err e = storage_build_begin(&config, &build);
-    if (e.code)
-        return refuse(self, e, "cannot write the store");
-    e = fill_store(self, build);
-    storage_build_free(build);
+    err e = restored_make_store(&self->restored, config, &self->file.bolt, &fault);
+    if (err_is(e, ERR_LIMIT) && options->bump_revision)
+        *self->ret_reason = "--bump-revision is too large";
+    else if (err_is(e, ERR_CORRUPT))
+        *self->ret_reason =
+            arena_printf(self->arena, "%s holds what is no store of etcd: %s",
+                         options->member ? options->member->data_dir : options->snapshot,
+                         fault.what ? fault.what : err_text(e));
+    else if (e.code)
+        return refuse(self, e, arena_printf(self->arena, "cannot write %s", self->unfinished));
     return e;
-}
-
-static err make_conf_state(struct restoring *self)
-{
-    const struct membership *members = self->founding.members;
-    struct raft_conf_state conf = {0};
-    for (size_t i = 0; i < members->count; i++)
-        if (!raft_id_set_add(&conf.voters, members->members[i].id))
-            return ERR_LIMIT;
-    buf_init(&self->conf_state, CONF_STATE_BYTES_MAX);
-    return raft_codec_conf_state_encode(&conf, &self->conf_state);
-}
-
-/* A log that begins behind the store's index: the members' entries alone would not lead to what the
- * store holds, and a member that joins later is to be given a snapshot, not them. */
-static err plan_log(struct restoring *self)
-{
-    TRY(make_conf_state(self));
-    const struct founding *founding = &self->founding;
-    size_t count = founding->members->count;
-    self->log_snapshot = (struct wal_snapshot){
-        .index = count, .term = TERM, .conf_state = buf_bytes(&self->conf_state)};
-    self->log_bootstrap = (struct storage_log_bootstrap){
-        .metadata = founding_metadata(founding->member_id, founding->cluster_id, self->arena),
-        .state = {.term = TERM, .vote = founding->members->members[0].id, .commit = count},
-        .snapshot = &self->log_snapshot};
-    self->log = (struct storage_log_config){
-        .fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
-    return OK;
 }
 
 static err make_log(struct restoring *self)
 {
-    err e = storage_log_create(&self->log, &self->log_bootstrap);
+    const struct storage_log_bootstrap bootstrap = restored_log(&self->restored);
+    err e = storage_log_create(&self->log, &bootstrap);
     return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", self->wal)) : OK;
 }
 
@@ -338,7 +282,7 @@ static err give_name(struct restoring *self)
     err e = offline_sync_dir(self->unfinished);
     if (err_ok(e))
         e = io_rename(offline_fs(), IO_CWD, self->unfinished, IO_CWD, member);
-    if (err_ok(e) && *self->options->wal_dir) /* harmless if the end comes before this */
+    if (err_ok(e) && *self->wal_apart) /* harmless if the end comes before this */
         e = io_unlink(&io_fs_real, IO_CWD, arena_printf(self->arena, "%s/wal-dir", member));
     if (err_ok(e))
         e = offline_sync_dir(self->data);
@@ -359,7 +303,7 @@ static err make_all(struct restoring *self)
 /* As if nothing had been asked. */
 static void discard(struct restoring *self)
 {
-    if (*self->options->wal_dir && wal_is_left_over(self))
+    if (*self->wal_apart && wal_is_left_over(self))
         (void)offline_empty_dir(IO_CWD, self->wal, 1).code;
     (void)offline_remove_tree(IO_CWD, self->unfinished, 3).code;
     if (self->made_data)
@@ -373,16 +317,24 @@ static err restore(struct restoring *self)
     self->data = *options->data_dir ? options->data_dir
                                     : arena_printf(self->arena, "%s.etcd", options->name);
     self->unfinished = arena_printf(self->arena, "%s/member.restoring", self->data);
-    self->wal = *options->wal_dir ? options->wal_dir
-                                  : arena_printf(self->arena, "%s/wal", self->unfinished);
+    const char *inside = *options->wal_dir
+                             ? path_within(self, options->wal_dir,
+                                           arena_printf(self->arena, "%s/member", self->data))
+                             : "wal";
+    self->wal_apart = inside ? "" : options->wal_dir;
+    self->wal =
+        inside ? arena_printf(self->arena, "%s/%s", self->unfinished, inside) : options->wal_dir;
     self->wal_mark = arena_printf(self->arena, "%s/wal-dir", self->unfinished);
-    TRY(plan_log(self));
+    self->log = (struct storage_log_config){
+        .fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
+    TRY(restored_init(&self->restored, &self->founding, options->bump_revision, seed_new(),
+                      self->arena));
     TRY(check_empty(self, self->data, "data-dir", "member.restoring"));
-    if (*options->wal_dir && is_within(self, self->unfinished, options->wal_dir)) {
+    if (*options->wal_dir && path_within(self, self->unfinished, options->wal_dir)) {
         *self->ret_reason = "--wal-dir is the data directory, or holds it";
         return ERR_USAGE;
     }
-    if (*options->wal_dir && !wal_is_left_over(self))
+    if (*self->wal_apart && !wal_is_left_over(self))
         TRY(check_empty(self, options->wal_dir, "wal-dir", ""));
     if (!options->member)
         TRY(check_snapshot(self));
@@ -409,8 +361,10 @@ static void log_restored(const struct restoring *self)
         LOGI("bumping latest revision", LOG_UINT("bump-amount", self->options->bump_revision));
         LOGI("marking revision compacted");
     }
+    char origin[ORIGIN_TEXT_BYTES];
     LOGI("restored snapshot", LOG_STR("path", self->options->snapshot),
-         LOG_STR("data-dir", self->data));
+         LOG_STR("data-dir", self->data),
+         LOG_STR("origin", origin_describe(self->restored.metadata.origin, origin)));
 }
 
 err restore_run(const struct restore_options *options, struct arena *arena, const char **ret_reason)
@@ -420,10 +374,11 @@ err restore_run(const struct restore_options *options, struct arena *arena, cons
     err e = restore(&self);
     if (err_ok(e))
         log_restored(&self);
+    if (err_ok(e) && options->ret_origin)
+        *options->ret_origin = self.restored.metadata.origin;
     if (e.code && !*ret_reason)
         *ret_reason = err_text(e);
     snapshot_file_close(&self.file);
     membership_free(self.founding.members);
-    buf_done(&self.conf_state);
     return e;
 }

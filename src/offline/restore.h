@@ -12,7 +12,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "base/err.h"
+#include "state/origin.h"
 
 struct export_options;
 
@@ -30,7 +30,8 @@ struct restore_options {
     bool skip_hash_check;
     bool mark_compacted;
     uint64_t bump_revision;
-    bool for_etcd; /* etcd's own layout: snap/db instead of our store */
+    bool for_etcd;             /* etcd's own layout: snap/db instead of our store */
+    struct origin *ret_origin; /* gets what the member begins with; may be NULL */
 };
 
 MUST err restore_run(const struct restore_options *options, struct arena *arena,

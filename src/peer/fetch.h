@@ -10,6 +10,7 @@
 #include "io/worker.h"
 #include "peer/dialer.h"
 #include "state/members.h"
+#include "state/origin.h"
 
 enum peer_fetch_what {
     PEER_FETCH_MEMBERS,   /* GET /members */
@@ -19,6 +20,7 @@ enum peer_fetch_what {
 
 struct peer_fetch_result {
     uint64_t cluster_id;          /* members: of X-Etcd-Cluster-ID */
+    struct origin origin;         /* members: of who answered */
     const struct member *members; /* ascending id */
     size_t member_count;
     uint64_t applied_index;   /* members: as of which entry; 0: not said, as etcd does not */

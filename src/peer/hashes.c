@@ -12,11 +12,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATH           "/members/hashkv"
-#define SERVED_MAX     16u
-#define ASKED_MAX      (2u * MEMBERS_MAX)
-#define BODY_BYTES_MAX ((size_t)4 << 10)
-#define JSON           "application/json"
+#define PATH            "/members/hashkv"
+#define PROGRESS_HEADER "X-Coracle-Progress" /* "INDEX REVISION" */
+#define SERVED_MAX      16u
+#define ASKED_MAX       (2u * MEMBERS_MAX)
+#define BODY_BYTES_MAX  ((size_t)4 << 10)
+#define JSON            "application/json"
 
 /* A request for another member's hash. */
 struct hash_question {
@@ -28,6 +29,7 @@ struct hash_question {
     size_t url_count, url_at;
     struct peer_conn *conn;
     struct buf answer;
+    struct peer_progress progress;
 };
 
 struct peer_hashes {
@@ -77,6 +79,19 @@ static void on_opened(void *ctx, struct peer_conn *conn)
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
+static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
+{
+    struct hash_question *self = ctx;
+    struct bytes text = peer_conn_header(conn, PROGRESS_HEADER);
+    const uint8_t *space = text.len ? memchr(text.data, ' ', text.len) : NULL;
+    size_t before = space ? (size_t)(space - text.data) : 0;
+    uint64_t revision = space ? peer_index_parse(bytes_skip(text, before + 1)) : 0;
+    self->progress = (struct peer_progress){0};
+    if (revision && revision <= INT64_MAX)
+        self->progress = (struct peer_progress){peer_index_parse(bytes_of(text.data, before)),
+                                                (int64_t)revision};
+}
+
 static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
 {
     struct hash_question *self = ctx;
@@ -113,6 +128,7 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
     if (self->conn != conn || !err_ok(result))
         return; /* closed comes next */
     err e = read_answer(self, peer_conn_status(conn), &hash);
+    hash.progress = self->progress;
     question_end(self, e, &hash);
 }
 
@@ -127,8 +143,11 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
     ask_next(self);
 }
 
-static const struct peer_conn_owner owner = {
-    .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
+static const struct peer_conn_owner owner = {.opened = on_opened,
+                                             .response = on_response,
+                                             .body = on_body,
+                                             .fetched = on_fetched,
+                                             .closed = on_closed};
 
 /* May end the question. */
 static void ask_next(struct hash_question *self)
@@ -219,19 +238,15 @@ static void put_field(struct buf *out, const char *name, int64_t value)
     CHECK(err_ok(e));
 }
 
-static void serve_hash(struct peers *self, struct http_exchange *exchange,
-                       const struct peer_hash *hash)
+static void put_hash(struct buf *page, const struct peer_hash *hash)
 {
-    AUTO(buf_done) struct buf page;
-    buf_init(&page, 0);
-    err e = buf_printf(&page, "{\"header\":{\"revision\":%" PRId64 "}", hash->revision);
+    err e = buf_printf(page, "{\"header\":{\"revision\":%" PRId64 "}", hash->revision);
     CHECK(err_ok(e));
-    put_field(&page, "hash", hash->hash);
-    put_field(&page, "compact_revision", hash->compact_revision);
-    put_field(&page, "hash_revision", hash->hash_revision);
-    e = buf_append(&page, BYTES_LIT("}"));
+    put_field(page, "hash", hash->hash);
+    put_field(page, "compact_revision", hash->compact_revision);
+    put_field(page, "hash_revision", hash->hash_revision);
+    e = buf_append(page, BYTES_LIT("}"));
     CHECK(err_ok(e));
-    peer_serve_body(self, exchange, 200, JSON, buf_bytes(&page));
 }
 
 /* Strips "etcdserver: ", which only the errors sent to clients carry. */
@@ -242,15 +257,29 @@ static const char *store_text(err error)
     return strncmp(text, "etcdserver: ", prefix) == 0 ? text + prefix : text;
 }
 
+static void serve_hash(struct peers *self, struct http_exchange *exchange, err error,
+                       const struct peer_hash *hash)
+{
+    AUTO(buf_done) struct buf page = {0};
+    char progress[48];
+    (void)snprintf(progress, sizeof(progress), "%" PRIu64 " %" PRId64, hash->progress.index,
+                   hash->progress.revision);
+    if (err_ok(error))
+        put_hash(&page, hash);
+    else
+        CHECK(err_ok(buf_printf(&page, "%s\n", store_text(error))));
+    peer_serve_body_with(self, exchange, err_ok(error) ? 200 : 400,
+                         err_ok(error) ? JSON : TEXT_PLAIN, buf_bytes(&page),
+                         (struct http_header){BYTES_LIT(PROGRESS_HEADER), bytes_str(progress)});
+}
+
 void peers_hash_reply(struct peers *self, uint64_t number, err error, const struct peer_hash *hash)
 {
     struct served *served = served_take(&self->hashes->served, number);
     if (!served)
         return;
-    if (served->exchange && err_ok(error))
-        serve_hash(self, served->exchange, hash);
-    else if (served->exchange)
-        peer_serve_text(self, served->exchange, 400, store_text(error));
+    if (served->exchange)
+        serve_hash(self, served->exchange, error, hash);
     free(served);
 }
 

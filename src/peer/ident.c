@@ -43,6 +43,7 @@ size_t peer_request_headers(const struct peers *self, const char *to, const char
     ret_headers[n++] =
         (struct http_header){BYTES_LIT("X-Etcd-Cluster-ID"), bytes_str(self->cluster_text)};
     ret_headers[n++] = (struct http_header){BYTES_LIT("X-PeerURLs"), bytes_str(self->urls_text)};
+    ret_headers[n++] = (struct http_header){BYTES_LIT(ORIGIN_HEADER), bytes_str(self->origin_text)};
     if (to)
         ret_headers[n++] = (struct http_header){BYTES_LIT("X-Raft-To"), bytes_str(to)};
     if (content_type)
@@ -61,6 +62,19 @@ static err header_version(const struct http_exchange *exchange, const char *name
         return OK;
     }
     return peer_cluster_version_parse(text, ret_version);
+}
+
+bool peer_origin_differs(struct peers *self, uint64_t peer, struct bytes urls, struct bytes header)
+{
+    struct origin theirs = origin_parse(header);
+    if (!origins_differ(self->origin, theirs))
+        return false;
+    peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_ORIGIN_MISMATCH,
+                                             .peer = peer,
+                                             .urls = urls,
+                                             .origin = self->origin,
+                                             .their_origin = theirs});
+    return true;
 }
 
 const char *peer_request_incompatible(struct peers *self, const struct http_exchange *exchange)
@@ -89,7 +103,9 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
     struct bytes cluster = http_exchange_header(exchange, "X-Etcd-Cluster-ID");
     uint64_t theirs = 0;
     if (err_ok(id_parse(cluster, &theirs)) && theirs == self->cluster_id)
-        return NULL;
+        return peer_origin_differs(self, from, urls, http_exchange_header(exchange, ORIGIN_HEADER))
+                   ? ORIGIN_REFUSAL
+                   : NULL;
     if (!peer || !peer->cluster_said)
         peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_CLUSTER_MISMATCH,
                                                  .peer = from,

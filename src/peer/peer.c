@@ -81,6 +81,8 @@ const char *peer_notice_text(enum peer_notice_kind kind)
         return "prober found high clock drift";
     case PEER_NOTICE_CLUSTER_MISMATCH:
         return "request cluster ID mismatch";
+    case PEER_NOTICE_ORIGIN_MISMATCH:
+        return "members began with different data, and do not form a cluster";
     case PEER_NOTICE_VERSION_MISMATCH:
         return "request version incompatibility";
     case PEER_NOTICE_REFUSED:
@@ -113,6 +115,7 @@ void peers_notice(struct peers *self, const struct peer_notice *notice)
     bool is_refusal =
         notice->kind == PEER_NOTICE_REFUSED || notice->kind == PEER_NOTICE_VERSION_MISMATCH;
     bool may_repeat = notice->kind == PEER_NOTICE_CLUSTER_MISMATCH ||
+                      notice->kind == PEER_NOTICE_ORIGIN_MISMATCH ||
                       (is_refusal && !peers_find(self, notice->peer));
     if (may_repeat && !refusals_should_log(&self->refusals, notice, io_loop_now_ms(self->loop)))
         return;

@@ -23,6 +23,9 @@
  * has sent its URLs; it is answered by POST. We tell a peer that it is removed (403, 410) only from
  * the applied membership, and believe the same only from a member that names our cluster.
  *
+ * Requests and answers carry our origin (state/origin.h) in a header that etcd ignores. No message
+ * and no snapshot passes between members whose origins differ.
+ *
  * Everything that a peer can make us hold is bounded, and memory grows only as its bytes arrive.
  *
  * Thread: the core's loop.  Owns: its connections and their queues. */
@@ -53,6 +56,7 @@ enum peer_notice_kind {
     PEER_NOTICE_BUFFER_FULL,        /* messages are dropped: it takes them too slowly; way */
     PEER_NOTICE_CLOCK,              /* difference_ns is above a second; each 30 s while it is */
     PEER_NOTICE_CLUSTER_MISMATCH,   /* it belongs to cluster `theirs` */
+    PEER_NOTICE_ORIGIN_MISMATCH,    /* its data began with `their_origin`, ours with `origin` */
     PEER_NOTICE_VERSION_MISMATCH,   /* it refused us, or we it, for the version; detail */
     PEER_NOTICE_REFUSED,            /* asked for something we refuse, or refused us; detail */
     PEER_NOTICE_MALFORMED,          /* what it sent could not be read; error, way */
@@ -76,6 +80,7 @@ struct peer_notice {
     int64_t difference_ns; /* its clock less ours */
     uint64_t round_trip_ns;
     uint64_t theirs;
+    struct origin origin, their_origin;
     struct bytes urls; /* the peer URLs of a member that refused or was refused; may be empty */
     uint64_t index;    /* of a snapshot */
     uint64_t bytes;
@@ -85,12 +90,19 @@ struct peer_notice {
 /* One line for the log, as etcd words it. Never NULL. */
 const char *peer_notice_text(enum peer_notice_kind kind);
 
+/* A member's revision once it has applied an entry. All members must agree on it. */
+struct peer_progress {
+    uint64_t index; /* 0: not known, as etcd does not say */
+    int64_t revision;
+};
+
 /* What GET /members/hashkv answers with; what is absent is 0. */
 struct peer_hash {
     int64_t revision; /* the present one of who answers */
     uint32_t hash;
     int64_t compact_revision;
-    int64_t hash_revision; /* of what was hashed; etcd before 3.6 does not say */
+    int64_t hash_revision;         /* of what was hashed; etcd before 3.6 does not say */
+    struct peer_progress progress; /* when it answered; also beside an error */
 };
 /* Fails: ERR_SYNTAX. */
 MUST err peer_hash_parse(struct bytes json, struct peer_hash *ret_hash);
@@ -138,7 +150,7 @@ struct peers_handler {
     /* A member asks for the hash of a revision (0: the current one): peers_hash_reply answers,
      * later. NULL: members are told that this one has none. */
     void (*hash_asked)(void *ctx, uint64_t number, int64_t revision);
-    /* The outcome of peers_ask_hash. If OK, *hash is valid during the call. May be called from
+    /* The outcome of peers_ask_hash. *hash is valid during the call. May be called from
      * inside peers_ask_hash, if the request cannot begin. */
     void (*hash_answered)(void *ctx, uint64_t number, err error, const struct peer_hash *hash);
     /* A member begins to send the snapshot that message describes (valid during the call). Return
@@ -166,6 +178,7 @@ struct peers_config {
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     uint64_t member_id;
     uint64_t cluster_id;
+    struct origin origin;
     const char *const *peer_urls; /* our own, told to others; copied */
     size_t peer_url_count;
     const char *server_version;      /* "3.7.1"; copied */
@@ -203,6 +216,8 @@ void peers_send(struct peers *self, const struct raft_message *messages, size_t 
  * begin, is reported as PEER_SNAPSHOT_SENT or _FAILED. Takes the body over in every case. */
 void peers_send_snapshot(struct peers *self, const struct raft_message *message,
                          const struct peer_snapshot_body *body);
+/* The origin of the member that sends. */
+struct origin peers_snapshot_origin(const struct peer_snapshot_in *from);
 /* The member may send on. */
 void peers_snapshot_resume(struct peer_snapshot_in *from);
 /* OK: what it sent is kept. No snapshot_cut comes any more. error's text is for its log. */
@@ -225,7 +240,8 @@ void peers_question_reply(struct peers *self, uint64_t number, err error);
  * ERR_UNREACHABLE; ERR_LIMIT. */
 void peers_ask_hash(struct peers *self, const struct member *member, int64_t revision,
                     uint64_t number);
-/* Answers hash_asked. The peer that asked may be gone. */
+/* Answers hash_asked; with an error, only hash->progress counts. The peer that asked may be gone.
+ */
 void peers_hash_reply(struct peers *self, uint64_t number, err error, const struct peer_hash *hash);
 
 struct peer_status {

@@ -24,6 +24,9 @@
 #include "state/ids.h"
 #include "state/lease.h"
 
+#define ORIGIN_HEADER  "X-Coracle-Origin"
+#define ORIGIN_REFUSAL "origin mismatch"
+
 #define POSTERS   4u
 #define POSTS_MAX 64u
 /* Members of our cluster that we do not know yet; the oldest gives way. */
@@ -145,6 +148,8 @@ struct peers {
     uint64_t member_id, cluster_id;
     char id_text[ID_TEXT_MAX];
     char cluster_text[ID_TEXT_MAX];
+    struct origin origin;
+    char origin_text[ORIGIN_TEXT_BYTES];
     char *urls_text; /* joined by commas */
     char server_version_text[32];
     char min_version_text[32];
@@ -212,12 +217,14 @@ char *peer_urls_join(const char *const *urls, size_t count);
 /* ── ident.c ── */
 /* Major and minor of a version with whatever follows. Fails: ERR_SYNTAX. */
 MUST err peer_cluster_version_parse(struct bytes text, struct cluster_version *ret_version);
-#define REQUEST_HEADERS_MAX 7u
+#define REQUEST_HEADERS_MAX 8u
 /* Of our requests; to: the X-Raft-To of streams, or NULL. */
 size_t peer_request_headers(const struct peers *self, const char *to, const char *content_type,
                             struct http_header ret_headers[REQUEST_HEADERS_MAX]);
-/* Whether a request comes from our cluster and from a version that we bear. NULL: it does; else
- * the text that refuses it, with 412. */
+/* Whether the value of a peer's ORIGIN_HEADER differs from our origin. If so, that is logged. */
+bool peer_origin_differs(struct peers *self, uint64_t peer, struct bytes urls, struct bytes header);
+/* Whether a request comes from our cluster and origin, and from a version that we bear. NULL: it
+ * does; else the text that refuses it, with 412. */
 const char *peer_request_incompatible(struct peers *self, const struct http_exchange *exchange);
 
 /* ── serve.c ── */
@@ -238,6 +245,10 @@ void peer_serve_body(struct peers *self, struct http_exchange *exchange, unsigne
 /* 200, of what was so as of this entry: in X-Raft-Index, as etcd's v2 pages have it. */
 void peer_serve_body_at(struct peers *self, struct http_exchange *exchange, uint64_t index,
                         const char *content_type, struct bytes body);
+
+/* As peer_serve_body, with one more header. */
+void peer_serve_body_with(struct peers *self, struct http_exchange *exchange, unsigned status,
+                          const char *content_type, struct bytes body, struct http_header header);
 
 /* ── pages.c ── */
 /* The list of members, as GET /members has it. */

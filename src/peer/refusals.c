@@ -6,7 +6,7 @@ bool refusals_should_log(struct refusals *self, const struct peer_notice *notice
 {
     const struct refusal refusal = {
         .kind = notice->kind,
-        .urls_crc = crc32c(0, notice->urls),
+        .urls_crc = crc32c((uint32_t)notice->their_origin.digest, notice->urls),
         .id = notice->kind == PEER_NOTICE_CLUSTER_MISMATCH ? notice->theirs : notice->peer,
         .quiet_until_ms = now_ms + REFUSAL_REPEAT_MS,
     };

@@ -6,23 +6,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define HEADERS_OWN_MAX 6
+#define HEADERS_OWN_MAX 7
 
 static void respond(struct peers *self, struct http_exchange *exchange, unsigned status,
-                    const char *content_type, struct bytes body, bool is_error, uint64_t index)
+                    const char *content_type, struct bytes body, bool is_error,
+                    const struct http_header *more)
 {
     struct http_header headers[HEADERS_OWN_MAX];
-    char index_text[24];
     size_t n = 0;
-    if (index) {
-        int len = snprintf(index_text, sizeof(index_text), "%" PRIu64, index);
-        headers[n++] =
-            (struct http_header){BYTES_LIT("X-Raft-Index"), bytes_of(index_text, (size_t)len)};
-    }
+    if (more)
+        headers[n++] = *more;
     headers[n++] =
         (struct http_header){BYTES_LIT("X-Etcd-Cluster-ID"), bytes_str(self->cluster_text)};
     headers[n++] =
         (struct http_header){BYTES_LIT("X-Server-Version"), bytes_str(self->server_version_text)};
+    headers[n++] = (struct http_header){BYTES_LIT(ORIGIN_HEADER), bytes_str(self->origin_text)};
     char report[AUTH_REPORT_TEXT_BYTES];
     if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/version")))
         headers[n++] =
@@ -42,13 +40,22 @@ static void respond(struct peers *self, struct http_exchange *exchange, unsigned
 void peer_serve_body(struct peers *self, struct http_exchange *exchange, unsigned status,
                      const char *content_type, struct bytes body)
 {
-    respond(self, exchange, status, content_type, body, false, 0);
+    respond(self, exchange, status, content_type, body, false, NULL);
+}
+
+void peer_serve_body_with(struct peers *self, struct http_exchange *exchange, unsigned status,
+                          const char *content_type, struct bytes body, struct http_header header)
+{
+    respond(self, exchange, status, content_type, body, status >= 400, &header);
 }
 
 void peer_serve_body_at(struct peers *self, struct http_exchange *exchange, uint64_t index,
                         const char *content_type, struct bytes body)
 {
-    respond(self, exchange, 200, content_type, body, false, index);
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%" PRIu64, index);
+    const struct http_header header = {BYTES_LIT("X-Raft-Index"), bytes_str(text)};
+    respond(self, exchange, 200, content_type, body, false, index ? &header : NULL);
 }
 
 void peer_serve_text(struct peers *self, struct http_exchange *exchange, unsigned status,
@@ -57,7 +64,7 @@ void peer_serve_text(struct peers *self, struct http_exchange *exchange, unsigne
     char line[256];
     int n = snprintf(line, sizeof(line), "%s\n", text);
     CHECK(n > 0 && (size_t)n < sizeof(line));
-    respond(self, exchange, status, TEXT_PLAIN, bytes_of(line, (size_t)n), true, 0);
+    respond(self, exchange, status, TEXT_PLAIN, bytes_of(line, (size_t)n), true, NULL);
 }
 
 void peer_serve_method_not_allowed(struct http_exchange *exchange, const char *allow)
@@ -75,5 +82,5 @@ void peer_serve_method_not_allowed(struct http_exchange *exchange, const char *a
 void peer_serve_removed(struct peers *self, struct http_exchange *exchange)
 {
     respond(self, exchange, 403, "application/json",
-            BYTES_LIT("{\"message\":\"cannot process message from removed member\"}"), true, 0);
+            BYTES_LIT("{\"message\":\"cannot process message from removed member\"}"), true, NULL);
 }

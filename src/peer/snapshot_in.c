@@ -21,6 +21,7 @@ struct peer_snapshot_in {
     struct peers *peers;
     struct http_exchange *exchange;
     uint64_t from; /* X-Server-From; 0: not told */
+    struct origin origin;
     uint64_t last_ms;
     struct snapshot_head head;
     uint64_t index;
@@ -70,6 +71,7 @@ void snapshot_in_begin(struct peers *self, struct http_exchange *exchange)
     in->serving.is_snapshot = true;
     in->peers = self;
     in->exchange = exchange;
+    in->origin = origin_parse(http_exchange_header(exchange, ORIGIN_HEADER));
     in->last_ms = io_loop_now_ms(self->loop);
     snapshot_head_init(&in->head, POST_BYTES_MAX);
     (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &in->from).code;
@@ -183,6 +185,11 @@ void snapshot_in_body_end(struct serving *serving)
     }
     self->ended = true;
     self->peers->handler.snapshot_end(self->taken);
+}
+
+struct origin peers_snapshot_origin(const struct peer_snapshot_in *self)
+{
+    return self->origin;
 }
 
 void peers_snapshot_resume(struct peer_snapshot_in *self)

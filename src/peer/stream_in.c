@@ -85,6 +85,12 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     buf_clear(&self->answer);
     self->theirs = 0;
     (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &self->theirs).code;
+    if (self->theirs == peer->peers->cluster_id &&
+        peer_origin_differs(peer->peers, peer->id, bytes_str(peer->urls_text),
+                            peer_conn_header(conn, ORIGIN_HEADER))) {
+        go_down(self, ERR_MISMATCH);
+        return;
+    }
     if (status != 200)
         return; /* its text comes first */
     if (self->theirs != peer->peers->cluster_id) {

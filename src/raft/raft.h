@@ -157,6 +157,7 @@ void raft_campaign(struct raft *self);
 /* A message from another member, whose identity the caller has proved to be message->from.
  * Fails: ERR_MISMATCH  not for us, not from a member, or not what Raft allows: refused, nothing
  *                      of it was done (a higher term may have been taken over)
+ *        ERR_CORRUPT   a heartbeat shows that our log has lost entries that we acknowledged
  *        ERR_NOT_FOUND an answer from someone who is no member
  *        ERR_PROPOSAL_DROPPED, ERR_NO_LEADER, ERR_LIMIT  a proposal or a read that a member
  *                      forwarded, as raft_propose and raft_read_index. */

@@ -101,7 +101,7 @@ err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
                    "%" PRIx64 " refuses a heartbeat of %" PRIx64 ": commit %" PRIu64
                    " is beyond its log",
                    self->config.id, m->from, m->commit);
-        return ERR_MISMATCH;
+        return ERR_CORRUPT;
     }
     TRY(raft_follow(self, m));
     raft_log_commit_to(&self->log, m->commit);

@@ -125,6 +125,12 @@ void publish_view(struct replica *self)
         state_retire(self->state);
 }
 
+uint64_t replica_view_index(const struct replica *self)
+{
+    uint64_t index = self->published.index;
+    return index > self->applying.skip_until ? index : self->applying.skip_until;
+}
+
 const struct replica_view *replica_view_get(const struct replica *self)
 {
     return atomic_load_explicit(&self->published.view, memory_order_acquire);

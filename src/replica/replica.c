@@ -12,7 +12,7 @@ static void trace_line(void *ctx, enum raft_trace_level level, const char *text)
 {
     struct replica *self = ctx;
     if (level != RAFT_TRACE_DEBUG)
-        self->settings.trace(self->settings.trace_ctx, text);
+        self->settings.trace(self->settings.trace_ctx, level, text);
 }
 
 static err raft_start(struct replica *self, const struct replica_config *config)
@@ -213,24 +213,26 @@ static bool has_joint_change(const struct raft_message *message)
     return false;
 }
 
-void replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms)
+bool replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms)
 {
     self->now_ms = now_ms;
     /* The log has too much to write. The leader will send these entries again. */
     if (message->type == RAFT_MSG_APP && message->entry_count && appends_are_many(self))
-        return;
+        return true;
     /* See replica_set_staging. */
     if (message->type == RAFT_MSG_APP && self->snapshots.staging &&
         message->index > raft_last_index(self->raft))
-        return;
+        return true;
     if (message->type == RAFT_MSG_SNAP ||
         (message->type == RAFT_MSG_PROP && has_joint_change(message)))
-        return;
+        return true;
     if (message->type == RAFT_MSG_PROP &&
         (proposals_are_late(self, message) || proposals_hold(self, message)))
-        return;
-    if (err_ok(raft_step(self->raft, message))) /* refused: as if it had been lost */
+        return true;
+    err e = raft_step(self->raft, message);
+    if (err_ok(e)) /* refused: as if it had been lost */
         rest_heard(self, message);
+    return message->type != RAFT_MSG_HEARTBEAT || !err_is(e, ERR_CORRUPT);
 }
 
 void replica_task_done(struct replica *self, uint64_t token, err error)

@@ -118,9 +118,10 @@ struct replica_config {
     struct tail *tail;   /* borrowed: the store's; apply pauses where it is full */
     struct replica_log log;
     struct replica_start start;
-    struct request_ids *ids;                    /* borrowed */
-    struct epoch *epoch;                        /* borrowed */
-    void (*trace)(void *ctx, const char *line); /* raft's log lines; may be NULL */
+    struct request_ids *ids; /* borrowed */
+    struct epoch *epoch;     /* borrowed */
+    void (*trace)(void *ctx, enum raft_trace_level level,
+                  const char *line); /* raft's log lines; may be NULL */
     void *trace_ctx;
 };
 
@@ -137,8 +138,9 @@ void replica_free(struct replica *self);
 /* Steps a message from another member, whose sender the caller has checked against the membership.
  * Entries are referenced, not copied. These are silently dropped: messages that raft refuses;
  * MsgApp while the log has too much to write; MsgSnap (see below); and a proposed ConfChangeV2,
- * which etcd cannot apply. */
-void replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms);
+ * which etcd cannot apply. Returns false if the message shows that this member's log has lost
+ * entries that it acknowledged. The member must end then. */
+bool replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms);
 
 /* Steps a MsgSnap whose state is completely staged and synced beside the store. Returns true if
  * raft accepts it: effects.installed is then set once the log has its record, and this replica must
@@ -267,6 +269,9 @@ void replica_replies_give_back(struct replica *self, struct replica_replies *rep
 
 /* The newest published view. Thread: any, inside a guard of config->epoch. */
 const struct replica_view *replica_view_get(const struct replica *self);
+/* The last entry whose changes the newest view shows. That is its applied index, except while an
+ * imported store is ahead of the log. */
+uint64_t replica_view_index(const struct replica *self);
 
 /* Drops a slice of the entries and changes that are in memory although the files have them too.
  * Returns true if there may be more. Call it between passes. */

@@ -49,7 +49,7 @@ struct replica_settings {
     bool release_log;
     bool strict_reconfig;
     uint64_t kept_bytes_max;
-    void (*trace)(void *ctx, const char *line);
+    void (*trace)(void *ctx, enum raft_trace_level level, const char *line);
     void *trace_ctx;
     uint64_t (*clock_ns)(void); /* NULL: nothing is timed */
     bool lease_checkpoints;

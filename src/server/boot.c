@@ -3,35 +3,36 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "server/import.h"
+#include "server/lineage.h"
+#include "server/log_metadata.h"
+#include "server/remedy.h"
 #include "state/state.h"
 #include "wal/raft_codec.h"
 #include "wal/start.h"
-#include "wire/splice.h"
 
 #include <limits.h>
 #include <semaphore.h>
 #include <stdlib.h>
 
-err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what)
+err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what,
+                const char *path)
 {
-    *ret_reason = arena_printf(&self->arena, "%s: %s", what, err_text(e));
+    *ret_reason =
+        arena_printf(&self->arena, "%s %s: %s; %s", what, path, err_text(e), remedy_of(e));
     return e;
 }
 
 /* ── Who we are ─────────────────────────────────────────────────────────────────────────────── */
 
-static err metadata_read(struct boot *self, struct bytes metadata)
+static err metadata_read(struct boot *self, struct bytes bytes)
 {
-    struct wire_field_iter iter = wire_field_iter_of(metadata);
-    struct wire_field field;
-    while (wire_field_iter_next(&iter, &field)) {
-        if (field.number == 1 && field.type == WIRE_VARINT)
-            self->member_id = field.value;
-        if (field.number == 2 && field.type == WIRE_VARINT)
-            self->cluster_id = field.value;
-    }
-    TRY(wire_field_iter_end(&iter));
-    return self->member_id && self->cluster_id ? OK : ERR_CORRUPT;
+    struct log_metadata metadata;
+    TRY(log_metadata_decode(bytes, &metadata));
+    self->member_id = metadata.member_id;
+    self->cluster_id = metadata.cluster_id;
+    self->log_id = metadata.log_id;
+    self->log_origin = metadata.origin;
+    return OK;
 }
 
 /* ── The log ────────────────────────────────────────────────────────────────────────────────── */
@@ -53,15 +54,15 @@ static err log_refused(struct boot *self, const char *dir, err e, const struct w
                        const char **ret_reason)
 {
     if (!err_is(e, ERR_CORRUPT))
-        return boot_refuse(
-            self, ret_reason, e,
-            arena_printf(&self->arena, "the write-ahead log in %s cannot be opened", dir));
+        return boot_refuse(self, ret_reason, e, "cannot open the write-ahead log in", dir);
     char name[WAL_NAME_BYTES];
     wal_name_format(fault->segment, name);
-    *ret_reason = arena_printf(
-        &self->arena, "the write-ahead log is corrupt: %s at offset %llu, after entry %llu: %s",
-        name, (unsigned long long)fault->offset, (unsigned long long)fault->index,
-        fault->what ? fault->what : "");
+    *ret_reason =
+        arena_printf(&self->arena,
+                     "the write-ahead log is corrupt: %s/%s at offset %llu, after entry %llu: %s; "
+                     "check the disk, and " REMEDY_REPLACE,
+                     dir, name, (unsigned long long)fault->offset, (unsigned long long)fault->index,
+                     fault->what ? fault->what : "");
     return e;
 }
 
@@ -101,7 +102,9 @@ static err log_read_begin(struct boot *self, const struct boot_config *config,
     if (reading->metadata.len == 0)
         return OK; /* log_read_end says why */
     e = metadata_read(self, reading->metadata);
-    return e.code ? boot_refuse(self, ret_reason, e, "the write-ahead log's metadata") : OK;
+    return e.code ? boot_refuse(self, ret_reason, e,
+                                "cannot read the member's id from the write-ahead log in", log.dir)
+                  : OK;
 }
 
 /* Must be called even if the reading failed to start. */
@@ -121,13 +124,19 @@ static err log_read_end(struct boot *self, const struct boot_config *config,
 
 /* ── The store ──────────────────────────────────────────────────────────────────────────────── */
 
+const char *boot_store_dir(struct boot *self, uint64_t index)
+{
+    char name[STORAGE_STORE_NAME_BYTES];
+    return arena_printf(&self->arena, "%s/%s", self->store_parent,
+                        storage_store_name(index, "", name));
+}
+
 static struct storage_store_config store_config(struct boot *self, const struct boot_config *config,
                                                 uint64_t index)
 {
     return (struct storage_store_config){
         .fs = config->fs,
-        .dir =
-            arena_printf(&self->arena, "%s/%016llx", self->store_parent, (unsigned long long)index),
+        .dir = boot_store_dir(self, index),
         .owner = {.cluster_id = self->cluster_id, .member_id = self->member_id},
         .epoch = config->epoch,
         .completions = config->store_completions,
@@ -175,12 +184,18 @@ static err decide(struct boot *self, const struct boot_config *config, bool *ret
     struct wal_start_facts facts;
     err e = facts_fill(self, config, &facts);
     if (e.code)
-        return boot_refuse(self, ret_reason, e, "cannot access the store's directory");
+        return boot_refuse(self, ret_reason, e, "cannot access the store's directory",
+                           self->store_parent);
     struct wal_start start = wal_start_decide(&facts);
     if (start.action == WAL_START_REFUSE) {
-        *ret_reason =
-            arena_printf(&self->arena, "%s (--data-dir=%s, log in %s)",
-                         wal_refusal_text(start.refusal), config->settings.data_dir, self->log_dir);
+        *ret_reason = arena_printf(
+            &self->arena,
+            "%s (the store in %s ends with entry %llu; the log in %s goes from %llu to %llu); "
+            "check that --data-dir and --wal-dir name this member's own, newest directories and "
+            "that their disks are mounted; otherwise " REMEDY_REPLACE,
+            wal_refusal_text(start.refusal), self->store_parent,
+            (unsigned long long)facts.frame_index, self->log_dir,
+            (unsigned long long)facts.first_index, (unsigned long long)facts.last_index);
         return ERR_CORRUPT;
     }
     if (start.action == WAL_START_FRAME && facts.frame_index < facts.snapshot_index)
@@ -213,12 +228,14 @@ err boot_fill_start(struct boot *self, const char **ret_reason)
     if (start->snapshot_index) {
         err e = storage_log_term(self->log, start->snapshot_index, &start->snapshot_term);
         if (e.code)
-            return boot_refuse(self, ret_reason, e, "the write-ahead log's beginning");
+            return boot_refuse(self, ret_reason, e, "cannot read the first entry in",
+                               self->log_dir);
     }
     if (self->store.recovery.frame.conf_state.len) {
         err e = raft_codec_conf_state_decode(self->store.recovery.frame.conf_state, &start->conf);
         if (e.code)
-            return boot_refuse(self, ret_reason, e, "the store's membership");
+            return boot_refuse(self, ret_reason, e, "cannot read the members in",
+                               self->store_parent);
     }
     uint64_t lo =
         log->last_index + 1 > BOOT_ENTRIES_MAX ? log->last_index + 1 - BOOT_ENTRIES_MAX : 1;
@@ -230,7 +247,8 @@ err boot_fill_start(struct boot *self, const char **ret_reason)
         err e = storage_log_entries(self->log, lo, log->last_index + 1, (uint64_t)16 << 20,
                                     BOOT_ENTRIES_MAX, self->entries, &count);
         if (e.code)
-            return boot_refuse(self, ret_reason, e, "the write-ahead log's newest entries");
+            return boot_refuse(self, ret_reason, e, "cannot read the newest entries in",
+                               self->log_dir);
         start->entry_count = count;
         if (lo + count > log->last_index)
             break;
@@ -263,6 +281,7 @@ struct storage_build_config boot_build_config(struct boot *self, const struct bo
         .fs = config->fs,
         .parent = self->store_parent,
         .owner = {.cluster_id = self->cluster_id, .member_id = self->member_id},
+        .mark = {.log_id = self->log_id, .origin = self->origin},
         .seed = config->seed,
         .fatal = config->fatal,
         .fatal_ctx = config->fatal_ctx};
@@ -271,7 +290,9 @@ struct storage_build_config boot_build_config(struct boot *self, const struct bo
 static err prepare_log(struct boot *self, const char **ret_reason)
 {
     err e = storage_log_prepare(self->log);
-    return e.code ? boot_refuse(self, ret_reason, e, "cannot write to WAL directory") : OK;
+    return e.code
+               ? boot_refuse(self, ret_reason, e, "cannot write to WAL directory:", self->log_dir)
+               : OK;
 }
 
 /* Installs a received store. The log is synced first: a killed run may not have synced the snapshot
@@ -282,7 +303,8 @@ static err install(struct boot *self, const struct boot_config *config, const ch
     TRY(prepare_log(self, ret_reason));
     err e = storage_store_rename(config->fs, self->store_parent, index, ".staged", "");
     if (e.code)
-        return boot_refuse(self, ret_reason, e, "cannot name the received store");
+        return boot_refuse(self, ret_reason, e, "cannot name the received store in",
+                           self->store_parent);
     self->installed_index = index;
     return boot_open_store(self, config, index, ret_reason);
 }
@@ -292,7 +314,10 @@ err boot_load(struct boot *self, const struct boot_config *config, const char **
     struct log_reading reading;
     const char *log_reason = "";
     err e = log_read_begin(self, config, &reading, ret_reason);
-    if (err_ok(e) && reading.metadata.len && self->has_store)
+    bool opens = err_ok(e) && reading.metadata.len && self->has_store;
+    if (opens)
+        e = lineage_check_mark(self, config, ret_reason);
+    if (opens && err_ok(e))
         e = boot_open_store(self, config, self->store_index, ret_reason);
     err log_error = log_read_end(self, config, &reading, &log_reason);
     if (log_error.code) { /* an error of the store may be a mere consequence */
@@ -318,7 +343,8 @@ err boot_find_store(struct boot *self, const struct boot_config *config, const c
     err e = storage_store_find(config->fs, self->store_parent, UINT64_MAX, &self->store_index);
     self->has_store = err_ok(e);
     if (e.code && !err_is(e, ERR_NOT_FOUND))
-        return boot_refuse(self, ret_reason, e, "cannot access the store's directory");
+        return boot_refuse(self, ret_reason, e, "cannot access the store's directory",
+                           self->store_parent);
     return OK;
 }
 
@@ -338,7 +364,9 @@ err boot_prepare(struct boot *self, const struct boot_config *config, const char
         TRY(prepare_log(self, ret_reason));
     err e = storage_store_remove_others(config->fs, self->store_parent, self->store_index);
     if (e.code)
-        return boot_refuse(self, ret_reason, e, "cannot remove what is left of other stores");
+        return boot_refuse(self, ret_reason, e, "cannot remove what is left of other stores in",
+                           self->store_parent);
+    lineage_settle(self, config);
     return OK;
 }
 

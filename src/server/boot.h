@@ -13,6 +13,7 @@
 #include "replica/replica.h"
 #include "server/opened_store.h"
 #include "state/ids.h"
+#include "state/origin.h"
 #include "storage/log.h"
 
 struct boot_config {
@@ -41,6 +42,9 @@ struct boot_config {
 
 struct boot {
     uint64_t member_id, cluster_id;
+    uint64_t log_id;                      /* of the log's metadata (log_metadata.h), */
+    struct origin log_origin;             /* and this too */
+    struct origin origin;                 /* of the store (lineage.h) */
     bool is_new;                          /* made by this start */
     const char *made_dirs[BOOT_DIRS_MAX]; /* by this start too, parents first */
     unsigned made_count;
@@ -91,5 +95,8 @@ MUST err boot_fill_start(struct boot *self, const char **ret_reason);
 MUST err boot_open_store(struct boot *self, const struct boot_config *config, uint64_t index,
                          const char **ret_reason);
 struct storage_log_config boot_log_config(struct boot *self, const struct boot_config *config);
-/* Sets *ret_reason to "WHAT: ERROR", and returns e. */
-MUST err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what);
+/* The path of the store with this index, in the arena. */
+const char *boot_store_dir(struct boot *self, uint64_t index);
+/* Sets *ret_reason to "WHAT PATH: ERROR; REMEDY", and returns e. */
+MUST err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what,
+                     const char *path);

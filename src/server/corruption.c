@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "mvcc/hash_job.h"
+#include "server/remedy.h"
 #include "state/ids.h"
 
 #include <stdlib.h>
@@ -25,11 +26,16 @@
 #define NUMBER_BITS 8
 _Static_assert(MEMBERS_MAX <= 1 << NUMBER_BITS, "a place fits");
 
+/* Whether a member has reached other revisions than ours with the same entries. */
+enum drift { DRIFT_NONE, DRIFT_BELOW, DRIFT_ABOVE };
+
 /* One member's answer. Our own is the first. */
 struct voice {
     uint64_t member_id;
     uint32_t hash;
-    bool comparable; /* of the same revision and compact revision */
+    enum drift drift; /* other than DRIFT_NONE: the hash does not count */
+    struct peer_progress progress;
+    bool comparable; /* of the same revision and compact revision, or it drifts */
     bool behind;     /* to be asked again */
 };
 
@@ -80,11 +86,35 @@ static const struct replica_view *view_of(const struct corruption *self)
 
 /* ── What the voices say ────────────────────────────────────────────────────────────────────── */
 
-static unsigned count_hash(const struct check *check, uint32_t hash)
+static struct peer_progress own_progress(const struct corruption *self)
+{
+    return (struct peer_progress){replica_view_index(self->config.replica),
+                                  view_of(self)->mvcc->revision};
+}
+
+/* Revisions never fall as entries are applied. So a member that has applied at least what we had
+ * when we asked cannot be below that revision, and one that has applied at most what we have now
+ * cannot be above this one. */
+static enum drift drift_of(const struct corruption *self, struct peer_progress theirs)
+{
+    struct peer_progress asked = self->check.voices[0].progress, now = own_progress(self);
+    if (!theirs.index)
+        return DRIFT_NONE;
+    if (theirs.index >= asked.index && theirs.revision < asked.revision)
+        return DRIFT_BELOW;
+    return theirs.index <= now.index && theirs.revision > now.revision ? DRIFT_ABOVE : DRIFT_NONE;
+}
+
+static bool agree(const struct voice *a, const struct voice *b)
+{
+    return a->drift == b->drift && (a->drift != DRIFT_NONE || a->hash == b->hash);
+}
+
+static unsigned count_agreeing(const struct check *check, const struct voice *with)
 {
     unsigned count = 0;
     for (unsigned i = 0; i < check->voice_count; i++)
-        count += check->voices[i].comparable && check->voices[i].hash == hash;
+        count += check->voices[i].comparable && agree(&check->voices[i], with);
     return count;
 }
 
@@ -96,13 +126,13 @@ static unsigned count_comparable(const struct check *check)
     return count;
 }
 
-/* An answer with the most common hash. */
+/* An answer that most members agree with. */
 static const struct voice *loudest(const struct check *check)
 {
     const struct voice *best = &check->voices[0];
     for (unsigned i = 1; i < check->voice_count; i++)
         if (check->voices[i].comparable &&
-            count_hash(check, check->voices[i].hash) > count_hash(check, best->hash))
+            count_agreeing(check, &check->voices[i]) > count_agreeing(check, best))
             best = &check->voices[i];
     return best;
 }
@@ -127,9 +157,16 @@ static bool is_raised(const struct replica_view *view, uint64_t member_id)
 static void tell(const struct check *check, const struct voice *odd, const struct voice *most,
                  const char *what)
 {
-    LOGE(what, LOG_HEX("member-id", odd->member_id), LOG_INT("revision", check->revision),
-         LOG_INT("compact-revision", check->compact_revision), LOG_UINT("hash", odd->hash),
-         LOG_UINT("hash-of-others", most->hash));
+    if (odd->drift != most->drift)
+        LOGE(what, LOG_HEX("member-id", odd->member_id),
+             LOG_INT("revision", odd->progress.revision),
+             LOG_UINT("applied-index", odd->progress.index),
+             LOG_INT("revision-of-others", most->progress.revision),
+             LOG_UINT("applied-index-of-others", most->progress.index));
+    else
+        LOGE(what, LOG_HEX("member-id", odd->member_id), LOG_INT("revision", check->revision),
+             LOG_INT("compact-revision", check->compact_revision), LOG_UINT("hash", odd->hash),
+             LOG_UINT("hash-of-others", most->hash));
 }
 
 static void raise_alarm(struct corruption *self, const struct voice *odd, const struct voice *most)
@@ -148,13 +185,13 @@ static void judge(struct corruption *self)
     struct check *check = &self->check;
     const struct voice *most = loudest(check);
     size_t majority = view_of(self)->members->count / 2 + 1;
-    bool decided = count_hash(check, most->hash) >= majority;
+    bool decided = count_agreeing(check, most) >= majority;
     unsigned before = self->suspect_count;
     uint64_t odd[MEMBERS_MAX];
     unsigned odd_count = 0;
     for (unsigned i = 0; i < check->voice_count; i++) {
         const struct voice *voice = &check->voices[i];
-        if (!voice->comparable || voice->hash == most->hash)
+        if (!voice->comparable || agree(voice, most))
             continue;
         if (!decided)
             tell(check, voice, most, "members' data differ, and none of them has a majority");
@@ -182,7 +219,7 @@ static void check_end(struct corruption *self)
         return;
     }
     unsigned comparable = count_comparable(check);
-    if (count_hash(check, check->voices[0].hash) < comparable) {
+    if (count_agreeing(check, &check->voices[0]) < comparable) {
         judge(self);
         return;
     }
@@ -213,7 +250,10 @@ static void ask_others(struct corruption *self, uint32_t hash)
 {
     struct check *check = &self->check;
     const struct membership *members = view_of(self)->members;
-    check->voices[0] = (struct voice){self->config.member_id, hash, true};
+    check->voices[0] = (struct voice){.member_id = self->config.member_id,
+                                      .hash = hash,
+                                      .progress = own_progress(self),
+                                      .comparable = true};
     check->voice_count = 1;
     check->number++;
     for (size_t i = 0; i < members->count; i++)
@@ -255,7 +295,7 @@ static void behind_due(void *ctx)
         if (member)
             peers_ask_hash(self->config.peers, member, check->asked_revision, number);
         else
-            corruption_hash_answered(self, number, ERR_UNREACHABLE, NULL);
+            corruption_hash_answered(self, number, ERR_UNREACHABLE, &(struct peer_hash){0});
     }
 }
 
@@ -277,12 +317,15 @@ void corruption_hash_answered(struct corruption *self, uint64_t number, err erro
     if (!check->runs || number >> NUMBER_BITS != check->number || place >= check->voice_count)
         return;
     struct voice *voice = &check->voices[place];
-    if (err_is(error, ERR_FUTURE_REV) && check->full && !check->first_of_all &&
-        check->behind_asks < BEHIND_ASKS_MAX) {
+    voice->progress = hash->progress;
+    voice->drift = drift_of(self, hash->progress);
+    voice->comparable = voice->drift != DRIFT_NONE;
+    if (!voice->comparable && err_is(error, ERR_FUTURE_REV) && check->full &&
+        !check->first_of_all && check->behind_asks < BEHIND_ASKS_MAX) {
         ask_later(self, voice);
         return;
     }
-    if (!err_ok(error))
+    if (!voice->comparable && !err_ok(error))
         LOGI("a member's hash is not to be had", LOG_HEX("remote-peer-id", voice->member_id),
              LOG_INT("requested-revision", check->revision), LOG_ERR(error));
     if (err_ok(error) && is_comparable(check, hash)) {
@@ -447,7 +490,8 @@ void corruption_hash_asked(struct corruption *self, uint64_t number, int64_t rev
                                    io_loop_now_ms(self->config.loop));
     if (!err_ok(e)) {
         free(served);
-        peers_hash_reply(self->config.peers, number, e, NULL);
+        peers_hash_reply(self->config.peers, number, e,
+                         &(struct peer_hash){.progress = own_progress(self)});
         return;
     }
     list_push(&self->served, &served->node);
@@ -472,7 +516,8 @@ static void run_served(struct corruption *self, struct served_job *served)
     const struct peer_hash answer = {.revision = served->job.revision,
                                      .hash = hash->hash,
                                      .compact_revision = hash->compact_revision,
-                                     .hash_revision = hash->hash_revision};
+                                     .hash_revision = hash->hash_revision,
+                                     .progress = own_progress(self)};
     if (err_ok(e))
         mvcc_hash_leave(&served->job.hash, &self->base);
     peers_hash_reply(self->config.peers, served->number, e, &answer);
@@ -568,21 +613,25 @@ err corruption_check_first(struct corruption *self)
     while (check->runs && (check->hashes || io_loop_now_ms(self->config.loop) < until_ms))
         io_loop_run_once(self->config.loop, 50);
     check->runs = check->first_of_all = false;
-    unsigned same = count_hash(check, check->voices[0].hash); /* itself among them */
+    unsigned same = count_agreeing(check, &check->voices[0]); /* itself among them */
     unsigned comparable = count_comparable(check);
     if (comparable == 0)
         return ERR_LIMIT; /* no hash of its own */
     for (unsigned i = 1; i < check->voice_count; i++)
-        if (check->voices[i].comparable && check->voices[i].hash != check->voices[0].hash)
+        if (check->voices[i].comparable && !agree(&check->voices[i], &check->voices[0]))
             LOGW("found different hash values from remote peer",
                  LOG_HEX("local-member-id", self->config.member_id),
                  LOG_INT("local-member-revision", check->revision),
                  LOG_INT("local-member-compact-revision", check->compact_revision),
                  LOG_UINT("local-member-hash", check->voices[0].hash),
                  LOG_HEX("remote-peer-id", check->voices[i].member_id),
-                 LOG_UINT("remote-peer-hash", check->voices[i].hash));
-    if (comparable - same > same - 1)
+                 LOG_UINT("remote-peer-hash", check->voices[i].hash),
+                 LOG_INT("remote-peer-revision", check->voices[i].progress.revision));
+    if (comparable - same > same - 1) {
+        LOGE("this member's data differ from those of most others",
+             LOG_STR("way-out", REMEDY_REPLACE));
         return ERR_CORRUPT;
+    }
     LOGI("initial corruption checking passed; no corruption",
          LOG_HEX("local-member-id", self->config.member_id),
          LOG_UINT("number-of-peers-compared", comparable - 1));

@@ -8,9 +8,13 @@
  *                                    this one began to lead
  *   the same, before serving         gate InitialCorruptCheck      this member's revision
  *
- * CORRUPT stops a whole cluster. So it is raised only if hashes of the same revision and compact
- * revision differ in two checks, and a majority of all members agrees against the member that the
- * alarm names. A difference without such a majority is only logged.
+ * Equal hashes of one revision do not show that members are equal: one may have more revisions. So
+ * each answer also tells the member's applied index and revision, which must fit our own. Members
+ * of etcd do not tell that.
+ *
+ * CORRUPT stops a whole cluster. So it is raised only if members differ in two checks, and a
+ * majority of all members agrees against the member that the alarm names. A difference without such
+ * a majority is only logged.
  *
  * Comparing the hashes of compactions costs nothing extra. A full hash runs in slices, and
  * continues from the previous one if nothing was compacted since (mvcc/hash_base.h). The second

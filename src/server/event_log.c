@@ -29,6 +29,7 @@ static enum log_level level_of(enum peer_notice_kind kind)
     case PEER_NOTICE_SNAPSHOT_RECEIVED:
         return LOG_INFO;
     case PEER_NOTICE_CLUSTER_MISMATCH:
+    case PEER_NOTICE_ORIGIN_MISMATCH:
     case PEER_NOTICE_VERSION_MISMATCH:
     case PEER_NOTICE_REMOVED:
         return LOG_ERROR;
@@ -76,6 +77,15 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
                                   "that member belongs to another cluster: it first started with "
                                   "another --initial-cluster-token or --initial-cluster");
     }
+    char ours[ORIGIN_TEXT_BYTES], theirs[ORIGIN_TEXT_BYTES];
+    if (notice->kind == PEER_NOTICE_ORIGIN_MISMATCH) {
+        fields[count++] = LOG_STR("local-origin", origin_describe(notice->origin, ours));
+        fields[count++] = LOG_STR("remote-origin", origin_describe(notice->their_origin, theirs));
+        fields[count++] = LOG_STR("way-out",
+                                  "to go back to a snapshot, stop all members and restore each "
+                                  "from the same file with the same --bump-revision; to keep the "
+                                  "data of a running majority, replace the member that differs");
+    }
     if (notice->index)
         fields[count++] = LOG_UINT("snapshot-index", notice->index);
     if (notice->bytes)
@@ -103,9 +113,11 @@ void event_log_opened(const struct boot *boot)
 
 void event_log_start(const struct config *config, struct boot *boot)
 {
+    char origin[ORIGIN_TEXT_BYTES];
     LOGI(boot->is_new ? "starting local member" : "restarting local member",
          LOG_HEX("local-member-id", boot->member_id), LOG_HEX("cluster-id", boot->cluster_id),
-         LOG_UINT("commit-index", boot->start.hard_state.commit));
+         LOG_UINT("commit-index", boot->start.hard_state.commit),
+         LOG_STR("origin", origin_describe(boot->origin, origin)));
     LOGI("starting etcd server", LOG_HEX("local-member-id", boot->member_id),
          LOG_STR("local-server-version", ETCD_VERSION),
          LOG_STR("cluster-version", "to_be_decided"));

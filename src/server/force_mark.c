@@ -18,12 +18,14 @@ err force_mark_check(struct boot *boot, const struct boot_config *config, const 
     if (err_is(e, ERR_NOT_FOUND))
         return OK;
     if (e.code)
-        return boot_refuse(boot, ret_reason, e, path);
+        return boot_refuse(boot, ret_reason, e, "--force-new-cluster: cannot read", path);
     io_close(config->fs, file);
     bool has_others;
     e = force_new_finds_other_voters(boot, &has_others);
     if (e.code)
-        return boot_refuse(boot, ret_reason, e, "--force-new-cluster: the write-ahead log");
+        return boot_refuse(boot, ret_reason, e,
+                           "--force-new-cluster: cannot read the write-ahead log in",
+                           boot->log_dir);
     if (!has_others || BUG(forces_again))
         return OK;
     *ret_reason = arena_printf(
@@ -63,5 +65,7 @@ err force_mark_set(struct boot *boot, const struct boot_config *config, bool for
         e = forced ? mark_write(config->fs, dir) : mark_remove(config->fs, dir);
         io_close(config->fs, dir);
     }
-    return e.code ? boot_refuse(boot, ret_reason, e, mark_path(boot, config)) : OK;
+    return e.code
+               ? boot_refuse(boot, ret_reason, e, "cannot write or remove", mark_path(boot, config))
+               : OK;
 }

@@ -131,11 +131,10 @@ err boot_force_new_cluster(struct boot *self, struct mailbox *log_completions,
 {
     struct raft_conf_state conf;
     err e = effective_conf(self, &conf);
-    if (e.code) {
-        *ret_reason =
-            arena_printf(&self->arena, "--force-new-cluster: the write-ahead log: %s", err_text(e));
-        return e;
-    }
+    if (e.code)
+        return boot_refuse(self, ret_reason, e,
+                           "--force-new-cluster: cannot read the write-ahead log in",
+                           self->log_dir);
     struct making *made = calloc(1, sizeof(*made));
     CHECK(made);
     made->boot = self;

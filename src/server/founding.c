@@ -2,8 +2,6 @@
 
 #include "raft/conf_codec.h"
 #include "state/ids.h"
-#include "wire/encode.h"
-#include "wire/field.h"
 
 #define CONTEXT_BYTES_MAX ((size_t)1 << 20)
 
@@ -55,13 +53,4 @@ err founding_entries(const struct membership *members, struct arena *arena,
         TRY(founding_entry(&members->members[i], i + 1, arena, &entries[i]));
     *ret_entries = entries;
     return OK;
-}
-
-/* Writes both fields even if they are zero. */
-struct bytes founding_metadata(uint64_t member_id, uint64_t cluster_id, struct arena *arena)
-{
-    uint8_t *bytes = arena_alloc_bytes(arena, (size_t)2 * (1 + VARINT_BYTES_MAX));
-    uint8_t *at = varint_put(wire_put_tag(bytes, 1, WIRE_VARINT), member_id);
-    at = varint_put(wire_put_tag(at, 2, WIRE_VARINT), cluster_id);
-    return bytes_of(bytes, (size_t)(at - bytes));
 }

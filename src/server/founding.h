@@ -23,5 +23,3 @@ MUST err founding_of(const struct config *config, struct arena *arena,
  * Fails: ERR_LIMIT if a member's URLs are too long. */
 MUST err founding_entries(const struct membership *members, struct arena *arena,
                           struct raft_entry **ret_entries);
-/* The log's metadata: etcdserverpb.Metadata's bytes. */
-struct bytes founding_metadata(uint64_t member_id, uint64_t cluster_id, struct arena *arena);

@@ -1,6 +1,7 @@
 #include "server/import.h"
 
 #include "bolt/reader.h"
+#include "server/remedy.h"
 #include "state/snapshot_load.h"
 #include "wal/snap_file.h"
 
@@ -11,11 +12,17 @@
 #define MARK_NAME  "imported"
 #define MARK_BYTES 17 /* the index in hex, a newline */
 
+static const char *remedy(err e)
+{
+    return err_is(e, ERR_CORRUPT) ? "if etcd cannot start from it either, " REMEDY_REPLACE
+                                  : remedy_of(e);
+}
+
 static err refuse(const struct import *self, err e, const char *path,
                   const struct bolt_fault *fault, const char **ret_reason)
 {
-    *ret_reason = arena_printf(self->arena, "%s of another etcd cannot be taken over: %s", path,
-                               fault->what ? fault->what : err_text(e));
+    *ret_reason = arena_printf(self->arena, "%s of another etcd cannot be taken over: %s; %s", path,
+                               fault->what ? fault->what : err_text(e), remedy(e));
     return e;
 }
 
@@ -202,8 +209,8 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
     staged.build.index = index;
     e = staged_store_make(&staged, bytes, self->arena, ret_reason);
     if (e.code) {
-        *ret_reason = arena_printf(self->arena, "%s of another etcd cannot be taken over: %s", path,
-                                   *ret_reason);
+        *ret_reason = arena_printf(self->arena, "%s of another etcd cannot be taken over: %s; %s",
+                                   path, *ret_reason, remedy(e));
         return e;
     }
     e = mark_write(&staged.build, index, self->arena);

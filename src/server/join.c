@@ -2,6 +2,7 @@
 
 #include "base/etcd_version.h"
 #include "base/log.h"
+#include "server/remedy.h"
 #include "state/ids.h"
 
 #include <stdlib.h>
@@ -226,6 +227,21 @@ static err check_version(const struct join *self, const struct membership *membe
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
 
+/* A line of its own, because scripts match the reason, which is in etcd's words. */
+static err advise(const struct join *self, err e)
+{
+    const char *way_out =
+        err_is(e, ERR_EXISTS) ? "check --data-dir and --wal-dir, and that their disks are mounted; "
+                                "if the data is lost, " REMEDY_REPLACE
+        : err_is(e, ERR_UNREACHABLE)
+            ? "start the other members, and check their peer URLs in --initial-cluster"
+            : "set --initial-cluster as etcdctl member add has printed it, and check this member's "
+              "version and --max-learners";
+    LOGW("this member has no data, and cannot join its cluster",
+         LOG_STR("data-dir", self->config->data_dir), LOG_STR("way-out", way_out));
+    return e;
+}
+
 static err refuse_bootstrapped(const struct join *self, uint64_t id, const char **ret_reason)
 {
     char text[ID_TEXT_MAX];
@@ -280,6 +296,7 @@ static uint64_t known_as(const struct join *self, const struct membership *membe
 struct joined {
     struct membership *members; /* NULL until an answer includes us */
     uint64_t member_id, cluster_id;
+    struct origin origin;
     uint64_t known_as;  /* our id in the first answer with our URLs */
     bool contradicted;  /* another answer gave us a different id */
     uint64_t index;     /* the log index of `members`; 0 from etcd */
@@ -318,6 +335,7 @@ static void join_by(const struct join *self, struct text_list url, uint64_t time
     if (err_ok(e) && !joined->members) {
         joined->members = answer.members;
         joined->cluster_id = answer.result.cluster_id;
+        joined->origin = answer.result.origin;
         joined->index = answer.result.applied_index;
         return;
     }
@@ -371,7 +389,7 @@ static void refuse_joined(struct joined *self, err e, const char *reason)
  * 3. Too few members answer to form a quorum with us. They might all lag, whereas a quorum includes
  *    a member that saw us being added. */
 err join_existing(const struct join *self, struct membership **ret_members, uint64_t *ret_member_id,
-                  uint64_t *ret_cluster_id, const char **ret_reason)
+                  uint64_t *ret_cluster_id, struct origin *ret_origin, const char **ret_reason)
 {
     struct text_list urls = others(self);
     struct joined joined = {.refused = ERR_UNREACHABLE,
@@ -401,10 +419,11 @@ err join_existing(const struct join *self, struct membership **ret_members, uint
                       "with this one, and those who do may lag");
     *ret_reason = joined.reason;
     if (!joined.members)
-        return joined.refused;
+        return advise(self, joined.refused);
     *ret_members = joined.members;
     *ret_member_id = joined.member_id;
     *ret_cluster_id = joined.cluster_id;
+    *ret_origin = joined.origin;
     return OK;
 }
 
@@ -418,5 +437,5 @@ err join_check_new(const struct join *self, uint64_t member_id, const char **ret
     const struct member *own = membership_find(answer.members, member_id);
     bool started = own && own->client_urls.count;
     membership_free(answer.members);
-    return started ? refuse_bootstrapped(self, member_id, ret_reason) : OK;
+    return started ? advise(self, refuse_bootstrapped(self, member_id, ret_reason)) : OK;
 }

@@ -34,12 +34,13 @@ struct join {
     const struct cluster_list *list; /* --initial-cluster */
 };
 
-/* Finds this member's id, the cluster's id and its members, which the caller owns.
+/* Finds this member's id, the cluster's id and origin, and its members, which the caller owns.
  * Fails, with *ret_reason in the arena: ERR_UNREACHABLE if no member answers; ERR_MISMATCH if the
  * members or their versions do not fit; ERR_EXISTS if this member was started before, so that its
  * votes and acknowledgements are lost. */
 MUST err join_existing(const struct join *self, struct membership **ret_members,
-                       uint64_t *ret_member_id, uint64_t *ret_cluster_id, const char **ret_reason);
+                       uint64_t *ret_member_id, uint64_t *ret_cluster_id, struct origin *ret_origin,
+                       const char **ret_reason);
 /* For a new cluster: checks that this member has not been started before and lost its disk.
  * Fails: ERR_EXISTS. */
 MUST err join_check_new(const struct join *self, uint64_t member_id, const char **ret_reason);

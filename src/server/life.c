@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/seed.h"
 #include "server/event_log.h"
+#include "server/remedy.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -25,12 +26,12 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
     die(what, file, e);
 }
 
-/* Changes of role and elections are logged as info, everything else as debug. */
-static void raft_trace(void *ctx, const char *line)
+/* Changes of role and elections are logged as info, errors as errors, the rest as debug. */
+static void raft_trace(void *ctx, enum raft_trace_level said, const char *line)
 {
     (void)ctx;
     bool news = strstr(line, " became ") || strstr(line, " is starting a new election");
-    enum log_level level = news ? LOG_INFO : LOG_DEBUG;
+    enum log_level level = said == RAFT_TRACE_ERROR ? LOG_ERROR : news ? LOG_INFO : LOG_DEBUG;
     if (log_enabled(level))
         log_line(level, "raft", __FILE__, __LINE__, line, NULL, 0);
 }
@@ -233,7 +234,10 @@ err life_assemble(struct life *self, const char **ret_reason)
 {
     io_loop_refresh(self->config.loop); /* opening a store may take long */
     self->pins = mvcc_store_pins(self->boot.store.mvcc);
-    *ret_reason = "log and store contradict each other";
+    *ret_reason =
+        arena_printf(&self->boot.arena,
+                     "the log in %s and the store in %s contradict each other; " REMEDY_REPLACE,
+                     self->boot.log_dir, self->boot.store_parent);
     TRY(make_replica(self));
     *ret_reason = "out of descriptors or threads";
     TRY(open_peer_bridge(self));

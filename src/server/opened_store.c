@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "server/event_log.h"
+#include "server/remedy.h"
 
 #include <string.h>
 
@@ -18,6 +19,34 @@ static void damage_log(const struct storage_store_config *config,
          LOG_UINT("dead-files-lost", recovery->marks_refused));
 }
 
+static const char *refusal_text(const struct storage_store_config *config, err e,
+                                const struct revlog_fault *fault, struct arena *arena)
+{
+    const char *path =
+        arena_printf(arena, "%s%s%s", config->dir, fault->file[0] ? "/" : "", fault->file);
+    if (err_is(e, ERR_MISMATCH))
+        return arena_printf(
+            arena,
+            "the store is another member's: %s was not written by member %llx of cluster %llx, "
+            "whose write-ahead log this is; "
+            "set --data-dir and --wal-dir to the directories of one member; after a restore, move "
+            "both away and restore again with the member's --wal-dir",
+            path, (unsigned long long)config->owner.member_id,
+            (unsigned long long)config->owner.cluster_id);
+    if (err_is(e, ERR_CORRUPT) && fault->offset == STORAGE_STORE_MISSING)
+        return arena_printf(
+            arena, "the store has lost a file: %s is missing; put it back, or " REMEDY_REPLACE,
+            path);
+    if (err_is(e, ERR_CORRUPT))
+        return arena_printf(arena,
+                            "the store is corrupt: %s at offset %llu, change %llu; check the disk, "
+                            "and " REMEDY_REPLACE,
+                            path, (unsigned long long)fault->offset,
+                            (unsigned long long)fault->seq);
+    return arena_printf(arena, "the store %s cannot be opened: %s; %s", path, err_text(e),
+                        remedy_of(e));
+}
+
 static err checkpoint_load(void *mvcc, struct checkpoint_reader *checkpoint)
 {
     return mvcc_store_load_checkpoint(mvcc, checkpoint);
@@ -32,14 +61,8 @@ static err stage_open(struct opened_store *self, const struct storage_store_conf
     loading.load = checkpoint_load;
     loading.load_ctx = self->mvcc;
     err e = storage_store_open(&loading, 0, &self->storage, &self->recovery, &fault);
-    if (err_is(e, ERR_CORRUPT) || err_is(e, ERR_MISMATCH))
-        *ret_reason = arena_printf(arena, "the store is %s: %s/%s at offset %llu, change %llu",
-                                   err_is(e, ERR_CORRUPT) ? "corrupt" : "another member's",
-                                   config->dir, fault.file, (unsigned long long)fault.offset,
-                                   (unsigned long long)fault.seq);
-    else if (e.code)
-        *ret_reason = arena_printf(arena, "the store %s%s%s cannot be opened: %s", config->dir,
-                                   fault.file[0] ? "/" : "", fault.file, err_text(e));
+    if (e.code)
+        *ret_reason = refusal_text(config, e, &fault, arena);
     else
         damage_log(config, &self->recovery);
     return e;
@@ -80,13 +103,7 @@ err opened_store_open(struct opened_store *self, const struct storage_store_conf
     struct revlog_fault fault = {0};
     err e = mvcc_load(self, storage_config->epoch, limits, &fault);
     if (e.code) {
-        *ret_reason =
-            fault.file[0]
-                ? arena_printf(arena, "the store is corrupt: %s/%s at offset %llu, change %llu",
-                               storage_config->dir, fault.file, (unsigned long long)fault.offset,
-                               (unsigned long long)fault.seq)
-                : arena_printf(arena, "the store in %s cannot be loaded: %s", storage_config->dir,
-                               err_text(e));
+        *ret_reason = refusal_text(storage_config, e, &fault, arena);
         return e;
     }
     revlog_on_damage(self->recovery.log, event_log_damage);
@@ -96,7 +113,9 @@ err opened_store_open(struct opened_store *self, const struct storage_store_conf
     storage_store_set_source(self->storage, &self->source.source);
     e = state_load(self, storage_config, settings);
     if (e.code)
-        *ret_reason = arena_printf(arena, "the store's members or alarms: %s", err_text(e));
+        *ret_reason =
+            arena_printf(arena, "cannot read the members, users, leases or alarms in %s: %s; %s",
+                         storage_config->dir, err_text(e), remedy_of(e));
     return e;
 }
 

@@ -1,16 +1,33 @@
 #include "server/peer_bridge.h"
 
 #include "server/event_log.h"
+#include "server/remedy.h"
+
+#include <stdio.h>
 
 static uint64_t now_ms(const struct peer_bridge *self)
 {
     return io_loop_now_ms(self->loop);
 }
 
+/* This member may also have forgotten votes, so it must not take part in the next election. */
+static void end_as_older_copy(const struct peer_bridge *self, const struct raft_message *heartbeat)
+{
+    char what[640];
+    (void)snprintf(
+        what, sizeof(what),
+        "its directories are an older copy, or their disk has dropped synced data: it has "
+        "acknowledged entry %llu to the leader %llx, and its write-ahead log ends before that; "
+        "put the newest directories back, or " REMEDY_REPLACE,
+        (unsigned long long)heartbeat->commit, (unsigned long long)heartbeat->from);
+    self->fatal(self->fatal_ctx, what, self->data_dir, ERR_CORRUPT);
+}
+
 static void step(void *ctx, const struct raft_message *message)
 {
     struct peer_bridge *self = ctx;
-    replica_step(self->replica, message, now_ms(self));
+    if (!replica_step(self->replica, message, now_ms(self)))
+        end_as_older_copy(self, message);
 }
 
 static void report(void *ctx, uint64_t peer, enum replica_peer_event event,
@@ -131,7 +148,7 @@ static void *snapshot_begin(void *ctx, const struct raft_message *message,
                             struct peer_snapshot_in *from)
 {
     struct peer_bridge *self = ctx;
-    return state_in_begin(self->state_in, message, from);
+    return state_in_begin(self->state_in, message, peers_snapshot_origin(from), from);
 }
 
 void peer_bridge_send_snapshot(struct peer_bridge *self, const struct raft_message *message)
@@ -173,6 +190,9 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
                                  .replica = config->replica,
                                  .member_id = config->member_id,
                                  .front = config->front,
+                                 .data_dir = config->settings->store.data_dir,
+                                 .fatal = config->build->fatal,
+                                 .fatal_ctx = config->build->fatal_ctx,
                                  .removed = config->removed,
                                  .ctx = config->ctx};
     identity_init(&self->identity, config->identity);
@@ -190,6 +210,7 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
     peers.bulk = config->bulk;
     peers.member_id = config->member_id;
     peers.cluster_id = config->cluster_id;
+    peers.origin = config->build->mark.origin;
     return peers_new(&peers, &handler, self, &self->peers);
 }
 

@@ -6,6 +6,9 @@
 #include "server/founding.h"
 #include "server/import.h"
 #include "server/join.h"
+#include "server/lineage.h"
+#include "server/log_metadata.h"
+#include "server/remedy.h"
 #include "wal/start.h"
 
 /* ── Directories ────────────────────────────────────────────────────────────────────────────── */
@@ -83,9 +86,7 @@ static err make_dirs(struct boot *self, const struct startup_config *config,
         if (err_ok(e))
             e = io_open(config->boot.fs, IO_CWD, paths[i], IO_READ | IO_DIRECTORY, 0, &dir);
         if (e.code)
-            return boot_refuse(
-                self, ret_reason, e,
-                arena_printf(&self->arena, "cannot access data directory: %s", paths[i]));
+            return boot_refuse(self, ret_reason, e, "cannot access data directory:", paths[i]);
         io_close(config->boot.fs, dir);
     }
     return OK;
@@ -120,7 +121,8 @@ static err join_members(struct boot *self, const struct startup_config *config,
         return ERR_UNSUPPORTED;
     struct join join;
     TRY(join_begin(self, config, &list, &join));
-    return join_existing(&join, &self->initial, &self->member_id, &self->cluster_id, ret_reason);
+    return join_existing(&join, &self->initial, &self->member_id, &self->cluster_id,
+                         &self->log_origin, ret_reason);
 }
 
 static err initial_members(struct boot *self, const struct startup_config *boot,
@@ -131,6 +133,7 @@ static err initial_members(struct boot *self, const struct startup_config *boot,
     self->initial = founding.members;
     self->member_id = founding.member_id;
     self->cluster_id = founding.cluster_id;
+    self->log_origin = origin_empty();
     if (!boot->may_ask || founding.list.count == 1)
         return OK;
     *ret_reason = "out of descriptors";
@@ -147,19 +150,23 @@ static err create_log(struct boot *self, const struct startup_config *config, bo
     size_t count = joins ? 0 : self->initial->count;
     struct raft_entry *entries = NULL;
     err e = joins ? OK : founding_entries(self->initial, &self->arena, &entries);
-    if (e.code)
-        return boot_refuse(self, ret_reason, e, "--initial-cluster");
+    if (e.code) {
+        *ret_reason = "--initial-cluster: a member's URLs are too long; list fewer of them";
+        return e;
+    }
+    const struct log_metadata metadata = {.member_id = self->member_id,
+                                          .cluster_id = self->cluster_id,
+                                          .log_id = log_id_new(config->boot.seed),
+                                          .origin = self->log_origin};
     struct storage_log_config log = boot_log_config(self, &config->boot);
-    struct storage_log_bootstrap bootstrap = {
-        .metadata = founding_metadata(self->member_id, self->cluster_id, &self->arena),
-        .entries = entries,
-        .entry_count = count,
-        .state = {.term = joins ? 0 : 1, .commit = count}};
+    struct storage_log_bootstrap bootstrap = {.metadata =
+                                                  log_metadata_encode(&metadata, &self->arena),
+                                              .entries = entries,
+                                              .entry_count = count,
+                                              .state = {.term = joins ? 0 : 1, .commit = count}};
     e = storage_log_create(&log, &bootstrap);
     if (e.code)
-        return boot_refuse(
-            self, ret_reason, e,
-            arena_printf(&self->arena, "cannot write to WAL directory: %s", log.dir));
+        return boot_refuse(self, ret_reason, e, "cannot write to WAL directory:", log.dir);
     self->is_new = true;
     return OK;
 }
@@ -174,21 +181,39 @@ static bool has_foreign_store(struct boot *self, const struct startup_config *co
     return true;
 }
 
+static err refuse_without_log(struct boot *self, const struct startup_config *config,
+                              const char **ret_reason)
+{
+    const char *data = config->config->data_dir;
+    const char *inside = arena_printf(&self->arena, "%s/member/wal", data);
+    bool is_inside = false;
+    (void)storage_log_exists(config->boot.fs, inside, &is_inside).code;
+    const char *remedy =
+        is_inside ? arena_printf(&self->arena,
+                                 "a log lies in %s, as after a restore without --wal-dir: move its "
+                                 "files to %s, or start without --wal-dir",
+                                 inside, self->log_dir)
+                  : "set --wal-dir to the folder that this member last ran or was restored with, "
+                    "and check that its disk is mounted; if the log is lost, " REMEDY_REPLACE;
+    *ret_reason =
+        arena_printf(&self->arena, "%s (the store is in %s/member, and %s holds no .wal file); %s",
+                     wal_refusal_text(WAL_REFUSAL_STORE_WITHOUT_LOG), data, self->log_dir, remedy);
+    return ERR_CORRUPT;
+}
+
 static err find_log(struct boot *self, const struct startup_config *config, const char **ret_reason)
 {
     const struct config *settings = config->config;
     bool exists;
     err e = storage_log_exists(config->boot.fs, self->log_dir, &exists);
     if (e.code)
-        return boot_refuse(self, ret_reason, e, "cannot access the WAL directory");
+        return boot_refuse(self, ret_reason, e, "cannot access the WAL directory", self->log_dir);
     if (exists) {
         discover_skip(settings);
         return OK; /* --initial-cluster has had its day */
     }
-    if (self->has_store || has_foreign_store(self, config)) {
-        *ret_reason = wal_refusal_text(WAL_REFUSAL_STORE_WITHOUT_LOG);
-        return ERR_CORRUPT;
-    }
+    if (self->has_store || has_foreign_store(self, config))
+        return refuse_without_log(self, config, ret_reason);
     bool joins = strcmp(settings->initial_cluster_state, "existing") == 0;
     struct startup_config found = *config;
     TRY(discover_cluster(settings, &self->arena, &found.config, ret_reason));
@@ -198,13 +223,16 @@ static err find_log(struct boot *self, const struct startup_config *config, cons
 
 /* ── A member that has run before ───────────────────────────────────────────────────────────── */
 
-static err check_learners(const struct boot *self, const struct config *config,
-                          const char **ret_reason)
+static err check_learners(struct boot *self, const struct config *config, const char **ret_reason)
 {
     const struct membership *members = state_members(self->store.state);
     if (members->count - membership_voter_count(members) <= config->max_learners)
         return OK;
-    *ret_reason = "membership: too many learner members in cluster";
+    *ret_reason =
+        arena_printf(&self->arena,
+                     "membership: too many learner members in cluster (the store in %s lists %zu); "
+                     "raise --max-learners",
+                     self->store_parent, members->count - membership_voter_count(members));
     return ERR_MISMATCH;
 }
 
@@ -231,7 +259,8 @@ static err take_over(struct boot *self, const struct startup_config *config,
     }
     err e = import_name(&import, index);
     if (e.code)
-        return boot_refuse(self, ret_reason, e, "cannot name the store that was taken over");
+        return boot_refuse(self, ret_reason, e, "cannot name the store that was taken over in",
+                           self->store_parent);
     return boot_open_store(self, &config->boot, index, ret_reason);
 }
 
@@ -245,6 +274,7 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     TRY(boot_find_store(self, boot, ret_reason));
     TRY(find_log(self, config, ret_reason));
     TRY(boot_load(self, boot, ret_reason));
+    TRY(lineage_check_contents(self, boot, ret_reason));
     TRY(take_over(self, config, ret_reason));
     TRY(boot_choose_store(self, boot, ret_reason));
     TRY(check_learners(self, config->config, ret_reason));

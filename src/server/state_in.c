@@ -276,7 +276,7 @@ static void write_done(struct io_job *job)
 }
 
 void *state_in_begin(struct state_in *self, const struct raft_message *message,
-                     struct peer_snapshot_in *from)
+                     struct origin origin, struct peer_snapshot_in *from)
 {
     const struct replica_view *view = replica_view_get(self->config.replica);
     /* Refuse a second copy. It would replace the accepted store and then be dropped as redundant,
@@ -300,6 +300,7 @@ void *state_in_begin(struct state_in *self, const struct raft_message *message,
     in->config = &self->config;
     in->build = self->config.build;
     in->build.index = message->snapshot->index;
+    in->build.mark.origin = origin;
     in->build.given_up = &in->given_up;
     in->message = raft_message_copy(message);
     arena_init(&in->arena, 4096);

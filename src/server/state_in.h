@@ -50,9 +50,9 @@ void state_in_give_up(struct state_in *self);
 /* When the workers have ended and their jobs have come back. NULL is legal. */
 void state_in_free(struct state_in *self);
 
-/* As peers_handler has them. */
+/* As peers_handler has them. The staged store gets the sender's origin. */
 void *state_in_begin(struct state_in *self, const struct raft_message *message,
-                     struct peer_snapshot_in *from);
+                     struct origin origin, struct peer_snapshot_in *from);
 bool state_in_piece(void *snapshot, struct bytes piece);
 void state_in_end(void *snapshot);
 void state_in_cut(void *snapshot);

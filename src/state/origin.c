@@ -1,5 +1,6 @@
 #include "state/origin.h"
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "base/map.h"
 #include "mvcc/view.h"
@@ -216,7 +217,7 @@ struct origin origin_empty(void)
 
 bool origins_differ(struct origin a, struct origin b)
 {
-    if (!a.revision || !b.revision)
+    if (!a.revision || !b.revision || BUG(origins_not_compared))
         return false;
     return a.revision != b.revision || (a.digest && b.digest && a.digest != b.digest);
 }

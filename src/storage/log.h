@@ -128,7 +128,8 @@ struct storage_log_recovery {
     struct wal_snapshot snapshot; /* S: newest record at or below the state's commit */
     uint64_t first_index;         /* last_index + 1 where there are no entries */
     uint64_t last_index, last_term;
-    struct wal_fault cut; /* of a torn tail; `what` is NULL if nothing is cut */
+    uint64_t restored_index; /* as wal_replay_restored_index; entries begin after it */
+    struct wal_fault cut;    /* of a torn tail; `what` is NULL if nothing is cut */
     uint64_t cut_bytes;
 };
 

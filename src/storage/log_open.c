@@ -426,9 +426,14 @@ err storage_log_read(struct storage_log *self, struct storage_log_recovery *ret_
             *ret_fault = self->replay.fault;
         return e;
     }
+    uint64_t restored_index = wal_replay_restored_index(&self->replay);
     self->places = self->replay.entries;
     wal_places_init(&self->replay.entries, 0, 0);
+    /* etcd's restore writes the members' entries too. Whoever applied them would lack the
+     * snapshot's keys, be it a member that joins or this one after the loss of its store. */
+    wal_places_release(&self->places, restored_index);
     recovery_fill(self, ret_recovery);
+    ret_recovery->restored_index = restored_index;
     return OK;
 }
 

@@ -11,6 +11,7 @@ storage_src = files(
   'store_clean.c',
   'store_dirs.c',
   'store_file.c',
+  'store_mark.c',
   'store_open.c',
   'store_write.c',
 )

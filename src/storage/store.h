@@ -22,6 +22,7 @@
  *     F-L-G.seg, F-L-G.row    segments and their rows (mvcc/segment.h)
  *     F-L-G.dead              dead bits of a segment, made before tombstones are dropped behind it
  *     SEQ.checkpoint          the two newest (mvcc/checkpoint.h)
+ *     origin                  its log and what its data began with (store_mark.h)
  *     spare-N.tmp             room taken ahead: two segments, the reserve of a full disk
  *     *.tmp                   unfinished; removed when the store is opened
  *
@@ -78,6 +79,10 @@ struct storage_store_recovery {
     unsigned marks_refused;       /* damaged .dead files: what is dead may count as live again */
     char damaged[64];             /* the last file that was counted here */
 };
+
+/* As a fault's offset: the segment that begins with the fault's seq is missing. The fault's file is
+ * a pattern of its name. */
+#define STORAGE_STORE_MISSING UINT64_MAX
 
 /* Opens the log in dir, which is made where it is missing, and gets it ready to append: the torn
  * rest is zeroed and synced. synced_seq: what must be there (0: nothing is known from elsewhere).

@@ -73,7 +73,7 @@ static err build_open(struct storage_build *self, const struct storage_build_con
     self->store = mvcc_store_new(&store);
     mvcc_checkpoint_source_init(&self->source, self->store, &self->epoch);
     storage_store_set_source(self->storage, &self->source.source);
-    return OK;
+    return store_mark_write(self->fs, path, config->mark);
 }
 
 err storage_build_begin(const struct storage_build_config *config, struct storage_build **ret_build)

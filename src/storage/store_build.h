@@ -13,6 +13,7 @@
 #include "bolt/reader.h"
 #include "mvcc/store_import.h"
 #include "storage/store.h"
+#include "storage/store_mark.h"
 
 #include <stdatomic.h>
 
@@ -25,6 +26,7 @@ struct storage_build_config {
     const char *suffix; /* and what follows (storage/store.h), as ".staged"; NULL: nothing */
     const atomic_bool *given_up; /* set elsewhere: load ends with ERR_CANCELED; may be NULL */
     struct segment_owner owner;
+    struct store_mark mark;
     uint64_t seed; /* random */
     /* As storage_store_config's: for a write or sync that failed. */
     void (*fatal)(void *ctx, const char *what, const char *file, err e);

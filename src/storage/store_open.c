@@ -89,6 +89,13 @@ static void refuse(struct opening *self, const struct segment_name *name, uint64
     self->fault->seq = seq;
 }
 
+static err refuse_missing(struct opening *self, uint64_t first)
+{
+    *self->fault = (struct revlog_fault){.offset = STORAGE_STORE_MISSING, .seq = first};
+    (void)snprintf(self->fault->file, sizeof(self->fault->file), "%016" PRIx64 "-*.seg", first);
+    return ERR_CORRUPT;
+}
+
 /* Chooses, for each position, the segment of the highest generation. */
 static err choose(struct opening *self)
 {
@@ -98,10 +105,8 @@ static err choose(struct opening *self)
         const struct segment_name *name = &found->segments[i];
         if (name->first < next)
             continue; /* covered by one that was chosen */
-        if (name->first > next) {
-            refuse(self, name, 0, next);
-            return ERR_CORRUPT; /* a file is lost */
-        }
+        if (name->first > next)
+            return refuse_missing(self, next);
         found->chosen[found->chosen_count++] = *name;
         if (name->last == SEGMENT_OPEN)
             break;
@@ -535,24 +540,33 @@ static err chain_cut(struct opening *self, size_t count)
     return OK;
 }
 
+/* If other files vouch for more than the sealed segments hold, the segment after them is gone. */
+static err check_end(struct opening *self)
+{
+    const struct found *found = &self->found;
+    uint64_t last = found->chosen_count ? found->chosen[found->chosen_count - 1].last : 0;
+    return self->synced_seq > last ? refuse_missing(self, last + 1) : OK;
+}
+
 static err segments_open(struct opening *self)
 {
     struct storage_store *store = self->store;
     struct found *found = &self->found;
+    TRY(check_end(self));
     if (!found->chosen_count) {
         self->recovery->is_new = true;
-        if (!self->synced_seq)
-            leftovers_remove(self, 0);
-        return self->synced_seq ? ERR_CORRUPT : OK;
+        leftovers_remove(self, 0);
+        return OK;
     }
     struct last last AUTO(last_done) = {0};
-    size_t count;
+    size_t count = 0;
     TRY(find_last(self, &count, &last));
     store->segments = calloc(count + 64, sizeof(struct segment *));
     CHECK(store->segments != NULL);
     store->segment_capacity = (unsigned)count + 64;
     for (size_t i = 0; i + 1 < count; i++)
         TRY(sealed_open(self, &found->chosen[i]));
+    TRY(check_end(self));
     if (last.scan.frame.seq < self->synced_seq) {
         refuse(self, &found->chosen[count - 1], last.scan.frame_end, last.scan.frame.seq + 1);
         return ERR_CORRUPT;

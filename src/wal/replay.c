@@ -103,6 +103,8 @@ static const char *apply_state(struct wal_replay *self, struct bytes data)
     if (state.term < self->state.term || state.commit < self->state.commit)
         return "the hard state goes backwards";
     self->state = state;
+    if (state.term == 1 && state.vote && !self->first_vote_commit)
+        self->first_vote_commit = state.commit;
     if (self->install_pending && state.commit >= self->install_index) {
         self->install_pending = false;
         entries_begin_after(self, self->install_index, self->install_term, true);
@@ -378,6 +380,17 @@ struct wal_snapshot wal_replay_snapshot(const struct wal_replay *self)
                                            bytes_of(row->conf_state, row->conf_state_len)};
     }
     return newest;
+}
+
+uint64_t wal_replay_restored_index(const struct wal_replay *self)
+{
+    if (self->first_vote_commit > wal_places_last_index(&self->entries) ||
+        BUG(restored_log_from_one))
+        return 0;
+    for (size_t i = 0; i < self->snapshot_count; i++)
+        if (self->snapshots[i].term == 1 && self->snapshots[i].index == self->first_vote_commit)
+            return self->first_vote_commit;
+    return 0;
 }
 
 err wal_entry_at(struct bytes segment, struct wal_place place, uint64_t index, uint64_t term,

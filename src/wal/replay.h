@@ -14,7 +14,8 @@
  *     an entry replaces everything from its index on; a gap is corrupt;
  *     a snapshot record that the log does not contain drops all entries read before it, once a
  *     state's commit or the entry that follows it says that it was installed;
- *     a valid snapshot record is one whose index <= the last state's commit.
+ *     a valid snapshot record is one whose index <= the last state's commit;
+ *     a vote in term 1 is written by restores alone, because the first election has term 2.
  *
  * Thread: any; never blocks.  Owns: copies of metadata, state, snapshots and places; nothing of
  * the segments. */
@@ -48,6 +49,7 @@ struct wal_replay {
     struct buf metadata;
     bool has_metadata;
     struct raft_hard_state state;
+    uint64_t first_vote_commit; /* of the first state with a vote in term 1; 0: none */
     struct wal_places entries;
     bool base_known; /* what precedes the first entry: index 0, or a snapshot */
     bool base_is_snapshot;
@@ -80,6 +82,8 @@ MUST err wal_replay_segment(struct wal_replay *self, struct wal_name name, struc
                             bool is_last, struct wal_tail *ret_tail);
 /* The newest valid snapshot record; index 0 where there is none but the first. */
 struct wal_snapshot wal_replay_snapshot(const struct wal_replay *self);
+/* The index at which a restore began this log. 0 if none did, or if the first segment is gone. */
+uint64_t wal_replay_restored_index(const struct wal_replay *self);
 /* Decodes the entry at a place of a segment's bytes and verifies it.
  * Fails: ERR_CORRUPT. The entry's data lies in `segment`. */
 MUST err wal_entry_at(struct bytes segment, struct wal_place place, uint64_t index, uint64_t term,

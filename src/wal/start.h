@@ -46,7 +46,7 @@ enum wal_start_action {
     WAL_START_REFUSE,
 };
 
-/* X(name, text for people) */
+/* X(name, the cause for people) */
 #define WAL_REFUSALS(X)                                                                          \
     X(NONE, "")                                                                                  \
     X(STORE_WITHOUT_LOG, "there is a store but no write-ahead log beside it")                    \
@@ -54,12 +54,13 @@ enum wal_start_action {
       "there is a write-ahead log that does not begin at index 1, but no store beside it")       \
     X(STAGED_STORE_MISSING,                                                                      \
       "the store is older than the write-ahead log's snapshot record and no received store for " \
-      "it is there")                                                                             \
+      "it is there: the store is an old copy, or has lost its newest .seg file")                 \
     X(LOG_LOST_ENTRIES,                                                                          \
-      "the store holds entries that the write-ahead log has lost: synced data is missing")       \
+      "the store holds entries that the write-ahead log has lost: the log is an old copy, has "  \
+      "lost its newest .wal file, or its disk has dropped synced data")                          \
     X(LOG_STARTS_LATE,                                                                           \
       "the write-ahead log begins after the store's last entry: the store is an old copy, or "   \
-      "the log was released too early")                                                          \
+      "a .wal file is missing")                                                                  \
     X(TERMS_DISAGREE, "store and write-ahead log disagree about the store's last entry")
 
 enum wal_refusal {

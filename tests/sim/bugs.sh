@@ -16,9 +16,13 @@ log_tail_left) from=9000000 ;;
 votes_without_commit) from=2200 ;;
 *) from=1 ;;
 esac
-[ "$1" = forces_again ] && profile="--profile forced" || profile=
+case $1 in
+restored_* | origins_*) kind=--restores ;;
+forces_again) kind="--profile forced" ;;
+*) kind= ;;
+esac
 began=$(date +%s)
-said=$("$sim" --quiet --bug "$1" $profile --from $from --seconds 600 2>&1)
+said=$("$sim" --quiet $kind --bug "$1" --from $from --seconds 600 2>&1)
 if [ $? != 1 ]; then
     echo "$1: NOT FOUND"
     exit 1

@@ -38,7 +38,8 @@ struct shared {
 struct run {
     uint64_t from, seeds, seconds;
     const char *file;
-    bool fresh, of_commit, trace_hash, verbose, quiet, shrinks, lists_bugs, crash_points, tls;
+    bool fresh, of_commit, trace_hash, verbose, quiet, shrinks, lists_bugs, crash_points, tls,
+        restores;
     struct sim_crash crash;
     unsigned members;
     enum sim_profile profile;
@@ -53,8 +54,10 @@ __attribute__((noreturn)) static void child(const struct run *run, uint64_t seed
     struct sim_options options = {.seed = seed,
                                   .verbose = run->verbose && !silent,
                                   .tls = run->tls,
+                                  .restores = run->restores,
                                   .members = run->crash_points ? 1 : run->members,
-                                  .profile = run->crash_points ? PROFILE_any : run->profile,
+                                  .profile = run->crash_points || run->restores ? PROFILE_any
+                                                                                : run->profile,
                                   .crash = run->crash,
                                   .script = &run->shared->script};
     int nowhere = silent ? open("/dev/null", O_WRONLY | O_CLOEXEC) : -1;
@@ -99,9 +102,9 @@ static void found(struct run *run, uint64_t seed)
     fprintf(stderr,
             "found with seed %llu at commit " SIM_COMMIT
             "; again: scripts/sim.sh --from %llu "
-            "--seeds 1 --verbose%s%s%s%s%s\n",
+            "--seeds 1 --verbose%s%s%s%s%s%s\n",
             (unsigned long long)seed, (unsigned long long)seed, run->tls ? " --tls" : "",
-            run->profile == PROFILE_COUNT ? "" : " --profile ",
+            run->restores ? " --restores" : "", run->profile == PROFILE_COUNT ? "" : " --profile ",
             run->profile == PROFILE_COUNT ? "" : profiles[run->profile],
             run->without && run->without[0] ? " --without " : "", run->without ? run->without : "");
     if (!run->shrinks)
@@ -239,7 +242,8 @@ static int usage(void)
         stderr,
         "usage: sim [--from SEED | --fresh | --of-commit] [--seeds N] [--seconds S] [--file SEEDS] "
         "[--members N] [--profile NAME]\n"
-        "           [--tls] [--trace-hash] [--verbose] [--quiet] [--bug NAME | --bugs]\n"
+        "           [--restores] [--tls] [--trace-hash] [--verbose] [--quiet] [--bug NAME | "
+        "--bugs]\n"
         "           [--shrink] [--only HIT.N,...] [--without HARDSHIP,...]\n"
         "           [--crash-points [--stride N] [--cut CALL.STATE]]\n");
     return 2;
@@ -316,7 +320,8 @@ static bool take_option(struct run *run, int c)
 
 static bool parse(struct run *run, int argc, char **argv)
 {
-    static int fresh, of_commit, trace_hash, verbose, quiet, shrinks, lists_bugs, crash_points, tls;
+    static int fresh, of_commit, trace_hash, verbose, quiet, shrinks, lists_bugs, crash_points, tls,
+        restores;
     static const struct option options[] = {{"from", required_argument, NULL, 'f'},
                                             {"seeds", required_argument, NULL, 'n'},
                                             {"seconds", required_argument, NULL, 's'},
@@ -330,6 +335,7 @@ static bool parse(struct run *run, int argc, char **argv)
                                             {"cut", required_argument, NULL, 'c'},
                                             {"crash-points", no_argument, &crash_points, 1},
                                             {"tls", no_argument, &tls, 1},
+                                            {"restores", no_argument, &restores, 1},
                                             {"fresh", no_argument, &fresh, 1},
                                             {"of-commit", no_argument, &of_commit, 1},
                                             {"trace-hash", no_argument, &trace_hash, 1},
@@ -343,6 +349,7 @@ static bool parse(struct run *run, int argc, char **argv)
         if (!take_option(run, c))
             return false;
     run->tls = tls;
+    run->restores = restores;
     run->fresh = fresh;
     run->of_commit = of_commit;
     run->trace_hash = trace_hash;

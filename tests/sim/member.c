@@ -150,8 +150,9 @@ static void boot_refused(struct node *self, struct life *life, err e, const char
     sim_say(sim, "m%u does not start: %s (%s)", self->at, reason, err_name(e));
     bool asks = self->joins && (err_is(e, ERR_MISMATCH) || err_is(e, ERR_UNREACHABLE) ||
                                 (self->same_url && err_is(e, ERR_EXISTS)));
-    bool excused = asks || self->suspect || self->error_hit || disk_has_told(self->disk) ||
-                   (self->full && err_is(e, ERR_DISK_FULL));
+    bool is_due = sim->restores && restores_refused(sim, self, e);
+    bool excused = asks || is_due || self->suspect || self->error_hit ||
+                   disk_has_told(self->disk) || (self->full && err_is(e, ERR_DISK_FULL));
     sim->counts->joins_refused += asks;
     if (!excused)
         sim_fail(sim, "m%u does not start: %s (%s)", self->at, reason, err_name(e));
@@ -245,7 +246,10 @@ static void boot(struct node *self)
             (unsigned long long)life->boot.log_recovery.state.commit);
     for (unsigned i = 0; i < SIM_MEMBERS_MAX; i++)
         sim->linked[self->at][i] = sim->linked[i][self->at] = false;
-    oracle_boot(sim->oracle, self, life->boot.start.applied_index);
+    if (sim->restores)
+        restores_look(sim, self);
+    else
+        oracle_boot(sim->oracle, self, life->boot.start.applied_index);
     member_wake(self);
     sim_at(sim, sim->now_us + LOG_TICK_US, EVENT_LOG_TICK, self->at, self->life_number, NULL);
     sim_at(sim, sim->now_us + sim_below(sim, STORE_TICK_US), EVENT_STORE_TICK, self->at,
@@ -561,7 +565,7 @@ static void take_replies(struct node *self)
     for (struct mailbox_node *node = mailbox_take(&life->front.replies); node; node = next) {
         next = node->next;
         struct replica_replies *replies = LIST_ENTRY(node, struct replica_replies, node);
-        for (size_t i = 0; i < replies->count; i++)
+        for (size_t i = 0; i < replies->count && !self->sim->restores; i++)
             clients_reply(self->sim->clients, self, &replies->items[i]);
         mailbox_post(&core_inbox(life->core)->replies_back, &replies->node);
     }
@@ -580,7 +584,10 @@ static void pass(struct node *self)
     }
     uint64_t deadline_ms;
     bool more = core_pass(life->core, member_ms(self), &deadline_ms);
-    oracle_look(sim->oracle, self);
+    if (sim->restores)
+        restores_look(sim, self);
+    else
+        oracle_look(sim->oracle, self);
     member_look_removed(self);
     bool again = more || deadline_ms <= member_ms(self);
     uint64_t applied = member_view_enter(self)->applied_index;
@@ -646,6 +653,7 @@ bool member_event(struct node *self, const struct event *event)
     case EVENT_ASK:
     case EVENT_STREAM:
     case EVENT_CHANGE:
+    case EVENT_OPERATOR:
     case EVENT_CLIENT:
     case EVENT_WATCH:
     case EVENT_NEMESIS:
@@ -698,7 +706,8 @@ void member_job_later(struct node *self, struct io_job *job, bool worked)
 
 void member_step(struct node *self, const struct raft_message *message)
 {
-    replica_step(self->life->replica, message, member_ms(self));
+    if (!replica_step(self->life->replica, message, member_ms(self)) && !self->suspect)
+        sim_fail(self->sim, "m%u takes its directory for an older copy", self->at);
     member_wake(self);
 }
 

@@ -142,7 +142,7 @@ static void core_notice(void *ctx, enum core_notice kind, const struct revlog_fa
     sim_say(self->sim, "m%u notices %d", self->at, (int)kind);
 }
 
-static void raft_trace(void *ctx, const char *line)
+static void raft_trace(void *ctx, enum raft_trace_level level, const char *line)
 {
     struct node *self = ctx;
     sim_say(self->sim, "m%u raft %s", self->at, line);

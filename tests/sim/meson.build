@@ -4,7 +4,7 @@ sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbr
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
   'member_boot.c', 'member_join.c', 'member_ask.c', 'forced.c', 'change.c', 'roster.c', 'quorum.c',
   'network.c', 'tls_links.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
-  'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', sim_commit,
+  'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep])
 
 # The ordinary run tries the same seeds at every commit, so that it cannot fail by chance.
@@ -13,6 +13,8 @@ foreach t : [
   ['kept', ['quick'], 300, ['--quiet', '--file', files('seeds.txt')]],
   ['seeds', ['ordinary'], 600, ['--quiet', '--from', '1000', '--seeds', is_plain ? '200' : '30']],
   ['forced', ['ordinary'], 300, ['--quiet', '--profile', 'forced', '--from', '1', '--seeds', is_plain ? '20' : '4']],
+  ['restores', ['ordinary'], 300, ['--quiet', '--restores', '--from', '1', '--seeds', is_plain ? '20' : '4']],
+  ['restores-fresh', ['long-seeds'], 600, ['--restores', '--fresh', '--seconds', '120']],
   ['trace', ['ordinary'], 120, ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash']],
   ['tls', ['ordinary'], 120, ['--quiet', '--tls', '--trace-hash', '--seeds', is_plain ? '10' : '2']],
   ['crash', ['ordinary'], 300, ['--crash-points', '--stride', is_plain ? '47' : '397']],

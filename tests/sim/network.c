@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "member_internal.h"
 #include "wal/raft_codec.h"
 
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 struct packet {
     unsigned from, to;
     uint64_t from_id, to_id;
+    struct origin origin;
     struct raft_blob *blob;
     struct bytes bytes;
 };
@@ -39,6 +41,7 @@ static void post(struct sim *sim, unsigned from, unsigned to, struct raft_blob *
                               .to = to,
                               .from_id = sim->members[from]->id,
                               .to_id = sim->members[to]->id,
+                              .origin = sim->members[from]->life->boot.origin,
                               .blob = raft_blob_ref(blob),
                               .bytes = bytes};
     uint64_t delay_us = 50 + sim->plan.delay_us + sim_below(sim, sim->plan.jitter_us + 1);
@@ -54,7 +57,8 @@ static void post(struct sim *sim, unsigned from, unsigned to, struct raft_blob *
 static void send_one(struct node *from, const struct raft_message *message)
 {
     struct sim *sim = from->sim;
-    oracle_send(sim->oracle, from, message);
+    if (!sim->restores)
+        oracle_send(sim->oracle, from, message);
     struct node *to = network_member(sim, message->to);
     if (!to || (!member_reaches(from, to->id) && from->heard[to->at] != to->id))
         return;
@@ -91,12 +95,22 @@ void network_send(struct node *from, const struct raft_message *messages, size_t
         send_one(from, &messages[i]);
 }
 
+bool network_refuses(const struct node *to, struct origin origin)
+{
+    if (!origins_differ(to->life->boot.origin, origin))
+        return false;
+    if (!to->sim->restores)
+        sim_fail(to->sim, "m%u refuses a member of its own cluster for its origin", to->at);
+    to->sim->counts->origins_refused++;
+    return true;
+}
+
 /* Who was removed is told so, as a POST is answered; whom it takes for another hears nothing. */
 static bool accepts(struct node *to, const struct packet *packet)
 {
     struct sim *sim = to->sim;
     struct node *from = sim->members[packet->from];
-    if (to->id != packet->to_id)
+    if (to->id != packet->to_id || network_refuses(to, packet->origin))
         return false;
     const struct replica_view *view = member_view_enter(to);
     bool removed = membership_was_removed(view->members, packet->from_id);

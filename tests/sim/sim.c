@@ -160,7 +160,11 @@ static void check_end(struct sim *sim)
 
 static void end_step(struct sim *sim, unsigned step)
 {
-    if (step < 4) {
+    if (sim->restores) {
+        sim->ended = step == 7;
+        if (sim->ended)
+            restores_check_last(sim);
+    } else if (step < 4) {
         clients_disarm(sim->clients); /* one alarm each time */
     } else if (step == 4) {
         clients_last(sim->clients);
@@ -181,6 +185,8 @@ static void start(struct sim *sim)
         crash_plan(sim);
     if (sim->plan.profile == PROFILE_forced)
         forced_plan(sim);
+    if (sim->options.restores)
+        restores_plan(sim);
     sim->oracle = oracle_new(sim);
     sim->model = model_new(sim);
     sim->auth = model_auth_new(sim);
@@ -191,6 +197,8 @@ static void start(struct sim *sim)
     }
     sim->clients = clients_new(sim);
     changes_start(sim);
+    if (sim->options.restores)
+        restores_start(sim);
     nemesis_start(sim);
     sim_at(sim, LINKS_US, EVENT_LINKS, 0, 0, NULL);
     sim_at(sim, sim->plan.chaos_us, EVENT_CALM, 0, 0, NULL);
@@ -242,6 +250,9 @@ static void happen(struct sim *sim, const struct event *event)
     case EVENT_CHANGE:
         changes_event(sim, event->who);
         break;
+    case EVENT_OPERATOR:
+        restores_event(sim);
+        break;
     case EVENT_CLIENT:
         clients_event(sim->clients, event->who, event->life);
         break;
@@ -281,6 +292,7 @@ static void finish(struct sim *sim)
         member_free(sim->members[i]);
     streams_free(sim);
     changes_free(sim);
+    restores_free(sim);
     clients_free(sim->clients);
     oracle_free(sim->oracle);
     model_auth_free(sim->auth);

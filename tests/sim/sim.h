@@ -13,6 +13,7 @@
  *     client.c    clients and what they may see; client_*.c: one kind of request each
  *     change.c    members that are added, promoted, replaced, removed
  *     forced.c    a lost majority, and --force-new-cluster
+ *     restores.c  with --restores, instead of clients and oracle: a cluster goes back to snapshots
  *     oracle.c    what every member must agree on
  *     quorum.c    by whom it is decided
  *     roster.c    who the members are, entry by entry
@@ -51,6 +52,7 @@
 #include "mvcc/watch.h"
 #include "raft/types.h"
 #include "replica/replica.h"
+#include "state/origin.h"
 
 #include <stdio.h>
 
@@ -144,6 +146,9 @@
     X(cleanings)       \
     X(overlaps)        \
     X(forced_installs) \
+    X(restores)        \
+    X(old_logs_left)   \
+    X(origins_refused) \
     X(installs)        \
     X(crash_calls)     \
     X(crash_points)
@@ -169,6 +174,7 @@ enum event_kind {
     EVENT_JOB,
     EVENT_STREAM,
     EVENT_CHANGE,
+    EVENT_OPERATOR,
     EVENT_CLIENT,
     EVENT_WATCH,
     EVENT_NEMESIS,
@@ -193,6 +199,7 @@ struct event {
 
 struct sim;
 struct changes;
+struct restores;
 struct quorum;
 struct roster;
 struct oracle;
@@ -288,7 +295,7 @@ enum sim_profile {
 
 struct sim_options {
     uint64_t seed;
-    bool verbose, tls;
+    bool verbose, tls, restores;
     unsigned members;         /* 0: the seed decides */
     enum sim_profile profile; /* PROFILE_COUNT: the seed decides */
     struct sim_script *script;
@@ -377,8 +384,9 @@ struct sim {
     struct node *forced;      /* the last member of a lost majority; NULL: none */
     uint64_t forced_index;    /* the entry that has left it alone; 0: none yet */
     struct stream *streams;
-    struct changes *changes; /* NULL: members stay */
-    unsigned slots;          /* places that may be taken */
+    struct changes *changes;   /* NULL: members stay */
+    struct restores *restores; /* NULL without --restores */
+    unsigned slots;            /* places that may be taken */
 };
 
 /* Runs one seed to its end. Returns the trace's hash; a checker that fails ends the process. */
@@ -432,6 +440,19 @@ void changes_check_last(struct sim *sim);
 void forced_plan(struct sim *sim);
 /* A step of the operator. True while no other change of members may begin. */
 bool forced_step(struct sim *sim);
+
+/* ---- restores -------------------------------------------------------------------------------- */
+
+/* Takes out of the plan what needs the oracle. */
+void restores_plan(struct sim *sim);
+void restores_start(struct sim *sim);
+void restores_free(struct sim *sim);
+void restores_event(struct sim *sim);
+/* After a start and after each pass. */
+void restores_look(struct sim *sim, struct node *member);
+/* Whether the refusal of its start was due. If so the operator mends it. */
+bool restores_refused(struct sim *sim, struct node *member, err e);
+void restores_check_last(struct sim *sim);
 
 /* ---- the nemesis ------------------------------------------------------------------------------
  */
@@ -601,6 +622,8 @@ void network_deliver_ask(struct sim *sim, const struct event *event);
 void network_links(struct sim *sim);
 /* Who leads is asked to judge a promotion. */
 void network_ask_promotion(struct node *from, const struct replica_promote_forward *ask);
+/* As the peers do for a request from a member of this origin. `to` is up. */
+bool network_refuses(const struct node *to, struct origin origin);
 /* NULL: there is none of this id. */
 struct node *network_member(struct sim *sim, uint64_t id);
 

@@ -29,6 +29,7 @@ struct stream {
     struct sim *sim;
     unsigned from, to;
     uint64_t from_life, to_life; /* to_life 0: it has not arrived there */
+    struct origin origin;        /* of the sender */
     enum step step;
     struct peer_snapshot_body body;
     struct raft_message *message;
@@ -139,7 +140,7 @@ static void do_begin(void *ctx)
     err e = raft_codec_message_decode(buf_bytes(&self->bytes), &arena, &message);
     CHECK(err_ok(e));
     self->to_life = to->life_number;
-    self->taken = message.to == to->id ? state_in_begin(to->life->in, &message,
+    self->taken = message.to == to->id ? state_in_begin(to->life->in, &message, self->origin,
                                                         (struct peer_snapshot_in *)(void *)self)
                                        : NULL;
     self->failed = !self->taken;
@@ -172,7 +173,8 @@ static bool act(struct stream *self)
     case STEP_OPEN:
         return member_inside(from, do_open, self);
     case STEP_HEAD:
-        return to->state == MEMBER_UP && member_inside(to, do_begin, self);
+        return to->state == MEMBER_UP && !network_refuses(to, self->origin) &&
+               member_inside(to, do_begin, self);
     case STEP_READ:
         return self->paused || member_inside(from, do_read, self);
     case STEP_PIECE:
@@ -265,6 +267,7 @@ void streams_send(struct node *from, const struct raft_message *message)
     self->from = from->at;
     self->to = to->at;
     self->from_life = from->life_number;
+    self->origin = from->life->boot.origin;
     self->body = state_out_body(&from->life->out);
     self->message = raft_message_copy(message);
     buf_init(&self->bytes, 0);

@@ -148,7 +148,6 @@ static void messages_that_are_not_ours_are_refused(void **state)
         {.type = RAFT_MSG_HEARTBEAT, .from = RAFT_APPEND_THREAD, .term = 2},
         {.type = RAFT_MSG_HEARTBEAT, .from = 2, .term = 0},
         {.type = RAFT_MSG_HEARTBEAT, .from = 2, .term = UINT64_MAX},
-        {.type = RAFT_MSG_HEARTBEAT, .from = 2, .term = 1, .commit = FIRST + 1},
         {.type = RAFT_MSG_HUP, .from = 2, .term = 2},
         {.type = RAFT_MSG_BEAT, .from = 2, .term = 2},
         {.type = RAFT_MSG_CHECK_QUORUM, .from = 2, .term = 2},
@@ -168,6 +167,9 @@ static void messages_that_are_not_ours_are_refused(void **state)
         assert_err(step(&f, cases[i]), ERR_MISMATCH);
         assert_int_equal(raft_term(f.raft), 1);
     }
+    const struct raft_message beyond = {
+        .type = RAFT_MSG_HEARTBEAT, .from = 2, .term = 1, .commit = FIRST + 1};
+    assert_err(step(&f, beyond), ERR_CORRUPT);
     assert_err(step(&f, (struct raft_message){.type = RAFT_MSG_APP_RESP, .from = 9, .term = 1}),
                ERR_NOT_FOUND);
     fixture_done(&f);

@@ -88,7 +88,7 @@ static void node_open_store(struct node *n)
     assert_int_equal(state_new(&state, &n->state).code, 0);
 }
 
-static void trace(void *ctx, const char *line)
+static void trace(void *ctx, enum raft_trace_level level, const char *line)
 {
     struct node *n = ctx;
     print_message("%6llu n%u %s\n", (unsigned long long)n->world->now_ms, n->at, line);

@@ -80,7 +80,7 @@ static err join(const struct fellow *fellows, uint64_t *ret_id)
     const struct join self = {.wire = &wire, .arena = &arena, .config = &config, .list = &list};
     struct membership *members = NULL;
     uint64_t cluster_id;
-    err e = join_existing(&self, &members, ret_id, &cluster_id, &reason);
+    err e = join_existing(&self, &members, ret_id, &cluster_id, &(struct origin){0}, &reason);
     if (err_ok(e)) {
         assert_int_equal(cluster_id, 7);
         assert_int_equal(members->count, 4);

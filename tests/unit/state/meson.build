@@ -11,3 +11,6 @@ endforeach
 test('state snapshot', executable('state_snapshot_test', 'snapshot_test.c',
   dependencies: [state_dep, cmocka_dep], include_directories: include_directories('../mvcc')),
   suite: 'unit')
+test('state origin', executable('state_origin_test', 'origin_test.c',
+  dependencies: [state_dep, cmocka_dep], include_directories: include_directories('../mvcc')),
+  suite: 'unit')

@@ -1,0 +1,13 @@
+/* What an operator can do about a start that is refused. docs/troubleshooting.md lists the cases.
+ * Thread: any.  Owns: nothing. */
+#pragma once
+
+#include "base/err.h"
+
+/* For a member whose own files cannot be used any more. */
+#define REMEDY_REPLACE                                                                         \
+    "replace this member (etcdctl member remove, empty its data and WAL directories, etcdctl " \
+    "member add); if the other members have no majority, restore a snapshot on all of them"
+
+/* For a call on a member's files that has failed so. Never NULL. */
+const char *remedy_of(err e);
