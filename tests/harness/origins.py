@@ -1,0 +1,93 @@
+"""For the tests of origins: restores in place, with each side's tools, and starts that must be refused."""
+import hashlib
+import json
+import os
+import shutil
+from pathlib import Path
+
+from harness import foreign
+from harness.client import Client
+from harness.cluster import Cluster, Member
+from harness.snapshots import Tools
+
+FAST = ["--heartbeat-interval=20", "--election-timeout=400"]
+MISMATCH = "members began with different data"
+
+
+def etcd_tools():
+    return Tools(foreign.etcd("3.7"), foreign.program("etcdctl-3.7"), foreign.program("etcdutl-3.7"))
+
+
+def release_tools(name):
+    return Tools(*(os.path.join(foreign.program(name), program) for program in ("etcd", "etcdctl", "etcdutl")))
+
+
+class LogApart(Member):
+    """A member with --wal-dir."""
+    wal_dir = None
+
+    def args(self):
+        return super().args() + ["--wal-dir", self.wal_dir]
+
+
+class Stopped(Cluster):
+    """A cluster that `with` does not start."""
+
+    def __init__(self, binary, members=1, flags=(), log_apart=False, **more):
+        super().__init__(binary, members, FAST + list(flags), **more)
+        if log_apart:
+            for member in self.members:
+                member.__class__ = LogApart
+                member.wal_dir = member.dir + ".wal"
+
+    def __enter__(self):
+        return self
+
+    def halt(self):
+        for member in self.members:
+            if member.alive():
+                member.stop()
+
+
+def restore(tools, snapshot, member, *more):
+    """Replaces the data directory. The token stays, and so do the ids."""
+    shutil.rmtree(member.dir, ignore_errors=True)
+    tools(tools.utl, "snapshot", "restore", snapshot, "--data-dir", member.dir, "--name", member.name,
+          "--initial-cluster", member.cluster.initial_cluster(), "--initial-advertise-peer-urls", member.peer_url,
+          "--initial-cluster-token", member.cluster.token, *more)
+
+
+def write(member, count, value=b"v"):
+    """Returns the revision after it."""
+    with Client(member) as client:
+        return [client.put(b"key", value, wait=True) for _ in range(count)][-1].header.revision
+
+
+def shown(member):
+    """(revision, value) without asking a leader."""
+    with Client(member) as client:
+        answer = client.get(b"key", wait=True, serializable=True)
+    return answer.header.revision, answer.kvs[0].value if answer.kvs else None
+
+
+def files_of(member):
+    """What its directories hold, except for the room that a store takes ahead."""
+    return {str(path): hashlib.sha1(path.read_bytes()).hexdigest()
+            for folder in (member.dir, member.dir + ".wal") for path in Path(folder).rglob("*")
+            if path.is_file() and path.suffix != ".tmp"}
+
+
+def refused(member, *parts):
+    """Starts a member that must end with all these parts in its reason, and leave its files as they are."""
+    before, since = files_of(member), member.log_size()
+    member.start().wait_exit(1)
+    reason = json.loads(member.log_lines('"fatal"', since=since)[0])["error"]
+    assert all(part in reason for part in parts), (parts, reason)
+    assert files_of(member) == before, "%s changed %s" % (reason, set(files_of(member).items()) ^ set(before.items()))
+    return reason
+
+
+def origin_of(member):
+    """As its last start has logged it."""
+    member.wait_for_log("starting local member")
+    return json.loads(member.log_lines("starting local member")[-1])["origin"]

@@ -1,0 +1,10 @@
+# Stores, logs and members that do not belong together.
+origin_programs = [etcd_exe, etcdctl_exe, etcdutl_exe]
+process_tests += [
+  ['origin-old-log', 'ordinary', [files('old_log_test.py'), origin_programs]],
+  ['origin-old-log-8ee299e', 'long-versions', [files('old_log_test.py'), origin_programs, 'coracle-8ee299e']],
+  ['origin-snapshots', 'ordinary', [files('snapshots_test.py'), origin_programs]],
+  ['origin-refusals', 'ordinary', [files('refusals_test.py'), origin_programs]],
+  ['origin-revisions', 'ordinary', [files('revisions_test.py'), origin_programs]],
+  ['origin-releases', 'long-versions', [files('releases_test.py'), origin_programs]],
+]

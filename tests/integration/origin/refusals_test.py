@@ -1,0 +1,108 @@
+"""A start that is refused names cause, file or folder, and remedy, and changes nothing. A member on an older copy of
+its directory says so.
+
+Arguments: etcd, etcdctl, etcdutl."""
+import contextlib
+import glob
+import os
+import shutil
+import sys
+
+from harness.client import wait_leader, wait_same
+from harness.origins import Stopped, origin_of, refused, shown, write
+from harness.verdict import leave
+from harness.waiting import wait_for
+
+ETCD = sys.argv[1]
+REPLACE = "replace this member"
+
+
+@contextlib.contextmanager
+def without(*paths):
+    for path in paths:
+        os.rename(path, path + ".away")
+    yield
+    for path in paths:
+        os.rename(path + ".away", path)
+
+
+def flip(path, offset):
+    with open(path, "r+b") as f:
+        byte = os.pread(f.fileno(), 1, offset)[0]
+        os.pwrite(f.fileno(), bytes([byte ^ 1]), offset)
+
+
+@contextlib.contextmanager
+def flipped(path, offset):
+    flip(path, offset)
+    yield
+    flip(path, offset)
+
+
+def lost_and_damaged_files():
+    with Stopped(ETCD, log_apart=True) as cluster:
+        member, = cluster.start().members
+        revision = write(member, 20, bytes(1 << 20))
+        wait_for(lambda: glob.glob(member.dir + "/member/store/*/*.checkpoint"), "a checkpoint")
+        member.stop()
+        segments = sorted(glob.glob(member.dir + "/member/store/*/*.seg"))
+        logs = sorted(glob.glob(member.wal_dir + "/*.wal"))
+        assert len(segments) >= 3 and len(logs) == 2, (segments, logs)
+
+        for lost in (segments[:1], segments[1:2], segments[1:], segments):
+            with without(*lost):
+                refused(member, lost[0].rsplit("-", 2)[0] + "-*.seg is missing", "put it back", REPLACE)
+        with flipped(segments[-1], 20):
+            refused(member, "the store is corrupt", segments[-1], REPLACE)
+        with without(logs[1]):
+            refused(member, "newest .wal file", member.wal_dir, REPLACE)
+        with without(*logs):
+            refused(member, "no write-ahead log", member.wal_dir, "set --wal-dir")
+        with flipped(logs[0], 100000):
+            refused(member, "the write-ahead log is corrupt", logs[0], REPLACE)
+
+        # The log has all that the newest segment held, and the other files say what the origin was.
+        for path in segments[-1:] + glob.glob(member.dir + "/member/store/*/*.checkpoint"):
+            os.unlink(path)
+        flip(os.path.dirname(segments[0]) + "/origin", 3)
+        member.start().wait_for_log("file origin is damaged")
+        member.wait_healthy()
+        assert shown(member)[0] == revision and origin_of(member) == "an empty store"
+
+
+def directories_of_others():
+    with Stopped(ETCD, 3, log_apart=True) as cluster:
+        first, second, _ = cluster.start().members
+        write(first, 1)
+        second.stop()
+        second.wal_dir = first.wal_dir
+        refused(second, first.wal_dir, "locked by another process", "stop the member")
+        cluster.halt()
+        refused(second, "do not belong together", second.dir, first.wal_dir)
+        os.unlink(glob.glob(second.dir + "/member/store/*/origin")[0])  # as an earlier release has left it
+        refused(second, "another member's", second.dir, "set --data-dir and --wal-dir")
+
+
+def older_copy():
+    with Stopped(ETCD, 3) as cluster:
+        leader = wait_leader(cluster.start().members)
+        member = next(m for m in cluster.members if m is not leader)
+        member.stop()
+        shutil.copytree(member.dir, member.dir + ".copy")
+        member.start().wait_healthy()
+        write(leader, 20)
+        wait_same(cluster.members)
+        member.stop()
+        with without(member.dir):
+            os.rename(member.dir + ".copy", member.dir)
+            member.start().wait_exit(1)
+            assert member.log_lines('"fatal"', "older copy", member.dir, REPLACE), member.log_tail()
+            shutil.rmtree(member.dir)
+        member.start().wait_healthy()
+        wait_same(cluster.members)
+
+
+lost_and_damaged_files()
+directories_of_others()
+older_copy()
+leave()

@@ -1,0 +1,41 @@
+"""Origins never part a healthy cluster: its members move one at a time to this release, back, and on again, and
+receive snapshots from each side meanwhile.
+
+Arguments: etcd, etcdctl, etcdutl."""
+import os
+import sys
+
+from harness.client import wait_same
+from harness.origins import MISMATCH, Stopped, release_tools, restore, write
+from harness.snapshots import Tools
+from harness.verdict import leave
+
+OURS = Tools(*sys.argv[1:4])
+OLD = release_tools("coracle-8ee299e")
+
+
+def roll(cluster, tools):
+    for member in cluster.members:
+        member.stop()
+        other = next(m for m in cluster.members if m is not member)
+        other.wait_healthy()
+        write(other, 30)
+        member.binary = tools.etcd
+        member.start().wait_healthy()
+        wait_same(cluster.members)
+
+
+with Stopped(OLD.etcd, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"]) as three, three.logs_on_failure():
+    write(three.start().members[0], 3)
+    snapshot = OURS.save(three.members[0], os.path.join(three.dir, "snapshot"))
+    for side in (OURS, OLD, OURS):
+        roll(three, side)
+    three.halt()
+    for restored, side in zip(three.members, (OURS, OLD, OLD)):
+        restore(side, snapshot, restored)
+    three.start()
+    for side in (OLD, OURS):
+        roll(three, side)
+    assert all(member.log_lines("applied snapshot") for member in three.members)
+    assert not any(member.log_lines(MISMATCH) for member in three.members)
+leave()
