@@ -2,7 +2,8 @@ project('coracle', 'c',
   version: '0.1.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
+    'b_pie=true'])
 
 cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments(
@@ -25,6 +26,30 @@ if get_option('fuzz')
   add_project_arguments(fuzz_flags, '-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=undefined',
     '-DCORACLE_DCHECK', language: 'c')
   add_project_link_arguments(fuzz_flags, language: 'c')
+endif
+
+# Hardening, as far as compiler and target have it; scripts/hardening.sh checks the result. CFLAGS and
+# LDFLAGS come later on the command line, so a distribution's own choices win.
+if get_option('hardening')
+  branch_flags = {'x86_64': '-fcf-protection=full', 'aarch64': '-mbranch-protection=standard'}
+  add_project_arguments(cc.get_supported_arguments('-fstack-protector-strong',
+    '-fstack-clash-protection', branch_flags.get(host_machine.cpu_family(), [])), language: 'c')
+  add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,relro', '-Wl,-z,now',
+    '-Wl,-z,noexecstack'), language: 'c')
+  # Fortified calls need the optimiser, and hide accesses from the sanitizers. A second definition
+  # of the macro would be a warning.
+  level = get_option('optimization')
+  if get_option('b_sanitize') == 'none' and not get_option('fuzz') and cc.compiles('''
+      #if !defined __OPTIMIZE__ || defined _FORTIFY_SOURCE
+      #error
+      #endif
+      int unused;''',
+      args: (level == 'plain' ? [] : ['-O' + level]) + get_option('c_args'),
+      name: 'optimised, and not yet fortified')
+    # Level 3 also knows sizes that are computed at run time.
+    has_level_3 = cc.has_function('__builtin_dynamic_object_size')
+    add_project_arguments('-D_FORTIFY_SOURCE=' + (has_level_3 ? '3' : '2'), language: 'c')
+  endif
 endif
 
 # Only the server is optimised at link time, which would take too long for every test program. The
