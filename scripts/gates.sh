@@ -109,6 +109,13 @@ refuses "calls: a circle" "in a circle" scripts/calls.sh "$samples/circle"
 rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
     clang-14 -fsyntax-only -Ibuild-clang/inc/base tests/gates/upward/src/base/up.c
+programs="build-test/src/cmd/etcd build-test/src/cmd/etcdctl build-test/src/cmd/etcdutl"
+holds "hardening: the programs" sh -c "scripts/build-for-tests.sh plain &&
+    scripts/hardening.sh $programs build-test/src/library/libcoracle.so"
+sample=$(mktemp)
+gcc -O2 -no-pie -fno-stack-protector -fcf-protection=none -U_FORTIFY_SOURCE tests/gates/bad_hardening.c -o "$sample"
+refuses "hardening: a bad sample" "no stack protector" scripts/hardening.sh "$sample"
+rm -f "$sample"
 holds "tiers: the tree" /usr/bin/python3 -B scripts/tiers.py build-clang
 samples=$(mktemp -d)
 meson setup "$samples" tests/gates/tiers >/dev/null
