@@ -136,7 +136,7 @@ def move(c, what, which, at=0):
 
 def downgrade(c, action, version):
     c.step("downgrade %d %r" % (action, version), MAINTENANCE + "Downgrade",
-           number(1, action) + (text(2, version) if version else b""), only_modern=True)
+           number(1, action) + (text(2, version) if version else b""), only_modern=True, counts=False)
 
 
 def of(at):
