@@ -16,13 +16,18 @@ OLD = release_tools("coracle-8ee299e")
 
 def roll(cluster, tools):
     for member in cluster.members:
-        member.stop()
         other = next(m for m in cluster.members if m is not member)
-        other.wait_healthy()
-        write(other, 30)
         member.binary = tools.etcd
-        member.start().wait_healthy()
-        wait_same(cluster.members)
+        since, writes = member.log_size(), 100
+        # A leader keeps its log for a member that it has heard of lately.
+        while not member.log_lines("applied snapshot", since=since):
+            assert writes < 100000, "%s receives no snapshot" % member.name
+            member.stop()
+            other.wait_healthy()
+            write(other, writes)
+            member.start().wait_healthy()
+            wait_same(cluster.members)
+            writes *= 2
 
 
 with Stopped(OLD.etcd, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"]) as three, three.logs_on_failure():
@@ -36,6 +41,5 @@ with Stopped(OLD.etcd, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"
     three.start()
     for side in (OLD, OURS):
         roll(three, side)
-    assert all(member.log_lines("applied snapshot") for member in three.members)
     assert not any(member.log_lines(MISMATCH) for member in three.members)
 leave()
