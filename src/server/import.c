@@ -1,6 +1,7 @@
 #include "server/import.h"
 
 #include "bolt/reader.h"
+#include "server/namesake.h"
 #include "server/remedy.h"
 #include "state/snapshot_load.h"
 #include "wal/snap_file.h"
@@ -109,6 +110,22 @@ static err conf_read(const struct bolt_file *file, struct arena *arena,
     return ERR_CORRUPT;
 }
 
+/* Staging reports a list of members that cannot be read. */
+static err check_namesakes(const struct import *self, const struct bolt_file *file,
+                           const char **ret_reason)
+{
+    struct bolt_cursor at;
+    struct bytes key, value;
+    struct member member;
+    bool found = err_ok(bolt_cursor_open(&at, file, BYTES_LIT("members"), NULL)), promote;
+    for (size_t i = 0; found && i < RAFT_MEMBERS_MAX; i++)
+        if (err_ok(bolt_cursor_next(&at, &key, &value, &found, NULL)) && found &&
+            err_ok(member_parse_json(value, self->arena, &member, &promote)))
+            TRY(namesake_check(self->config, self->build->owner.member_id, &member, self->arena,
+                               ret_reason));
+    return OK;
+}
+
 static uint64_t term_in_log(const struct import *self, uint64_t index)
 {
     uint64_t term;
@@ -185,6 +202,8 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
                       struct snapshot_facts *facts, const struct bolt_file *file, const char *path,
                       const char **ret_reason)
 {
+    if (self->will_serve)
+        TRY(check_namesakes(self, file, ret_reason));
     struct bolt_fault fault = {0};
     AUTO(snap_done) struct snap snap = {.fs = self->build->fs};
     err e = snap_find_newest(self, index, &snap);

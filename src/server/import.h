@@ -26,6 +26,7 @@ struct import {
     const char *snap_dir; /* DATA/member/snap */
     struct storage_log *log;
     const struct storage_log_recovery *recovery; /* of the log */
+    bool will_serve; /* so the settings' name and URLs are the member's, unlike a tool's */
     bool has_store;
     uint64_t store_index; /* of its directory */
     uint64_t frame_index; /* of its newest frame */

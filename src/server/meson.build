@@ -35,6 +35,7 @@ server_src = files(
   'member_files.c',
   'member_metrics.c',
   'member_tls.c',
+  'namesake.c',
   'opened_store.c',
   'peer_bridge.c',
   'plain_passwords.c',

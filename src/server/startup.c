@@ -8,6 +8,7 @@
 #include "server/join.h"
 #include "server/lineage.h"
 #include "server/log_metadata.h"
+#include "server/namesake.h"
 #include "server/remedy.h"
 #include "wal/start.h"
 
@@ -236,6 +237,19 @@ static err check_learners(struct boot *self, const struct config *config, const 
     return ERR_MISMATCH;
 }
 
+/* The offline tools have no name and no URLs of their own. */
+static err check_namesakes(struct boot *self, const struct startup_config *config,
+                           const char **ret_reason)
+{
+    if (!self->has_store || !config->may_ask)
+        return OK;
+    const struct membership *members = state_members(self->store.state);
+    for (size_t i = 0; i < members->count; i++)
+        TRY(namesake_check(config->config, self->member_id, &members->members[i], &self->arena,
+                           ret_reason));
+    return OK;
+}
+
 /* Imports the data that etcd has left in the directory. */
 static err take_over(struct boot *self, const struct startup_config *config,
                      const char **ret_reason)
@@ -247,6 +261,7 @@ static err take_over(struct boot *self, const struct startup_config *config,
         .snap_dir = arena_printf(&self->arena, "%s/member/snap", config->config->data_dir),
         .log = self->log,
         .recovery = &self->log_recovery,
+        .will_serve = config->may_ask,
         .has_store = self->has_store,
         .store_index = self->store_index,
         .frame_index = self->store.recovery.frame.index,
@@ -275,6 +290,7 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     TRY(find_log(self, config, ret_reason));
     TRY(boot_load(self, boot, ret_reason));
     TRY(lineage_check_contents(self, boot, ret_reason));
+    TRY(check_namesakes(self, config, ret_reason));
     TRY(take_over(self, config, ret_reason));
     TRY(boot_choose_store(self, boot, ret_reason));
     TRY(check_learners(self, config->config, ret_reason));

@@ -4,23 +4,9 @@
 #include "etcdctl/progress.h"
 #include "etcdctl/tool_log.h"
 #include "offline/files.h"
-#include "offline/snapshot_file.h"
 #include "server/cluster_list.h"
-#include "state/origin.h"
 
 #include <inttypes.h>
-
-/* In the words that the members' logs use for it. */
-static const char *describe_origin(const struct restore_options *options, struct arena *arena)
-{
-    struct snapshot_file file;
-    struct origin origin = ORIGIN_UNKNOWN;
-    const char *unused;
-    if (err_ok(snapshot_file_glance(&file, options->snapshot, arena, &unused)))
-        (void)origin_of_file(&file.bolt, options->bump_revision, &origin).code;
-    snapshot_file_close(&file);
-    return origin_describe(origin, arena_alloc(arena, ORIGIN_TEXT_BYTES));
-}
 
 static void tell_other_hosts(const struct restore_options *options, struct arena *arena)
 {
@@ -46,10 +32,14 @@ static void tell_other_hosts(const struct restore_options *options, struct arena
 int restoring_run(const struct restore_options *options, bool with_log, struct arena *arena)
 {
     const char *why = NULL;
+    char text[ORIGIN_TEXT_BYTES];
+    struct origin origin;
+    struct restore_options asking = *options;
+    asking.ret_origin = &origin;
     if (with_log)
         tool_log_begin(LOG_CONSOLE);
     progress_step_polled("Restoring", offline_fs_written_bytes);
-    err e = restore_run(options, arena, &why);
+    err e = restore_run(&asking, arena, &why);
     progress_end();
     if (with_log)
         log_done();
@@ -63,7 +53,7 @@ int restoring_run(const struct restore_options *options, bool with_log, struct a
         return code;
     }
     (void)fprintf(stderr, "%s begins with %s, from %s\n", options->name,
-                  describe_origin(options, arena), options->snapshot);
+                  origin_describe(origin, text), options->snapshot);
     tell_other_hosts(options, arena);
     if (options->wal_dir[0])
         (void)fprintf(stderr, "The member must start with --wal-dir %s (ETCD_WAL_DIR)\n",
