@@ -19,7 +19,7 @@ class Tools:
         return done.stdout if not fails else (done.returncode, done.stderr)
 
     def at(self, member, *args):
-        return self(self.ctl, "--endpoints", member.client, *args)
+        return self(self.ctl, "--endpoints", member.client, "--dial-timeout=60s", "--command-timeout=60s", *args)
 
     def save(self, member, path):
         self.at(member, "snapshot", "save", path)

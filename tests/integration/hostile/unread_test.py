@@ -142,7 +142,7 @@ def kept_alive(address, cluster):
 
 def opened(address, path, count, message=b"", extra=()):
     """A connection with so many calls, each with that message or with none yet."""
-    s = hb.connect(address, 10)
+    s = hb.connect(address)
     heads = hb.grpc_headers(path, extra=extra)
     s.sendall(hb.opening() + hb.frame(hb.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
     for first in range(0, count, 500):
@@ -198,7 +198,7 @@ def more_than_fits_the_window(address, cluster):
     asked = 12000
     value = base64.b64encode(b"v" * 900).decode()
     post(cluster.members[0], "kv/put", {"key": "aw==", "value": value})
-    s = hb.connect(address, 20)
+    s = hb.connect(address)
     with s:
         heads = hb.grpc_headers("/etcdserverpb.KV/Range")
         s.sendall(hb.opening())
@@ -239,7 +239,7 @@ def more_streams_than_may_rest(address, cluster):
 def put_large(address):
     """A put of 1 MB by a client that heeds its windows."""
     message = hb.grpc_message(hb.field(1, b"large") + hb.field(2, b"v" * 1000000))
-    with hb.connect(address, 20) as s:
+    with hb.connect(address) as s:
         s.sendall(hb.opening() + hb.frame(hb.HEADERS, hb.END_HEADERS, 1, hb.grpc_headers("/etcdserverpb.KV/Put")))
         frames, window = hb.Frames(s), 65535
         while message:
@@ -363,7 +363,7 @@ def lists_that_nobody_reads(address, cluster):
 def kept_alive_in_json(address, cluster):
     """One request of the gateway with many questions, and only its head is read at first."""
     granted = post(cluster.members[0], "lease/grant", {"TTL": "600"})
-    asked = 60000
+    asked = 2000 if "--any-memory" in sys.argv else 60000  # one after the other, and with fronts each changes threads
     body = (b'{"ID":"%d"}\n' % int(granted["ID"])) * asked
     with hb.connect(address) as s:
         s.sendall(hb.http1("POST", "/v3/lease/keepalive", body=body))

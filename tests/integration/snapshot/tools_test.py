@@ -10,24 +10,19 @@ Beside Debian's etcd and etcdctl 3.4; with --go beside 3.7's member and etcdutl,
 import json
 import os
 import random
-import subprocess
 import sys
 
+from harness.client import Client, wait_same
 from harness.cluster import Cluster
+from harness.programs import etcdctl
 from harness.snapshots import Restored, Tools
-from harness.verdict import skip
-from harness.waiting import wait_for
+from harness.verdict import leave, skip
 
 
 def hash_kv(tools, member, revision=0):
     answer = json.loads(tools.at(
         member, "endpoint", "hashkv", "--rev", revision, "-w", "json"))[0]["HashKV"]
     return answer["hash"], answer["compact_revision"]
-
-
-def wait_equal(tools, members):
-    """Those that only follow hear of a change a moment after whom it was made through."""
-    wait_for(lambda: len({hash_kv(tools, m) for m in members}) == 1, "equal hashes")
 
 
 def revision(tools, member):
@@ -65,33 +60,33 @@ def fill(tools, member, seed):
     """A history with deletions, leases, transactions of many changes and a compaction that has a
     deletion at its revision; returns the compacted revision."""
     random.seed(seed)
-    granted = [tools.at(member, "lease", "grant", 1000 + i).split()[1] for i in range(3)]
-    lines = []
-    for i in range(120):
-        key = "/registry/key-%02d" % random.randrange(40)
+    client = Client(member)
+    granted = [client.grant(1000 + i) for i in range(3)]
+
+    def change(i):
+        key = b"/registry/key-%02d" % random.randrange(40)
         if random.randrange(4) == 0:
-            lines.append(["del", key])
+            client.delete(key)
         elif random.randrange(5) == 0:
-            lines.append(["put", "--lease", random.choice(granted), key, "v" * random.randrange(99)])
+            client.put(key, b"v" * random.randrange(99), lease=random.choice(granted))
         else:
-            lines.append(["put", key, "value %d " % i * random.choice((1, 50, 900))])
-    for line in lines[:90]:
-        tools.at(member, *line)
+            client.put(key, b"value %d " % i * random.choice((1, 50, 900)))
+    for i in range(90):
+        change(i)
     txn(tools, member, 60)
     tools.at(member, "put", "/registry/gone", "x")
     tools.at(member, "del", "/registry/gone")
     compacted = revision(tools, member)
     tools.at(member, "compaction", "--physical", compacted)
-    for line in lines[90:]:
-        tools.at(member, *line)
+    for i in range(90, 120):
+        change(i)
     txn(tools, member, 20)
     return compacted
 
 
 def txn(tools, member, changes):
     text = "\n\n" + "".join('put /registry/many-%02d "%d"\n' % (i, i) for i in range(changes)) + "\n\n"
-    subprocess.run([tools.ctl, "--endpoints", member.client, "txn"], input=text, text=True,
-                   check=True, capture_output=True, env=dict(os.environ, ETCDCTL_API="3"))
+    etcdctl(tools.ctl, member, "txn", stdin=text)
 
 
 def names(tools, member):
@@ -126,7 +121,7 @@ def check_direction(ours, other, source, target, directory, has_hash_of_status):
                     assert names(ours, m) == sorted(
                         (x.name, (x.peer_url,)) for x in restored.members)
                 ours.at(restored.members[-1], "put", "after", "wards")
-                wait_equal(ours, restored.members)
+                wait_same(restored.members)
 
 
 class RestoredForEtcd(Cluster):
@@ -152,7 +147,7 @@ def check_for_etcd(ours, other, directory):
             ours.at(restored.members[1], "put", "after", "wards")
             restored.members[0].stop()
             restored.members[0].start().wait_healthy()
-            wait_equal(ours, restored.members)
+            wait_same(restored.members)
 
 
 def check_rewrite(ours, other, go):
@@ -312,4 +307,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    leave(main())

@@ -8,11 +8,11 @@ import signal
 import sys
 import threading
 
-from harness.client import leader_of, wait_leader, wait_same
+from harness.client import Client, leader_of, wait_leader, wait_same
 from harness.cluster import STEADY_LEADER, Cluster, http_get
 from harness.programs import bench
 from harness.verdict import leave, run_cases
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, BENCH = sys.argv[1:3]
 QUICK = "--quick" in sys.argv
@@ -20,7 +20,8 @@ FLAGS = ["--snapshot-count=200", "--snapshot-catchup-entries=100"] + STEADY_LEAD
 APPLIED = '"applied snapshot"'
 MEGABYTE = 1 << 20
 VALUE_BYTES = 64 << 10
-KEYS = 1500
+KEYS = 500 if QUICK else 1500
+TRANSFER_S = 5 * PATIENCE_S
 PUTS = 3200  # three segments of the log and more
 
 
@@ -71,7 +72,9 @@ def left_behind(cluster, member):
         if not done:
             put_many(others, 300)
         return done
-    wait_for(let_go, "the others let go of their logs")
+    wait_for(let_go, "the others let go of their logs", TRANSFER_S)
+    client = Client(others[0])  # without its history a snapshot has KEYS values
+    client.compact(client.put(b"last").header.revision, physical=True)
     return others
 
 
@@ -90,7 +93,7 @@ def under_load(cluster):
         target=lambda: reports.append(put_many(others, 4000, value_bytes=256, keys=50000)))
     member.start()
     load.start()
-    member.wait_healthy()
+    member.wait_healthy(TRANSFER_S)
     load.join()
     assert reports and reports[0]["errors"] == 0, reports
     wait_same(cluster.members)
@@ -105,7 +108,7 @@ def under_load(cluster):
     before = len(member.log_lines(APPLIED))
     member.kill()
     member.start()
-    member.wait_healthy()
+    member.wait_healthy(TRANSFER_S)
     wait_same(cluster.members)
     member.stop()  # so that its log is complete
     assert len(member.log_lines(APPLIED)) == before
@@ -121,11 +124,11 @@ def killed_receiving(cluster):
     for goal in (8,) if QUICK else (1, 8, 24, 48):
         member.start()
         wait_for(lambda: received_bytes(member) > goal * MEGABYTE or member.healthy(),
-                 "a snapshot arrives")
+                 "a snapshot arrives", TRANSFER_S)
         hit += received_bytes(member) > 0
         member.kill()
     member.start()
-    member.wait_healthy()
+    member.wait_healthy(TRANSFER_S)
     wait_same(cluster.members)
     assert_came_by_snapshot(member, before)
     print("killed %d times while a snapshot arrived" % hit)
@@ -140,11 +143,11 @@ def killed_sending(cluster):
     leader = wait_leader(cluster.members)
     member.start()
     wait_for(lambda: received_bytes(member) > 8 * MEGABYTE or member.healthy(),
-             "a snapshot arrives")
+             "a snapshot arrives", TRANSFER_S)
     leader.kill()
     wait_for(lambda: leader_of([m for m in cluster.members if m is not leader]),
              "another leader")
-    member.wait_healthy()
+    member.wait_healthy(TRANSFER_S)
     leader.start()
     leader.wait_healthy()
     wait_same(cluster.members)
@@ -158,11 +161,11 @@ def stopped_meanwhile(cluster):
     left_behind(cluster, member)
     member.start()
     wait_for(lambda: received_bytes(member) > 8 * MEGABYTE or member.healthy(),
-             "a snapshot arrives")
+             "a snapshot arrives", TRANSFER_S)
     member.stop()
     member.wait_exit(-signal.SIGTERM)
     member.start()
-    member.wait_healthy()
+    member.wait_healthy(TRANSFER_S)
     wait_same(cluster.members)
 
 
