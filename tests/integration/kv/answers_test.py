@@ -67,12 +67,15 @@ def locks(binary):
     count = 5000
     with Cluster(binary) as cluster:
         contenders = [Contend(cluster.members[0].client) for _ in range(5)]
-        holder, error = contenders[0].call("Lock", name=b"l")
-        assert not error, error
-        calls = [contenders[n % 5].begin("Lock", timeout=120, name=b"l") for n in range(count)]
         client = Client(cluster.members[0])
-        wait_for(lambda: client.get(b"l/", end=b"l0", count_only=True).count == count + 1,
-                 "all of them wait")
+        # The leases that the server would make last only a minute.
+        for grant in [client.lease.LeaseGrant.future(rpc.LeaseGrantRequest(TTL=3600, ID=n + 1)) for n in range(count + 1)]:
+            grant.result(5 * PATIENCE_S)
+        holder, error = contenders[0].call("Lock", name=b"l", lease=count + 1)
+        assert not error, error
+        calls = [contenders[n % 5].begin("Lock", timeout=None, name=b"l", lease=n + 1) for n in range(count)]
+        wait_for(lambda: client.get(b"l/", end=b"l0", count_only=True, timeout=5 * PATIENCE_S).count == count + 1,
+                 "all of them wait", 5 * PATIENCE_S)
         assert not any(call.done() for call in calls), next(c for c in calls if c.done()).exception()
         contenders[0].call("Unlock", key=holder.key)
         wait_for(lambda: any(call.done() for call in calls), "one of them has it")

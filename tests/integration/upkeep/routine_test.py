@@ -74,9 +74,9 @@ def defragmentation_stops_nothing(ours):
         load.finish(cluster.members[0])
         assert not load.errors, load.errors
         wait_for(lambda: client.status().dbSize < before * 0.85, "less than %d bytes" % before)
-        m = cluster.members[0].metrics()
-        assert m["etcd_disk_backend_defrag_duration_seconds_count"] == 1
-        assert m["etcd_disk_defrag_inflight"] == 0
+        metric = cluster.members[0].metric
+        wait_for(lambda: metric("etcd_disk_backend_defrag_duration_seconds_count") == 1, "it is counted once")
+        wait_for(lambda: metric("etcd_disk_defrag_inflight") == 0, "it is over")
 
 
 def checks_fail_when_they_should(ours):
