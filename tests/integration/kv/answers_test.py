@@ -64,8 +64,8 @@ def unread_answers(binary):
 
 def locks(binary):
     """As many contenders as there are pass their lock on; none is refused."""
-    count = 5000
     with Cluster(binary) as cluster:
+        count = 300 if cluster.members[0].sanitized() else 5000  # each searches the whole queue
         contenders = [Contend(cluster.members[0].client) for _ in range(5)]
         client = Client(cluster.members[0])
         # The leases that the server would make last only a minute.
@@ -232,6 +232,8 @@ def list_lengths(binary):
                 assert [(kv.key, kv.value) for kv in answer.kvs] == want[:limit], (limit, order)
 
         member, streams = cluster.members[0], 600  # each would remember 128 KiB
+        if member.sanitized():  # it keeps what was freed; meson.build has this case once more for the plain build
+            return
         before_kib = member.memory_kib()
         request = hb.grpc_message(rpc.RangeRequest(key=b"k", range_end=b"l", limit=16000).SerializeToString())
         with hb.connect(member.client, 60) as s:
@@ -240,8 +242,7 @@ def list_lengths(binary):
                 hb.frame(hb.DATA, hb.END_STREAM, stream, request) for stream in range(1, 2 * streams, 2)))
             frames = hb.Frames(s)
             assert all(frames.until(hb.HEADERS) for _ in range(streams))
-            # A sanitizer keeps what was freed, so meson.build has this case once more for the plain build.
-            assert member.sanitized() or member.memory_kib() - before_kib < 50 * 1024, "unread lists take too much memory"
+            assert member.memory_kib() - before_kib < 50 * 1024, "unread lists take too much memory"
 
 
 def long_list_among_short_ones(binary):

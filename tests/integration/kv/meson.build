@@ -6,7 +6,7 @@ process_tests += [
   ['kv-gateway', 'quick', [files('gateway_test.py'), etcd_exe], {'fronts': 2}],
   ['kv-mass-deletion', 'ordinary', [files('mass_deletion_test.py'), etcd_exe]],
   ['kv-answers', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe], {'fronts': 2}],
-  ['kv-answers-memory', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe, 'list_lengths'],
+  ['kv-answers-memory', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe, 'locks', 'list_lengths'],
     {'build': 'plain'}],
   ['kv-cold-reads', 'ordinary', [files('cold_reads_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['kv-cold-log', 'ordinary', [files('cold_reads_test.py'), etcd_exe, 'log'], {'build': 'plain', 'fronts': 0}],
