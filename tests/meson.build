@@ -33,7 +33,7 @@ foreach kind : ['integration', 'interop']
     test(row[0], debian_python, args: row[2],
       suite: [kind, tier] + options.get('build', []),
       env: harness_path + {'CORACLE_FRONTS': options.get('fronts', 3).to_string()} + options.get('env', {}),
-      timeout: options.get('timeout', tier.startswith('long-') ? 2700 : 900),
+      timeout: options.get('timeout', tier.startswith('long-') ? 2700 : 240),
       is_parallel: not alone, priority: alone ? -1 : 0,
       depends: process_test_needs + options.get('depends', []))
   endforeach
