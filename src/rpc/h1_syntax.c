@@ -71,8 +71,8 @@ static enum h1_place after_byte(struct h1_syntax *self, uint8_t c)
 
 static bool is_harmless_lf(const struct h1_syntax *self, uint8_t c)
 {
-    return c == '\n' && !self->after_cr && !self->has_fields && self->place <= H1_NAME &&
-           !self->in_chunks;
+    return c == '\n' && !self->after_cr && (!self->has_fields || self->line_len == 0) &&
+           self->place <= H1_NAME && !self->in_chunks;
 }
 
 /* Returns how many bytes are good. Stops behind the head and behind the message. */

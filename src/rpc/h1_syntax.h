@@ -6,7 +6,8 @@
  *
  *  - a CR without LF (CVE-2023-30589), also at the end of the head (CVE-2025-23167), and other
  *    control characters;
- *  - an LF without CR, except in a head without fields, as `echo` and `nc` send for a probe;
+ *  - an LF without CR, except in a head without fields or as the empty line that ends a head, as
+ *    `echo` and `nc` send for a probe;
  *  - a field that is folded onto the next line (CVE-2024-27982), or whose name is not a token;
  *  - a chunk size that is not hexadecimal digits alone, and chunk data that CRLF does not follow;
  *  - chunk extensions and trailers that outweigh the data (CVE-2024-22019).

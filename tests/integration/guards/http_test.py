@@ -20,6 +20,7 @@ CASES = [
     (LINE + SIZED, 200, 200),
     (CHUNKED + b'E;a="b c"\r\n' + BODY + b"\r\n0\r\nTrailing: x\r\n\r\n", 200, 200),
     (b"GET /version HTTP/1.0\n\n", 200, 200),
+    (b"GET /version HTTP/1.1\r\nHost: x\r\n\n", 200, 200),
     (LINE + b"A:\r" + SIZED, 400, 400),
     (LINE + b"A: b\r" + SIZED, 400, 400),
     (LINE + b"Content-Length: 14\r\n\rX" + BODY + b"\r\n\r\n", 400, 400),
