@@ -433,7 +433,7 @@ static enum config_outcome load_file(struct config *self, const char *path,
     if (config_read_file(self, path, &outcome, ret_reason).code)
         return outcome;
     for (enum config_setting i = 0; i < CONFIG_COUNT; i++) {
-        if (!sources[i] || !config_is_default(self, i))
+        if (!sources[i] || config_guard_is_on(self, i))
             continue;
         *ret_reason = arena_printf(
             &self->arena, "%s would be ignored beside a configuration file; set %s in %s instead",

@@ -80,12 +80,19 @@ bool config_is_guard(enum config_setting which)
     return is_guard_of(which, false) || is_guard_of(which, true);
 }
 
-/* CONFIG_COUNT: no guard has a flag of this name. */
-static enum config_setting guard_named(struct arena *arena, const char *name)
+bool config_guard_is_on(struct config *self, enum config_setting which)
+{
+    /* A CA file makes a certificate required too. */
+    return !config_is_default(self, which) ||
+           (which == CONFIG_client_cert_auth && self->trusted_ca_file[0]) ||
+           (which == CONFIG_peer_client_cert_auth && self->peer_trusted_ca_file[0]);
+}
+
+/* CONFIG_COUNT: no flag has this name. */
+static enum config_setting flag_named(struct arena *arena, const char *name)
 {
     enum config_setting which = 0;
-    while (which < CONFIG_COUNT &&
-           !(config_is_guard(which) && strcmp(name, plain_name(arena, settings[which].flag)) == 0))
+    while (which < CONFIG_COUNT && strcmp(name, plain_name(arena, settings[which].flag)) != 0)
         which++;
     return which;
 }
@@ -99,7 +106,9 @@ static struct config_key key_in_section(struct arena *arena, const char *name, b
     for (size_t i = 0; is_tls_info && i < LENGTH(tls_info_keys); i++)
         if (strcmp(name, tls_info_keys[i].name) == 0)
             return (struct config_key){tls_info_keys[i].kind, .peer = peer};
-    enum config_setting which = guard_named(arena, name);
+    enum config_setting which = flag_named(arena, name);
+    if (which < CONFIG_COUNT && !config_is_guard(which)) /* such as peer-auto-tls */
+        return (struct config_key){KEY_UNKNOWN};
     return (struct config_key){is_guard_of(which, peer) ? KEY_SETTING : KEY_STRAY_GUARD, which};
 }
 
@@ -111,7 +120,7 @@ static bool sounds_like_guard(struct arena *arena, const char *name)
     for (size_t i = 0; i < LENGTH(url_keys); i++)
         if (strcmp(name, url_keys[i]) == 0)
             return true;
-    return guard_named(arena, name) < CONFIG_COUNT;
+    return config_is_guard(flag_named(arena, name));
 }
 
 struct config_key config_other_key(const char *const *path, unsigned depth)
@@ -125,7 +134,7 @@ struct config_key config_other_key(const char *const *path, unsigned depth)
     if (is_tls_info || strcmp(section, "transportsecurity") == 0)
         return depth == 1 ? (struct config_key){KEY_SECTION}
                           : key_in_section(&arena, name, peer, is_tls_info);
-    if (depth == 1 && guard_named(&arena, name) < CONFIG_COUNT)
-        return (struct config_key){KEY_SETTING, guard_named(&arena, name)};
+    if (depth == 1 && config_is_guard(flag_named(&arena, name)))
+        return (struct config_key){KEY_SETTING, flag_named(&arena, name)};
     return (struct config_key){sounds_like_guard(&arena, name) ? KEY_STRAY_GUARD : KEY_UNKNOWN};
 }

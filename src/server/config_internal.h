@@ -48,6 +48,7 @@ bool config_is_default(struct config *self, enum config_setting which);
 /* ── config_guards.c ── */
 
 bool config_is_guard(enum config_setting which);
+bool config_guard_is_on(struct config *self, enum config_setting which);
 
 enum config_key_kind {
     KEY_UNKNOWN,

@@ -173,9 +173,13 @@ static void warn_of_plain_urls(const struct side *self, const struct config *con
                 LOGW(said->auth_ignored, LOG_STR(said->url_key, url->text));
         }
     }
+    if (self->settings.ca_file[0] && !listens_with_tls(self))
+        LOGW("nobody is asked for a certificate, because no URL is https",
+             LOG_STR("flag", said->file_flags[TLS_GROUP_CA]), LOG_STR("urls", said->listen_flag));
 }
 
-/* The flag of a check of the other end's certificate that is set; NULL if there is none. */
+/* The flag of a check of the other end's certificate that is set; NULL if there is none. Without
+ * TLS a CA file is a leftover like the certificate beside it: it only says whom TLS would trust. */
 static const char *check_flag(const struct side *self)
 {
     const struct tls_settings *settings = &self->settings;
@@ -186,7 +190,7 @@ static const char *check_flag(const struct side *self)
         return said->file_flags[TLS_GROUP_CRL];
     if (settings->require_client_cert)
         return said->auth_flag;
-    return settings->ca_file[0] ? said->file_flags[TLS_GROUP_CA] : NULL;
+    return settings->ca_file[0] && listens_with_tls(self) ? said->file_flags[TLS_GROUP_CA] : NULL;
 }
 
 /* etcd starts with such a check and never makes it, and people believe that their port is

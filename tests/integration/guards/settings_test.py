@@ -66,7 +66,11 @@ def checks_that_would_not_be_made():
                   (side or "client_") + "cert_allowed_hostname": "a"}
         for number, (name, value) in enumerate(guards.items()):
             flag = "--" + name.replace("_", "-")
-            has(refusal(Server([], **{name: value})), flag, "has no https URL")
+            if name.endswith("trusted_ca_file"):  # a leftover, which promises nothing
+                with Server([], **{name: value}) as server:
+                    server.wait_line("no URL is https", flag)
+            else:
+                has(refusal(Server([], **{name: value})), flag, "has no https URL")
             has(refusal(Server(secure, **{name: value, side + "auto_tls": "true"})), flag, "verifies nobody")
             if number >= 2:
                 has(refusal(Server(secure, **{name: value}, **pair(prefix=side))), flag, "nobody is asked")

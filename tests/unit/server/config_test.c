@@ -260,7 +260,8 @@ static void test_guards_under_other_names(void **state)
         load_text(&at,
                   "x-shared: &shared {trusted-ca-file: ca, allowed-hostname: [null]}\n"
                   "client-transport-security: {<<: *shared, ca-file: ca, unheard-of: false}\n"
-                  "peer-transport-security: {client-cert-auth: false, peer-client-cert-auth: yes}\n"
+                  "peer-transport-security: {client-cert-auth: false, peer-client-cert-auth: yes,\n"
+                  "                          peer-auto-tls: true, log-level: debug}\n"
                   "peer-crl-file: crl\n"
                   "peerTLSinfo: {AllowedCNs: ['a,b', c], ServerName: s, LocalAddr: '::1',\n"
                   "              InsecureSkipVerify: true, SkipClientSANVerify: true}\n"),
@@ -303,6 +304,13 @@ static void test_guards_are_not_ignored(void **state)
     config_done(&at.config);
     load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_CLIENT_CERT_AUTH=true"));
     assert_non_null(strstr(at.reason, "ETCD_CLIENT_CERT_AUTH would be ignored"));
+    config_done(&at.config);
+    char path[] = "/tmp/coracle-config-XXXXXX";
+    int fd = mkstemp(path);
+    assert_true(dprintf(fd, "client-transport-security: {trusted-ca-file: ca}") > 0);
+    load(&at, ARGS("--config-file", path), ARGS("ETCD_CLIENT_CERT_AUTH=true"));
+    assert_int_equal(close(fd) | unlink(path), 0);
+    assert_string_equal(at.reason, "");
     config_done(&at.config);
 }
 
