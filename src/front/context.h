@@ -52,8 +52,9 @@ struct front {
     struct admission admission;
     struct to_core to_core;
     struct list jobs;
-    struct list store_sources; /* store_source.c */
-    uint64_t leader_due_ms;    /* in a new store: until then calls wait for a leader */
+    struct list awaiting_leader; /* held requests (dispatch.c) */
+    struct list store_sources;   /* store_source.c */
+    uint64_t leader_due_ms;      /* in a new store: until then calls wait for a leader */
     struct io_stage input_stage, replies_stage, jobs_stage, output_stage;
     struct io_timer ready_timer;
     uint64_t stage_begin_ns; /* when the running stage began */

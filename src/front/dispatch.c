@@ -5,7 +5,10 @@
  *
  * This member may be behind. The login or the grant that a caller relies on may have been
  * acknowledged by another member, and so may `auth enable`. The barrier keeps a user from being
- * refused by mistake, and a stranger from being served. Pages are held in the same way. */
+ * refused by mistake, and a stranger from being served. Pages are held in the same way.
+ *
+ * A member that has just started may never find a leader, and a barrier would only time out. So
+ * while the view awaits one, a held request waits for that to end, and is then judged anew. */
 #include "front/front_internal.h"
 
 #include "base/check.h"
@@ -18,14 +21,20 @@ static bool needs_quorum(enum auth_rule rule, const ProtobufCMessage *message)
     return rule == AUTH_RULE_PUT || rule == AUTH_RULE_DELETE || rule == AUTH_RULE_TXN;
 }
 
+static bool trusts_copy(const struct replica_view *view)
+{
+    return view->has_caught_up || view->is_stranded;
+}
+
 /* Only "authentication is disabled" is ever in doubt, because it lets everybody in. A member that
- * has lost its leader cannot ask. It goes on serving its copy, which was open to all when the
- * member last heard of the cluster, but it keeps no stranger's change for the next leader. */
+ * has lost its leader, or is stranded after a restart, cannot ask. It serves its copy, which was
+ * open to all when the member last heard of the cluster, but it keeps no stranger's change for the
+ * next leader. */
 static bool doubts(const struct replica_view *view, bool changes_unjudged)
 {
     if (view->auth.enabled)
         return false;
-    return view->leader_id ? view->is_behind : !view->has_caught_up || changes_unjudged;
+    return view->leader_id ? view->is_behind : !trusts_copy(view) || changes_unjudged;
 }
 
 bool dispatch_must_hold(struct request *request, const struct replica_view *view,
@@ -35,7 +44,7 @@ bool dispatch_must_hold(struct request *request, const struct replica_view *view
         return false;
     if (doubts(view, judged != JUDGED_PLAIN) || (view->auth.enabled && judged == JUDGED_FRESH))
         return true;
-    request->access.is_settled = view->has_caught_up;
+    request->access.is_settled = trusts_copy(view);
     return false;
 }
 
@@ -112,17 +121,32 @@ static void keep(struct request *request, struct bytes input, request_input_fn *
         rpc_call_pause(request->call);
 }
 
-void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again)
-{
-    keep(request, input, again);
-    front_read_barrier(request->front, request, caught_up);
-}
-
 static bool take_turn(struct request *request)
 {
+    request->job = NULL; /* now, because the request may go on to wait in another list */
+    list_remove(&request->node);
     request->state = REQUEST_OPEN;
     serve_held(request);
     return false;
+}
+
+void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again)
+{
+    struct front *front = request->front;
+    keep(request, input, again);
+    if (!front_view(front)->awaits_leader) {
+        front_read_barrier(front, request, caught_up);
+        return;
+    }
+    request->state = REQUEST_WAITING;
+    list_push(&front->awaiting_leader, &request->node);
+}
+
+void dispatch_look_for_leader(struct front *self)
+{
+    while (!list_empty(&self->awaiting_leader) && !front_view(self)->awaits_leader)
+        front_add_job(LIST_ENTRY(list_pop(&self->awaiting_leader), struct request, node),
+                      take_turn);
 }
 
 /* One read from a socket can bring hundreds of forged JWTs, and each costs up to a millisecond.

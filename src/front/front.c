@@ -70,6 +70,7 @@ static bool run_waiting(void *ctx)
     if (self->to_core.holds)
         store_switch_look_for_leader(self);
     calls_admit_waiting(self);
+    dispatch_look_for_leader(self);
     run_jobs(self);
     front_guard_leave(self);
     return false;
@@ -82,7 +83,8 @@ static bool run_output(void *ctx)
     bool more = client_conns_write(&self->conns);
     front_guard_leave(self);
     to_core_flush(self);
-    if (self->to_core.holds || (!self->admission.ready && !list_empty(&self->admission.waiting)))
+    if (self->to_core.holds || !list_empty(&self->awaiting_leader) ||
+        (!self->admission.ready && !list_empty(&self->admission.waiting)))
         io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
     return more || has_work(self); /* asked last, because writing resumes jobs and frees credit */
 }
@@ -191,6 +193,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     identity_init(&self->identity, &config->identity);
     list_init(&self->admission.waiting);
     list_init(&self->jobs);
+    list_init(&self->awaiting_leader);
     list_init(&self->store_sources);
     buf_init(&self->scratch, 0);
     io_timer_init(&self->ready_timer, poll_ready, self);

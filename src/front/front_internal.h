@@ -93,8 +93,11 @@ enum judged { JUDGED_PLAIN, JUDGED_ONCE, JUDGED_FRESH };
  * is not open to all passes here. */
 bool dispatch_must_hold(struct request *request, const struct replica_view *view,
                         enum judged judged);
-/* Calls `again` with a copy of `input` after a read barrier, or fails the request. */
+/* Calls `again` with a copy of `input` after a read barrier, or once the member has stopped waiting
+ * for its first leader. Or fails the request. */
 void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again);
+/* Lets the requests in front.awaiting_leader go on, if the wait is over. */
+void dispatch_look_for_leader(struct front *self);
 /* If the request's token is costly to check and the stage has used its slice: calls `again` with a
  * copy of `input` in a later slice, and returns true. */
 bool dispatch_defer(struct request *request, struct bytes input, request_input_fn *again);

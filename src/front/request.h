@@ -16,7 +16,7 @@ struct request;
 
 enum request_state {
     REQUEST_FREE,
-    REQUEST_WAITING,  /* its message has arrived and waits for credit, or for its turn */
+    REQUEST_WAITING,  /* its message has arrived and waits for credit, a leader or its turn */
     REQUEST_OPEN,     /* its message is still arriving, or the front works on it */
     REQUEST_AT_CORE,  /* the core owes a reply with its token */
     REQUEST_ANSWERED, /* only its output is left */
@@ -51,7 +51,7 @@ struct core_question {
 };
 
 struct request {
-    struct list node; /* in front.admission.waiting, in front.jobs, or in no list */
+    struct list node; /* in the front's admission.waiting, awaiting_leader or jobs, or in no list */
     struct list conn_node;
     struct large_message large;
     struct front *front;
@@ -91,8 +91,8 @@ struct request {
         bool has_proposed;
     } trace;
     request_reply_fn *on_reply;
-    struct core_question question; /* the last one */
-    uint32_t password_mark;        /* while the store changes (store_switch.c) */
+    struct core_question question;        /* the last one */
+    uint32_t password_mark;               /* while the store changes (store_switch.c) */
     bool (*job)(struct request *request); /* see front_add_job */
     bool job_is_new;                      /* added since its last slice began */
 
@@ -107,8 +107,9 @@ struct request {
     struct request_wait *wait;
     /* Frees whatever the handler holds outside of the arena. */
     void (*release)(struct request *request);
-    /* True if the request holds no pin, seq or bytes of the store now, and can go on after a received
-     * snapshot. Without this hook a request goes on only if it has no release, wait or job. */
+    /* True if the request holds no pin, seq or bytes of the store now, and can go on after a
+     * received snapshot. Without this hook a request goes on only if it has no release, wait or
+     * job. */
     bool (*outlives_store)(const struct request *request);
     void *data;
 };

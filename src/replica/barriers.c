@@ -72,8 +72,38 @@ bool barriers_has_caught_up(const struct replica *self)
     return self->barriers.had_caught_up || !barriers_is_behind(self);
 }
 
+/* A member that is offered a snapshot has heard of a leader, although raft knows none yet. */
+static bool is_alone(const struct replica *self)
+{
+    return !self->leader_changes && !self->barriers.fell_behind && !self->stopping;
+}
+
+static bool replays(const struct replica *self)
+{
+    return self->published.index < raft_commit(self->raft);
+}
+
+/* A majority elects a leader within two election timeouts, and its heartbeat follows. */
+bool barriers_awaits_leader(const struct replica *self)
+{
+    uint64_t election_end_ms = 2 * (election_ms(self) + self->settings.heartbeat_ms);
+    uint64_t patience_ms = replays(self) ? request_timeout_ms(self) : election_end_ms;
+    return is_alone(self) && self->now_ms < self->start_ms + patience_ms;
+}
+
+/* `auth enable` needs a user root. If the copy has one, that step may be all that it has missed. */
+bool barriers_is_stranded(const struct replica *self)
+{
+    if (!is_alone(self) || replays(self) || barriers_awaits_leader(self))
+        return false;
+    const struct auth_view auth = state_auth(self->state);
+    return !auth.enabled && !auth_user_find(&auth, BYTES_LIT(AUTH_ROOT)) &&
+           cluster_is_published(self);
+}
+
 void replica_fell_behind(struct replica *self)
 {
+    self->barriers.fell_behind = true;
     self->barriers.had_caught_up = barriers_has_caught_up(self);
     self->barriers.catch_up_index = 0;
 }

@@ -35,6 +35,7 @@ struct barriers {
     bool catch_up_asked;
     uint64_t catch_up_index; /* its read index; 0: not known yet */
     bool had_caught_up;      /* before it last fell behind */
+    bool fell_behind;        /* at least once */
 };
 
 void barriers_start_round(struct replica *self);
@@ -50,3 +51,5 @@ void barriers_confirm_leases(struct replica *self);
 /* For the fields of replica_view with these names. */
 bool barriers_is_behind(const struct replica *self);
 bool barriers_has_caught_up(const struct replica *self);
+bool barriers_awaits_leader(const struct replica *self);
+bool barriers_is_stranded(const struct replica *self);

@@ -65,6 +65,8 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
                          : membership_find(state_members(self->state), self->member_id) != NULL,
         .is_behind = barriers_is_behind(self),
         .has_caught_up = barriers_has_caught_up(self),
+        .awaits_leader = barriers_awaits_leader(self),
+        .is_stranded = barriers_is_stranded(self),
         .is_removed = self->is_removed,
         .is_published = cluster_is_published(self),
         .disk_stalled = self->cluster.stalled,
@@ -87,6 +89,7 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->disk_stalled == b->disk_stalled && a->disk_full == b->disk_full &&
            /* these can change alone, and would then never be published */
            a->is_behind == b->is_behind && a->has_caught_up == b->has_caught_up &&
+           a->awaits_leader == b->awaits_leader && a->is_stranded == b->is_stranded &&
            a->versions.unreached_id == b->versions.unreached_id &&
            cluster_version_compare(a->versions.lowest, b->versions.lowest) == 0 &&
            a->reads_failed == b->reads_failed && a->reads_slow == b->reads_slow &&

@@ -64,6 +64,11 @@ struct replica_view {
      * what a quorum had committed by then. */
     bool is_behind;
     bool has_caught_up; /* is_behind has been false since this store was opened */
+    /* No leader has been heard of since this store was opened, and it is too early to give up. */
+    bool awaits_leader;
+    /* It is late enough, and the copy is a published member's that has no sign of authentication.
+     */
+    bool is_stranded;
 };
 
 /* A member that could not publish itself counts as ready once a leader has stood for this long. No

@@ -128,14 +128,21 @@ def signal_all(members, number):
         member.signal(number)
 
 
-def restarts(late, others, missed_writes):
-    """Its copy has no user and no authentication. First it has no quorum, then it catches up."""
+def miss_enabling(late, others, missed_writes):
+    """It starts again with a copy that has no user and no authentication, and finds no quorum."""
     late.wait_healthy()
     late.stop()
     write(others[0], missed_writes)
     enable(others[0])
     signal_all(others, signal.SIGSTOP)
     wait_listening(late.start())
+
+
+def restarts(late, others, missed_writes):
+    """First it waits for a leader, with all the patience that it can be given. Then it catches up."""
+    late.flags = ["--election-timeout=50000"]
+    miss_enabling(late, others, missed_writes)
+    late.flags = []
     with channel_to(late.client) as channel:
         waiting = begin_round(late, channel, PATIENCE_S)
         assert not end_round(begin_round(late, channel, 0.5))
@@ -144,6 +151,38 @@ def restarts(late, others, missed_writes):
         signal_all(others, signal.SIGCONT)
         try_until_refused(late)
         end_round(waiting)
+
+
+def serves_its_copy(member):
+    with Client(member) as client:
+        assert client.get(b"k", serializable=True).kvs and client.status().dbSize
+    assert http_get("http://%s/status/data" % member.client, PATIENCE_S)[0] == 200
+    assert http_get("http://%s/v2/keys/" % member.client, PATIENCE_S)[0] == 200
+    must(member, "snapshot", "save", os.path.join(member.cluster.dir, "saved.db"))
+
+
+def is_stranded(late, others):
+    """It serves what was open to all, but neither what it learns later nor a change that waits for a leader."""
+    miss_enabling(late, others, 1)
+    by_path = {method.name: method for method in METHODS}
+    with channel_to(late.client) as channel:
+        early = [POOL.submit(by_grpc, channel, by_path[name], PATIENCE_S) for name in ("Range", "Watch")]
+        early.append(POOL.submit(by_http, late, "POST", "/v3/kv/range", json.dumps(LOCAL), PATIENCE_S))
+        changes = {name: POOL.submit(by_grpc, channel, by_path[name], PATIENCE_S)
+                   for name in ("Put", "LeaseGrant", "Compact", "MemberAdd")}
+        for answer in early:
+            assert answer.result().startswith(("answered", "200")), answer.result()
+        serves_its_copy(late)
+        signal_all(others, signal.SIGCONT)
+        wait_for(lambda: late.metric("etcd_server_has_leader") == 1, "it finds a leader")
+        try_until_refused(late)
+        end_round(changes)
+
+
+def is_alone_with_a_root(last):
+    """It may have missed nothing but `auth enable`."""
+    wait_listening(last.start())
+    assert "request timed out" in by_http(last, "POST", "/v3/kv/range", json.dumps(LOCAL), PATIENCE_S)
 
 
 def joins(cluster, member):
@@ -159,10 +198,7 @@ def loses_its_quorum(last, others):
     for member in others:
         member.kill()
     wait_for(lambda: last.metric("etcd_server_has_leader") == 0, "the leader is gone")
-    with Client(last) as client:
-        assert client.get(b"k", serializable=True).kvs and client.status().dbSize
-        assert http_get("http://%s/status/data" % last.client, PATIENCE_S)[0] == 200
-        assert http_get("http://%s/v2/keys/" % last.client, PATIENCE_S)[0] == 200
+    serves_its_copy(last)
 
 
 def main():
@@ -174,10 +210,14 @@ def main():
         for missed_writes in (1, 200):  # by the log, then by a snapshot
             disable(leader)
             restarts(late, [leader, other], missed_writes)
-        joins(cluster, leader)
         disable(leader)
+        is_stranded(late, [leader, other])
+        joins(cluster, leader)
+        must(leader, "--user=root:secret", "auth", "disable")
         late.stop()
         loses_its_quorum(late.start(), [member for member in cluster.members if member is not late])
+        late.stop()
+        is_alone_with_a_root(late)
 
 
 if __name__ == "__main__":
