@@ -1,7 +1,7 @@
-/* Data sources that read from the store. A client may take any time over such a message, but it must
- * not keep the member from replacing its store. So the front knows them all. When the store goes,
- * the rest of a message is copied if it is small; otherwise the source fails, which resets its call.
- * Thread: the front's. */
+/* Data sources that read from the store. A client may take any time over such a message, but it
+ * must not keep the member from replacing its store. So the front knows them all. When the store
+ * goes, the rest of a message is copied if it is small; otherwise the source fails, which resets
+ * its call. Thread: the front's. */
 #pragma once
 
 #include "rpc/data_source.h"

@@ -53,7 +53,8 @@ static bool outlives_store(const struct request *request)
 }
 
 /* A store does not say when a user was added. The salted hash of the password tells the caller from
- * a later user of the same name. 0: there is no such user, or the caller is not known by a token. */
+ * a later user of the same name. 0: there is no such user, or the caller is not known by a token.
+ */
 static uint32_t password_mark(struct request *request)
 {
     if (!request->access.caller.name.len || request->access.by_certificate)

@@ -117,7 +117,8 @@ uint8_t *front_propose_unasked(struct front *self, uint64_t request_id, size_t l
                                                     .data = bytes_of(NULL, len)});
 }
 
-static void wait_for_core(struct request *request, enum replica_reply_kind kind, request_reply_fn *on_reply)
+static void wait_for_core(struct request *request, enum replica_reply_kind kind,
+                          request_reply_fn *on_reply)
 {
     request->question.kind = kind;
     request->on_reply = on_reply;
@@ -188,17 +189,17 @@ static bool sends_run(const struct front *self, size_t made, size_t left)
 
 static void deliver(struct request *request, const struct replica_reply *reply)
 {
-        request->state = REQUEST_OPEN;
-        if (request->trace.call)
-            call_trace_reply(request);
-        if (!request->call && !request->exchange) {
-            request_free(request); /* its client had left */
-            return;
-        }
-        bool is_page = !request->method;
-        access_deliver_reply(request, reply);
-        if (is_page && request->state == REQUEST_ANSWERED)
-            request_set_credit(request, CREDIT_UNREAD);
+    request->state = REQUEST_OPEN;
+    if (request->trace.call)
+        call_trace_reply(request);
+    if (!request->call && !request->exchange) {
+        request_free(request); /* its client had left */
+        return;
+    }
+    bool is_page = !request->method;
+    access_deliver_reply(request, reply);
+    if (is_page && request->state == REQUEST_ANSWERED)
+        request_set_credit(request, CREDIT_UNREAD);
 }
 
 void to_core_give_up(struct request *request)

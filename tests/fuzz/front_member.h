@@ -13,7 +13,8 @@ struct lone_member *lone_member_new(void);
 void lone_member_free(struct lone_member *self);
 /* The client's end of a new connection. It never blocks. */
 int lone_member_connect(struct lone_member *self);
-/* One pass of the front, and of the core if it is to run. Returns true if there may be more to do. */
+/* One pass of the front, and of the core if it is to run. Returns true if there may be more to do.
+ */
 bool lone_member_pass(struct lone_member *self, bool with_core);
 /* Moves the core's clock, by which leases expire and requests time out. */
 void lone_member_skip(struct lone_member *self, uint64_t ms);

@@ -9,11 +9,12 @@ int main(int argc, char **argv)
         return 2;
     if (strcmp(argv[1], "overflow") == 0) {
         volatile int number = INT_MAX;
-        number += argc;
-    } else if (strcmp(argv[1], "use-after-free") == 0) {
+        return number + argc < 0;
+    }
+    if (strcmp(argv[1], "use-after-free") == 0) {
         char *volatile bytes = calloc(1, 1);
         free(bytes);
-        return bytes[0];
+        return bytes[0]; /* NOLINT(clang-analyzer-unix.Malloc) */
     }
     return 0;
 }
