@@ -197,13 +197,6 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
 
 /* ---- From others ------------------------------------------------------------------------ */
 
-/* Old versions of etcd send no cluster id, so a missing id is accepted. */
-static bool is_of_another_cluster(const struct peers *self, const struct http_exchange *exchange)
-{
-    struct bytes named = http_exchange_header(exchange, "X-Etcd-Cluster-ID");
-    return named.data && !bytes_equal(named, bytes_str(self->cluster_text));
-}
-
 bool peer_hashes_serve(struct peers *self, struct http_exchange *exchange, struct bytes path,
                        struct bytes body)
 {
@@ -215,7 +208,8 @@ bool peer_hashes_serve(struct peers *self, struct http_exchange *exchange, struc
         peer_serve_method_not_allowed(exchange, "GET");
     else if (!self->handler.hash_asked)
         peer_serve_text(self, exchange, 501, "not supported by this member yet");
-    else if (is_of_another_cluster(self, exchange))
+    else if (peer_is_foreign(self, http_exchange_header(exchange, "X-Etcd-Cluster-ID"),
+                             http_exchange_header(exchange, ORIGIN_HEADER)))
         peer_serve_text(self, exchange, 412, "cluster ID mismatch");
     else if (body.len > BODY_BYTES_MAX || !err_ok(peer_hash_request_parse(body, &revision)))
         peer_serve_text(self, exchange, 400, "error unmarshalling request");

@@ -77,6 +77,12 @@ bool peer_origin_differs(struct peers *self, uint64_t peer, struct bytes urls, s
     return true;
 }
 
+bool peer_is_foreign(const struct peers *self, struct bytes cluster, struct bytes origin)
+{
+    return (cluster.len && !bytes_equal(cluster, bytes_str(self->cluster_text))) ||
+           origins_differ(self->origin, origin_parse(origin));
+}
+
 const char *peer_request_incompatible(struct peers *self, const struct http_exchange *exchange)
 {
     struct cluster_version server;

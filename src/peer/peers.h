@@ -23,8 +23,8 @@
  * has sent its URLs; it is answered by POST. We tell a peer that it is removed (403, 410) only from
  * the applied membership, and believe the same only from a member that names our cluster.
  *
- * Requests and answers carry our origin (state/origin.h) in a header that etcd ignores. No message
- * and no snapshot passes between members whose origins differ.
+ * Requests and answers carry our origin (state/origin.h) in a header that etcd ignores. No message,
+ * snapshot, hash or report on users passes between members whose origins differ.
  *
  * Everything that a peer can make us hold is bounded, and memory grows only as its bytes arrive.
  *

@@ -106,6 +106,7 @@ struct probe {
     uint64_t round_trip_ns;
     int64_t difference_ns;
     struct auth_report auth; /* from the head of the answer */
+    bool is_foreign;         /* as peer_is_foreign, by the same head */
     uint64_t clock_said_ms;  /* 0: never */
 };
 
@@ -223,6 +224,9 @@ size_t peer_request_headers(const struct peers *self, const char *to, const char
                             struct http_header ret_headers[REQUEST_HEADERS_MAX]);
 /* Whether the value of a peer's ORIGIN_HEADER differs from our origin. If so, that is logged. */
 bool peer_origin_differs(struct peers *self, uint64_t peer, struct bytes urls, struct bytes header);
+/* Whether the values of X-Etcd-Cluster-ID and ORIGIN_HEADER show a member with other data, whose
+ * indexes, hashes and users say nothing about ours. etcd may send neither. */
+bool peer_is_foreign(const struct peers *self, struct bytes cluster, struct bytes origin);
 /* Whether a request comes from our cluster and origin, and from a version that we bear. NULL: it
  * does; else the text that refuses it, with 412. */
 const char *peer_request_incompatible(struct peers *self, const struct http_exchange *exchange);

@@ -46,6 +46,9 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     struct probe *self = ctx;
     self->auth = auth_report_read(peer_conn_header(conn, AUTH_REPORT_HEADER),
                                   peer_conn_header(conn, "X-Server-Version"));
+    self->is_foreign =
+        peer_is_foreign(self->peer->peers, peer_conn_header(conn, "X-Etcd-Cluster-ID"),
+                        peer_conn_header(conn, ORIGIN_HEADER));
     if (self->conn != conn || self->step != PROBE_CLOCK)
         return;
     uint64_t applied = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
@@ -83,7 +86,7 @@ static void clock_answered(struct probe *self)
 static void report_auth(struct probe *self)
 {
     struct peers *peers = self->peer->peers;
-    if (!peers->handler.auth_report)
+    if (!peers->handler.auth_report || self->is_foreign)
         return;
     self->auth.version = self->peer->version;
     peers->handler.auth_report(peers->ctx, self->peer->id, &self->auth);

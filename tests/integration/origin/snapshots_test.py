@@ -123,6 +123,26 @@ def joiner_gets_keys_and_origin(cluster, files):
     assert origin_of(joiner) == origin_of(leader)
 
 
+def odd_member_harms_no_majority():
+    """It has a higher revision and has authentication on, each at a lower index."""
+    with Stopped(OURS.etcd, 3, ["--corrupt-check-time=200ms", "--bcrypt-cost=4"]) as cluster, cluster.logs_on_failure():
+        odd, *others = cluster.start().members
+        write(odd, 3)
+        for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+            OURS.at(odd, *words.split())
+        snapshot = os.path.join(cluster.dir, "guarded")
+        OURS.at(odd, "--user=root:secret", "snapshot", "save", snapshot)
+        cluster.halt()
+        for member in others:
+            shutil.rmtree(member.dir)
+        restart_from(cluster, (OURS, snapshot, *BUMP), None, None)
+        leader = wait_leader(others)
+        version = 'coracle_peer_version_number{To="%s"}' % other_id(odd)
+        wait_for(lambda: leader.metrics().get(version), "the leader has probed it")
+        leader.wait_for_log("finished corruption check", count=3, since=leader.log_size())
+        assert_together(others, 1)
+
+
 def snapshot_of_nothing():
     """Restoring it is the same as founding. With a bump, both tools come to the same revision."""
     with Stopped(OURS.etcd, 2) as cluster:
@@ -143,5 +163,6 @@ with Stopped([OURS.etcd, OURS.etcd, ETCD.etcd], flags=["--strict-reconfig-check=
     three.members[2].binary = OURS.etcd
     for case in (one_restored_among_old, three_snapshots, bumps, one_state, joiner_gets_keys_and_origin):
         case(three, snapshots)
+odd_member_harms_no_majority()
 snapshot_of_nothing()
 leave()
