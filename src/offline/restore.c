@@ -7,10 +7,14 @@
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
 #include "server/restored.h"
+#include "state/ids.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <unistd.h>
+
+#define ID_DIGITS 16
 
 struct restoring {
     const struct restore_options *options;
@@ -78,38 +82,45 @@ static const char *path_within(struct restoring *self, const char *path, const c
     return strncmp(inner, outer, len) == 0 && inner[len] == '/' ? inner + len + 1 : NULL;
 }
 
-/* An earlier try has given its log another id, and perhaps another origin. */
-static bool wal_is_unused(struct restoring *self)
+/* The mark names the log's directory and, in ID_DIGITS, the log that is made there. */
+static struct bytes mark_text(struct restoring *self, uint64_t log_id)
 {
-    struct restored earlier = self->restored;
+    return bytes_str(
+        arena_printf(self->arena, "%016" PRIx64 " %s", log_id, whole_path(self, self->wal_apart)));
+}
+
+/* Whether the directory holds no log yet, or the one with this id as a restore has made it. */
+static bool wal_is_unused(struct restoring *self, uint64_t log_id)
+{
     struct storage_log *log;
-    struct bytes bytes;
-    if (err_ok(storage_log_lock(&self->log, &log, &bytes))) {
-        struct log_metadata found;
-        if (err_ok(log_metadata_decode(bytes, &found))) {
-            earlier.metadata.log_id = found.log_id;
-            earlier.metadata.origin = found.origin;
-        }
-        storage_log_free(log);
-    }
-    const struct storage_log_bootstrap bootstrap = restored_log(&earlier);
-    return storage_log_is_unused(&self->log, &bootstrap);
+    struct storage_log_recovery found;
+    struct wal_fault fault;
+    struct log_metadata metadata;
+    struct storage_log_bootstrap made = restored_log(&self->restored);
+    if (storage_log_open(&self->log, &log, &found, &fault).code)
+        return storage_log_is_unused(&self->log, &made);
+    made = (struct storage_log_bootstrap){
+        .metadata = found.metadata, .state = found.state, .snapshot = &found.snapshot};
+    bool is_unused = err_ok(log_metadata_decode(found.metadata, &metadata)) &&
+                     metadata.log_id == log_id && storage_log_is_unused(&self->log, &made);
+    storage_log_free(log);
+    return is_unused;
 }
 
 /* Whether the log's directory holds what an unfinished restore has left. The mark alone does not
  * show that, because the directory may have been given to a member since. */
 static bool wal_is_left_over(struct restoring *self)
 {
-    char text[PATH_MAX];
+    char text[ID_DIGITS + 1 + PATH_MAX];
     size_t len;
+    uint64_t log_id;
     int file;
     if (io_open(&io_fs_real, IO_CWD, self->wal_mark, IO_READ, 0, &file).code)
         return false;
     err e = io_read(&io_fs_real, file, text, sizeof(text), 0, &len);
     io_close(&io_fs_real, file);
-    return err_ok(e) &&
-           bytes_equal(bytes_of(text, len), bytes_str(whole_path(self, self->wal_apart))) &&
-           wal_is_unused(self);
+    return err_ok(e) && len > ID_DIGITS && err_ok(id_parse(bytes_of(text, ID_DIGITS), &log_id)) &&
+           bytes_equal(bytes_of(text, len), mark_text(self, log_id)) && wal_is_unused(self, log_id);
 }
 
 /* A directory that is not there, or is empty except for `passed`, lost+found and the log's
@@ -204,7 +215,7 @@ static err mark_wal(struct restoring *self)
 {
     int file;
     TRY(io_open(offline_fs(), IO_CWD, self->wal_mark, IO_WRITE | IO_CREATE, 0600, &file));
-    err e = io_write_bytes(&io_fs_real, file, bytes_str(whole_path(self, self->wal_apart)), 0);
+    err e = io_write_bytes(&io_fs_real, file, mark_text(self, self->restored.metadata.log_id), 0);
     if (err_ok(e))
         e = io_sync(&io_fs_real, file);
     io_close(&io_fs_real, file);

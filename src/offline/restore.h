@@ -6,7 +6,7 @@
  * so that whatever ends it half-way, nothing half-made is taken for a member's directory: a server
  * refuses to start beside an unfinished one, and the next restore begins anew. A log directory of
  * its own is filled before that name is given, and is refused by a server as long as it has no
- * store; DATA/member.restoring/wal-dir names it, so that the next restore may empty it.
+ * store; DATA/member.restoring/wal-dir names it and its log, so that the next restore may empty it.
  *
  * Thread: the program's.  Errors: *ret_reason, in the arena, in etcd's words where it has some. */
 #pragma once

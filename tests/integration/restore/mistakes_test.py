@@ -286,8 +286,6 @@ class Cell:
         if not os.path.exists(self.victim.dir + "/member") and not os.path.exists(self.victim.dir + "/member.restoring"):
             self.run_tool(self.victim)
         if not self.try_start():
-            if isinstance(self.way, Backup):  # each copy has new IDs, so it takes the last one's log for a stranger's
-                shutil.rmtree(self.victim.wal, ignore_errors=True)
             self.run_tool(self.victim)
             self.victim.start()
         return True

@@ -145,11 +145,17 @@ def check_killed_restores(snapshot, folder):
     run(*command, "--initial-cluster-token", "another")
     os.rename(data + "/member", data + "/member.restoring")
     with open(data + "/member.restoring/wal-dir", "w") as mark:
-        mark.write(wal)
-    run(*command, fails=True)
+        mark.write("%016x %s" % (1, wal))
+    run(*command, "--initial-cluster-token", "another", fails=True)
     assert os.listdir(wal), "the other member's log stays"
+
+    # Its own log goes, also if the next try is for another cluster, as each backup of the v2 tool is.
+    store, = os.listdir(data + "/member.restoring/store")
+    with open("%s/member.restoring/store/%s/origin" % (data, store)) as origin, \
+            open(data + "/member.restoring/wal-dir", "w") as mark:
+        mark.write("%s %s" % (origin.read().split()[0], wal))
     os.mkdir(wal + "/lost+found")  # as on a volume of its own
-    run(*command, "--initial-cluster-token", "another")
+    run(*command)
 
 
 def check_blanks(snapshot):
