@@ -188,7 +188,7 @@ static err open_member(struct exporting *self)
                                      .fatal = offline_disk_failed};
     const char *reason = NULL;
     self->booted = true;
-    const struct startup_config startup = {.config = &self->config, .boot = boot};
+    const struct startup_config startup = {.config = &self->config, .boot = boot, .is_tool = true};
     err e = startup_open(&self->boot, &startup, &reason);
     if (e.code)
         *self->ret_reason = arena_printf(self->arena, "%s", reason ? reason : err_text(e));

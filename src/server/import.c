@@ -78,6 +78,19 @@ bool import_is_frame(const struct io_fs *fs, const char *parent, uint64_t store_
 
 /* ── What the file says ─────────────────────────────────────────────────────────────────────── */
 
+uint64_t import_db_index(const struct io_fs *fs, const char *path)
+{
+    struct bytes bytes;
+    struct bolt_file file;
+    struct snapshot_facts facts = {0};
+    if (staged_file_map(fs, path, &bytes).code)
+        return 0;
+    if (err_ok(bolt_file_open(&file, bytes, NULL)))
+        (void)snapshot_facts_read(&file, &facts, NULL).code;
+    io_unmap(fs, (void *)(uintptr_t)bytes.data, bytes.len);
+    return facts.index;
+}
+
 static err conf_read(const struct bolt_file *file, struct arena *arena,
                      struct raft_conf_state *ret_conf, struct bolt_fault *fault)
 {
@@ -116,14 +129,16 @@ static err check_namesakes(const struct import *self, const struct bolt_file *fi
 {
     struct bolt_cursor at;
     struct bytes key, value;
-    struct member member;
-    bool found = err_ok(bolt_cursor_open(&at, file, BYTES_LIT("members"), NULL)), promote;
-    for (size_t i = 0; found && i < RAFT_MEMBERS_MAX; i++)
-        if (err_ok(bolt_cursor_next(&at, &key, &value, &found, NULL)) && found &&
-            err_ok(member_parse_json(value, self->arena, &member, &promote)))
-            TRY(namesake_check(self->config, self->build->owner.member_id, &member, self->arena,
-                               ret_reason));
-    return OK;
+    struct member members[RAFT_MEMBERS_MAX];
+    size_t count = 0;
+    bool found, promote;
+    if (bolt_cursor_open(&at, file, BYTES_LIT("members"), NULL).code)
+        return OK;
+    while (count < RAFT_MEMBERS_MAX && err_ok(bolt_cursor_next(&at, &key, &value, &found, NULL)) &&
+           found && err_ok(member_parse_json(value, self->arena, &members[count], &promote)))
+        count++;
+    return namesake_check(self->config, self->build->owner.member_id, members, count, self->arena,
+                          ret_reason);
 }
 
 static uint64_t term_in_log(const struct import *self, uint64_t index)

@@ -40,6 +40,8 @@ MUST err import_stage(const struct import *self, uint64_t *ret_index, const char
                       const char **ret_reason);
 /* Gives what import_stage has staged its name, our own store aside. Fails: ERR_IO. */
 MUST err import_name(const struct import *self, uint64_t index);
+/* 0 if the file cannot be read, or is the empty one that a failed start of etcd leaves. */
+uint64_t import_db_index(const struct io_fs *fs, const char *path);
 /* Whether the store in this directory was taken over with just this frame. */
 bool import_is_frame(const struct io_fs *fs, const char *parent, uint64_t store_index,
                      uint64_t frame_index);

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "base/log.h"
+#include "server/import.h"
 #include "server/remedy.h"
 #include "server/staged_store.h"
 #include "state/snapshot_load.h"
@@ -73,11 +74,15 @@ static uint64_t restored_cluster(struct boot *self, const struct boot_config *co
     return id;
 }
 
+static const char *db_path(struct boot *self, const struct boot_config *config)
+{
+    return arena_printf(&self->arena, "%s/member/snap/db", config->settings.data_dir);
+}
+
 /* A db that cannot be read is left to the takeover, which says why. */
 static struct fresh fresh_db(struct boot *self, const struct boot_config *config)
 {
-    struct fresh db = {
-        .path = arena_printf(&self->arena, "%s/member/snap/db", config->settings.data_dir)};
+    struct fresh db = {.path = db_path(self, config)};
     struct bytes bytes;
     struct bolt_file file;
     struct snapshot_facts facts;
@@ -185,7 +190,8 @@ err lineage_check_contents(struct boot *self, const struct boot_config *config,
     if (self->has_store && err_ok(store_mark_read(config->fs, dir, &mark)))
         return check_origin(self, dir, mark.origin, ret_reason);
     struct fresh store = self->has_store ? fresh_store(self) : fresh_db(self, config);
-    if (!store.index)
+    /* A later db shows that etcd has run on the directory since. */
+    if (!store.index || import_db_index(config->fs, db_path(self, config)) > store.index)
         return OK;
     if (!self->origin.revision && !self->has_store &&
         self->log_recovery.first_index == store.index + 1)

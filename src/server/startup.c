@@ -237,17 +237,14 @@ static err check_learners(struct boot *self, const struct config *config, const 
     return ERR_MISMATCH;
 }
 
-/* The offline tools have no name and no URLs of their own. */
 static err check_namesakes(struct boot *self, const struct startup_config *config,
                            const char **ret_reason)
 {
-    if (!self->has_store || !config->may_ask)
+    if (!self->has_store || config->is_tool)
         return OK;
     const struct membership *members = state_members(self->store.state);
-    for (size_t i = 0; i < members->count; i++)
-        TRY(namesake_check(config->config, self->member_id, &members->members[i], &self->arena,
-                           ret_reason));
-    return OK;
+    return namesake_check(config->config, self->member_id, members->members, members->count,
+                          &self->arena, ret_reason);
 }
 
 /* Imports the data that etcd has left in the directory. */
@@ -261,7 +258,7 @@ static err take_over(struct boot *self, const struct startup_config *config,
         .snap_dir = arena_printf(&self->arena, "%s/member/snap", config->config->data_dir),
         .log = self->log,
         .recovery = &self->log_recovery,
-        .will_serve = config->may_ask,
+        .will_serve = !config->is_tool,
         .has_store = self->has_store,
         .store_index = self->store_index,
         .frame_index = self->store.recovery.frame.index,
@@ -299,7 +296,8 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     TRY(boot_prepare(self, boot, ret_reason));
     if (forced && !self->is_new)
         TRY(boot_force_new_cluster(self, boot->log_completions, ret_reason));
-    TRY(force_mark_set(self, boot, forced, ret_reason));
+    if (!config->is_tool)
+        TRY(force_mark_set(self, boot, forced, ret_reason));
     return boot_fill_start(self, ret_reason);
 }
 

@@ -15,6 +15,7 @@ struct startup_config {
     struct boot_config boot;
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     bool may_ask; /* may ask other members before it has a log (server/join.h) */
+    bool is_tool; /* no member will run, so the settings hold only the directories */
     const struct join_wire *join_wire; /* for the simulator; NULL: over the network */
 };
 

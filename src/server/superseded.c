@@ -2,9 +2,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "bolt/reader.h"
-#include "server/staged_store.h"
-#include "state/snapshot_load.h"
+#include "server/import.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -12,20 +10,6 @@
 #define LOOK_MS      1000
 #define INDEX_DIGITS 16
 #define SUFFIX       ".superseded-"
-
-/* 0 if the file cannot be read, or is the empty one that a failed start of etcd leaves. */
-static uint64_t index_of_db(const struct io_fs *fs, const char *path)
-{
-    struct bytes bytes;
-    struct bolt_file file;
-    struct snapshot_facts facts = {0};
-    if (staged_file_map(fs, path, &bytes).code)
-        return 0;
-    if (err_ok(bolt_file_open(&file, bytes, NULL)))
-        (void)snapshot_facts_read(&file, &facts, NULL).code;
-    io_unmap(fs, (void *)(uintptr_t)bytes.data, bytes.len);
-    return facts.index;
-}
 
 static bool is_received_db(const char *name)
 {
@@ -82,7 +66,7 @@ static void rename_below(struct superseded *self, uint64_t limit, bool is_start)
             warn_of(path);
         if (!is_db && !is_received_db(name))
             continue;
-        uint64_t index = is_db ? index_of_db(self->fs, path) : strtoull(name, NULL, 16);
+        uint64_t index = is_db ? import_db_index(self->fs, path) : strtoull(name, NULL, 16);
         if (index < limit)
             rename_away(self, dir, path, index, &arena);
         else if (index < self->oldest_index)

@@ -1,6 +1,6 @@
 """After the drill "A lost majority", the forced member gains peers and receives a snapshot. It forces only once.
 
-    forced_test.py ETCD
+    forced_test.py ETCD ETCDUTL
 """
 import os
 import sys
@@ -9,9 +9,10 @@ from harness.client import Client, attempt, rpc, wait_same
 from harness.cluster import Cluster
 from harness.falling_behind import FLAGS, frozen_until_snapshot, leading
 from harness.membership import new_member
+from harness.programs import run
 from harness.waiting import PATIENCE_S, wait_for
 
-ETCD = sys.argv[1]
+ETCD, ETCDUTL = sys.argv[1:3]
 FORCE = ["--force-new-cluster"]
 
 
@@ -55,6 +56,7 @@ def main():
 
         # The flag is left in place.
         first.stop()
+        run(ETCDUTL, "export", "--data-dir", first.dir)  # a tool's visit is no start without the flag
         mark = os.path.join(first.dir, "member", "forced")
         first.start().wait_exit(1)
         first.wait_for_log("--force-new-cluster", "Remove the setting", mark)

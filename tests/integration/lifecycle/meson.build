@@ -8,5 +8,5 @@ process_tests += [
   ['lifecycle-install', 'ordinary', lifecycle_install],
   ['lifecycle-install-one-thread', 'ordinary', lifecycle_install + ['--once'], {'fronts': 0}],
   ['lifecycle-install-threads', 'long-threads', lifecycle_install, {'build': 'threads'}],
-  ['lifecycle-forced', 'ordinary', [files('forced_test.py'), etcd_exe]],
+  ['lifecycle-forced', 'ordinary', [files('forced_test.py'), etcd_exe, etcdutl_exe]],
 ]
