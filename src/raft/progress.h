@@ -29,6 +29,9 @@ struct raft_progress {
     uint64_t read_acked; /* position of the last read round that it confirmed */
     enum raft_progress_state state;
     enum raft_ballot ballot;
+    /* A snapshot has reached it, and it has accepted nothing since: the quorum checks that it may
+     * still miss while it opens the new store. */
+    uint8_t install_checks;
     bool recent_active; /* heard from since the last quorum check */
     bool was_active;    /* heard from in the period before that */
     bool flow_paused;

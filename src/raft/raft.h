@@ -230,7 +230,9 @@ bool raft_conf_change_pending(const struct raft *self);
 bool raft_peer_match(const struct raft *self, uint64_t peer, uint64_t *ret_index);
 /* Leader: the lowest match among the recently active members, itself included. A member that is
  * being sent a snapshot counts with the snapshot's index. The log should keep the entries after
- * it. */
+ * it. A member that has received a snapshot may be silent for RAFT_INSTALL_ELECTIONS election
+ * timeouts and still counts: opening a large store takes long, and it would then need the next. */
+#define RAFT_INSTALL_ELECTIONS 120
 uint64_t raft_active_match_min(const struct raft *self);
 /* Leader: would the recently active voters be a quorum without this member? */
 bool raft_quorum_without_self(const struct raft *self);

@@ -220,6 +220,8 @@ err raft_recv_check_quorum(struct raft *self, const struct raft_message *m)
     }
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
+        if (peer->install_checks && !peer->recent_active)
+            peer->install_checks--;
         peer->was_active = peer->recent_active;
         if (peer->id != self->config.id)
             peer->recent_active = false;
@@ -337,6 +339,7 @@ err raft_recv_snapshot_status(struct raft *self, const struct raft_message *m)
     if (m->reject)
         peer->pending_snapshot = 0;
     raft_progress_become_probe(peer);
+    peer->install_checks = m->reject ? 0 : RAFT_INSTALL_ELECTIONS;
     trace_peer(self, m->reject ? "failed to bring a snapshot to" : "brought a snapshot to", peer);
     /* Arrived: wait for its answer. Failed: wait for a heartbeat before trying again. */
     peer->flow_paused = true;

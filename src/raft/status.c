@@ -92,7 +92,7 @@ uint64_t raft_active_match_min(const struct raft *self)
     for (uint32_t i = 0; i < self->tracker.count; i++) {
         const struct raft_progress *peer = &self->tracker.peers[i];
         uint64_t has = peer->pending_snapshot > peer->match ? peer->pending_snapshot : peer->match;
-        if (raft_progress_active_lately(peer) && has < min)
+        if ((raft_progress_active_lately(peer) || peer->install_checks) && has < min)
             min = has;
     }
     return min;

@@ -30,6 +30,7 @@ def filler(size):
 def frozen_until_snapshot(member, others, metadata=tuple):
     """Freezes the member. It learns of what the block writes only through a snapshot, which it has installed when
     the block has ended. metadata() gives the token for writes."""
+    member.wait_healthy()  # a leader keeps its log for a member that has not confirmed its last snapshot
     since = member.log_size()
     member.signal(signal.SIGSTOP)
     try:

@@ -110,6 +110,42 @@ static void a_silent_member_is_not_waited_for(void **ctx)
     world_end(&w);
 }
 
+static void fall_silent_at_install(struct world *w, struct node *leader, struct node *behind)
+{
+    unsigned installs = behind->installs;
+    world_kill(w, behind->at);
+    world_run(w, 1000);
+    put_many(w, leader, 200, 5);
+    world_boot(w, behind->at);
+    for (unsigned i = 0; i < 5000 && behind->installs == installs; i++)
+        world_step(w);
+    assert_int_equal(behind->installs, installs + 1);
+    world_kill(w, behind->at);
+}
+
+/* Otherwise a member that needs seconds to open a large store would get snapshots for ever. */
+static void a_member_that_installs_a_snapshot_is_waited_for(void **ctx)
+{
+    (void)ctx;
+    struct world w;
+    begin(&w, 5);
+    struct node *leader = world_lead(&w), *behind = follower_of(&w, leader);
+    fall_silent_at_install(&w, leader, behind);
+    world_run(&w, 1000);
+    put_many(&w, leader, 200, 5);
+    assert_true(leader->disk.released <= behind->disk.entry_count);
+    world_boot(&w, behind->at);
+    world_run(&w, 1000);
+    assert_int_equal(node_hash(behind), node_hash(leader));
+    assert_int_equal(behind->installs, 1);
+    /* A member that has died there is not waited for for ever. */
+    fall_silent_at_install(&w, leader, behind);
+    world_run(&w, (RAFT_INSTALL_ELECTIONS + 2) * WORLD_ELECTION * WORLD_TICK_MS);
+    put_many(&w, leader, 200, 5);
+    assert_true(leader->disk.released > behind->disk.entry_count);
+    world_end(&w);
+}
+
 static void nobody_is_waited_for_beyond_the_bound_in_bytes(void **ctx)
 {
     (void)ctx;
@@ -141,6 +177,7 @@ int main(void)
         cmocka_unit_test(who_has_no_room_makes_some_in_its_log),
         cmocka_unit_test(a_slow_member_is_waited_for),
         cmocka_unit_test(a_silent_member_is_not_waited_for),
+        cmocka_unit_test(a_member_that_installs_a_snapshot_is_waited_for),
         cmocka_unit_test(nobody_is_waited_for_beyond_the_bound_in_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
