@@ -1,16 +1,18 @@
 /* Watching against a model that keeps every change in a plain list: random writes, transactions,
- * compactions, flushes and cleaning; watchers of every form of range, start and filter come and go;
- * streams refuse at random, and stay silent for long. Every watcher must see exactly the events it
- * must, in order, once, each revision whole, or be told that they were compacted away. */
+ * compactions, flushes, cleaning and received snapshots; watchers of every form of range, start and
+ * filter come and go; streams refuse at random, and stay silent for long. Every watcher must see
+ * exactly the events it must, in order, once, each revision whole, or be told that they were
+ * compacted away. */
 #include "store_fixture.h"
 
 #include "mvcc/watch.h"
 #include "wire/splice.h"
 
-#define KEYS     24
-#define STREAMS  8
-#define WATCHERS 64 /* of a stream */
-#define CHANGES  60000
+#define KEYS        24
+#define STREAMS     8
+#define WATCHERS    64 /* of a stream */
+#define CHANGES     60000
+#define VALUE_BYTES 100000
 
 struct change {
     int64_t main;
@@ -52,7 +54,8 @@ struct world {
     bool live[KEYS];
     uint64_t now_ms;
     bool time_goes; /* else nobody is ever late */
-    uint64_t deliveries, events, compacted, progresses, large;
+    bool gets_snapshots;
+    uint64_t deliveries, events, compacted, progresses, large, installs;
 };
 
 static uint64_t below(struct world *self, uint64_t n)
@@ -82,19 +85,23 @@ static void note(struct world *self, unsigned key, bool is_delete, uint32_t byte
     self->live[key] = !is_delete;
 }
 
-static void write_put(struct world *self, unsigned key)
+static void store_put(struct world *self, unsigned key, uint32_t bytes, uint8_t byte)
 {
-    static uint8_t value[100000];
-    uint32_t bytes =
-        (uint32_t)(below(self, 200) == 0 ? below(self, sizeof(value)) : below(self, 20));
-    uint8_t byte = (uint8_t)below(self, 256);
+    static uint8_t value[VALUE_BYTES];
     memset(value, byte, bytes);
     struct mvcc_put put = {.key = key_name(key), .value = bytes_of(value, bytes)};
     MUST_OK(mvcc_txn_put(self->rig.store, &put, NULL));
+}
+
+static void write_put(struct world *self, unsigned key)
+{
+    uint32_t bytes = (uint32_t)below(self, below(self, 200) == 0 ? VALUE_BYTES : 20);
+    uint8_t byte = (uint8_t)below(self, 256);
+    store_put(self, key, bytes, byte);
     note(self, key, false, bytes, byte);
 }
 
-static void write_delete(struct world *self, unsigned from, unsigned to)
+static void store_delete(struct world *self, unsigned from, unsigned to)
 {
     char first[8], last[8];
     snprintf(first, sizeof(first), "k%02u", from);
@@ -105,6 +112,11 @@ static void write_delete(struct world *self, unsigned from, unsigned to)
     mvcc_delete_init(&del, &span);
     assert_true(mvcc_txn_delete_run(self->rig.store, &del, &budget));
     mvcc_delete_done(&del);
+}
+
+static void write_delete(struct world *self, unsigned from, unsigned to)
+{
+    store_delete(self, from, to);
     for (unsigned key = from; key < to; key++)
         if (self->live[key])
             note(self, key, true, 0, 0);
@@ -457,6 +469,20 @@ static void start_over(struct world *self, struct channel *channel)
                                 .refuse_permille = below(self, 3) ? 0 : (unsigned)below(self, 400)};
 }
 
+/* The hub is idle, so a stream that never refuses has had everything. Its watchers may be told of
+ * no compaction up to this revision any more. */
+static void note_caught_up(struct world *self, struct channel *channel, int64_t revision)
+{
+    for (unsigned i = 0; i < WATCHERS && channel->refuse_permille == 0; i++) {
+        struct seen *seen = &channel->watchers[i];
+        if (!seen->used || seen->next > revision)
+            continue;
+        for (size_t at = first_of(self, seen->next); at < self->change_count; at++)
+            assert_false(owed(seen, &self->changes[at]));
+        seen->next = revision + 1;
+    }
+}
+
 static bool run_hub(struct world *self, unsigned budget)
 {
     epoch_enter(&self->rig.epoch, self->rig.slot);
@@ -465,6 +491,8 @@ static bool run_hub(struct world *self, unsigned budget)
     MUST_OK(watch_hub_fault(self->hub));
     if (!more)
         assert_false(watch_hub_has_work(self->hub, view));
+    for (unsigned i = 0; i < STREAMS && !more; i++)
+        note_caught_up(self, &self->channels[i], view->revision);
     epoch_leave(self->rig.slot);
     return more;
 }
@@ -476,11 +504,58 @@ static void a_minute_goes_by(struct world *self)
         self->channels[i].late |= self->channels[i].refuse_permille > 0;
 }
 
+/* Replaces the store by one with the same revisions under other seqs. */
+static void rebuild_store(struct world *self, int64_t compact_revision)
+{
+    struct rig *rig = &self->rig;
+    rig_done(rig);
+    rig_init(rig, 1 << 16);
+    for (uint64_t i = below(self, 500); i > 0; i--)
+        mvcc_store_bucket_put(rig->store, MVCC_BUCKET_LEASE, BYTES_LIT("12345678"), BYTES_LIT("v"));
+    for (size_t at = 0; at < self->change_count;) {
+        int64_t main = self->changes[at].main;
+        mvcc_txn_begin(rig->store);
+        for (; at < self->change_count && self->changes[at].main == main; at++) {
+            const struct change *change = &self->changes[at];
+            if (change->is_delete)
+                store_delete(self, change->key, change->key + 1);
+            else
+                store_put(self, change->key, change->value_bytes, change->value_byte);
+        }
+        assert_int_equal(mvcc_txn_end(rig->store), main);
+    }
+    if (compact_revision > 0)
+        MUST_OK(mvcc_store_compact(rig->store, compact_revision));
+    rig_sweep_all(rig);
+}
+
+/* A snapshot brings writes and compactions that the hub has never seen, and finds it in the middle
+ * of any work. */
+static void install(struct world *self)
+{
+    watch_hub_leave_store(self->hub);
+    for (uint64_t i = below(self, 2) * below(self, 30); i > 0; i--)
+        write_txn(self);
+    int64_t revision = mvcc_store_revision(self->rig.store);
+    int64_t compacted = mvcc_store_compact_revision(self->rig.store);
+    int64_t later = revision - (int64_t)below(self, 100);
+    rebuild_store(self, later > compacted && below(self, 2) ? later : compacted);
+    watch_hub_enter_store(self->hub, mvcc_store_pins(self->rig.store),
+                          mvcc_store_view(self->rig.store), self->now_ms);
+    for (unsigned i = 0; i < STREAMS; i++)
+        for (unsigned j = 0; j < WATCHERS; j++)
+            self->channels[i].watchers[j].must_live &=
+                self->channels[i].watchers[j].next > revision;
+    self->installs++;
+}
+
 static void step(struct world *self)
 {
     struct channel *channel = &self->channels[below(self, STREAMS)];
     if (self->time_goes && below(self, 500) == 0)
         a_minute_goes_by(self);
+    if (self->gets_snapshots && below(self, 200) == 0)
+        install(self);
     switch (below(self, 16)) {
     case 0:
     case 1:
@@ -567,6 +642,7 @@ static void play(uint64_t seed, unsigned steps)
     prng_init(&self->prng, seed);
     self->now_ms = 1;
     self->time_goes = seed % 2;
+    self->gets_snapshots = seed % 3 == 0;
     rig_init(&self->rig, 1 << 16);
     mvcc_pins_init(&self->pins);
     struct watch_hub_config config = {
@@ -579,7 +655,7 @@ static void play(uint64_t seed, unsigned steps)
         step(self);
     finish(self);
     assert_true(self->deliveries > 100 && self->compacted > 0 && self->progresses > 0 &&
-                self->large > 0);
+                self->large > 0 && (self->installs > 0) == self->gets_snapshots);
     watch_hub_free(self->hub);
     rig_done(&self->rig);
     free(self);
@@ -588,7 +664,7 @@ static void play(uint64_t seed, unsigned steps)
 static void test_model(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 4; seed++)
+    for (uint64_t seed = 1; seed <= 6; seed++)
         play(seed, 5000);
 }
 
