@@ -321,8 +321,6 @@ static void status_poll(void *ctx)
     if (self->request->state == REQUEST_ANSWERED)
         return;
     io_loop_timer_after(front->config.loop, &self->timer, STATUS_POLL_MS);
-    if (!front->config.replica) /* between two stores */
-        return;
     front_guard_enter(front);
     Grpc__Health__V1__HealthCheckResponse now = status_of(front);
     if (now.status != self->told.status) {

@@ -431,6 +431,15 @@ static void serve_cancel(struct watch_client *self, int64_t id)
                            .revision = current_revision(self), .watch_id = id, .canceled = true});
 }
 
+/* etcd's Go client takes a new token only for a new stream. If this stream went on, all of the
+ * client's further watchers would be refused, though its token has never expired. */
+static bool needs_new_token(const struct request *request, const Etcdserverpb__WatchRequest *watch,
+                            err refused)
+{
+    return request->access.token_has_ended && err_is(refused, ERR_INVALID_AUTH_TOKEN) &&
+           watch->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+}
+
 /* A refusal concerns only the watcher that was to be created. The stream goes on, and a client
  * whose token has expired can still cancel watchers and ask for progress. */
 static void serve_message(struct request *request, const ProtobufCMessage *message, err refused)
@@ -438,6 +447,12 @@ static void serve_message(struct request *request, const ProtobufCMessage *messa
     const Etcdserverpb__WatchRequest *watch = (const void *)message;
     if (access_login_may_help(request, refused)) {
         end_for_login(request);
+        return;
+    }
+    if (needs_new_token(request, watch, refused)) {
+        request_fail_text(
+            request, GRPC_UNAVAILABLE,
+            BYTES_LIT("etcdserver: the member has installed a snapshot; log in again"));
         return;
     }
     err e = request_rest(request);

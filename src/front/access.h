@@ -23,6 +23,7 @@ struct request_access {
     bool by_certificate;
     bool began_open; /* authentication was disabled when the caller was first identified */
     bool token_is_forged;
+    bool token_has_ended;   /* it was a simple token of a store that a snapshot has replaced */
     bool is_settled;        /* it has been judged by a view that was not in doubt (dispatch.c) */
     uint8_t short_name[24]; /* the name lies here if it fits, */
     uint8_t *long_name;     /* or else here */

@@ -28,7 +28,7 @@ static void cut_short(struct request *request)
     bool unanswered = request->state != REQUEST_ANSWERED;
     if (request->exchange && http_response_has_begun(request->exchange) && !request->streaming) {
         if (unanswered || request->job)
-            http_exchange_abort(request->exchange);
+            request_break_json(request, ERR_TIMEOUT);
     } else if (unanswered && request->fail) {
         request_fail(request, ERR_TIMEOUT);
     } else if (unanswered) {
@@ -57,7 +57,7 @@ static bool outlives_store(const struct request *request)
  */
 static uint32_t password_mark(struct request *request)
 {
-    if (!request->access.caller.name.len || request->access.by_certificate)
+    if (!request->access.caller.revision || request->access.by_certificate)
         return 0;
     const struct replica_view *view = front_view(request->front);
     struct auth_caller caller = access_waiting_caller(request, view);
@@ -75,6 +75,8 @@ static void request_leave(struct request *request)
 
 static void request_enter(struct request *request)
 {
+    request->access.token_has_ended =
+        request->access.caller.revision && request->front->identity.token_kind == TOKEN_KIND_SIMPLE;
     if (request->password_mark != password_mark(request))
         cut_short(request);
 }

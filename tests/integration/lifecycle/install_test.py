@@ -3,14 +3,18 @@ comes through a pipe, which can be read only once.
 
     install_test.py ETCD ETCDUTL [--once]
 """
+import base64
+import http.client
+import json
 import os
 import queue
+import socket
 import sys
 import types
 
 from harness import watching
 from harness.certificates import make_certificates
-from harness.client import OPTIONS, Client, attempt, grpc, rpc
+from harness.client import OPTIONS, Client, attempt, b64, grpc, rpc
 from harness.cluster import STEADY_LEADER, Cluster
 from harness.contend import Contend
 from harness.falling_behind import FLAGS, frozen_until_snapshot, leading
@@ -164,6 +168,51 @@ def a_compacted_watch_is_told(admin, member, others, stream, written):
     assert last.compact_revision == compacted and revisions(stream, 0) == written, last
 
 
+def begin_http(member, method, path, authorization, body=None):
+    """The response, of which only the head has been read."""
+    connection = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
+    connection.connect()
+    connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+    connection.request(method, path, body, {"Authorization": authorization})
+    response = connection.getresponse()
+    assert response.status in (200, 201), response.read()
+    return response
+
+
+def open_ranges(member):
+    def total(name):
+        return sum(v for k, v in member.metrics().items() if k.startswith(name) and 'grpc_method="Range"' in k)
+    return total("grpc_server_started_total") - total("grpc_server_handled_total")
+
+
+def simple_tokens_and_http():
+    with Cluster(ETCD, 3, flags=FLAGS + STEADY_LEADER + ["--bcrypt-cost=4", "--enable-v2"]) as cluster:
+        leader = leading(cluster.members)
+        member, third = (m for m in cluster.members if m is not leader)
+        admin, client = Admin(leader), Client(member)
+        for n in range(LARGE_VALUES):
+            admin.put(b"large/%d" % n, bytes(1 << 20))
+        stream = watch(client.channel, admin.log_in("reader"))
+        unread = begin_http(member, "POST", "/v3/kv/range", admin.token[0][1],
+                            json.dumps({"key": b64(b"large/"), "range_end": b64(b"large0")}))
+        basic = "Basic " + base64.b64encode(b"root:pw").decode()
+        waiting = begin_http(member, "GET", "/v2/keys/awaited?wait=true", basic)
+        assert open_ranges(member) == 1
+        with frozen_until_snapshot(member, [leader, third], lambda: admin.token):
+            written = [admin.put(b"k/meanwhile")]
+
+        assert revisions(stream, 1) == written
+        stream.send(watching.create(b"k/", b"k0", watch_id=2))
+        wait_for(lambda: stream.error or stream.of(-1), "an answer to the new watcher")
+        assert stream.error and stream.error[0] == "UNAVAILABLE", stream.responses
+        watch(client.channel, admin.log_in("reader"))
+
+        assert open_ranges(member) == 0, "the list that was cut off is counted as ended"
+        unread.close()
+        begin_http(leader, "PUT", "/v2/keys/awaited?value=here", basic)
+        assert json.load(waiting)["node"]["value"] == "here"
+
+
 def main():
     cluster = Cluster(ETCD, 3, tls=make_certificates(ETCDUTL),
                       flags=FLAGS + STEADY_LEADER + ["--bcrypt-cost=4", "--feature-gates=InitialCorruptCheck=true"])
@@ -187,6 +236,8 @@ def main():
         assert not member.log_lines("initial corruption check")
         assert len(member.log_lines("starting etcd server")) == 1
     cluster.stop()
+    if "--once" not in sys.argv:
+        simple_tokens_and_http()
 
 
 main()
