@@ -26,7 +26,8 @@
 /* In rows that are walked: what finding a change in its block costs, and a block's rows. */
 #define TAKE_OUT_COST 4
 #define SEEK_COST     32
-/* So many bytes of a value count as one row. Few, because they may have to come from the disk. */
+/* So many bytes of a value count as one row. Few, because without mincore they may have to come
+ * from the disk. */
 #define VALUE_COST_BYTES 256
 
 enum hash_phase { HASH_SCAN, HASH_FOLD, HASH_NEWER, HASH_BLOCKS, HASH_DONE };
@@ -105,6 +106,7 @@ static void hash_restart(struct mvcc_hash *self)
     hash_start(self, HASH_OF_REVISION, old.compact_seq, old.end);
     self->hash_revision = old.hash_revision;
     self->compact_revision = old.compact_revision;
+    self->filter = old.filter;
     hash_leave_later(self);
 }
 
@@ -334,6 +336,8 @@ static err hash_check_value(struct mvcc_hash *self, const struct mvcc_view *view
                             const struct revlog_row *row, unsigned *budget)
 {
     if (self->mode == HASH_OF_COMPACTION || row->dead)
+        return OK;
+    if (self->filter.skips && self->filter.skips(self->filter.ctx, view, row, budget))
         return OK;
     struct mvcc_record record;
     budget_spend(budget, row->blob_bytes / VALUE_COST_BYTES);

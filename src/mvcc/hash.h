@@ -16,7 +16,7 @@
  * meta's consistent_index, term and storageVersion.
  *
  * A row's checksum covers exactly what the hash sees of the change, so hashing is combining
- * checksums (20 ns a change). HashKV and Hash also check each value against its checksum, or they
+ * checksums (20 ns a change). HashKV and Hash also check values against their checksums, or they
  * would vouch for data that cannot be read. The hash of a compaction reads no value.
  *
  * Resumable: each run is given the newest view under a guard; between runs hold a pin on pin_seq. A
@@ -31,6 +31,14 @@
 #include "mvcc/hash_base.h"
 #include "mvcc/view.h"
 
+/* Keeps a loop from waiting for the disk. `skips` is asked before each value is read, and may spend
+ * budget. Without it the hash reads every value. */
+struct mvcc_hash_filter {
+    bool (*skips)(void *ctx, const struct mvcc_view *view, const struct revlog_row *row,
+                  unsigned *budget);
+    void *ctx;
+};
+
 struct mvcc_hash {
     uint32_t hash;            /* the answer, when done */
     int64_t hash_revision;    /* R */
@@ -38,6 +46,7 @@ struct mvcc_hash {
     int64_t base_revision;    /* of the hash that it continues; 0: from scratch */
     uint64_t pin_seq;         /* to be pinned from begin to the end */
     struct revlog_fault fault;
+    struct mvcc_hash_filter filter; /* may be set after begin */
 
     /* inside */
     int phase;

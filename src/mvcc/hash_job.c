@@ -1,6 +1,26 @@
 #include "mvcc/hash_job.h"
 
-#define SLICE_ROWS 5000
+#include "base/budget.h"
+
+#define SLICE_ROWS      5000
+#define VALUE_BYTES_MAX ((uint64_t)256 << 20)
+/* Finding a value that is not in memory takes a system call. It counts as this many rows, and each
+ * value as this many bytes more. */
+#define COLD_COST        8
+#define VALUE_BYTES_MORE 256
+
+static bool core_skips(void *ctx, const struct mvcc_view *view, const struct revlog_row *row,
+                       unsigned *budget)
+{
+    struct mvcc_hash_job *self = ctx;
+    if (self->value_bytes >= VALUE_BYTES_MAX)
+        return true;
+    self->value_bytes += (uint64_t)row->blob_bytes + VALUE_BYTES_MORE;
+    if (revlog_is_resident(view->log, row->seq, self->now_ms))
+        return false;
+    budget_spend(budget, COLD_COST);
+    return true;
+}
 
 static err take_pin(struct mvcc_hash_job *self, struct mvcc_pins *pins, uint64_t now_ms)
 {
@@ -25,6 +45,7 @@ err mvcc_hash_job_begin_on(struct mvcc_hash_job *self, const struct mvcc_view *v
 {
     *self = (struct mvcc_hash_job){.revision = view->revision};
     TRY(mvcc_hash_begin_on(&self->hash, view, revision, base));
+    self->hash.filter = (struct mvcc_hash_filter){core_skips, self};
     return take_pin(self, pins, now_ms);
 }
 
@@ -40,6 +61,7 @@ err mvcc_hash_job_run(struct mvcc_hash_job *self, const struct mvcc_view *view, 
                       bool *ret_done)
 {
     unsigned budget = SLICE_ROWS;
+    self->now_ms = now_ms;
     TRY(mvcc_pin_touch(&self->pin, now_ms));
     return mvcc_hash_run(&self->hash, view, &budget, ret_done);
 }

@@ -50,6 +50,8 @@ def a_value(member, client):
     assert next(health) == NOT_SERVING
     assert client.channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=PATIENCE_S) == NOT_SERVING
     rot.flip(*rot.value_at(member, large))
+    rot.assert_lost(client.get, b"k150", end=b"k152")
+    rot.assert_lost(client.get, b"k150", end=b"l")  # a large answer with the damage at its start
     rot.assert_lost(client.get, b"large")
     rot.assert_lost(client.maintenance.Hash, rpc.HashRequest())
     assert client.get(b"k149").kvs[0].value == b"v" * 1000
@@ -82,6 +84,11 @@ def a_value_that_is_not_in_memory(member, client):
         os.fsync(f.fileno())
         os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     rot.assert_lost(Client(member).get, b"k", end=b"l")
+    member.stop()
+    member.start().wait_healthy()
+    with open(path, "rb") as f:
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    rot.assert_lost(Client(member).hash)
 
 
 def a_value_that_a_slow_client_waits_for(member, client):

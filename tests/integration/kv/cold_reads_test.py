@@ -126,6 +126,28 @@ def appends_to_cold_log(etcd):
     return 0
 
 
+def hashes(member):
+    """The corruption check leaves cold values alone, and HashKV leaves them to a worker."""
+    if not os.path.exists("/proc/thread-self/io"):
+        skip_part("hashes of cold values: the kernel's counts of I/O are needed")
+        return
+
+    def read_by_loop(checks_first):
+        member.environment["ETCD_FEATURE_GATES"] = "InitialCorruptCheck=%s" % checks_first
+        evict(member)
+        member.start().wait_healthy()
+        if checks_first == "true":
+            Client(member).hash()
+        io = pathlib.Path("/proc/{0}/task/{0}/io".format(member.process.pid)).read_text()
+        member.stop()
+        del member.environment["ETCD_FEATURE_GATES"]
+        return int(io.split("read_bytes:")[1].split()[0])
+
+    plain, hashing = read_by_loop("false"), read_by_loop("true")
+    print("the loop read", plain, "bytes for a start, and", hashing, "with hashes")
+    assert hashing - plain < len(READS) * KEYS * VALUE_BYTES / 2
+
+
 def without_mincore(member):
     """A hardened systemd unit kills a process that calls it."""
     if not MINCORE or not install(
@@ -166,6 +188,7 @@ def main():
         calls[0].result(TIMEOUT_S)
         member.stop()
         assert member.process.returncode == -signal.SIGTERM, member.log_tail()
+        hashes(member)
         without_mincore(member)
 
 
