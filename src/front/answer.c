@@ -10,9 +10,6 @@
 #define RING_ITEMS 64U
 /* Keys that sending looks at ahead of what it shows. */
 #define RING_FILL_KEYS 256U
-/* The start of a value that is prefetched. The processor detects a longer run by itself. */
-#define PREFETCH_BYTES   2048
-#define CACHE_LINE_BYTES 64
 /* Tag and length of a KeyValue. */
 #define FRAME_BYTES_MAX 16
 
@@ -122,9 +119,6 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
         runs[2] = bytes_of(numbers, (size_t)(wire_put_kv(numbers, &rest) - numbers));
     } else {
         end = wire_put_prefix(frame, walk->field, blob.len);
-        /* Otherwise the kernel's copy waits for memory, one value after the other. */
-        for (size_t at = 0; at < blob.len && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
-            __builtin_prefetch(blob.data + at);
     }
     runs[0] = bytes_of(frame, (size_t)(end - frame));
     uint64_t took = 0;
@@ -398,19 +392,24 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
     if (request->exchange && self->walk_bytes + self->tail.len > ANSWER_SMALL_BYTES)
         answer_json_begin(self);
     self->compose(self, self->ctx);
-    if (self->json) {
-        answer_pin(self);
-        front_add_job(request, answer_json_run);
-        return true;
-    }
-    if (self->tail.len)
+    if (self->tail.len && !self->json) {
         part_add(self)->literal = buf_bytes(&self->tail);
-    self->len += self->tail.len;
-    if (self->len <= ANSWER_SMALL_BYTES || request->exchange) {
+        self->len += self->tail.len;
+    }
+    if (!self->json && (self->len <= ANSWER_SMALL_BYTES || request->exchange)) {
         send_gathered(self, view);
         return false;
     }
+    err e = answer_check_start(self, view);
+    if (e.code) {
+        answer_fail(self, e);
+        return false;
+    }
     answer_pin(self);
+    if (self->json) {
+        front_add_job(request, answer_json_run);
+        return true;
+    }
     self->taken = self->shown = (struct answer_place){.part = self->parts};
     struct rpc_data_source source = {.len = self->len, .ops = &source_ops, .ctx = self};
     request_answer_source(request, &source);

@@ -5,8 +5,9 @@
  * answer from literals and walks. A small answer is copied into a buffer and sent. A large one
  * becomes a data source, which reads the values when the socket takes them.
  *
- * Measuring checks each value, because gRPC cannot give an error's text inside a message. Sending
- * checks it again, because a slow client leaves it time to be damaged; the call is then reset.
+ * A small answer's values are checked as they are copied. Those of a large one are checked before
+ * it begins, because gRPC cannot give an error's text inside a message. Sending checks them again,
+ * because a slow client leaves them time to be damaged; the call is then reset.
  *
  *     answer_new ─> answer_walk… ─> answer_start ──measure──> compose() ─> answer_literal,
  *                                                             answer_splice… ──> sent
@@ -27,6 +28,7 @@ struct answer_walk {
     /* Known once measured. */
     uint64_t bytes; /* framed: tag, length, KeyValue for each */
     uint64_t items;
+    uint64_t unchecked; /* the first items, measured while the answer could still be a small one */
     uint64_t count;
     uint64_t last_seq; /* of the last item; 0: there is none */
     bool more;

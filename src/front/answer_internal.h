@@ -85,6 +85,8 @@ MUST err answer_next_item(struct answer *self, struct answer_part *part,
 MUST err answer_item_blob(struct answer *self, const struct answer_walk *walk,
                           const struct mvcc_view *view, const struct answer_item *item,
                           struct bytes *ret_blob);
+/* Before an answer is sent in pieces: checks the values that measuring has left unchecked. */
+MUST err answer_check_start(struct answer *self, const struct mvcc_view *view);
 /* Ends the request with an error, which never says that an applied write was refused. */
 void answer_fail(struct answer *self, err e);
 /* The number fields of a KeyValue that is given without its value. */

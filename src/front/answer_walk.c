@@ -3,6 +3,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
+#include "front/bounds.h"
 #include "mvcc/store.h"
 
 /* Items that a walk keeps from measuring to sending. */
@@ -79,6 +80,8 @@ static err item_measure(struct answer *self, struct answer_walk *walk, const str
         budget_spend(budget, item->blob_bytes / READ_COST_BYTES);
         TRY(mvcc_view_read(view, item->seq, &record, &self->range.fault));
         TRY(plain_bytes(walk, record.blob, &inner));
+    } else if (self->walk_bytes + walk->bytes + inner <= ANSWER_SMALL_BYTES) {
+        walk->unchecked = walk->items + 1;
     } else {
         TRY(item_check(self, view, budget));
         *ret_done = self->check.bytes == item->blob_bytes;
@@ -213,11 +216,11 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
     walk->kept[count] = *item;
 }
 
-/* Measuring a list of keys reads each record. If the records are not in memory, a whole budget of
- * them would stop the loop for seconds. */
+/* Measuring reads each record. If the records are not in memory and mincore cannot say so, a whole
+ * budget of them would stop the loop for seconds. */
 static bool reads_too_long(const struct answer *self, const struct answer_walk *walk)
 {
-    return walk->options.keys_only && walk->items % CLOCK_ITEMS == 0 &&
+    return walk->items % CLOCK_ITEMS == 0 && walk->items > walk->unchecked &&
            front_is_late(self->request->front);
 }
 
@@ -336,6 +339,25 @@ err answer_next_item(struct answer *self, struct answer_part *part, const struct
     else
         TRY(next_by_range(self, walk, view, budget, ret_item, ret_found));
     self->given += *ret_found;
+    return OK;
+}
+
+err answer_check_start(struct answer *self, const struct mvcc_view *view)
+{
+    for (struct answer_part *part = self->parts; part; part = part->next) {
+        for (uint64_t left = part->walk ? part->walk->unchecked : 0; left > 0;) {
+            unsigned budget = ANSWER_BUDGET;
+            struct answer_item item;
+            struct bytes blob;
+            bool found;
+            TRY(answer_next_item(self, part, view, &budget, &item, &found));
+            if (found)
+                TRY(answer_item_blob(self, part->walk, view, &item, &blob));
+            left -= found;
+        }
+    }
+    walk_close(self);
+    self->filling = NULL;
     return OK;
 }
 
