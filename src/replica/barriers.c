@@ -83,12 +83,13 @@ static bool replays(const struct replica *self)
     return self->published.index < raft_commit(self->raft);
 }
 
-/* A majority elects a leader within two election timeouts, and its heartbeat follows. */
+/* A majority elects a leader within two election timeouts, and its heartbeat follows. Only ticks
+ * count, because a member that stands still, as for its initial corruption check, hears nothing. */
 bool barriers_awaits_leader(const struct replica *self)
 {
     uint64_t election_end_ms = 2 * (election_ms(self) + self->settings.heartbeat_ms);
     uint64_t patience_ms = replays(self) ? request_timeout_ms(self) : election_end_ms;
-    return is_alone(self) && self->now_ms < self->start_ms + patience_ms;
+    return is_alone(self) && self->tick_count * self->settings.heartbeat_ms < patience_ms;
 }
 
 /* `auth enable` needs a user root. If the copy has one, that step may be all that it has missed. */

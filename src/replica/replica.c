@@ -305,6 +305,7 @@ static void pass_tick(struct replica *self)
         return;
     note_late_heartbeat(self, due_ms);
     self->next_tick_ms = self->now_ms + self->settings.heartbeat_ms; /* missed ones are dropped */
+    self->tick_count++;
     rest_tick(self);
     raft_tick(self->raft);
     cluster_tick(self);

@@ -68,6 +68,7 @@ struct replica {
     struct log_cache log;
 
     uint64_t now_ms, start_ms, next_tick_ms;
+    uint64_t tick_count;
     uint64_t applied_index, applied_term;
     bool stopping;
     bool is_removed;

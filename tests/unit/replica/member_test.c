@@ -42,6 +42,31 @@ static void a_lone_member_is_ready_before_its_first_tick(void **ctx)
     world_end(&w);
 }
 
+/* Otherwise it would serve strangers its old copy, beside a majority that it has yet to hear. */
+static void time_that_a_member_stands_still_does_not_strand_it(void **ctx)
+{
+    (void)ctx;
+    const uint64_t election_ms = WORLD_ELECTION * WORLD_TICK_MS;
+    struct world w;
+    world_begin(&w, 3, 1);
+    boot_all(&w);
+    world_lead(&w);
+    world_run(&w, 1000);
+    struct node *n = &w.nodes[0];
+    world_kill(&w, n->at);
+    world_boot(&w, n->at);
+    n->cut = n->frozen = true;
+    world_run(&w, 10 * election_ms);
+    n->frozen = false;
+    world_run(&w, 2 * election_ms);
+    assert_true(replica_view_get(n->replica)->awaits_leader);
+    assert_false(replica_view_get(n->replica)->is_stranded);
+    world_run(&w, election_ms);
+    assert_false(replica_view_get(n->replica)->awaits_leader);
+    assert_true(replica_view_get(n->replica)->is_stranded);
+    world_end(&w);
+}
+
 static void members_publish_themselves_and_the_leader_sets_the_version(void **ctx)
 {
     (void)ctx;
@@ -758,6 +783,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lone_member_leads_at_once_and_serves),
         cmocka_unit_test(a_lone_member_is_ready_before_its_first_tick),
+        cmocka_unit_test(time_that_a_member_stands_still_does_not_strand_it),
         cmocka_unit_test(members_publish_themselves_and_the_leader_sets_the_version),
         cmocka_unit_test(any_member_takes_writes_and_reads),
         cmocka_unit_test(what_was_acknowledged_is_there_after_all_were_killed),
