@@ -286,7 +286,13 @@ err import_stage(const struct import *self, uint64_t *ret_index, const char **re
     uint64_t snapshot = self->recovery->snapshot.index;
     *ret_index = 0;
     *ret_path = arena_printf(self->arena, "%s/db", self->snap_dir);
-    TRY(try_file(self, *ret_path, 0, ret_index, ret_reason));
+    err e = try_file(self, *ret_path, 0, ret_index, ret_reason);
+    /* An etcd that was started without an export fails, and may leave a db without any bucket. Our
+     * store and the log need no db; whether they are complete is checked afterwards. */
+    bool is_needless = err_is(e, ERR_CORRUPT) && self->has_store &&
+                       import_db_index(self->build->fs, *ret_path) == 0;
+    if (e.code && !is_needless)
+        return e;
     if (*ret_index || snapshot == 0 || (self->has_store && snapshot <= self->frame_index))
         return OK;
     *ret_path = arena_printf(self->arena, "%s/%016" PRIx64 ".snap.db", self->snap_dir, snapshot);

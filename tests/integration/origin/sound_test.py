@@ -53,11 +53,22 @@ def restored_for_etcd_but_started_by_us(member, snapshot, revision):
     assert run(member, OURS, 1) == revision + 1001
 
 
+def etcd_was_started_without_an_export(member, snapshot, revision):
+    """It fails, and leaves a db that has no buckets."""
+    restore(OURS, snapshot, member)
+    run(member, OURS, 1)
+    member.binary = ETCD_3_4.etcd
+    member.start().wait_exit(1)
+    assert Path(member.dir, "member/snap/db").exists()
+    assert run(member, OURS, 1) == revision + 2
+
+
 with Stopped(ETCD_3_4.etcd) as cluster, cluster.logs_on_failure():
     only, = cluster.start().members
     write(only, 3)
     saved = OURS.save(only, os.path.join(cluster.dir, "snapshot")), shown(only)[0]
     only.stop()
-    for case in (db_of_3_4_lists_former_members, etcd_has_run_beside_an_unused_store, restored_for_etcd_but_started_by_us):
+    for case in (db_of_3_4_lists_former_members, etcd_has_run_beside_an_unused_store, restored_for_etcd_but_started_by_us,
+                 etcd_was_started_without_an_export):
         case(only, *saved)
 leave()
