@@ -23,6 +23,8 @@ int snapshot_position_compare(const struct snapshot_position *a, const struct sn
 {
     if (a->revision != b->revision)
         return a->revision < b->revision ? -1 : 1;
+    if (a->compact_revision != b->compact_revision)
+        return a->compact_revision < b->compact_revision ? -1 : 1;
     return (a->index > b->index) - (a->index < b->index);
 }
 
@@ -103,9 +105,12 @@ static bool histories_agree(const struct snapshot_file *earlier,
 }
 
 /* A restore begins a new log at term 1, and keeps the revision. Within one log, each revision takes
- * an entry, and terms and compactions never go back. etcd 3.4 stores no term. */
+ * an entry, and terms and compactions never go back. etcd 3.4 stores no term, and its index may be
+ * as old as the last change of a key. */
 static bool is_same_log(const struct snapshot_position *from, const struct snapshot_position *to)
 {
+    if (to->term == 0 && to->revision == from->revision)
+        return true;
     return to->index >= from->index &&
            to->index - from->index >= (uint64_t)(to->revision - from->revision) &&
            (to->term == 0 || to->term >= from->term) &&

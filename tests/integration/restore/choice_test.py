@@ -11,6 +11,7 @@ from pathlib import Path
 
 from common import Hosts, files_in
 from harness.client import Client
+from harness.cluster import debian_etcd
 from harness.faults import SYNC, Orders
 from harness.programs import clean_environment, run
 from harness.verdict import leave
@@ -118,6 +119,18 @@ def check_other_histories(operator, first, second, third):
     hosts.token = "tests"
 
 
+def check_idle_etcd_3_4(operator):
+    """It compacts without raising its index, and names need not sort by time."""
+    hosts, ours = operator.hosts, operator.member.binary
+    hosts.stop_all()
+    operator.member.wipe()
+    operator.member.binary = debian_etcd()
+    hosts.start()
+    files = {"thursday": operator.save("written"), "friday": operator.save("compacted", writes=0, compact=True)}
+    operator.chooses("friday", files)
+    operator.member.binary = ours
+
+
 def check_directories(operator, snapshot):
     home = operator.work / "var-lib-etcd"
     operator.configure(ETCD_DATA_DIR=home / "data.etcd", ETCD_WAL_DIR=operator.member.wal,
@@ -173,6 +186,7 @@ def main(etcd, library):
                                                       "snapshot", "save", to + ".db"], b"Reading the file back")
         snapshots = check_one_history(operator)
         check_other_histories(operator, *snapshots)
+        check_idle_etcd_3_4(operator)
         check_directories(operator, snapshots[0])
         check_progress(operator, library, lambda to: [hosts.etcdutl, "snapshot", "restore", snapshots[0],
                                                       "--data-dir", to], b"Restoring")
