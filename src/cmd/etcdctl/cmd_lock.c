@@ -33,26 +33,29 @@ static int command_run(struct session *session, const struct session_turn *turn,
                        struct strings words)
 {
     struct ctl *ctl = session->ctl;
-    struct running running = {.ctl = ctl};
+    /* Not on the stack: the loop keeps its handler, and runs again to release the lock. */
+    struct running *running = ARENA_NEW(&ctl->arena, struct running);
+    *running = (struct running){.ctl = ctl};
     const char *why = NULL;
     const char *const extra[] = {
         arena_printf(&ctl->arena, "ETCD_LOCK_KEY=%s", turn->key),
         arena_printf(&ctl->arena, "ETCD_LOCK_REV=%" PRId64, turn->revision),
     };
     (void)fflush(stdout);
-    if (!err_ok(io_loop_signal_add(ctl->loop, SIGCHLD, on_child, &running)))
+    if (!err_ok(io_loop_signal_add(ctl->loop, SIGCHLD, on_child, running)))
         return ctl_fail(CTL_ERROR, "signals cannot be caught");
     err e =
-        exec_start(words, (struct strings){extra, COUNT(extra)}, &ctl->arena, &running.pid, &why);
+        exec_start(words, (struct strings){extra, COUNT(extra)}, &ctl->arena, &running->pid, &why);
     if (!err_ok(e))
         return ctl_fail(CTL_ERROR, "%s", why);
-    while (!running.over)
+    while (!running->over)
         io_loop_run(ctl->loop);
-    running.pid = 0;
-    why = exec_status_text(running.status, &ctl->arena);
+    running->pid = 0;
+    why = exec_status_text(running->status, &ctl->arena);
     if (!why)
         return CTL_OK;
-    return ctl_fail(WIFEXITED(running.status) ? WEXITSTATUS(running.status) : UINT8_MAX, "%s", why);
+    return ctl_fail(WIFEXITED(running->status) ? WEXITSTATUS(running->status) : UINT8_MAX, "%s",
+                    why);
 }
 
 static int hold(struct session *session, const struct session_turn *turn)
