@@ -4,10 +4,12 @@
     upgrade_test.py rolling ETCD            three members of the first release are upgraded under load
 """
 import sys
+from pathlib import Path
 
 from harness import foreign
 from harness.client import Client
 from harness.cluster import Cluster
+from harness.damage import crc32c
 from harness.load import Load
 from harness.programs import run
 from harness.raw import number_of
@@ -21,6 +23,13 @@ def wait_repaired(cluster):
     for member in cluster.members:
         wait_for(lambda m=member: Caller(m).error("Auth/Authenticate", "team", password_of("team")) is None,
                  cluster.log_tails, 120)
+
+
+def forget_digest(member):
+    """As for a store that an earlier release has restored. With the digest, the members would refuse each other."""
+    mark, = Path(member.dir).glob("member/store/*/origin")
+    line = mark.read_text().split("-")[0] + "-" + "0" * 16
+    mark.write_text("%s %08x\n" % (line, crc32c(line.encode())))
 
 
 def restored(etcd, etcdutl):
@@ -38,6 +47,7 @@ def restored(etcd, etcdutl):
             file.write(snapshot)
         run(etcdutl, "snapshot", "restore", file.name, "--data-dir=" + member.dir, "--name=" + member.name,
             "--initial-cluster=" + cluster.initial_cluster(), "--initial-advertise-peer-urls=" + member.peer_url)
+    forget_digest(cluster.members[2])
     for member in cluster.members[:2]:  # so that an incomplete member leads
         member.start()
     cluster.members[0].wait_healthy(60)
