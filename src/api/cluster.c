@@ -268,6 +268,7 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__member_promote_request, etcdserverpb__member_promote_response,
                   AUTH_RULE_ROOT),
      .run = cluster_member_promote,
+     .judged_once = true,
      .gateway = "/v3/cluster/member/promote"},
     {0},
 };
