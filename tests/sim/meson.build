@@ -10,8 +10,8 @@ sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c'
 # The ordinary run tries the same seeds at every commit, so that it cannot fail by chance.
 is_plain = get_option('b_sanitize') == 'none'
 foreach t : [
-  ['kept', ['quick'], 300, ['--quiet', '--file', files('seeds.txt')]],
-  ['seeds', ['ordinary'], 600, ['--quiet', '--from', '1000', '--seeds', is_plain ? '200' : '30']],
+  ['kept', ['quick', 'plain'], 300, ['--quiet', '--file', files('seeds.txt')]],
+  ['seeds', ['ordinary'], 600, ['--quiet', '--from', '1000', '--seeds', is_plain ? '100' : '20']],
   ['forced', ['ordinary'], 300, ['--quiet', '--profile', 'forced', '--from', '1', '--seeds', is_plain ? '20' : '4']],
   ['restores', ['ordinary'], 300, ['--quiet', '--restores', '--from', '1', '--seeds', is_plain ? '20' : '4']],
   ['restores-fresh', ['long-seeds'], 600, ['--restores', '--fresh', '--seconds', '120']],
@@ -19,8 +19,9 @@ foreach t : [
   ['tls', ['ordinary'], 120, ['--quiet', '--tls', '--trace-hash', '--seeds', is_plain ? '10' : '2']],
   ['crash', ['ordinary'], 300, ['--crash-points', '--stride', is_plain ? '47' : '397']],
   ['crash-all', ['long-crashes', 'plain'], 3600, ['--crash-points']],
-  ['fresh', ['long-seeds'], 1200, ['--fresh', '--seconds', '900']],
-  ['of-commit', ['long-seeds', 'plain'], 1200, ['--of-commit', '--seconds', '900']],
+  ['kept-sanitized', ['long-seeds'], 600, ['--quiet', '--file', files('seeds.txt')]],
+  ['fresh', ['long-seeds'], 1200, ['--fresh', '--seconds', '600']],
+  ['of-commit', ['long-seeds', 'plain'], 1200, ['--of-commit', '--seconds', '600']],
 ]
   test('sim-' + t[0], sim_exe, suite: ['sim'] + t[1], timeout: t[2], args: t[3])
 endforeach

@@ -1,6 +1,7 @@
-# etcdctl, against Debian's etcd unless a row names ours.
+# etcdctl, against Debian's etcd unless a row names ours. A sanitized etcdctl starts slowly.
 process_tests += [
-  ['ctl-compare', 'ordinary', [files('compare_test.py'), etcdctl_exe]],
+  ['ctl-compare', 'ordinary', [files('compare_test.py'), etcdctl_exe], {'build': 'plain'}],
+  ['ctl-compare-sanitized', 'long-clients', [files('compare_test.py'), etcdctl_exe]],
   ['ctl-usage', 'quick', [files('usage_test.py'), etcdctl_exe]],
   ['ctl-failover', 'ordinary', [files('failover_test.py'), etcdctl_exe]],
   ['ctl-failover-own', 'ordinary', [files('failover_test.py'), etcdctl_exe, '--etcd', etcd_exe], {'fronts': 1}],
@@ -8,7 +9,7 @@ process_tests += [
   ['ctl-resume', 'ordinary', [files('resume_test.py'), etcdctl_exe]],
   ['ctl-resume-own', 'ordinary', [files('resume_test.py'), etcdctl_exe, '--etcd', etcd_exe]],
   ['ctl-mirror', 'ordinary', [files('mirror_test.py'), etcdctl_exe]],
-  ['ctl-v2', 'ordinary', [files('v2_test.py'), etcdctl_exe]],
+  ['ctl-v2', 'ordinary', [files('v2_test.py'), etcdctl_exe], {'build': 'plain'}],
   ['ctl-v2-own', 'ordinary', [files('v2_test.py'), etcdctl_exe, '--etcd', etcd_exe], {'fronts': 2}],
   ['ctl-completion', 'ordinary', [files('completion_test.py'), etcdctl_exe, etcdutl_exe]],
   ['ctl-bench-interrupt', 'ordinary', [files('bench_interrupt_test.py'), etcd_exe, bench_exe], {'fronts': 0}],

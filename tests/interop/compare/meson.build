@@ -21,5 +21,5 @@ process_tests += [
   ['compare-services-long', 'long-seeds', [files('services_test.py'), etcd_exe, proto_descriptor_set,
     '--seed', '2', '--calls', '3000', '--seconds', '600']],
   ['compare-snapshot', 'ordinary', [files('../../integration/snapshot/tools_test.py'), etcd_exe, etcdctl_exe,
-    etcdutl_exe, '--go'], {'fronts': 2}],
+    etcdutl_exe, '--go'], {'fronts': 2, 'build': 'plain'}],
 ]
