@@ -10,7 +10,8 @@ if [ $# -gt 1 ]; then
     exit
 fi
 
-# Some bugs need rare faults to meet. Their search begins near a seed that shows them.
+# Some bugs need rare faults to meet. Their search begins near a seed that shows them, or
+# keeps to one kind of run.
 case $1 in
 log_tail_left) from=9000000 ;;
 votes_without_commit) from=2200 ;;
@@ -19,6 +20,8 @@ esac
 case $1 in
 restored_* | origins_*) kind=--restores ;;
 forces_again) kind="--profile forced" ;;
+checkpoint_in_a_cleaning) kind="--profile clean" ;;
+checkpoint_ahead_of_removals) kind="--profile leases" ;;
 *) kind= ;;
 esac
 began=$(date +%s)
