@@ -233,7 +233,10 @@ class Cell:
         else:
             victim.wait_exit(1)
             line = victim.wait_for_log('"fatal"', since=since)
-        reason = " ".join(str(value) for name, value in json.loads(line).items() if name not in ("level", "ts", "caller"))
+        # If a refusal has etcd's exact words, a line of its own gives the remedy.
+        lines = victim.log_lines("cannot join its cluster", since=since) + [line]
+        reason = " ".join(str(value) for line in lines for name, value in json.loads(line).items()
+                          if name not in ("level", "ts", "caller"))
         print("    refused:", reason)
         assert REMEDY.search(reason), "no remedy in: " + reason
         changed = dict(data_of(victim).items() ^ before.items())
