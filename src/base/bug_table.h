@@ -91,6 +91,13 @@ X(delete_range_inclusive, "a deletion takes the range's end along")
 X(held_without_end, "what waits while a leader hands over is proposed however late that ends")
 X(proposal_sent_twice, "a proposal that is slow is proposed again")
 
+/* the fate of a call */
+X(sent_write_declined, "a write is declined although raft has it")
+X(abandoned_write_sent, "a write is sent although its caller has given up")
+X(repeated_too_early, "a write is sent again as soon as another member leads")
+X(named_term_ignored, "a forwarded write is taken by a member that does not lead its term")
+X(repeated_without_promise, "a write is sent again although its receiver may have passed it on")
+
 /* starts */
 X(forces_again, "a member that was started by force forces again when it installs a snapshot")
 

@@ -87,6 +87,9 @@ X(ERR_UNKNOWN_METHOD, 2, "etcdserver: unknown method")
 X(ERR_CONTEXT_CANCELED, 1, "context canceled")
 X(ERR_CONTEXT_DEADLINE, 4, "context deadline exceeded")
 X(ERR_RESPONSE_TOO_LARGE, 8, "grpc: trying to send message larger than max")
+/* The call had no effect, and another member may serve it. etcd's Go client repeats even a write
+ * after exactly this text, so it is only for a call that raft was never given. */
+X(ERR_DECLINED, 14, "there is no connection available")
 
 /* Inside: a client sees one of these only where nothing above fits. */
 X(ERR_SYNTAX, 3, "malformed input")
