@@ -5,7 +5,7 @@
  *
  * Makes a device `link` in each namespace; the nth of them owns the address that ends in n + 1.
  * What befalls packets from one to another stands in ORDERS, a file of struct orders that
- * faults/links_test.py writes while this runs. Says "ready" once all devices are there, and runs
+ * harness/namespaces.py writes while this runs. Says "ready" once all devices are there, and runs
  * until it is ended. */
 #include <errno.h>
 #include <fcntl.h>

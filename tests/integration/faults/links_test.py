@@ -14,10 +14,9 @@ import random
 from harness.client import Client, leader_of, rpc
 from harness.cluster import Cluster
 from harness.history import History
+from harness.namespaces import FarMember, Orders, again_inside, net_up
 from harness.verdict import leave
 from harness.waiting import PATIENCE_S, wait_for
-
-from namespaces import FarMember, Orders, again_inside, net_up
 
 
 def serves(member, key):

@@ -19,10 +19,9 @@ import time
 from harness.client import Client, error_of, leader_of, rpc
 from harness.cluster import Cluster
 from harness.faults import SYNC, WRITE, Fault
+from harness.namespaces import FarMember, Orders, again_inside, net_up, run
 from harness.verdict import leave, skip_part
 from harness.waiting import wait_for
-
-from namespaces import FarMember, Orders, again_inside, net_up, run
 from registers import Registers
 
 

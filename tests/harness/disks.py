@@ -1,0 +1,83 @@
+"""A small filesystem for one member, which fills up, hangs or breaks whatever program the member is. Needs root."""
+import atexit
+import errno
+import os
+import subprocess
+
+from harness.waiting import wait_for
+
+MIB = 1 << 20
+DISK_MIB = 512
+MKFS = {"ext4": ["mkfs.ext4", "-q", "-F"], "xfs": ["mkfs.xfs", "-q", "-f"],
+        "btrfs": ["mkfs.btrfs", "-q", "-f", "-m", "single"]}
+
+
+def run(*command):
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+def must(*command):
+    done = run(*command)
+    assert done.returncode == 0, "%s: %s" % (" ".join(command), done.stderr)
+
+
+class Disk:
+    """A filesystem in a file, which lies in memory that can run out: then the device fails."""
+
+    def __init__(self, kind, folder, at):
+        self.at, self.under = at, folder
+        os.makedirs(folder)
+        os.makedirs(at, exist_ok=True)
+        self.permitted = run("mount", "-t", "tmpfs", "-o", "size=%dm" % (DISK_MIB + 64), "tmpfs",
+                             folder).returncode == 0
+        if not self.permitted:
+            return
+        atexit.register(self.release)
+        self.image = os.path.join(folder, "image")
+        with open(self.image, "wb") as f:
+            f.truncate(DISK_MIB * MIB)
+        must(*MKFS[kind], self.image)
+        self.permitted = run("mount", "-o", "loop", self.image, at).returncode == 0
+
+    def room_mib(self):
+        there = os.statvfs(self.at)
+        return there.f_bavail * there.f_frsize // MIB
+
+    def fill(self, leave_mib):
+        with open(os.path.join(self.at, "filler"), "wb") as filler:
+            try:
+                for at in range(0, self.room_mib() - leave_mib):
+                    os.posix_fallocate(filler.fileno(), at * MIB, MIB)
+            except OSError as e:  # the member has taken room meanwhile, or btrfs had promised too much
+                assert e.errno == errno.ENOSPC, e
+
+    def empty(self):
+        os.unlink(os.path.join(self.at, "filler"))
+
+    def hangs(self):
+        """Writes wait until thaws()."""
+        must("fsfreeze", "--freeze", self.at)
+
+    def thaws(self):
+        run("fsfreeze", "--unfreeze", self.at)
+
+    def breaks(self):
+        """What the device has not held yet it cannot take any more: the kernel's write-back fails,
+        and so do its journals."""
+        def bounded():
+            there = os.statvfs(self.under)
+            used = (there.f_blocks - there.f_bfree) * there.f_frsize
+            return run("mount", "-o", "remount,size=%d" % (used + MIB), self.under).returncode == 0
+        wait_for(bounded, "no more room under the device")  # the load goes on taking some
+
+    def is_mended(self):
+        """As after an exchange of cables and a restart."""
+        must("mount", "-o", "remount,size=%dm" % (DISK_MIB + 64), self.under)
+        must("umount", self.at)
+        must("mount", "-o", "loop", self.image, self.at)
+
+    def release(self):
+        if os.path.ismount(self.at):
+            self.thaws()
+            run("umount", "-l", self.at)
+        run("umount", "-l", self.under)
