@@ -2,7 +2,7 @@
 """Runs the same work on our etcd and on another one in turn, on this machine, and prints a table.
 
     bench/compare.py [--quick] [--rounds N] [--seconds S] [--groups one,three,…] [--ours BINARY]
-                     [--other BINARY] [--bench BINARY] [--ctl BINARY] [--raw FILE]
+                     [--other BINARY] [--bench BINARY] [--ctl BINARY] [--switch BINARY] [--raw FILE]
 
 Every module in MODULES brings groups of measurements, and their rows of the table.
 A group starts fresh members on loopback, with their directories on one filesystem, side by side
@@ -17,6 +17,7 @@ import statistics
 import subprocess
 import sys
 
+import availability
 import clients
 import failover
 import footprint
@@ -40,6 +41,7 @@ MODULES = [
     footprint,
     live,
     failover,
+    availability,
     large,
     growth,
     clients,
@@ -52,7 +54,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
-                "watches", "users", "churn"}
+                "watches", "users", "churn", *availability.GROUPS}
 
 
 def first_line(command: list[str]) -> str:
@@ -109,18 +111,20 @@ def main() -> None:
     parser.add_argument("--rounds", type=int)
     parser.add_argument("--seconds", type=int, help="of each load")
     parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in LARGE),
-                        help="of: " + ", ".join(GROUPS))
+                        help="of: %s; availability stands for all that begin with sick_" % ", ".join(GROUPS))
     parser.add_argument("--ours", default=os.path.join(ROOT, "build", "src", "cmd", "etcd"))
     parser.add_argument("--other", help="default: etcd 3.7 where Go is found, else Debian's; empty: ours alone")
     parser.add_argument("--bench", default=os.path.join(
         ROOT, "build", "src", "cmd", "etcd-bench"))
     parser.add_argument("--ctl", default=os.path.join(ROOT, "build", "src", "cmd", "etcdctl"))
+    parser.add_argument("--switch", default=os.path.join(ROOT, "build", "tests", "harness", "fault_switch"))
     parser.add_argument("--raw", help="writes every round's figures here, as JSON")
     args = parser.parse_args()
-    for name in set(args.groups.split(",")) - GROUPS.keys():
+    groups = args.groups.replace("availability", ",".join(availability.GROUPS)).split(",")
+    for name in set(groups) - GROUPS.keys():
         parser.error("there is no group " + name)
     rounds = args.rounds or (1 if args.quick else 3)
-    bench = Bench(args.bench, args.ctl, args.quick)
+    bench = Bench(args.bench, args.ctl, args.switch, args.quick)
     bench.seconds = args.seconds or bench.seconds
     if args.other is None:
         args.other = newest_etcd()
@@ -129,7 +133,7 @@ def main() -> None:
         binaries["other"] = args.other
     results: dict[str, list[Figures]] = {"ours": [], "other": []}
     failures = []
-    for group in args.groups.split(","):
+    for group in groups:
         for turn in range(1 if group in ONCE else rounds):
             for side, binary in binaries.items():
                 print("%s, round %d: %s" % (group, turn + 1, side), file=sys.stderr)

@@ -58,9 +58,10 @@ class Load:
 
 
 class Bench:
-    def __init__(self, binary: str, ctl: str, quick: bool) -> None:
+    def __init__(self, binary: str, ctl: str, switch: str, quick: bool) -> None:
         self.binary = binary
         self.ctl = ctl
+        self.switch = switch
         self.seconds = 2 if quick else 5
         self.own_cpu_us: list[float] = []
 

@@ -167,6 +167,7 @@ RECIPES = {
     "node": Recipe(build_node, ".", contents("node/*"), True),
     "java": Recipe(build_java, ".", contents("java/*"), True),
     "go-crowd": go_program("client37", "crowd"),
+    "go-caller": go_program("client37", "caller"),
     "etcd-3.6": go_program("etcd36", "member"),
     "canonical-3.6": go_program("etcd36", "canonical"),
     "etcd-3.5": go_program("etcd35", "member"),
