@@ -1,11 +1,14 @@
 """A small filesystem for one member, which fills up, hangs or breaks whatever program the member is. Needs root."""
 import atexit
+import ctypes
 import errno
+import functools
 import os
 import subprocess
 
 from harness.waiting import wait_for
 
+CLONE_NEWNS = 0x20000
 MIB = 1 << 20
 DISK_MIB = 512
 MKFS = {"ext4": ["mkfs.ext4", "-q", "-F"], "xfs": ["mkfs.xfs", "-q", "-f"],
@@ -21,6 +24,13 @@ def must(*command):
     assert done.returncode == 0, "%s: %s" % (" ".join(command), done.stderr)
 
 
+@functools.cache
+def hide_mounts():
+    """Gives this thread, and what it starts, mounts of their own. Another test that makes a namespace would copy a
+    mount that it can see, and so keep a broken filesystem from being read anew."""
+    return ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and run("mount", "--make-rprivate", "/").returncode == 0
+
+
 class Disk:
     """A filesystem in a file, which lies in memory that can run out: then the device fails."""
 
@@ -28,8 +38,8 @@ class Disk:
         self.at, self.under = at, folder
         os.makedirs(folder)
         os.makedirs(at, exist_ok=True)
-        self.permitted = run("mount", "-t", "tmpfs", "-o", "size=%dm" % (DISK_MIB + 64), "tmpfs",
-                             folder).returncode == 0
+        self.permitted = hide_mounts() and run("mount", "-t", "tmpfs", "-o", "size=%dm" % (DISK_MIB + 64), "tmpfs",
+                                               folder).returncode == 0
         if not self.permitted:
             return
         atexit.register(self.release)

@@ -82,26 +82,26 @@ class Chaos:
     def wrong_clock(self):
         self.victim().fault.set(clock_ns=self.chance.choice((-3600, 3600, 86400)) * 10**9)
 
-    def full_disk(self):
-        """A member whose data lies on a small disk of its own: full, with room again."""
-        victim = self.members[2]
+    def move_to_small_disk(self, victim):
+        """Returns whether that is possible here."""
         victim.kill()
         held = victim.dir + ".held"
         os.rename(victim.dir, held)
         os.mkdir(victim.dir)
         size = sum(os.path.getsize(os.path.join(at, f)) for at, _, files in os.walk(held) for f in files)
-        mounted = run("mount", "-t", "tmpfs", "-o", "size=%d" % (size + (160 << 20)), "tmpfs", victim.dir)
-        if mounted.returncode != 0:
-            os.rmdir(victim.dir)
-            os.rename(held, victim.dir)
-            victim.start()
-            skip_part("a full disk: no tmpfs can be mounted here")
-            return
-        atexit.register(run, "umount", "-l", victim.dir)
+        if run("mount", "-t", "tmpfs", "-o", "size=%d" % (size + (160 << 20)), "tmpfs", victim.dir).returncode == 0:
+            atexit.register(run, "umount", "-l", victim.dir)
         shutil.copytree(held, victim.dir, dirs_exist_ok=True)
         shutil.rmtree(held)
-        victim.start()
-        victim.wait_healthy()
+        victim.start().wait_healthy()
+        return os.path.ismount(victim.dir)
+
+    def full_disk(self):
+        """A member whose data lies on a small disk of its own: full, with room again."""
+        victim = self.members[2]
+        if not os.path.ismount(victim.dir) and not self.move_to_small_disk(victim):
+            skip_part("a full disk: no tmpfs can be mounted here")
+            return
         # Without a buffer, because close() would fail on a last block that is left in it.
         with open(os.path.join(victim.dir, "filler"), "wb", buffering=0) as filler:
             try:
