@@ -9,8 +9,8 @@ from secure import certificates
 
 ROWS = [
     Row("rested_memory", "Three members, idle after 30,000 Puts: memory not backed by files, each", "MB", ratio=1 / 4),
-    Row("rested_cpu_most", "… CPU of the leader, of a core", "%", limit=0.1),
-    Row("rested_cpu_least", "… of a follower", "%", limit=0.1),
+    Row("rested_cpu_most", "… CPU of the leader, of a core", "%", ratio=1 / 4),
+    Row("rested_cpu_least", "… of a follower", "%", ratio=1 / 4),
     Row("plain_held", "10,000 idle connections of Go's client, after a call: memory each", "KiB", limit=8),
     Row("secure_held", "… with TLS", "KiB", limit=40),
     Row("plain_accepted", "New connections with one call each", "/s", ratio=3, more_is_better=True),

@@ -18,8 +18,6 @@ void appends_send(struct replica *self, const struct raft_message *message)
     *out = *message;
     if (message->type == RAFT_MSG_PROP)
         out->reject_hint = proposals_time_left_ms(self);
-    else if (message->type == RAFT_MSG_HEARTBEAT || message->type == RAFT_MSG_HEARTBEAT_RESP)
-        out->reject_hint = rest_hint(self, message->type);
 }
 
 static struct append *append_new(struct replica *self, const struct raft_entry *entries,

@@ -80,7 +80,6 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
     case PEER_INACTIVE:
         p->active_since_ms = 0;
         p->version_is_fresh = false;
-        rest_peer_lost(self, id);
         raft_report_unreachable(self->raft, id); /* appends are lost; it is no heir now */
         break;
     case PEER_UNREACHABLE:

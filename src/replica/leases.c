@@ -207,8 +207,7 @@ static void scan(struct replica *self)
 /* During a pause of this process another member may have become leader and renewed leases. */
 static void watch_time(struct replica *self)
 {
-    uint64_t gap_ms =
-        (uint64_t)LEASE_GAP_HEARTBEATS * self->settings.heartbeat_ms + self->leases.sleep_ms;
+    uint64_t gap_ms = (uint64_t)LEASE_GAP_HEARTBEATS * self->settings.heartbeat_ms;
     if (!self->leases.pass_ms || self->now_ms <= self->leases.pass_ms + gap_ms)
         return;
     if (self->leases.term && self->now_ms - self->leases.pass_ms > self->leases.paused_ms)
@@ -682,7 +681,6 @@ bool leases_run(struct replica *self)
 {
     watch_time(self);
     self->leases.pass_ms = self->now_ms;
-    self->leases.sleep_ms = self->rest.pause_ms;
     watch_leadership(self);
     scan(self);
     ask_quorum(self);

@@ -30,7 +30,6 @@ struct leases {
     uint64_t asked_ms;     /* when a quorum was last asked */
     uint64_t confirmed_ms; /* asked_ms of the last successful round; 0: none */
     uint64_t pass_ms;      /* time of the last pass */
-    uint64_t sleep_ms;     /* for which a resting member meant to sleep after it */
     uint64_t paused_ms;    /* the longest pause since the last confirmation */
 
     /* Questions that could not be answered at once. */

@@ -2,7 +2,7 @@ replica_inc = declare_dependency(compile_args: '-I' + inc_root / 'replica')
 replica_deps = [raft_dep, state_dep]
 replica_src = files('appends.c', 'applying.c', 'auth_peers.c', 'barriers.c', 'cluster.c', 'compactor.c', 'leases.c',
   'log_cache.c', 'members.c', 'proposals.c',
-  'publish.c', 'replica.c', 'rest.c', 'snapshots.c')
+  'publish.c', 'replica.c', 'snapshots.c')
 if replica_src.length() > 0
   replica_lib = static_library('replica', replica_src, dependencies: replica_deps + [replica_inc])
   replica_dep = declare_dependency(link_with: replica_lib, dependencies: replica_deps + [replica_inc])

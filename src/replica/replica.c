@@ -62,8 +62,6 @@ static void take_config(struct replica *self, const struct replica_config *confi
         config->version_max.major ? config->version_max : config->server_version;
     self->settings.heartbeat_ms = config->heartbeat_ms;
     self->settings.election_ticks = config->election_ticks;
-    self->settings.rest_after_ms =
-        config->rest_after_ms ? config->rest_after_ms : REST_AFTER_ELECTIONS * election_ms(self);
     self->settings.apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
     self->settings.sweep_rows = SWEEP_ROWS;
     self->settings.revoke_has_priority = config->revoke_has_priority;
@@ -143,7 +141,6 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     take_config(self, config);
     take_start(self, config);
     compactor_init(self);
-    rest_init(self, config->seed);
     self->published.open_replies =
         calloc(self->settings.front_count, sizeof(struct replica_replies *));
     CHECK(self->published.open_replies);
@@ -229,9 +226,7 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
     if (message->type == RAFT_MSG_PROP &&
         (proposals_are_late(self, message) || proposals_hold(self, message)))
         return true;
-    err e = raft_step(self->raft, message);
-    if (err_ok(e)) /* refused: as if it had been lost */
-        rest_heard(self, message);
+    err e = raft_step(self->raft, message); /* refused: as if it had been lost */
     return message->type != RAFT_MSG_HEARTBEAT || !err_is(e, ERR_CORRUPT);
 }
 
@@ -299,14 +294,12 @@ static void note_late_heartbeat(struct replica *self, uint64_t due_ms)
 
 static void pass_tick(struct replica *self)
 {
-    rest_watch(self);
-    uint64_t due_ms = rest_tick_due_ms(self);
+    uint64_t due_ms = self->next_tick_ms;
     if (self->now_ms < due_ms)
         return;
     note_late_heartbeat(self, due_ms);
     self->next_tick_ms = self->now_ms + self->settings.heartbeat_ms; /* missed ones are dropped */
     self->tick_count++;
-    rest_tick(self);
     raft_tick(self->raft);
     cluster_tick(self);
     compactor_tick(self);
@@ -388,7 +381,7 @@ static void pass_ready(struct replica *self)
 
 static uint64_t pass_deadline(const struct replica *self)
 {
-    uint64_t deadline = rest_tick_due_ms(self);
+    uint64_t deadline = self->next_tick_ms;
     /* While one flush is under way the next waits for its end, which is an event. */
     if (self->flush.dirty_since_ms && !self->flush.pending &&
         self->flush.dirty_since_ms + self->settings.flush_ms < deadline)

@@ -88,7 +88,6 @@ struct replica_config {
 
     unsigned heartbeat_ms;
     unsigned election_ticks;
-    unsigned rest_after_ms; /* idle for so long, a cluster rests; 0: five election timeouts */
     bool pre_vote;
     unsigned snapshot_entries; /* a snapshot record after so many; 0: 10,000 */
     unsigned kept_entries;     /* and so many before it stay readable; 0: 5,000 */

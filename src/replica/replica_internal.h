@@ -19,7 +19,6 @@
 #include "replica/proposals.h"
 #include "replica/publish.h"
 #include "replica/replica.h"
-#include "replica/rest.h"
 #include "replica/snapshots.h"
 #include "replica/tuning.h"
 #include "state/ids.h"
@@ -36,7 +35,6 @@ struct replica_settings {
     struct cluster_version version_max;
     unsigned heartbeat_ms;
     unsigned election_ticks;
-    uint64_t rest_after_ms;
     unsigned apply_ops_max;
     unsigned sweep_rows; /* in one slice of what a compaction leaves */
     unsigned backlog_max;
@@ -96,7 +94,6 @@ struct replica {
     struct promotions promotions;
     struct leases leases;
     struct compactor compactor;
-    struct rest rest;
 };
 
 static inline uint64_t election_ms(const struct replica *self)

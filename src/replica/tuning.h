@@ -26,8 +26,6 @@ enum {
     RECLAIM_MAX = 1024,
     STALL_PAUSE_ELECTIONS = 10,
     HANDOVER_PAUSE_ELECTIONS = 4,
-    REST_AFTER_ELECTIONS = 5,
-    REST_BEATS_AN_ELECTION = 2,
     PIN_CHECK_MS = 1000,
     WAIT_APPLIED_MS = 1000,
     ASK_RETRY_MS = 50, /* between forwards to the leader */

@@ -182,7 +182,6 @@ static err make_replica(struct node *self, struct life *life)
         .server_version = {3, 7},
         .heartbeat_ms = sim->plan.heartbeat_ms,
         .election_ticks = sim->plan.election_ticks,
-        .rest_after_ms = self->flags.rest_after_ms,
         .pre_vote = self->flags.pre_vote,
         .snapshot_entries = self->flags.snapshot_entries,
         .kept_entries = self->flags.kept_entries,

@@ -42,7 +42,6 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
     static const size_t tail_bytes[] = {0, 1, 2000, 20000};
     ret_flags->tail_bytes = tail_bytes[sim_below(sim, 4)];
     ret_flags->mass_keys = ret_flags->kept_entries % 3; /* a new draw would change the kept seeds */
-    ret_flags->rest_after_ms = ret_flags->snapshot_entries % 4;
     if (sim->plan.change_permille)
         ret_flags->pre_vote = true; /* as plan_more() says */
     if (sim->plan.profile == PROFILE_churn || sim->plan.profile == PROFILE_leases) {

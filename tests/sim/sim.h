@@ -311,7 +311,6 @@ struct sim_flags {
     unsigned apply_ops_max; /* likewise */
     size_t message_bytes;   /* likewise */
     size_t tail_bytes;      /* likewise; of changes that a read finds in memory */
-    unsigned rest_after_ms; /* likewise */
     unsigned mass_keys;     /* likewise; from so many keys on, a deletion is a mass deletion */
 };
 

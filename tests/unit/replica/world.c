@@ -335,8 +335,8 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     p->state = state;
     p->due_ms = w->now_ms + 1 + w->way_ms + (w->delay_ms ? prng_below(&w->prng, w->delay_ms) : 0);
     p->message = raft_message_copy(m);
-    if (from->as_etcd && m->type == RAFT_MSG_HEARTBEAT_RESP)
-        p->message->reject_hint = 0;
+    if (m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_HEARTBEAT_RESP)
+        w->pauses_named += m->reject_hint != 0;
     struct packet **at = &w->packets;
     while (*at && (*at)->due_ms <= p->due_ms)
         at = &(*at)->next;

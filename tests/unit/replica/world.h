@@ -62,8 +62,7 @@ struct node {
     bool hold_log;  /* its disk does not complete */
     bool disk_full; /* as its store says */
     bool disk_full_told;
-    bool frozen;  /* gets no time (SIGSTOP) */
-    bool as_etcd; /* its answers to heartbeats have no reject_hint */
+    bool frozen; /* gets no time (SIGSTOP) */
     struct disk disk;
     struct disk_job *jobs;
     struct disk_job **jobs_end;
@@ -122,7 +121,8 @@ struct world {
     struct membership *boot;
     uint64_t cluster_id;
     struct packet *packets;
-    uint64_t sent_count; /* of messages, lost ones included */
+    uint64_t sent_count;   /* of messages, lost ones included */
+    uint64_t pauses_named; /* heartbeats and their answers with a reject_hint */
     unsigned loss_percent;
     unsigned snapshot_loss_percent;
     unsigned heartbeat_ms; /* 0: WORLD_TICK_MS */
