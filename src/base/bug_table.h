@@ -18,6 +18,13 @@ X(read_unconfirmed, "a leader answers barriers without asking whether it still l
 X(read_round_reused, "every round of barriers goes by the same id")
 X(late_answer_ignored, "an answer to a question that was asked again meanwhile does not count")
 
+/* failover */
+X(haste_skips_pre_vote, "a member that misses its leader asks for votes without a pre-vote")
+X(haste_without_pre_vote, "a member with --pre-vote=false hastens its election too")
+X(silence_counts_as_gone, "a broken connection hastens an election as a refused one does")
+X(link_handover_unpaced, "leadership moves for a bad link as often as one is seen")
+X(link_handover_unprobed, "a follower asks to lead for a cut link though it reaches no quorum")
+
 /* changes of members */
 X(change_before_commit, "a change of members counts once it is proposed, and stays if it is lost")
 X(change_unflushed, "the store's frames keep the members of before a change")

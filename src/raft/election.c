@@ -42,8 +42,7 @@ static void tell_commit(struct raft *self, struct raft_message *m)
     if (!self->config.commit_in_votes ||
         !err_ok(raft_log_term(&self->log, self->log.committed, &term)))
         return;
-    m->commit = self->log.committed;
-    m->reject_hint = term;
+    raft_vote_set_commit(m, self->log.committed, term);
 }
 
 /* If our log holds the sender's last committed entry, that entry and all before it are committed
@@ -52,9 +51,10 @@ static void tell_commit(struct raft *self, struct raft_message *m)
 static void hear_commit(struct raft *self, const struct raft_message *m)
 {
     uint64_t term;
-    if (!self->config.commit_in_votes || self->role == RAFT_LEADER || m->reject_hint == 0 ||
-        m->commit <= self->log.committed || m->commit > raft_log_last_index(&self->log) ||
-        !err_ok(raft_log_term(&self->log, m->commit, &term)) || term != m->reject_hint)
+    if (!self->config.commit_in_votes || self->role == RAFT_LEADER ||
+        raft_vote_commit_term(m) == 0 || m->commit <= self->log.committed ||
+        m->commit > raft_log_last_index(&self->log) ||
+        !err_ok(raft_log_term(&self->log, m->commit, &term)) || term != raft_vote_commit_term(m))
         return;
     raft_trace(self, RAFT_TRACE_INFO,
                "%" PRIx64 " hears of %" PRIx64 " that its log is committed up to %" PRIu64,

@@ -39,6 +39,7 @@
  * Thread: the core's alone. Never blocks but in storage->entries. */
 #pragma once
 
+#include "raft/borrowed.h"
 #include "raft/storage.h"
 #include "raft/types.h"
 

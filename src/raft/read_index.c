@@ -62,7 +62,7 @@ static enum raft_ballot is_sender_or_receiver(const void *ctx, uint64_t id)
  * may have begun after it was sent. */
 static bool confirms_itself(const struct raft *self, const struct raft_message *m)
 {
-    return m->log_term == self->term &&
+    return raft_read_sender_term(m) == self->term &&
            raft_joint_vote(&self->tracker.conf, is_sender_or_receiver, m) == RAFT_VOTE_WON;
 }
 
@@ -100,14 +100,15 @@ err raft_forward_read_index(struct raft *self, const struct raft_message *m)
         return ERR_LIMIT;
     /* Our term says nothing of another member whose request we only pass on. */
     bool names_term = self->config.term_in_reads && m->from == self->config.id;
-    raft_send(self, (struct raft_message){
-                        .type = RAFT_MSG_READ_INDEX,
-                        .to = self->leader,
-                        .from = m->from,
-                        .log_term = names_term ? self->term : 0,
-                        .entries = raft_keep_entries(self, m->entries, 1, false),
-                        .entry_count = 1,
-                    });
+    struct raft_message request = {
+        .type = RAFT_MSG_READ_INDEX,
+        .to = self->leader,
+        .from = m->from,
+        .entries = raft_keep_entries(self, m->entries, 1, false),
+        .entry_count = 1,
+    };
+    raft_read_set_sender_term(&request, names_term ? self->term : 0);
+    raft_send(self, request);
     return OK;
 }
 

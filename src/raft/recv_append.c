@@ -105,9 +105,10 @@ err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
     }
     TRY(raft_follow(self, m));
     raft_log_commit_to(&self->log, m->commit);
-    raft_send(self, (struct raft_message){.type = RAFT_MSG_HEARTBEAT_RESP,
-                                          .to = m->from,
-                                          .reject = self->no_room, /* asks for no entries */
-                                          .context = raft_keep_bytes(self, m->context)});
+    struct raft_message answer = {.type = RAFT_MSG_HEARTBEAT_RESP,
+                                  .to = m->from,
+                                  .context = raft_keep_bytes(self, m->context)};
+    raft_heartbeat_answer_set_no_room(&answer, self->no_room);
+    raft_send(self, answer);
     return OK;
 }

@@ -187,9 +187,8 @@ enum raft_message_type {
 const char *raft_message_type_text(enum raft_message_type type);
 
 /* raftpb.Message. `vote` is used by MsgStorageAppend alone, which with term and commit carries
- * the hard state; all three are zero where it has not changed. In a MsgProp between members
- * `reject_hint` says for how many milliseconds the proposals may wait on their way (0: not said);
- * etcd leaves it empty there and does not look at it. */
+ * the hard state; all three are zero where it has not changed. raft/borrowed.h lists the fields
+ * that have a further meaning between members of Coracle. */
 struct raft_message {
     enum raft_message_type type;
     bool reject;

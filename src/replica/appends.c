@@ -17,7 +17,7 @@ void appends_send(struct replica *self, const struct raft_message *message)
     struct raft_message *out = &self->sends.items[self->sends.count++];
     *out = *message;
     if (message->type == RAFT_MSG_PROP)
-        out->reject_hint = proposals_time_left_ms(self);
+        raft_proposal_set_time_left_ms(out, proposals_time_left_ms(self));
 }
 
 static struct append *append_new(struct replica *self, const struct raft_entry *entries,
@@ -80,7 +80,7 @@ void appends_sync_state(struct replica *self)
  * entries until it has room. */
 bool appends_record_due(const struct replica *self, uint64_t index)
 {
-    uint64_t part = cluster_is_full(self) ? KEPT_PART_FULL : 2;
+    uint64_t part = disk_is_full(self) ? KEPT_PART_FULL : 2;
     return index >= self->appends.snapshot_recorded + self->settings.snapshot_entries ||
            (index > self->appends.snapshot_recorded &&
             log_cache_first_within(&self->log, self->settings.kept_bytes_max / part) >
@@ -91,7 +91,7 @@ bool appends_record_due(const struct replica *self, uint64_t index)
  * followers lack, but never more than kept_bytes_max; a follower further behind gets a snapshot. */
 static uint64_t releasable(const struct replica *self, uint64_t recorded)
 {
-    uint64_t kept = cluster_is_full(self) ? 0 : self->settings.kept_entries;
+    uint64_t kept = disk_is_full(self) ? 0 : self->settings.kept_entries;
     uint64_t index = recorded > kept ? recorded - kept : 0;
     if (self->leading && raft_active_match_min(self->raft) < index)
         index = raft_active_match_min(self->raft);

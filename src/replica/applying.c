@@ -121,7 +121,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
     if (!BUG(change_unflushed))
         self->flush.next.conf = conf;
     if (type == STATE_CONF_REMOVE)
-        cluster_forget(self, single->node_id);
+        peer_health_forget(self, single->node_id);
     /* Proposals sent to a removed leader would be lost. Make them wait for the next leader. */
     if (type == STATE_CONF_REMOVE && single->node_id == raft_leader(self->raft) && !self->leading)
         raft_forget_leader(self->raft);
@@ -197,7 +197,7 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
             self->sweep.compaction_begin_ms = self->now_ms ? self->now_ms : 1;
     }
     if (result->op.kind == STATE_ALARM)
-        cluster_alarm_applied(self, self->applying.entry_id);
+        disk_alarm_applied(self, self->applying.entry_id);
     leases_applied(self, result);
     if (entry->data.len == 0)
         self->applying.empty_applied = true;

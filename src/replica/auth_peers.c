@@ -92,7 +92,7 @@ static void hand_over(struct replica *self, const struct auth_peer *peer,
 {
     if (peer->report.incomplete || peer->report.revision < own->auth.revision ||
         self->now_ms < self->auth_peers.transfer_after_ms ||
-        !cluster_connected_since(self, peer->id, self->now_ms))
+        !peer_connected_since(self, peer->id, self->now_ms))
         return;
     self->auth_peers.transfer_after_ms =
         self->now_ms + TRANSFER_PAUSE_ELECTIONS * election_ms(self);

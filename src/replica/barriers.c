@@ -48,7 +48,7 @@ void replica_read(struct replica *self, const uint64_t *tokens, size_t count, ui
 {
     self->now_ms = self->sweep.busy_ms = now_ms;
     for (size_t i = 0; i < count; i++) {
-        if (self->stopping || cluster_stands_back(self)) {
+        if (self->stopping || disk_stands_back(self)) {
             publish_error(self, tokens[i], REPLY_READ, ERR_STOPPED);
             continue;
         }

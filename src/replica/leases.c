@@ -355,7 +355,7 @@ static void expire(struct replica *self)
 bool leases_may_propose(const struct replica *self)
 {
     bool leads = is_primary(self) || (BUG(lease_revoke_forwarded) && self->leases.term != 0);
-    return leads && !self->leases.unconfirmed && !self->stopping && !self->cluster.stalled;
+    return leads && !self->leases.unconfirmed && !self->stopping && !self->disk.stalled;
 }
 
 static void run_expiry(struct replica *self)

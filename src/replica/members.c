@@ -25,7 +25,7 @@ static size_t connected_voters(const struct replica *self, const struct membersh
     for (size_t i = 0; i < members->count; i++) {
         const struct member *m = &members->members[i];
         n += !m->learner &&
-             (m->id == self->member_id || cluster_connected_since(self, m->id, since_ms));
+             (m->id == self->member_id || peer_connected_since(self, m->id, since_ms));
     }
     return n;
 }
@@ -57,7 +57,7 @@ static err may_remove(const struct replica *self, uint64_t id)
     if (started < quorum(left))
         return ERR_MEMBER_NOT_ENOUGH_STARTED;
     /* Removing a member that is down cannot break the working quorum. */
-    if (id != self->member_id && !cluster_connected_since(self, id, self->now_ms))
+    if (id != self->member_id && !peer_connected_since(self, id, self->now_ms))
         return OK;
     if (connected_voters(self, members) < quorum(voters - 1) + 1)
         return ERR_UNHEALTHY;

@@ -1,8 +1,25 @@
 replica_inc = declare_dependency(compile_args: '-I' + inc_root / 'replica')
 replica_deps = [raft_dep, state_dep]
-replica_src = files('appends.c', 'applying.c', 'auth_peers.c', 'barriers.c', 'cluster.c', 'compactor.c', 'leases.c',
-  'log_cache.c', 'members.c', 'proposals.c',
-  'publish.c', 'replica.c', 'snapshots.c')
+replica_src = files(
+  'appends.c',
+  'applying.c',
+  'auth_peers.c',
+  'barriers.c',
+  'campaign.c',
+  'cluster.c',
+  'compactor.c',
+  'disk_health.c',
+  'handover.c',
+  'leases.c',
+  'log_cache.c',
+  'members.c',
+  'peer_health.c',
+  'proposals.c',
+  'publish.c',
+  'replica.c',
+  'snapshots.c',
+  'stop.c',
+)
 if replica_src.length() > 0
   replica_lib = static_library('replica', replica_src, dependencies: replica_deps + [replica_inc])
   replica_dep = declare_dependency(link_with: replica_lib, dependencies: replica_deps + [replica_inc])

@@ -33,7 +33,7 @@ static struct pending *pending_new(struct replica *self, uint64_t token, uint64_
                                    struct bytes data)
 {
     err refused = OK;
-    if (self->stopping || cluster_stands_back(self))
+    if (self->stopping || disk_stands_back(self))
         refused = ERR_STOPPED;
     else if (backlog_refuses(self, data))
         refused = ERR_REQUEST_TOO_MANY_REQUESTS;
@@ -173,7 +173,7 @@ static void send_changes(struct replica *self)
     while (!list_empty(&self->proposals.unsent_changes) && !raft_conf_change_pending(self->raft)) {
         struct pending *p = LIST_ENTRY(self->proposals.unsent_changes.next, struct pending, unsent);
         bool removes_us = p->conf_type == RAFT_REMOVE_NODE && p->node_id == self->member_id;
-        if (removes_us && cluster_hands_over(self))
+        if (removes_us && handover_before_removal(self))
             return;
         if (!send_conf_change(self, p))
             return; /* leadership is being handed over, say: they wait */
@@ -219,7 +219,7 @@ static bool must_wait(struct replica *self, const struct raft_message *message)
         return false;
     bool removes_us = change->changes[0].type == RAFT_REMOVE_NODE &&
                       change->changes[0].node_id == self->member_id;
-    return raft_conf_change_pending(self->raft) || (removes_us && cluster_hands_over(self));
+    return raft_conf_change_pending(self->raft) || (removes_us && handover_before_removal(self));
 }
 
 bool proposals_are_late(const struct replica *self, const struct raft_message *message)
@@ -232,8 +232,8 @@ bool proposals_are_late(const struct replica *self, const struct raft_message *m
 bool proposals_hold(struct replica *self, const struct raft_message *message)
 {
     size_t bytes = (size_t)raft_entries_bytes(message->entries, message->entry_count);
-    bool between =
-        raft_leader(self->raft) == RAFT_NONE && (self->stopping || self->proposals.held_count);
+    bool between = raft_leader(self->raft) == RAFT_NONE &&
+                   (self->stopping || self->handover.for_removal_ms || self->proposals.held_count);
     if (message->reject_hint) /* raft may forward it */
         note_end(self, self->now_ms + message->reject_hint);
     if ((!must_wait(self, message) && !between) ||
@@ -348,8 +348,8 @@ static err cause_of(const struct replica *self, const struct pending *p)
     if (self->leader == RAFT_NONE)
         return ERR_TIMEOUT;
     bool connected = self->leader == self->member_id
-                         ? cluster_quorum_connected_since(self, p->start_ms)
-                         : cluster_connected_since(self, self->leader, p->start_ms);
+                         ? peer_quorum_connected_since(self, p->start_ms)
+                         : peer_connected_since(self, self->leader, p->start_ms);
     return connected ? ERR_TIMEOUT : ERR_TIMEOUT_DUE_TO_CONNECTION_LOST;
 }
 

@@ -69,8 +69,8 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .is_stranded = barriers_is_stranded(self),
         .is_removed = self->is_removed,
         .is_published = cluster_is_published(self),
-        .disk_stalled = self->cluster.stalled,
-        .disk_full = self->cluster.log_full || self->cluster.store_full,
+        .disk_stalled = self->disk.stalled,
+        .disk_full = self->disk.log_full || self->disk.store_full,
         .auth = state_auth(self->state),
         .auth_standing = auth_peers_standing(self),
     };
@@ -333,7 +333,7 @@ void replica_flush_done(struct replica *self, const struct replica_flushed *flus
         mvcc_store_synced(state_store(self->state), flushed->synced_seq);
         self->sweep.more = true;
     }
-    self->cluster.store_full = flushed->disk_full;
+    self->disk.store_full = flushed->disk_full;
     replica_store_resized(self, flushed->size_bytes, flushed->size_in_use_bytes);
 }
 

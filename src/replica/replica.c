@@ -245,7 +245,7 @@ void replica_log_done(struct replica *self, uint64_t batch, uint64_t now_ms)
 void replica_log_full(struct replica *self, bool full, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    self->cluster.log_full = full;
+    self->disk.log_full = full;
 }
 
 /* --- the pass ---------------------------------------------------------------------------- */
@@ -301,6 +301,8 @@ static void pass_tick(struct replica *self)
     self->next_tick_ms = self->now_ms + self->settings.heartbeat_ms; /* missed ones are dropped */
     self->tick_count++;
     raft_tick(self->raft);
+    disk_health_tick(self);
+    handover_tick(self);
     cluster_tick(self);
     compactor_tick(self);
     auth_peers_tick(self);
@@ -392,8 +394,9 @@ static uint64_t pass_deadline(const struct replica *self)
     uint64_t leases = leases_deadline_ms(self);
     if (leases < deadline)
         deadline = leases;
-    if (self->cluster.stop_handed_ms && self->cluster.stop_handed_ms + STOP_LINGER_MS < deadline)
-        deadline = self->cluster.stop_handed_ms + STOP_LINGER_MS;
+    uint64_t stop = stop_deadline_ms(self);
+    if (stop < deadline)
+        deadline = stop;
     return deadline > self->now_ms ? deadline : self->now_ms;
 }
 
@@ -429,7 +432,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     pass_free_spent(self);
     pass_tick(self);
     members_run(self);
-    cluster_hasten_election(self);
+    campaign_run(self);
     barriers_start_round(self);
     proposals_unhold(self);
     proposals_send(self);
@@ -442,7 +445,9 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     appends_note_frame(self);
     publish_view(self);
     barriers_release(self);
-    cluster_run(self);
+    cluster_hasten_readiness(self);
+    handover_run(self);
+    stop_run(self);
     more |= leases_run(self);
     publish_hand_out(self);
     publish_flush(self);

@@ -11,15 +11,20 @@
 #include "replica/appends.h"
 #include "replica/applying.h"
 #include "replica/barriers.h"
+#include "replica/campaign.h"
 #include "replica/cluster.h"
 #include "replica/compactor.h"
+#include "replica/disk_health.h"
+#include "replica/handover.h"
 #include "replica/leases.h"
 #include "replica/log_cache.h"
 #include "replica/members.h"
+#include "replica/peer_health.h"
 #include "replica/proposals.h"
 #include "replica/publish.h"
 #include "replica/replica.h"
 #include "replica/snapshots.h"
+#include "replica/stop.h"
 #include "replica/tuning.h"
 #include "state/ids.h"
 #include "state/lease.h"
@@ -91,6 +96,11 @@ struct replica {
     struct published published;
     struct flushing flush;
     struct cluster cluster;
+    struct peer_health peers;
+    struct disk_health disk;
+    struct campaign campaign;
+    struct handover handover;
+    struct stop stop;
     struct promotions promotions;
     struct leases leases;
     struct compactor compactor;

@@ -1,0 +1,55 @@
+/* Fields of a message that etcd leaves empty and ignores, and that Coracle uses. A member of etcd
+ * sends 0, so 0 always means "not said".
+ *
+ *     message                  field         meaning
+ *     MsgProp                  reject_hint   milliseconds for which the proposals may still wait
+ *     MsgReadIndex             log_term      the sender's term (term_in_reads)
+ *     votes, pre-votes and     commit        the sender's commit index (commit_in_votes),
+ *       their answers          reject_hint   and the term of that entry
+ *     MsgHeartbeatResp         reject        the sender's disk is full
+ *     MsgHeartbeat(Resp)       reject_hint   must stay 0: an earlier release takes it as a pause
+ *                                            between heartbeats, or as consent to one */
+#pragma once
+
+#include "raft/types.h"
+
+static inline uint64_t raft_proposal_time_left_ms(const struct raft_message *m)
+{
+    return m->reject_hint;
+}
+
+static inline void raft_proposal_set_time_left_ms(struct raft_message *m, uint64_t left_ms)
+{
+    m->reject_hint = left_ms;
+}
+
+static inline uint64_t raft_read_sender_term(const struct raft_message *m)
+{
+    return m->log_term;
+}
+
+static inline void raft_read_set_sender_term(struct raft_message *m, uint64_t term)
+{
+    m->log_term = term;
+}
+
+static inline uint64_t raft_vote_commit_term(const struct raft_message *m)
+{
+    return m->reject_hint;
+}
+
+static inline void raft_vote_set_commit(struct raft_message *m, uint64_t index, uint64_t term)
+{
+    m->commit = index;
+    m->reject_hint = term;
+}
+
+static inline bool raft_heartbeat_answer_no_room(const struct raft_message *m)
+{
+    return m->reject;
+}
+
+static inline void raft_heartbeat_answer_set_no_room(struct raft_message *m, bool no_room)
+{
+    m->reject = no_room;
+}

@@ -1,0 +1,82 @@
+#include "replica/replica_internal.h"
+
+/* Hands leadership over if a log write stalls for longer than the election timeout, or if the store
+ * is too damaged to send a follower a snapshot. If no other member can lead, this one still may. */
+void handover_tick(struct replica *self)
+{
+    uint64_t limit = election_ms(self);
+    bool is_unfit = self->disk.stalled || self->disk.unreadable;
+    if (!(is_unfit || disk_is_full(self)) || !self->leading)
+        return;
+    if (self->handover.for_disk_ms &&
+        self->now_ms < self->handover.for_disk_ms + STALL_PAUSE_ELECTIONS * limit)
+        return;
+    uint64_t heir = raft_heir(self->raft);
+    if (heir == RAFT_NONE || !raft_quorum_without_self(self->raft) ||
+        (!is_unfit && !raft_quorum_has_room(self->raft, true)))
+        return;
+    self->handover.for_disk_ms = self->now_ms;
+    raft_transfer_leader(self->raft, heir);
+}
+
+void replica_transfer_leader(struct replica *self, uint64_t token, uint64_t target, uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    const struct member *m = membership_find(cluster_members(self), target);
+    err refused = OK;
+    if (self->stopping)
+        refused = ERR_STOPPED;
+    else if (!self->leading)
+        refused = ERR_NOT_LEADER;
+    else if (!m || m->learner)
+        refused = ERR_BAD_LEADER_TRANSFEREE;
+    if (!err_ok(refused) || target == self->member_id) {
+        publish_error(self, token, REPLY_MEMBER, refused);
+        return;
+    }
+    if (self->handover.transfer_token)
+        publish_error(self, self->handover.transfer_token, REPLY_MEMBER,
+                      ERR_TIMEOUT_LEADER_TRANSFER);
+    self->handover.transfer_token = token;
+    self->handover.transfer_target = target;
+    self->handover.transfer_start_ms = now_ms;
+    raft_transfer_leader(self->raft, target);
+}
+
+bool handover_before_removal(struct replica *self)
+{
+    if (raft_role(self->raft) != RAFT_LEADER)
+        return false;
+    if (raft_transferee(self->raft) != RAFT_NONE)
+        return true;
+    uint64_t heir = raft_heir(self->raft);
+    if (heir == RAFT_NONE || (self->handover.for_removal_ms &&
+                              self->now_ms < self->handover.for_removal_ms +
+                                                 HANDOVER_PAUSE_ELECTIONS * election_ms(self)))
+        return false;
+    self->handover.for_removal_ms = self->now_ms;
+    raft_transfer_leader(self->raft, heir);
+    return true;
+}
+
+static void transfer_answer(struct replica *self, err error)
+{
+    publish_error(self, self->handover.transfer_token, REPLY_MEMBER, error);
+    self->handover.transfer_token = TOKEN_NONE;
+}
+
+void handover_run(struct replica *self)
+{
+    if (!self->handover.transfer_token)
+        return;
+    if (self->leader == self->handover.transfer_target)
+        transfer_answer(self, OK);
+    else if (self->now_ms >= self->handover.transfer_start_ms + request_timeout_ms(self))
+        transfer_answer(self, ERR_TIMEOUT_LEADER_TRANSFER);
+}
+
+void handover_end(struct replica *self)
+{
+    if (self->handover.transfer_token)
+        transfer_answer(self, self->leading ? ERR_STOPPED : OK);
+}

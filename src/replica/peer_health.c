@@ -1,0 +1,107 @@
+#include "replica/replica_internal.h"
+
+struct replica_peer *peer_health_find(struct replica *self, uint64_t id)
+{
+    for (size_t i = 0; i < self->peers.count; i++) {
+        if (self->peers.items[i].id == id)
+            return &self->peers.items[i];
+    }
+    return NULL;
+}
+
+/* A late report can bring a removed member back into the table; drop such peers. Members must stay,
+ * because a standing connection is not reported again. */
+static void forget_strangers(struct replica *self)
+{
+    const struct membership *members = cluster_members(self);
+    size_t kept = 0;
+    for (size_t i = 0; i < self->peers.count; i++) {
+        if (membership_find(members, self->peers.items[i].id))
+            self->peers.items[kept++] = self->peers.items[i];
+    }
+    self->peers.count = kept < MEMBERS_MAX ? kept : 0;
+}
+
+struct replica_peer *peer_health_of(struct replica *self, uint64_t id)
+{
+    struct replica_peer *p = peer_health_find(self, id);
+    if (p)
+        return p;
+    if (self->peers.count == MEMBERS_MAX)
+        forget_strangers(self);
+    p = &self->peers.items[self->peers.count++];
+    *p = (struct replica_peer){.id = id};
+    return p;
+}
+
+void peer_health_forget(struct replica *self, uint64_t id)
+{
+    struct replica_peer *p = peer_health_find(self, id);
+    if (p)
+        *p = self->peers.items[--self->peers.count];
+}
+
+/* Proposes an empty entry after a snapshot was sent. etcd measures its progress by entries alone.
+ * After a snapshot it refuses all requests as too many, even its own publication, until another
+ * entry arrives. In an idle cluster none would. */
+static void follow_snapshot(struct replica *self)
+{
+    if (self->leading && raft_role(self->raft) == RAFT_LEADER)
+        (void)raft_propose(self->raft, BYTES_NONE, NULL)
+            .code; /* refused: others are on their way */
+}
+
+void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_event event,
+                         struct cluster_version version, uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    struct replica_peer *p = peer_health_of(self, id);
+    switch (event) {
+    case PEER_ACTIVE:
+        if (p->active_since_ms == 0)
+            p->active_since_ms = now_ms ? now_ms : 1;
+        break;
+    case PEER_INACTIVE:
+        p->active_since_ms = 0;
+        p->version_is_fresh = false;
+        raft_report_unreachable(self->raft, id); /* appends are lost; it is no heir now */
+        break;
+    case PEER_UNREACHABLE:
+        raft_report_unreachable(self->raft, id);
+        break;
+    case PEER_SNAPSHOT_SENT:
+    case PEER_SNAPSHOT_FAILED:
+    case PEER_STATE_UNREADABLE:
+        self->disk.unreadable |= event == PEER_STATE_UNREADABLE;
+        raft_report_snapshot(self->raft, id, event == PEER_SNAPSHOT_SENT);
+        if (event == PEER_SNAPSHOT_SENT)
+            follow_snapshot(self);
+        break;
+    case PEER_VERSION:
+        p->version = version;
+        p->version_is_fresh = true;
+        break;
+    }
+}
+
+bool peer_connected_since(const struct replica *self, uint64_t id, uint64_t since_ms)
+{
+    for (size_t i = 0; i < self->peers.count; i++) {
+        const struct replica_peer *p = &self->peers.items[i];
+        if (p->id == id)
+            return p->active_since_ms != 0 && p->active_since_ms <= since_ms;
+    }
+    return false;
+}
+
+bool peer_quorum_connected_since(const struct replica *self, uint64_t since_ms)
+{
+    const struct membership *members = cluster_members(self);
+    size_t connected = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        uint64_t id = members->members[i].id;
+        connected += !members->members[i].learner &&
+                     (id == self->member_id || peer_connected_since(self, id, since_ms));
+    }
+    return connected > membership_voter_count(members) / 2;
+}

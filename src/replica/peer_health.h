@@ -1,0 +1,27 @@
+/* What the transport has reported about the other members: connections and versions.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+struct replica_peer {
+    uint64_t id;
+    uint64_t active_since_ms; /* 0: not connected */
+    struct cluster_version version;
+    bool version_is_fresh; /* told since the last lost connection and the last downgrade */
+};
+
+struct peer_health {
+    struct replica_peer items[MEMBERS_MAX];
+    size_t count;
+};
+
+/* NULL if nothing is known of this member. */
+struct replica_peer *peer_health_find(struct replica *self, uint64_t id);
+/* Adds the member to the table if it is not there. */
+struct replica_peer *peer_health_of(struct replica *self, uint64_t id);
+/* Drops a removed member from the table. */
+void peer_health_forget(struct replica *self, uint64_t id);
+bool peer_connected_since(const struct replica *self, uint64_t id, uint64_t since_ms);
+/* True if this member and the voters that have been connected for so long are a quorum. */
+bool peer_quorum_connected_since(const struct replica *self, uint64_t since_ms);

@@ -1,0 +1,51 @@
+#include "replica/replica_internal.h"
+
+void replica_stop(struct replica *self, uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    if (self->stopping)
+        return;
+    self->stopping = true;
+    self->stop.begin_ms = now_ms;
+    self->stop.led = self->leading;
+    barriers_fail_all(self, ERR_STOPPED);
+}
+
+static uint64_t stop_limit_ms(const struct replica *self)
+{
+    uint64_t slow_ms = (uint64_t)STOP_HEARTBEATS * self->settings.heartbeat_ms;
+    return self->stop.begin_ms + (slow_ms > STOP_MS ? slow_ms : STOP_MS);
+}
+
+/* A stopping leader waits for the handover. Its proposals may still be committed meanwhile, and the
+ * next leader may need its vote. */
+void stop_run(struct replica *self)
+{
+    if (!self->stopping || self->effects.stopped)
+        return;
+    uint64_t heir = self->leading ? raft_heir(self->raft) : RAFT_NONE;
+    bool moving = heir != RAFT_NONE || (self->stop.led && self->leader == RAFT_NONE);
+    if (moving && self->now_ms < stop_limit_ms(self)) {
+        /* Choose again if the chosen member has gone. It may have been stopped just before. */
+        if (heir != RAFT_NONE &&
+            !peer_connected_since(self, raft_transferee(self->raft), self->now_ms))
+            raft_transfer_leader(self->raft, heir);
+        return;
+    }
+    /* Linger, to forward proposals that others sent before they heard of the new leader. */
+    if (self->stop.led && self->leader != RAFT_NONE && !self->leading) {
+        if (!self->stop.handed_ms)
+            self->stop.handed_ms = self->now_ms;
+        if (self->now_ms < self->stop.handed_ms + STOP_LINGER_MS)
+            return;
+    }
+    proposals_fail_all(self, ERR_STOPPED);
+    leases_fail_all(self, ERR_STOPPED);
+    handover_end(self);
+    self->effects.stopped = true;
+}
+
+uint64_t stop_deadline_ms(const struct replica *self)
+{
+    return self->stop.handed_ms ? self->stop.handed_ms + STOP_LINGER_MS : UINT64_MAX;
+}
