@@ -144,9 +144,9 @@ def main():
         got = ctl.run(line)
         ctl.expect(line, got[0] == 0 and got[1] and not got[2], got)
     got = ctl.run("version")
-    ctl.expect("version", got[1] == "etcdctl version: 3.7.4\nAPI version: 3.7\n", got)
+    ctl.expect("version", got[1] == "etcdctl version: 3.7.5\nAPI version: 3.7\n", got)
     got = ctl.run("--version", {"ETCDCTL_API": "2"})
-    ctl.expect("--version", got[1] == "etcdctl version: 3.7.4\nAPI version: 2\n", got)
+    ctl.expect("--version", got[1] == "etcdctl version: 3.7.5\nAPI version: 2\n", got)
     check_unreachable(ctl)
     print("%d failed" % ctl.failed)
     return 1 if ctl.failed else 0
