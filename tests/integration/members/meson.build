@@ -6,7 +6,7 @@ process_tests += [
   ['members-links', 'ordinary', [files('links_test.py'), etcd_exe, '--members', '1', '--ways', '0,200', '--changes',
     '3'], {'fronts': 1}],
   ['members-links-near', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '1,2,3,5,7', '--ways', '0,50',
-    '--changes', '15']],
+    '--changes', '15'], {'build': 'plain'}],
   ['members-links-far', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '2,5', '--ways', '150,300',
-    '--changes', '10'], {'fronts': 2}],
+    '--changes', '10'], {'fronts': 2, 'build': 'plain'}],
 ]
