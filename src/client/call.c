@@ -11,6 +11,9 @@
 #define ATTEMPTS_MAX    100
 #define RETRY_MS        25
 #define RETRY_JITTER_MS 5
+/* If members go on declining, the cluster has lost its majority, and haste is of no use. */
+#define QUICK_ATTEMPTS    10
+#define DECLINED_RETRY_MS 100
 
 #define PIECE_BLOCK_BYTES 4096
 
@@ -32,13 +35,25 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
     result->endpoint = self->endpoint;
     if (status != GRPC_OK)
         result->response = NULL;
-    if (local) {
+    if (status == GRPC_OK || self->read)
+        result->fate = CLIENT_FATE_TOLD;
+    if (local && self->declined) {
+        result->detail = BYTES_LIT("declined by a member that has no leader or no working disk");
+    } else if (local) {
         const struct endpoint_conn *conn = client_failed_conn(client, self->request.endpoint);
         result->detail = arena_copy(self->request.arena, bytes_str(conn->failure));
         result->tls_failed = conn->tls_failed && self->attempts == 0;
     }
     move_to(self, &client->ended);
     hub_touch(&client->hub);
+}
+
+const char *client_fate_text(enum client_fate fate)
+{
+    if (fate == CLIENT_FATE_TOLD)
+        return NULL;
+    return fate == CLIENT_FATE_OPEN ? "the write may or may not take effect"
+                                    : "the write had no effect";
 }
 
 void call_done(struct client_call *self)
@@ -87,37 +102,76 @@ static bool met_a_learner(const struct client_call *self, struct bytes text)
            bytes_equal(text, bytes_str(err_text(ERR_NOT_SUPPORTED_FOR_LEARNER)));
 }
 
-static bool may_repeat(const struct client_call *self, enum grpc_status status, bool had_no_effect)
+static bool may_repeat(const struct client_call *self, enum grpc_status status)
 {
-    if (self->answered || self->request.opened || self->client->closing ||
-        self->attempts >= ATTEMPTS_MAX)
+    bool unlimited = self->declined && (self->read || self->deadline_ms != UINT64_MAX);
+    if (status == GRPC_OK || self->answered || self->request.opened ||
+        (self->attempts >= ATTEMPTS_MAX && !unlimited))
         return false;
-    if (had_no_effect || rpc_client_call_unprocessed(self->rpc))
+    if (self->result.fate == CLIENT_FATE_NO_EFFECT)
         return true;
-    return status == GRPC_UNAVAILABLE && self->read;
+    return self->read && (status == GRPC_UNAVAILABLE || status == GRPC_CANCELLED);
 }
 
-static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status status,
-                      struct bytes text)
+static void repeat(struct client_call *self)
 {
-    struct client_call *self = ctx;
     struct client *client = self->client;
-    uint64_t now_ms = io_loop_now_ms(client->hub.loop);
+    uint64_t wait_ms =
+        self->declined && self->attempts > QUICK_ATTEMPTS ? DECLINED_RETRY_MS : RETRY_MS;
+    self->not_before_ms = io_loop_now_ms(client->hub.loop) + wait_ms - RETRY_JITTER_MS / 2 +
+                          prng_below(&client->prng, RETRY_JITTER_MS);
+    move_to(self, &client->waiting);
+    hub_touch(&client->hub);
+}
+
+/* Whether a server's error says that it has judged the request. The others say only that the server
+ * has stopped waiting, or could not deliver its answer. */
+static bool is_verdict(enum grpc_status status, struct bytes text)
+{
+    if (status == GRPC_UNKNOWN)
+        return client_error_known(text) &&
+               !bytes_has_prefix(text, bytes_str(err_text(ERR_TIMEOUT)));
+    if (status == GRPC_RESOURCE_EXHAUSTED)
+        return !bytes_has_prefix(text, bytes_str(err_text(ERR_RESPONSE_TOO_LARGE)));
+    return status != GRPC_OK && status != GRPC_UNAVAILABLE && status != GRPC_DEADLINE_EXCEEDED &&
+           status != GRPC_CANCELLED && status != GRPC_INTERNAL && status != GRPC_DATA_LOSS;
+}
+
+/* Learns what the end of an attempt says of the call, of the token and of the member. */
+static void judge_attempt(struct client_call *self, enum grpc_status status, struct bytes text)
+{
+    struct client *client = self->client;
     bool token_refused =
         status != GRPC_OK && login_note_refusal(&client->login, self->token_number, text);
     if (token_refused) /* the login goes to this member, which is known to answer */
         client->next = self->endpoint;
     bool at_learner = met_a_learner(self, text);
     client->eager |= at_learner; /* or the learner would stay the only endpoint with a connection */
-    if (client->closing || self->cancelled) {
+    bool unprocessed = rpc_client_call_unprocessed(self->rpc);
+    if (!unprocessed)
+        health_note_end(&client->conns[self->endpoint], status);
+    self->declined = health_declined(status, text);
+    if (!self->answered && (token_refused || at_learner || unprocessed || self->declined))
+        self->result.fate = CLIENT_FATE_NO_EFFECT;
+    else if (rpc_client_call_has_server_status(self->rpc) && is_verdict(status, text))
+        self->result.fate = CLIENT_FATE_TOLD;
+    else
+        self->result.fate = CLIENT_FATE_OPEN;
+}
+
+static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status status,
+                      struct bytes text)
+{
+    struct client_call *self = ctx;
+    judge_attempt(self, status, text);
+    if (self->client->closing || self->cancelled) {
         call_end(self, GRPC_CANCELLED, true, BYTES_LIT("context canceled"));
-    } else if (status == GRPC_DEADLINE_EXCEEDED && now_ms >= self->deadline_ms) {
+    } else if (status == GRPC_DEADLINE_EXCEEDED && !rpc_client_call_has_server_status(rpc)) {
         end_by_deadline(self);
-    } else if (status != GRPC_OK && may_repeat(self, status, token_refused || at_learner)) {
-        self->not_before_ms =
-            now_ms + RETRY_MS - RETRY_JITTER_MS / 2 + prng_below(&client->prng, RETRY_JITTER_MS);
-        move_to(self, &client->waiting);
-        hub_touch(&client->hub);
+    } else if (may_repeat(self, status)) {
+        repeat(self);
+    } else if (self->moving && status == GRPC_CANCELLED) {
+        call_end(self, GRPC_UNAVAILABLE, true, BYTES_LIT("the member does not serve"));
     } else if (self->garbled && (status == GRPC_OK || self->request.opened)) {
         call_end(self, GRPC_INTERNAL, true,
                  BYTES_LIT("grpc: failed to unmarshal the received message"));
@@ -127,6 +181,7 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
         call_end(self, status, false, text);
     }
     self->rpc = NULL;
+    self->moving = false;
 }
 
 static const struct rpc_client_call_handler handler = {.message = on_message, .closed = on_closed};
@@ -154,6 +209,7 @@ static bool attempt(struct client_call *self, struct endpoint_conn *conn, uint64
     struct bytes message = buf_bytes(&self->message);
     self->endpoint = (unsigned)(conn - self->client->conns);
     self->attempts++;
+    health_note_call(conn);
     move_to(self, &self->client->sent);
     if (self->request.opened)
         self->request.opened(self->request.ctx);
@@ -180,12 +236,29 @@ bool call_serve(struct client_call *self, uint64_t now_ms)
     }
     if (login_holds_back(&self->client->login, self))
         return true;
+    if (self->declined)
+        endpoint_conn_try_next_address(&self->client->conns[self->endpoint], now_ms);
     struct endpoint_conn *conn = client_pick(self->client, self->request.endpoint);
     if (!conn && client_is_refused(self->client, self->request.endpoint)) {
         call_end(self, GRPC_UNAVAILABLE, true, BYTES_LIT("TLS handshake failed"));
         return true;
     }
     return conn && attempt(self, conn, now_ms);
+}
+
+void call_move_if_better(struct client_call *self)
+{
+    const struct client *client = self->client;
+    const struct endpoint_conn *conn = &client->conns[self->endpoint];
+    bool stream = self->request.opened != NULL;
+    if (self->moving || self->request.endpoint != CLIENT_ANY_ENDPOINT || !self->read ||
+        (self->answered && !stream))
+        return;
+    for (unsigned i = 0; i < client->conn_count && !self->moving; i++)
+        self->moving = endpoint_conn_usable(&client->conns[i]) &&
+                       health_prefers(&client->conns[i], conn, stream);
+    if (self->moving)
+        rpc_client_call_cancel(self->rpc);
 }
 
 /* ---- the holder's side ------------------------------------------------------------------ */
@@ -200,6 +273,7 @@ struct client_call *client_call_start(struct client *self, const struct client_r
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     call->client = self;
     call->request = *request;
+    call->result.fate = CLIENT_FATE_NO_EFFECT;
     call->read = request->read || request->method->read;
     call->deadline_ms =
         request->timeout_ms == CLIENT_NO_TIMEOUT ? UINT64_MAX : now_ms + request->timeout_ms;

@@ -98,18 +98,29 @@ const char *client_token(const struct client *self)
 
 /* ---- which endpoint --------------------------------------------------------------------- */
 
+/* Whether some endpoint has yet to show if it can be reached. */
+static bool has_untried_endpoint(const struct client *self)
+{
+    for (unsigned i = 0; i < self->conn_count; i++)
+        if (self->conns[i].state < ENDPOINT_CONN_UP && !self->conns[i].failure[0])
+            return true;
+    return false;
+}
+
 struct endpoint_conn *client_pick(struct client *self, int endpoint)
 {
     if (endpoint != CLIENT_ANY_ENDPOINT)
         return endpoint_conn_usable(&self->conns[endpoint]) ? &self->conns[endpoint] : NULL;
+    struct endpoint_conn *best = NULL;
     for (unsigned i = 0; i < self->conn_count; i++) {
         struct endpoint_conn *conn = &self->conns[(self->next + i) % self->conn_count];
-        if (!endpoint_conn_usable(conn))
-            continue;
-        self->next = (unsigned)(conn - self->conns + 1) % self->conn_count;
-        return conn;
+        if (endpoint_conn_usable(conn) && (!best || conn->health.state < best->health.state))
+            best = conn;
     }
-    return NULL;
+    if (!best || (best->health.state != HEALTH_WELL && has_untried_endpoint(self)))
+        return NULL;
+    self->next = (unsigned)(best - self->conns + 1) % self->conn_count;
+    return best;
 }
 
 const struct endpoint_conn *client_failed_conn(const struct client *self, int endpoint)
@@ -203,6 +214,11 @@ static void service(void *ctx)
     }
     if (any)
         dial_any(self, now_ms);
+    if (self->conn_count > 1 && health_check_all(&self->hub, now_ms)) {
+        self->eager = true;
+        LIST_FOREACH (node, &self->sent)
+            call_move_if_better(LIST_ENTRY(node, struct client_call, node));
+    }
     for (unsigned i = 0; i < self->conn_count; i++) {
         if (self->eager)
             (void)dial(self, &self->conns[i], now_ms);

@@ -8,13 +8,17 @@
  * - While none is connected, the next endpoint is tried after 250 ms beside the one that is being
  *   connected, so that a dead host costs little. One that failed is left alone for 100 ms,
  *   growing to 10 s.
+ * - A sick member (client/health.h) gets calls only if no other is better. Reads and streams that
+ *   wait there move to a member that is well. Writes stay, because they might happen twice.
  * - A call may name one endpoint (Status, HashKV); it goes there or nowhere.
  *
  * What is tried again, within the call's deadline and at most 100 times, 25 ms apart
  * - Everything, while there is no connection: such a call waits for one.
  * - Everything that its server has surely not looked at (refused streams, GOAWAY).
+ * - Everything that a member declines (ERR_DECLINED), later 100 ms apart. The limit of 100 holds
+ *   only for writes without a deadline.
  * - Calls that a learner refuses, if there are other endpoints.
- * - Reads that end Unavailable. Never writes: they might happen twice.
+ * - Reads that end Unavailable or that a server cancels. Never writes: they might happen twice.
  * - Everything that was refused because its token had ended, after a new login.
  *
  * A client with a user and a password logs in before its first call. If authentication is off it
@@ -48,7 +52,7 @@ struct client_config {
     const char *user, *password; /* if either is NULL or empty, the client does not log in */
     const char *token;           /* unless NULL or empty: sent with each call in place of a login */
     const char *user_agent;      /* NULL: none */
-    uint64_t dial_timeout_ms;    /* for lookup, connecting and the server's first frame; 0: 2 s */
+    uint64_t dial_timeout_ms;    /* for connecting and the server's first frame; 0: 2 s */
     uint64_t keepalive_time_ms;  /* PING after so long without input while calls are open, 10 s at
                                     least; 0: never */
     uint64_t keepalive_timeout_ms; /* then the connection is given up; 0: 6 s */
@@ -90,6 +94,13 @@ struct client_method {
 #include "client/method_table.h"
 #undef X
 
+/* What is known of a write that has failed. */
+enum client_fate {
+    CLIENT_FATE_TOLD,      /* a server's answer says it; also of reads and successes */
+    CLIENT_FATE_NO_EFFECT, /* no member has taken it */
+    CLIENT_FATE_OPEN,      /* it may have taken effect, or may still do so */
+};
+
 struct client_result {
     enum grpc_status status;
     bool local;                       /* found here, not said by a server */
@@ -98,7 +109,11 @@ struct client_result {
     unsigned endpoint;                /* who answered; for what never left: 0 */
     struct bytes detail;              /* local: the last reason of a connection's failure */
     bool tls_failed;                  /* the call was never sent, and `detail` tells of TLS */
+    enum client_fate fate;
 };
+
+/* The fate in words for users; NULL for CLIENT_FATE_TOLD. */
+const char *client_fate_text(enum client_fate fate);
 
 struct client_request {
     const struct client_method *method;

@@ -45,6 +45,8 @@ struct client_call {
     struct rpc_client_call *rpc;
     bool read;
     bool cancelled;
+    bool moving;   /* its attempt was cancelled to leave a sick member */
+    bool declined; /* its last attempt was */
     bool answered; /* a message has come */
     bool garbled;  /* one that could not be decoded */
     struct client_result result;
@@ -56,7 +58,11 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
 /* Tells its holder, and frees it. */
 void call_done(struct client_call *self);
 
-/* The connected endpoint whose turn it is, or the named one; NULL. */
+/* Leaves its member if that is sick, if another is well, and if the call can be repeated. */
+void call_move_if_better(struct client_call *self);
+
+/* The named endpoint, or the healthiest connected one whose turn it is. NULL: the call must wait.
+ */
 struct endpoint_conn *client_pick(struct client *self, int endpoint);
 /* The connection whose `failure` tells best why nothing is connected. */
 const struct endpoint_conn *client_failed_conn(const struct client *self, int endpoint);

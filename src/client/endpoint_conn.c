@@ -9,6 +9,7 @@
 #define BACKOFF_MS_MIN 100
 #define BACKOFF_MS_MAX 10000
 #define AFTER_UP_MS    25
+#define ADDRESS_MS     500 /* for each of several addresses, at first */
 #define OUTPUT_IOVS    64
 #define TLS_ALERT      "\x15\x03" /* how such a record begins */
 
@@ -36,7 +37,6 @@ static void failure_note(struct endpoint_conn *self, err e)
 {
     const struct endpoint *at = &self->endpoint;
     char text[IO_ADDRESS_TEXT_BYTES_MAX] = "";
-    unsigned tried = self->address_next;
     const char *tls_failure = tls_socket_failure(&self->socket);
     if (!at->tls && err_is(e, ERR_MISMATCH))
         tls_failure = "the server expects TLS, and this client sent plain text (use https://)";
@@ -59,8 +59,8 @@ static void failure_note(struct endpoint_conn *self, err e)
                            : "EOF (closed without an answer; does the server expect https://?)");
         return;
     }
-    if (tried > 0)
-        io_address_text(&self->addresses[tried - 1], text);
+    if (self->address_count > 0)
+        io_address_text(&self->addresses[self->address_at], text);
     (void)snprintf(self->failure, sizeof(self->failure), "dial %s %s: %s",
                    at->unix_socket ? "unix" : "tcp", text, reason_text(e));
 }
@@ -82,12 +82,19 @@ void endpoint_conn_disconnect(struct endpoint_conn *self)
     hub_touch(self->hub);
 }
 
+static void address_advance(struct endpoint_conn *self)
+{
+    if (self->address_count > 0)
+        self->address_at = (self->address_at + 1) % self->address_count;
+}
+
 /* The attempt or connection has failed: the endpoint is left alone for a while, longer each time
  * that it never came up. */
-static void fail(struct endpoint_conn *self, err e)
+static void give_up(struct endpoint_conn *self, err e)
 {
     bool was_up = self->state >= ENDPOINT_CONN_UP;
     failure_note(self, e);
+    address_advance(self);
     self->backoff_ms = was_up || self->backoff_ms == 0 ? BACKOFF_MS_MIN : self->backoff_ms * 8 / 5;
     if (self->backoff_ms > BACKOFF_MS_MAX)
         self->backoff_ms = BACKOFF_MS_MAX;
@@ -107,6 +114,7 @@ static void on_active(void *ctx, struct rpc_client *client)
 static void come_up(struct endpoint_conn *self)
 {
     self->state = ENDPOINT_CONN_UP;
+    self->up_ms = io_loop_now_ms(self->hub->loop);
     self->backoff_ms = 0;
     self->failure[0] = 0;
     self->tls_failed = false;
@@ -149,17 +157,68 @@ static err connect_to(struct endpoint_conn *self, const struct io_address *addre
     return OK;
 }
 
+/* Chooses the next address after one has failed. False if there is none. */
+static bool address_choose_next(struct endpoint_conn *self, err e)
+{
+    uint64_t most_ms = self->config->dial_timeout_ms;
+    self->cut_short |= err_is(e, ERR_TIMED_OUT) && self->patience_ms < most_ms;
+    if (err_is(e, ERR_MISMATCH) || (self->addresses_left == 0 && !self->cut_short))
+        return false;
+    if (self->addresses_left == 0) {
+        self->addresses_left = self->address_count;
+        self->patience_ms = 2 * self->patience_ms < most_ms ? 2 * self->patience_ms : most_ms;
+        self->cut_short = false;
+    }
+    if (err_is(e, ERR_TIMED_OUT)) /* for calls whose time ends before the rounds do */
+        failure_note(self, e);
+    self->addresses_left--;
+    address_advance(self);
+    return true;
+}
+
 static void connect_next(struct endpoint_conn *self)
 {
-    err e = ERR_UNREACHABLE;
+    err e;
     self->state = ENDPOINT_CONN_CONNECTING;
-    while (self->address_next < self->address_count) {
-        struct io_address *address = &self->addresses[self->address_next++];
-        e = connect_to(self, address);
-        if (err_ok(e))
-            return;
+    hub_touch(self->hub);
+    do {
+        self->dial_deadline_ms = io_loop_now_ms(self->hub->loop) + self->patience_ms;
+        e = connect_to(self, &self->addresses[self->address_at]);
+    } while (!err_ok(e) && address_choose_next(self, e));
+    if (!err_ok(e))
+        give_up(self, e);
+}
+
+static void connect_first(struct endpoint_conn *self, unsigned address_count)
+{
+    uint64_t most_ms = self->config->dial_timeout_ms;
+    self->address_count = address_count;
+    self->addresses_left = address_count - 1;
+    self->patience_ms = address_count > 1 && most_ms > ADDRESS_MS ? ADDRESS_MS : most_ms;
+    self->cut_short = false;
+    connect_next(self);
+}
+
+/* The socket has failed. While connecting, another address may do. */
+static void fail(struct endpoint_conn *self, err e)
+{
+    if (endpoint_conn_dialing(self) && address_choose_next(self, e)) {
+        endpoint_conn_disconnect(self);
+        connect_next(self);
+    } else {
+        give_up(self, e);
     }
-    fail(self, e);
+}
+
+/* Name servers change the order, so the address that is next in turn is looked for. */
+static void addresses_take(struct endpoint_conn *self, const struct io_lookup *lookup)
+{
+    unsigned at = 0;
+    for (unsigned i = 0; i < lookup->count && self->address_count > 0; i++)
+        if (io_address_equal(&lookup->addresses[i], &self->addresses[self->address_at]))
+            at = i;
+    self->address_at = at;
+    memcpy(self->addresses, lookup->addresses, sizeof(self->addresses));
 }
 
 static void on_lookup(struct io_lookup *lookup)
@@ -170,11 +229,12 @@ static void on_lookup(struct io_lookup *lookup)
     if (self) {
         self->lookup = NULL;
         if (err_ok(lookup->result)) {
-            memcpy(self->addresses, lookup->addresses, sizeof(self->addresses));
-            self->address_count = lookup->count;
-            connect_next(self);
+            addresses_take(self, lookup);
+            connect_first(self, lookup->count);
+        } else if (err_is(lookup->result, ERR_AGAIN) && self->address_count > 0) {
+            connect_first(self, self->address_count);
         } else {
-            fail(self, lookup->result);
+            give_up(self, lookup->result);
         }
     }
     free(box);
@@ -194,7 +254,7 @@ static void lookup_start(struct endpoint_conn *self)
                             self->endpoint.port, on_lookup, box);
     if (!err_ok(e)) {
         free(box);
-        fail(self, e);
+        give_up(self, e);
         return;
     }
     list_push(&self->hub->lookups, &box->node);
@@ -205,19 +265,17 @@ void endpoint_conn_connect(struct endpoint_conn *self)
 {
     CHECK(self->state == ENDPOINT_CONN_IDLE && !self->bad);
     self->dial_deadline_ms = io_loop_now_ms(self->hub->loop) + self->config->dial_timeout_ms;
-    self->address_next = 0;
-    self->address_count = 1;
     if (self->endpoint.unix_socket) {
         self->state = ENDPOINT_CONN_CONNECTING;
         err e = io_address_unix(self->endpoint.host, &self->addresses[0]);
         if (!err_ok(e))
-            fail(self, e);
+            give_up(self, e);
         else
-            connect_next(self);
+            connect_first(self, 1);
         return;
     }
     if (err_ok(io_address_parse(self->endpoint.host, self->endpoint.port, &self->addresses[0])))
-        connect_next(self);
+        connect_first(self, 1);
     else
         lookup_start(self);
 }
@@ -244,10 +302,21 @@ void endpoint_conn_check_deadline(struct endpoint_conn *self, uint64_t now_ms)
 {
     if (!endpoint_conn_dialing(self))
         return;
-    if (now_ms >= self->dial_deadline_ms)
-        fail(self, ERR_TIMED_OUT);
-    else
+    if (now_ms < self->dial_deadline_ms)
         hub_wake_at(self->hub, self->dial_deadline_ms);
+    else if (self->state == ENDPOINT_CONN_LOOKUP)
+        failure_note(self, ERR_TIMED_OUT); /* for calls whose time ends; the lookup goes on */
+    else
+        fail(self, ERR_TIMED_OUT);
+}
+
+void endpoint_conn_try_next_address(struct endpoint_conn *self, uint64_t now_ms)
+{
+    if (self->state != ENDPOINT_CONN_UP || self->address_count < 2 ||
+        rpc_client_open_count(self->rpc) > 0 || now_ms < self->up_ms + ADDRESS_MS)
+        return;
+    address_advance(self);
+    endpoint_conn_disconnect(self);
 }
 
 /* ---- bytes ------------------------------------------------------------------------------ */
@@ -264,6 +333,7 @@ static bool read_some(struct endpoint_conn *self)
         e = ERR_MISMATCH;
     if (err_ok(e)) {
         self->heard = true;
+        health_note_input(self);
         rpc_client_read(self->rpc, bytes_of(in, len), now_ms);
     } else {
         rpc_client_read_end(self->rpc, now_ms);
@@ -277,12 +347,7 @@ bool endpoint_conn_ready(struct endpoint_conn *self)
 {
     struct io_socket *socket = &self->socket;
     if (socket->ready & IO_READY_FAILED) {
-        err e = socket->error;
-        if (self->address_next < self->address_count && !err_is(e, ERR_TIMED_OUT) &&
-            !err_is(e, ERR_MISMATCH))
-            connect_next(self);
-        else
-            fail(self, e);
+        fail(self, socket->error);
         return false;
     }
     if (socket->ready & IO_READY_CONNECTED) {

@@ -5,10 +5,16 @@
  *       └──────────────── failed, timed out, cut, finished ──────────────┴──────────────┘
  *
  * It fails and goes back to IDLE by itself, with a time before which it should be left alone.
+ *
+ * A lookup may take as long as the system lets it. If no name server answers, the addresses of the
+ * last lookup are used. Several addresses are tried in rounds, for half a second each and then ever
+ * longer, so that a dead or frozen host costs little and a slow one is still reached. After a
+ * connection has failed, the next one begins with the following address.
  * Thread: the loop's.  Owns: socket, rpc client, endpoint. Internal to src/client. */
 #pragma once
 
 #include "client/endpoint.h"
+#include "client/health.h"
 #include "client/hub.h"
 #include "io/lookup.h"
 #include "io/socket.h"
@@ -53,8 +59,14 @@ struct endpoint_conn {
     struct rpc_client *rpc; /* from GREETING on */
     struct endpoint_conn_lookup *lookup;
     struct io_address addresses[IO_LOOKUP_ADDRESSES_MAX];
-    unsigned address_count, address_next;
+    unsigned address_count;
+    unsigned address_at;     /* the one in use, or the first to try */
+    unsigned addresses_left; /* of this round, after that one */
+    uint64_t patience_ms;    /* with each address of this round */
+    bool cut_short;          /* an address of this round might have answered later */
     uint64_t dial_deadline_ms;
+    uint64_t up_ms; /* when the connection came up */
+    struct health health;
     uint64_t not_before_ms; /* IDLE: rather not sooner */
     uint64_t backoff_ms;
     err failed;      /* why the last connection or attempt ended */
@@ -72,6 +84,9 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
 void endpoint_conn_done(struct endpoint_conn *self);
 /* Goes back to IDLE. Calls and fetches end as with endpoint_conn_done. */
 void endpoint_conn_disconnect(struct endpoint_conn *self);
+/* The member has declined a call. If its name has other addresses and no call is open, disconnects
+ * so that the next one is tried. In the service. */
+void endpoint_conn_try_next_address(struct endpoint_conn *self, uint64_t now_ms);
 /* IDLE only. */
 void endpoint_conn_connect(struct endpoint_conn *self);
 /* Gives an attempt up whose time is over. In the service. */

@@ -3,6 +3,7 @@
 #include "client/endpoint_conn.h"
 
 #define SERVICE_ROUNDS_MAX 8
+#define LOOKUP_THREADS_MAX 8
 
 static void on_timer(void *ctx)
 {
@@ -96,8 +97,13 @@ void hub_wake_at(struct hub *self, uint64_t at_ms)
 
 err hub_workers(struct hub *self, struct io_workers **ret_workers)
 {
-    if (!self->workers)
-        TRY(io_workers_new(1, &self->workers));
+    if (!self->workers) {
+        /* One for each endpoint, so that a name that gets no answer holds up no other. */
+        unsigned threads = 0;
+        LIST_FOREACH (node, &self->conns)
+            threads += threads < LOOKUP_THREADS_MAX;
+        TRY(io_workers_new(threads, &self->workers));
+    }
     *ret_workers = self->workers;
     return OK;
 }

@@ -13,6 +13,7 @@ struct get {
     uint64_t deadline_ms;
     struct client_page page;
     err result;
+    bool looking_up;
     bool started; /* the fetch */
     bool headed;  /* the response has begun */
     bool over;
@@ -87,7 +88,7 @@ static void start(struct get *self, uint64_t now_ms)
         .timeout_ms = request->waits ? UINT64_MAX : self->deadline_ms - now_ms,
     };
     struct http_fetch *started;
-    self->started = true;
+    self->started = self->page.sent = true;
     err e = http_fetch_start(self->conn.rpc, &fetch, &handler, self, &started);
     if (!err_ok(e))
         get_end(self, e, "EOF");
@@ -99,9 +100,16 @@ static void service(void *ctx)
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     if (self->over)
         return;
+    /* A lookup cannot be cancelled, so giving up on it would save no time. */
+    if (self->looking_up)
+        self->deadline_ms = now_ms + self->request->timeout_ms;
+    self->looking_up = self->conn.state == ENDPOINT_CONN_LOOKUP;
     endpoint_conn_check_deadline(&self->conn, now_ms);
     if (self->started && !self->headed && now_ms >= self->deadline_ms)
         get_end(self, ERR_TIMED_OUT, fetch_failure(ERR_TIMED_OUT));
+    else if (!self->started && now_ms >= self->deadline_ms)
+        get_end(self, ERR_TIMED_OUT,
+                self->conn.failure[0] ? self->conn.failure : fetch_failure(ERR_TIMED_OUT));
     else if (endpoint_conn_usable(&self->conn) && !self->started)
         start(self, now_ms);
     else if (self->conn.state == ENDPOINT_CONN_IDLE && self->conn.failure[0])
@@ -124,6 +132,7 @@ static err get_run(struct io_loop *loop, struct endpoint *endpoint, struct get *
     hub_init(&self->hub, loop, &limits, service, self);
     endpoint_conn_init(&self->conn, &self->hub, &config, endpoint, false);
     endpoint_conn_connect(&self->conn);
+    self->looking_up = self->conn.state == ENDPOINT_CONN_LOOKUP;
     hub_touch(&self->hub);
     while (!self->over)
         io_loop_run(loop);

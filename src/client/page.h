@@ -21,7 +21,7 @@ struct client_page_request {
     const char *authorization; /* the header's value; NULL: none */
     const char *user_agent;
     struct tls_context *tls; /* as in client_config */
-    uint64_t timeout_ms;     /* for the whole; of a page that waits, until its head is there */
+    uint64_t timeout_ms;     /* after the lookup; of a page that waits, until its head is there */
     bool waits;              /* its body may take for ever */
     const char *header;      /* of the response, lower case: wanted too; NULL */
 };
@@ -30,6 +30,7 @@ struct client_page {
     unsigned status;
     struct bytes body;   /* arena */
     struct bytes header; /* arena; empty: there is none */
+    bool sent;           /* the server may have got the request */
     const char *failure; /* where it failed: why, in Go's words (arena); else NULL */
 };
 

@@ -15,9 +15,11 @@
 
 struct route {
     struct endpoint_conn conn;
-    struct list node; /* in relay.routes or relay.retired */
+    struct list node;           /* in relay.routes or relay.retired */
+    struct list reads, streams; /* calls that may leave it: unanswered ones, resumable ones */
     unsigned paused_calls, lasting_calls;
-    err reported; /* OK: reachable; ERR_USAGE: nothing is known yet */
+    bool declined; /* a call, since the last service */
+    err reported;  /* OK: reachable; ERR_USAGE: nothing is known yet */
 };
 
 struct relay {
@@ -33,13 +35,14 @@ struct relay {
 struct relay_call {
     struct relay *relay;
     struct relay_request request; /* handler NULL: abandoned */
-    struct list node;             /* in relay.waiting */
+    struct list node;             /* in relay.waiting, route.reads or route.streams */
     struct io_timer timer;        /* ends a delay, or the wait for a connection */
     struct route *route;          /* these two are set while it is sent */
     struct rpc_client_call *rpc;
     unsigned attempts;
     bool answered;
     bool paused;
+    bool moving; /* its attempt was cancelled to leave a sick member */
 };
 
 /* ---- calls ------------------------------------------------------------------------------ */
@@ -92,23 +95,36 @@ static void on_message(void *ctx, struct rpc_client_call *rpc, struct bytes mess
 {
     struct relay_call *self = ctx;
     self->answered = true;
+    if (!self->request.resumable)
+        list_remove(&self->node);
     self->request.handler->message(self->request.ctx, message);
 }
 
-static bool may_repeat(const struct relay_call *self, enum grpc_status status)
+static bool may_repeat(const struct relay_call *self, enum grpc_status status, bool declined)
 {
     if (!self->request.handler || self->answered || status != GRPC_UNAVAILABLE)
         return false;
     if (rpc_client_call_unprocessed(self->rpc))
         return self->attempts < ATTEMPTS_MAX;
-    return self->request.repeatable && self->attempts <= self->relay->route_count;
+    return (self->request.repeatable || declined) && self->attempts <= self->relay->route_count;
 }
 
 static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status status,
                       struct bytes text)
 {
     struct relay_call *self = ctx;
-    bool repeat = may_repeat(self, status);
+    bool declined = health_declined(status, text);
+    if ((self->moving && status == GRPC_CANCELLED) || (declined && self->answered)) {
+        status = GRPC_UNAVAILABLE;
+        text = BYTES_LIT("grpc-proxy: the member does not serve");
+    }
+    /* A lasting call that reaches its deadline says nothing about its member. */
+    if (!rpc_client_call_unprocessed(rpc) && (status == GRPC_UNAVAILABLE || !self->request.lasting))
+        health_note_end(&self->route->conn, status);
+    self->route->declined |= declined;
+    bool repeat = may_repeat(self, status, declined);
+    list_remove(&self->node);
+    self->moving = false;
     self->route->paused_calls -= self->paused;
     self->route->lasting_calls -= self->request.lasting;
     self->route = NULL;
@@ -139,7 +155,10 @@ static err send_on(struct relay_call *self, struct route *route, uint64_t now_ms
     route->lasting_calls += request->lasting;
     self->route = route;
     self->attempts++;
+    health_note_call(&route->conn);
     list_remove(&self->node);
+    if (request->repeatable)
+        list_push(request->resumable ? &route->streams : &route->reads, &self->node);
     io_loop_timer_stop(self->relay->hub.loop, &self->timer);
     return OK;
 }
@@ -214,6 +233,8 @@ static struct route *route_new(struct relay *self, const char *text)
     struct route *route = calloc(1, sizeof(*route));
     CHECK(route);
     list_init(&route->node);
+    list_init(&route->reads);
+    list_init(&route->streams);
     route->reported = ERR_USAGE;
     endpoint.tls |= self->conn_config.tls && !endpoint.plain;
     endpoint_conn_init(&route->conn, &self->hub, &self->conn_config, &endpoint, false);
@@ -263,6 +284,9 @@ static void keep_connected(struct relay *self, struct route *route, uint64_t now
         route_move(route, &self->retired);
         return;
     }
+    if (route->declined)
+        endpoint_conn_try_next_address(conn, now_ms);
+    route->declined = false;
     if (conn->state == ENDPOINT_CONN_IDLE) {
         if (conn->not_before_ms > now_ms + REDIAL_MS_MAX)
             conn->not_before_ms = now_ms + REDIAL_MS_MAX;
@@ -276,14 +300,58 @@ static void keep_connected(struct relay *self, struct route *route, uint64_t now
 
 static bool send_on_next_route(struct relay *self, struct relay_call *call, uint64_t now_ms)
 {
-    LIST_FOREACH (node, &self->routes) {
-        struct route *route = route_at(node);
-        if (takes_calls(route) && err_ok(send_on(call, route, now_ms))) {
-            route_move(route, &self->routes);
-            return true;
+    for (enum health_state state = HEALTH_WELL; state <= HEALTH_SILENT; state++)
+        LIST_FOREACH (node, &self->routes) {
+            struct route *route = route_at(node);
+            if (route->conn.health.state == state && takes_calls(route) &&
+                err_ok(send_on(call, route, now_ms))) {
+                route_move(route, &self->routes);
+                return true;
+            }
         }
-    }
     return false;
+}
+
+static void send_waiting(struct relay *self, uint64_t now_ms)
+{
+    for (unsigned i = 0; i < STARTS_PER_ROUND && !list_empty(&self->waiting); i++) {
+        struct relay_call *call = LIST_ENTRY(self->waiting.next, struct relay_call, node);
+        if (now_ms >= call->request.deadline_ms)
+            list_remove(&call->node); /* its timer is due */
+        else if (!send_on_next_route(self, call, now_ms))
+            return;
+    }
+    if (!list_empty(&self->waiting))
+        hub_touch(&self->hub);
+}
+
+static bool has_better_route(struct relay *self, const struct route *route, bool stream)
+{
+    LIST_FOREACH (node, &self->routes)
+        if (takes_calls(route_at(node)) &&
+            health_prefers(&route_at(node)->conn, &route->conn, stream))
+            return true;
+    return false;
+}
+
+static void move_calls(struct list *calls)
+{
+    for (struct list *node; (node = list_pop(calls));) {
+        struct relay_call *call = LIST_ENTRY(node, struct relay_call, node);
+        call->moving = true;
+        rpc_client_call_cancel(call->rpc);
+    }
+}
+
+static void leave_sick_members(struct relay *self, struct list *routes)
+{
+    LIST_FOREACH (node, routes) {
+        struct route *route = route_at(node);
+        if (has_better_route(self, route, false))
+            move_calls(&route->reads);
+        if (has_better_route(self, route, true))
+            move_calls(&route->streams);
+    }
 }
 
 static void service(void *ctx)
@@ -297,15 +365,11 @@ static void service(void *ctx)
         if (!route->conn.rpc || rpc_client_open_count(route->conn.rpc) == 0)
             route_free(route);
     }
-    for (unsigned i = 0; i < STARTS_PER_ROUND && !list_empty(&self->waiting); i++) {
-        struct relay_call *call = LIST_ENTRY(self->waiting.next, struct relay_call, node);
-        if (now_ms >= call->request.deadline_ms)
-            list_remove(&call->node); /* its timer is due */
-        else if (!send_on_next_route(self, call, now_ms))
-            return;
+    send_waiting(self, now_ms);
+    if (self->route_count > 1 && health_check_all(&self->hub, now_ms)) {
+        leave_sick_members(self, &self->routes);
+        leave_sick_members(self, &self->retired);
     }
-    if (!list_empty(&self->waiting))
-        hub_touch(&self->hub);
 }
 
 static struct route *route_find(struct list *routes, const char *text)

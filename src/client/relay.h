@@ -7,6 +7,10 @@
  * calls on a connection whose answers are not read. It is also replaced if lasting calls take more
  * than half of the server's streams, because the other calls would end up waiting for ever.
  *
+ * A sick member (client/health.h) gets calls only if no other is better, and repeatable calls that
+ * wait there move on. A call that a member declines goes to the others. It ends with the text of
+ * ERR_DECLINED only if every member that got it has left it alone, because clients then repeat it.
+ *
  * Thread: that of its loop.  Owns: its connections and calls. */
 #pragma once
 
@@ -52,8 +56,9 @@ struct relay_request {
     uint64_t delay_ms;    /* before it is sent */
     bool keep_open;       /* more messages may follow, by relay_call_send */
     bool lasting;         /* it may stay open for any time, as a watch does */
+    bool resumable;       /* it ends Unavailable at a sick member, for its holder to begin anew */
     /* It changes nothing, so other endpoints are tried if it ends Unavailable before any message.
-     * Other calls are sent again only if the server has surely not looked at them. */
+     * Other calls are sent again only if they have surely had no effect. */
     bool repeatable;
     bool needs_leader; /* ends with "etcdserver: no leader" after 3 s without a connection */
     const struct relay_handler *handler;

@@ -37,7 +37,8 @@ struct client_watch_stream {
     struct list waiting, creating, live;
     struct map by_id; /* live; the key is id + 1, since ids begin at 0 */
     uint64_t retry_ms;
-    struct arena arena; /* of the call */
+    unsigned leaderless; /* streams in a row that ended for want of a leader */
+    struct arena arena;  /* of the call */
 };
 
 static void watch_free(struct client_watch *self)
@@ -187,6 +188,7 @@ static void on_response(void *ctx, const ProtobufCMessage *message)
         return;
     }
     self->retry_ms = 0;
+    self->leaderless = 0;
     if (response->created) {
         on_created(self, response);
         return;
@@ -225,16 +227,17 @@ static void all_wait(struct client_watch_stream *self)
         }
 }
 
-static bool worth_another(const struct client_watch_stream *self,
-                          const struct client_result *result)
+static bool worth_another(struct client_watch_stream *self, const struct client_result *result)
 {
     static const struct bytes no_leader = BYTES_LIT("etcdserver: no leader");
     if (result->local && result->status == GRPC_CANCELLED) /* the client is going */
         return false;
     if (result->tls_failed)
         return false;
-    if (self->has_leader && bytes_equal(result->text, no_leader))
-        return false;
+    if (self->has_leader && bytes_equal(result->text, no_leader)) {
+        self->leaderless = (self->leaderless + 1) % self->client->conn_count;
+        return self->leaderless > 0;
+    }
     return result->status == GRPC_UNAVAILABLE || result->status == GRPC_INTERNAL ||
            result->status == GRPC_CANCELLED || result->status == GRPC_OK;
 }

@@ -1,5 +1,5 @@
 /* Watches that outlive the members that serve them: many on one stream, each taken up again at
- * the first revision that it has not told when the stream's member dies.
+ * the first revision that it has not told when the stream's member dies or is sick.
  *
  *     client_watch_start ─> WAITING ─stream opened─> CREATING ─created─> LIVE ─canceled─> over
  *                              ▲                         │                 │
@@ -28,7 +28,8 @@
 struct client_watch_stream;
 struct client_watch;
 
-/* has_leader: a member that sees no leader ends the watches ("etcdserver: no leader"). */
+/* has_leader: the watches end with "etcdserver: no leader" once as many members in a row as there
+ * are endpoints have said so. */
 struct client_watch_stream *client_watch_stream_new(struct client *client, bool has_leader);
 /* Its watches are not told. NULL is legal. Not from inside an event. */
 void client_watch_stream_free(struct client_watch_stream *self);

@@ -114,8 +114,8 @@ enum coracle_status coracle_delete(struct coracle *client, struct coracle_bytes 
 
 /* ── Watches ────────────────────────────────────────────────────────────────────────────────── */
 
-/* Delivers each change once and in order. It moves to another member if its member dies or loses
- * the leader. If the program stops reading, the watch pauses instead of using more memory. */
+/* Delivers each change once and in order. It moves to another member if its member dies, hangs or
+ * loses the leader. If the program stops reading, the watch pauses instead of using more memory. */
 struct coracle_watch;
 
 /* Returns when the watch is in place. start_revision 0 means from now on. */

@@ -28,6 +28,7 @@ struct coracle {
     struct client *client;
     pthread_t thread;
     int64_t request_timeout_ms;
+    unsigned paused_streams; /* of watches; the background thread's */
 };
 
 struct coracle_lock {

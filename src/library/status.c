@@ -51,8 +51,12 @@ enum coracle_status library_status(const struct client_result *result)
     if (result->status == GRPC_OK)
         return CORACLE_OK;
     struct bytes text = result->text.len ? result->text : BYTES_LIT("the request failed");
-    if (!result->detail.len)
-        return library_fail(classify(result), "%.*s", (int)text.len, text.data);
-    return library_fail(classify(result), "%.*s: %.*s", (int)text.len, text.data,
-                        (int)result->detail.len, result->detail.data);
+    struct bytes detail = result->detail.len ? result->detail : BYTES_LIT("");
+    const char *fate = client_fate_text(result->fate);
+    enum coracle_status status = classify(result);
+    /* Programs take every other status to mean that the write was refused. */
+    if (result->fate == CLIENT_FATE_OPEN && status != CORACLE_TIMEOUT)
+        status = CORACLE_UNAVAILABLE;
+    return library_fail(status, "%.*s%s%.*s%s%s", (int)text.len, text.data, detail.len ? ": " : "",
+                        (int)detail.len, detail.data, fate ? "; " : "", fate ? fate : "");
 }

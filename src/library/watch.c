@@ -13,6 +13,9 @@
 /* A key and the end of its range must fit into one message. */
 #define KEY_BYTES_MAX      ((size_t)1000 << 10)
 #define NO_LEADER_RETRY_MS 250
+/* A member keeps unsent events for each paused stream, and holds back a connection's new calls if
+ * they are too many. So further watches are cancelled there, and begin anew once they are read. */
+#define PAUSED_STREAMS_MAX 8
 
 struct coracle_watch {
     struct coracle *client;
@@ -21,6 +24,8 @@ struct coracle_watch {
     /* The background thread's. */
     struct client_watch_stream *stream;
     struct client_watch_request request; /* start_revision follows what was queued */
+    struct client_watch *watch;          /* the latest on the stream */
+    bool stream_paused;
     struct io_timer retry;
 
     struct monitor monitor; /* guards the rest */
@@ -52,6 +57,17 @@ static void on_created(void *ctx, int64_t revision)
     monitor_leave(&self->monitor);
 }
 
+static void pause_watching(struct coracle_watch *self)
+{
+    if (self->client->paused_streams == PAUSED_STREAMS_MAX) {
+        client_watch_cancel(self->watch);
+        return;
+    }
+    self->client->paused_streams++;
+    self->stream_paused = true;
+    client_watch_stream_pause(self->stream);
+}
+
 static void enqueue(struct coracle_watch *self, const Etcdserverpb__WatchResponse *response)
 {
     struct coracle_result *result =
@@ -72,7 +88,7 @@ static void enqueue(struct coracle_watch *self, const Etcdserverpb__WatchRespons
     self->paused |= pause;
     monitor_leave(&self->monitor);
     if (pause)
-        client_watch_stream_pause(self->stream);
+        pause_watching(self);
 }
 
 static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
@@ -107,7 +123,7 @@ static void start(void *ctx)
     struct coracle_watch *self = ctx;
     if (!self->stream)
         self->stream = client_watch_stream_new(self->client->client, true);
-    (void)client_watch_start(self->stream, &self->request);
+    self->watch = client_watch_start(self->stream, &self->request);
 }
 
 static void resume(void *ctx)
@@ -116,6 +132,12 @@ static void resume(void *ctx)
     monitor_enter(&self->monitor);
     self->paused = false;
     monitor_leave(&self->monitor);
+    if (!self->stream_paused) {
+        start(self);
+        return;
+    }
+    self->client->paused_streams--;
+    self->stream_paused = false;
     client_watch_stream_resume(self->stream);
 }
 
@@ -123,6 +145,7 @@ static void stop(void *ctx)
 {
     struct coracle_watch *self = ctx;
     io_loop_timer_stop(self->client->loop, &self->retry);
+    self->client->paused_streams -= self->stream_paused;
     client_watch_stream_free(self->stream);
 }
 

@@ -80,13 +80,23 @@ void client_timer_by(struct rpc_client *self, uint64_t due_ms)
 
 static uint64_t due_ms(const struct rpc_client *self)
 {
-    if (self->open_count == 0 || self->failed)
+    if (self->failed)
+        return UINT64_MAX;
+    if (self->ping_sent_ms)
+        return self->ping_sent_ms + self->ping_timeout_ms;
+    if (self->open_count == 0)
         return UINT64_MAX;
     if (self->protocol == RPC_CLIENT_HTTP1)
         return self->read_timeout_ms ? self->last_read_ms + self->read_timeout_ms : UINT64_MAX;
-    if (self->ping_sent_ms)
-        return self->ping_sent_ms + self->ping_timeout_ms;
     return self->ping_interval_ms ? self->last_read_ms + self->ping_interval_ms : UINT64_MAX;
+}
+
+void rpc_client_ping(struct rpc_client *self)
+{
+    CHECK(self->protocol == RPC_CLIENT_HTTP2);
+    if (nghttp2_submit_ping(self->link.session, NGHTTP2_FLAG_NONE, NULL) != 0)
+        self->link.failed = true;
+    client_touch(self);
 }
 
 static void timer_fire(struct pool_timer *timer)
@@ -101,8 +111,7 @@ static void timer_fire(struct pool_timer *timer)
             h2_client_cut(self);
         } else {
             self->ping_sent_ms = now_ms;
-            if (nghttp2_submit_ping(self->link.session, NGHTTP2_FLAG_NONE, NULL) != 0)
-                self->link.failed = true;
+            rpc_client_ping(self);
         }
         client_touch(self);
     }
@@ -120,6 +129,7 @@ void rpc_client_read(struct rpc_client *self, struct bytes in, uint64_t now_ms)
     self->busy = true;
     self->last_read_ms = pool_now_ms(self->link.pool);
     self->ping_sent_ms = 0;
+    self->awaits_input = false;
     if (self->protocol == RPC_CLIENT_HTTP2) {
         h2_client_read(self, in);
         h2_client_deliver(self);

@@ -57,6 +57,8 @@ bool rpc_client_usable(const struct rpc_client *self);
 unsigned rpc_client_open_count(const struct rpc_client *self);
 /* How many calls the HTTP/2 server takes at once. Further calls wait until one ends. */
 unsigned rpc_client_open_max(const struct rpc_client *self);
+/* HTTP/2: makes the server send something. No answer is required. */
+void rpc_client_ping(struct rpc_client *self);
 
 /* ---- gRPC ------------------------------------------------------------------------------- */
 
@@ -99,6 +101,9 @@ size_t rpc_client_call_unsent_bytes(const struct rpc_client_call *self);
 /* Inside `closed`: true if the server has certainly not processed the call (REFUSED_STREAM, above
  * the last stream of its GOAWAY, or never sent). Sending it again is then safe. */
 bool rpc_client_call_unprocessed(const struct rpc_client_call *self);
+/* Inside `closed`: true if the status is the server's grpc-status, and not a finding of this end.
+ */
+bool rpc_client_call_has_server_status(const struct rpc_client_call *self);
 
 /* ---- HTTP/1.1 --------------------------------------------------------------------------- */
 

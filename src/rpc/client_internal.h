@@ -21,6 +21,7 @@ struct rpc_client {
     uint64_t ping_sent_ms; /* 0: none */
     struct h1_client *h1;
     unsigned open_count;
+    bool awaits_input; /* a call has begun since last_read_ms */
     bool active, busy;
     bool ready, told_ready;
     bool going_away, told_going_away;

@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A server counts a call's time by its own clock, and may end the call a little before we would. */
+#define DEADLINE_SLACK_MS 100
+
 struct rpc_client_call {
     struct h2_stream stream; /* first */
     struct rpc_client *client;
@@ -56,7 +59,22 @@ static void end_and_reset(struct rpc_client_call *self, enum grpc_status status,
 static void deadline_fire(struct pool_timer *timer)
 {
     struct rpc_client_call *self = LIST_ENTRY(timer, struct rpc_client_call, deadline);
-    end_and_reset(self, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+    end_and_reset(self, GRPC_DEADLINE_EXCEEDED, err_text(ERR_CONTEXT_DEADLINE));
+}
+
+/* At a call's deadline, servers reset the stream with CANCEL or pass on the error of Go's context,
+ * with one of three codes. */
+static bool server_met_deadline(const struct rpc_client_call *self)
+{
+    const struct wheel_deadline *deadline = &self->deadline.deadline;
+    if (!deadline->armed ||
+        pool_now_ms(self->stream.link->pool) + DEADLINE_SLACK_MS < deadline->at_ms)
+        return false;
+    if (!self->has_status)
+        return self->stream.close_error == NGHTTP2_CANCEL;
+    if (self->status == GRPC_UNKNOWN && self->text)
+        return bytes_equal(rcbuf_bytes(self->text), bytes_str(err_text(ERR_CONTEXT_DEADLINE)));
+    return self->status == GRPC_CANCELLED || self->status == GRPC_DEADLINE_EXCEEDED;
 }
 
 /* True if nothing of the call has been sent. nghttp2 opens a stream when it sends the headers. */
@@ -86,6 +104,8 @@ static void end_by_close(struct rpc_client_call *self)
     if (self->client->failed) {
         self->unprocessed |= is_queued(self);
         end(self, GRPC_UNAVAILABLE, "error reading from server: EOF");
+    } else if (server_met_deadline(self)) {
+        end(self, GRPC_DEADLINE_EXCEEDED, err_text(ERR_CONTEXT_DEADLINE));
     } else if (self->has_status) {
         end(self, (enum grpc_status)self->status, NULL);
     } else if (error == NGHTTP2_REFUSED_STREAM) {
@@ -437,8 +457,11 @@ err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_sta
     if (start->timeout_ms != UINT64_MAX)
         pool_timer_set(pool, &self->deadline, pool_now_ms(pool) + start->timeout_ms);
     client->open_count++;
-    if (client->open_count == 1)
+    /* Idle time is no silence. Silence goes on, though, if earlier calls have ended unanswered:
+     * else short calls would keep a connection to a hung server for ever. */
+    if (client->open_count == 1 && !client->awaits_input)
         client->last_read_ms = pool_now_ms(pool);
+    client->awaits_input = true;
     if (client->ping_interval_ms)
         client_timer_by(client, client->last_read_ms + client->ping_interval_ms);
     client_touch(client);
@@ -492,4 +515,9 @@ size_t rpc_client_call_unsent_bytes(const struct rpc_client_call *self)
 bool rpc_client_call_unprocessed(const struct rpc_client_call *self)
 {
     return self->unprocessed;
+}
+
+bool rpc_client_call_has_server_status(const struct rpc_client_call *self)
+{
+    return !self->reason;
 }

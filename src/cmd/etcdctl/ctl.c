@@ -108,6 +108,8 @@ void ctl_log_failure(struct ctl *self, const char *method, const struct client_r
     LOG_AT(LOG_WARN, "etcd-client", "retrying of unary invoker failed",
            LOG_STRS("endpoints", self->options.endpoints.items), LOG_STR("method", method),
            LOG_STR("error", error));
+    if (result->fate != CLIENT_FATE_TOLD)
+        LOG_AT(LOG_WARN, "etcd-client", client_fate_text(result->fate), LOG_STR("method", method));
     log_done();
 }
 

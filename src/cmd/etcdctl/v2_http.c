@@ -146,6 +146,14 @@ static const char *try_one(struct v2 *self, const char *endpoint, const struct v
     return NULL;
 }
 
+/* A write goes to the next endpoint only if this one has not got it, or has declined it. */
+static bool may_repeat(const struct v2_request *request, const struct client_page *page)
+{
+    const char *declined = err_text(ERR_DECLINED);
+    return strcmp(request->method, "GET") == 0 || !page->sent ||
+           (page->body.len && memmem(page->body.data, page->body.len, declined, strlen(declined)));
+}
+
 int v2_ask(struct v2 *self, const struct v2_request *request, int code, struct arena *arena,
            struct client_page *ret_page)
 {
@@ -164,6 +172,8 @@ int v2_ask(struct v2 *self, const struct v2_request *request, int code, struct a
             return v2_error(code, "context deadline exceeded");
         in_one = arena_printf(arena, "%s; error #%u: %s\n", in_one, i, why);
         failures = arena_printf(arena, "%serror #%u: %s\n", failures, i, why);
+        if (!may_repeat(request, ret_page))
+            break;
     }
     if (!request->plain)
         return v2_error(code, UNAVAILABLE "%s\n%s", in_one, failures);

@@ -139,6 +139,63 @@ static void writes_are_never_repeated_once_a_server_has_them(void **state)
     assert_int_equal(f.servers[0].calls, 2);
 }
 
+static struct client_result call_patiently(const struct client_method *method)
+{
+    struct client_request request = request_of(method);
+    request.timeout_ms = 30000;
+    return client_call_wait(f.client, &request);
+}
+
+/* Connects the first server alone, so that the next call goes there. */
+static void begin_at_first(void)
+{
+    connect_to_all();
+    struct client_request request = request_of(&client_maintenance_status);
+    request.endpoint = 0;
+    assert_int_equal(client_call_wait(f.client, &request).status, GRPC_OK);
+    f.servers[0].calls = 0;
+}
+
+static void a_member_that_declines_is_left(void **state)
+{
+    begin_at_first();
+    f.servers[0].then = DECLINE;
+    f.servers[0].not_serving = true;
+    for (int i = 0; i < 6; i++)
+        assert_int_equal(call_patiently(&client_kv_put).status, GRPC_OK);
+    assert_int_equal(f.servers[0].calls, 1);
+    assert_int_equal(f.servers[1].calls + f.servers[2].calls, 6);
+}
+
+static void a_read_leaves_a_sick_member_and_a_write_stays(void **state)
+{
+    begin_at_first();
+    f.servers[0].then = SILENT;
+    f.servers[0].not_serving = true;
+    struct client_request write = request_of(&client_kv_put);
+    write.timeout_ms = CLIENT_NO_TIMEOUT;
+    (void)client_call_start(f.client, &write);
+    assert_int_equal(call_patiently(&client_kv_range).status, GRPC_OK);
+    assert_int_equal(call_patiently(&client_kv_range).status, GRPC_OK);
+    assert_int_equal(f.servers[0].calls, 2);
+    assert_int_equal(f.servers[1].calls + f.servers[2].calls, 2);
+}
+
+static void a_reset_at_the_deadline_is_a_timeout(void **state)
+{
+    connect_to_first();
+    assert_int_equal(call(&client_kv_put).status, GRPC_OK);
+    f.servers[0].then = RESET;
+    struct client_result result = call_patiently(&client_kv_put);
+    assert_int_equal(result.status, GRPC_CANCELLED);
+    assert_int_equal(result.fate, CLIENT_FATE_OPEN);
+    struct client_request request = request_of(&client_kv_put);
+    request.timeout_ms = 90;
+    result = client_call_wait(f.client, &request);
+    assert_int_equal(result.status, GRPC_DEADLINE_EXCEEDED);
+    assert_text(result, "context deadline exceeded");
+}
+
 static void a_txn_of_reads_is_a_read(void **state)
 {
     f.servers[0].first = UNAVAILABLE;
@@ -446,6 +503,9 @@ int main(void)
         TEST(errors_come_as_the_server_said_them),
         TEST(reads_are_repeated_where_a_server_is_unavailable),
         TEST(writes_are_never_repeated_once_a_server_has_them),
+        TEST(a_member_that_declines_is_left),
+        TEST(a_read_leaves_a_sick_member_and_a_write_stays),
+        TEST(a_reset_at_the_deadline_is_a_timeout),
         TEST(a_txn_of_reads_is_a_read),
         TEST(what_no_server_looked_at_is_repeated_even_if_it_writes),
         TEST(a_read_survives_a_connection_that_is_cut),

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #define HTTP2_REFUSED_STREAM 7
+#define HTTP2_CANCEL         8
 
 static void on_begin(void *ctx, struct rpc_call *call)
 {
@@ -18,6 +19,11 @@ static void on_message(void *ctx, struct rpc_call *call, struct bytes message)
     static const uint8_t garbled[] = {0xff};
     struct server_conn *conn = ctx;
     struct server *self = conn->server;
+    if (bytes_equal(rpc_call_method(call), BYTES_LIT("Check"))) {
+        const struct bytes status = bytes_str(self->not_serving ? "\x08\x02" : "\x08\x01");
+        rpc_call_answer(call, &status, 1);
+        return;
+    }
     if (self->stream) {
         self->stream(conn, call, message);
         return;
@@ -35,6 +41,12 @@ static void on_message(void *ctx, struct rpc_call *call, struct bytes message)
         break;
     case REJECT:
         rpc_call_reset(call, HTTP2_REFUSED_STREAM);
+        break;
+    case DECLINE:
+        rpc_call_finish(call, GRPC_UNAVAILABLE, bytes_str(err_text(ERR_DECLINED)));
+        break;
+    case RESET:
+        rpc_call_reset(call, HTTP2_CANCEL);
         break;
     case SILENT:
         break;

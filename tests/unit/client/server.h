@@ -12,6 +12,8 @@ enum behaviour {
     UNAVAILABLE, /* status 14, "etcdserver: no leader" */
     REFUSE_KEY,  /* status 3, "etcdserver: key is not provided" */
     REJECT,      /* RST_STREAM REFUSED_STREAM: not looked at */
+    DECLINE,     /* ERR_DECLINED */
+    RESET,       /* RST_STREAM CANCEL, as at a call's deadline */
     SILENT,      /* nothing, ever */
     CUT,         /* the connection ends without an answer */
     GARBLE,      /* a message that is none */
@@ -40,7 +42,8 @@ struct server {
     enum behaviour first; /* for the first `first_count` calls */
     unsigned first_count;
     enum behaviour then;
-    unsigned calls; /* seen */
+    unsigned calls;   /* seen, without health checks */
+    bool not_serving; /* its answer to those */
     char api_version[16];
     /* Answers the messages of streams instead. */
     void (*stream)(struct server_conn *conn, struct rpc_call *call, struct bytes message);

@@ -275,11 +275,20 @@ static void what_the_server_cancels_ends(void **state)
     assert_int_equal(t.ended, 1); /* cancelled from inside: no word more */
 }
 
-static void a_member_without_leader_ends_them(void **state)
+static void only_a_cluster_without_leader_ends_them(void **state)
 {
     const struct client_watch_request request = request_of(5);
     (void)client_watch_start(f.stream, &request);
     run_until(&t.created, 1);
+    const struct server *first = s.conn->server;
+    rpc_call_finish(s.call, GRPC_UNAVAILABLE, BYTES_LIT("etcdserver: no leader"));
+    run_until(&s.creates, 2);
+    assert_ptr_not_equal(s.conn->server, first);
+    assert_int_equal(t.ended, 0);
+    for (unsigned i = 0; i < SERVERS; i++) {
+        f.servers[i].stream = NULL;
+        f.servers[i].then = UNAVAILABLE;
+    }
     rpc_call_finish(s.call, GRPC_UNAVAILABLE, BYTES_LIT("etcdserver: no leader"));
     run_until(&t.ended, 1);
     assert_int_equal(t.status, GRPC_UNAVAILABLE);
@@ -449,7 +458,7 @@ int main(void)
         TEST(a_watch_from_now_on_begins_behind_its_creation),
         TEST(progress_counts_as_told),
         TEST(what_the_server_cancels_ends),
-        TEST(a_member_without_leader_ends_them),
+        TEST(only_a_cluster_without_leader_ends_them),
         TEST(what_another_member_would_refuse_too_ends_them),
         TEST(cancelled_watches_say_nothing),
         TEST(events_of_nobody_are_dropped),
