@@ -12,6 +12,7 @@
 #define READ_BYTES       (64 << 10)
 #define SOCKETS_PER_PASS 32
 #define LOOKUP_THREADS   4
+#define GREETING_MS      1500 /* less than the 2 s after which clients give up by themselves */
 
 struct endpoint_state {
     bool inactive;
@@ -34,6 +35,8 @@ struct tcp_gateway {
 struct side {
     struct io_socket socket;
     struct buf unsent; /* read from the other side, not yet taken by this one */
+    bool heard;        /* its peer has sent something */
+    bool greeted;      /* its peer began with bytes that a server answers at once */
     bool read_all;     /* its peer sends no more */
     bool gone;         /* its peer takes no more */
 };
@@ -44,9 +47,12 @@ struct pipe {
     struct list node;
     struct side client, member;
     struct tcp_dial *dial; /* NULL once the member is connected */
+    struct io_timer greeting_timer;
     unsigned endpoint;
     bool tried[]; /* by endpoint */
 };
+
+static void on_greeting_overdue(void *ctx);
 
 static struct pipe *pipe_new(struct tcp_gateway *gateway)
 {
@@ -54,6 +60,7 @@ static struct pipe *pipe_new(struct tcp_gateway *gateway)
     CHECK(self);
     self->gateway = gateway;
     self->client.socket = self->member.socket = (struct io_socket){.fd = -1, .owner = self};
+    io_timer_init(&self->greeting_timer, on_greeting_overdue, self);
     list_push(&gateway->pipes, &self->node);
     return self;
 }
@@ -61,6 +68,7 @@ static struct pipe *pipe_new(struct tcp_gateway *gateway)
 static void pipe_free(struct pipe *self)
 {
     tcp_dial_cancel(self->dial);
+    io_loop_timer_stop(self->gateway->dialer.loop, &self->greeting_timer);
     io_socket_close(&self->client.socket);
     io_socket_close(&self->member.socket);
     buf_done(&self->client.unsent);
@@ -86,6 +94,21 @@ static bool may_read(const struct side *from, const struct side *to)
     return !from->read_all && !to->gone && to->unsent.len == 0;
 }
 
+/* Whether the bytes hold a whole ClientHello of TLS, or HTTP/2's preface. A server rightly waits
+ * for the rest of a greeting, and an answer of HTTP/1.1 may take any time. */
+static bool is_greeting(struct bytes first)
+{
+    enum { RECORD_HEAD_BYTES = 5, MESSAGE_HEAD_BYTES = 4, MESSAGE_LENGTH_MASK = 0xffffff };
+    if (bytes_has_prefix(first, BYTES_LIT("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")))
+        return true;
+    if (first.len < RECORD_HEAD_BYTES + MESSAGE_HEAD_BYTES ||
+        !bytes_has_prefix(first, BYTES_LIT("\x16\x03")))
+        return false;
+    size_t record = (size_t)first.data[3] << 8 | first.data[4];
+    size_t message = bytes_get_be32(first.data + RECORD_HEAD_BYTES) & MESSAGE_LENGTH_MASK;
+    return first.len >= RECORD_HEAD_BYTES + record && record >= MESSAGE_HEAD_BYTES + message;
+}
+
 static void copy(struct side *from, struct side *to, uint8_t input[READ_BYTES])
 {
     if (to->unsent.len && (to->socket.ready & IO_READY_WRITE)) {
@@ -99,6 +122,8 @@ static void copy(struct side *from, struct side *to, uint8_t input[READ_BYTES])
     from->socket.ready &= ~(unsigned)IO_READY_READ;
     err e = io_socket_read(&from->socket, input, READ_BYTES, &len);
     if (err_ok(e)) {
+        from->greeted |= !from->heard && is_greeting(bytes_of(input, len));
+        from->heard = true;
         size_t sent = side_write(to, bytes_of(input, len));
         if (sent < len)
             CHECK(err_ok(buf_append(&to->unsent, bytes_of(input + sent, len - sent))));
@@ -125,6 +150,11 @@ static void pipe_run(struct pipe *self)
         pipe_free(self);
         return;
     }
+    struct io_loop *loop = self->gateway->dialer.loop;
+    if (member->heard)
+        io_loop_timer_stop(loop, &self->greeting_timer);
+    else if (client->greeted && !self->greeting_timer.deadline.armed)
+        io_loop_timer_after(loop, &self->greeting_timer, GREETING_MS);
     side_want(client, member);
     side_want(member, client);
 }
@@ -157,6 +187,19 @@ static int pick(struct tcp_gateway *self, const bool *tried, bool inactive)
                                    .weight = self->config.endpoints[i].weight,
                                    .usable = !tried[i] && self->states[i].inactive == inactive};
     return tcp_choice_pick(&self->choice, self->candidates, self->config.endpoint_count);
+}
+
+static void on_greeting_overdue(void *ctx)
+{
+    struct pipe *self = ctx;
+    struct tcp_gateway *gateway = self->gateway;
+    bool has_other = false;
+    for (unsigned i = 0; i < gateway->config.endpoint_count; i++)
+        has_other |= i != self->endpoint && !gateway->states[i].inactive;
+    if (!has_other || (self->member.socket.ready & IO_READY_READ))
+        return;
+    note_dial(gateway, self->endpoint, ERR_TIMED_OUT, false);
+    pipe_free(self);
 }
 
 static void dial(struct pipe *self, unsigned endpoint, void (*done)(void *ctx, err e))

@@ -1,6 +1,9 @@
-/* `etcd gateway`: passes each TCP connection on to one member, without looking at its bytes.
+/* `etcd gateway`: passes each TCP connection on to one member, and changes none of its bytes.
  *
  * An endpoint that cannot be dialled becomes inactive, and the connection goes to the next one.
+ * The kernel accepts connections for a member that hangs. So a member that leaves the greeting of
+ * TLS or HTTP/2 unanswered becomes inactive too, and that connection is closed for its client to
+ * try again. Bytes are never sent twice, because they may hold a write.
  * Inactive endpoints are dialled again after each retry delay. They are also the last resort of
  * a new connection, so a cluster that comes back is reachable at once.
  *
