@@ -31,11 +31,21 @@ static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
     return bytes > BOUND_BYTES_MIN ? bytes : BOUND_BYTES_MIN;
 }
 
+/* The other half is for the index, the log's newest entries and the page cache. */
+static uint64_t room_in(uint64_t memory_bytes)
+{
+    return memory_bytes / 2 < ALL_BYTES_FULL ? memory_bytes / 2 : ALL_BYTES_FULL;
+}
+
+size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes)
+{
+    return part_of(full_bytes, room_in(memory_bytes), 1);
+}
+
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes)
 {
     CHECK(front_count > 0);
-    /* The other half is for the index, the log's newest entries and the page cache. */
-    uint64_t room = memory_bytes / 2 < ALL_BYTES_FULL ? memory_bytes / 2 : ALL_BYTES_FULL;
+    uint64_t room = room_in(memory_bytes);
     *self = (struct bounds){
         .request_bytes = part_of(REQUEST_BYTES_FULL, room, front_count),
         .waiting_bytes = part_of(WAITING_BYTES_FULL, room, front_count),

@@ -46,6 +46,8 @@ struct bounds {
 
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes);
+/* Shrinks another bound of the process in the same proportion. */
+size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes);
 
 /* A front now uses `bytes`. Returns what the other fronts use. Only large changes are reported, so
  * fronts seldom write to the counter. *reported_bytes is the front's note of its last report. */

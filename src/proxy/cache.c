@@ -2,14 +2,13 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "proxy/proxy_bounds.h"
 #include "proxy/proxy_metrics.h"
 
 #include <stdlib.h>
 
-#define LIFE_MS         1000
-#define ENTRIES_MAX     2048
-#define BYTES_MAX       ((size_t)64 << 20)
-#define ENTRY_BYTES_MAX (BYTES_MAX / 8)
+#define LIFE_MS     1000
+#define ENTRIES_MAX 2048
 
 enum { BUCKETS = 8192, MARK_ANY_KEY = BUCKETS, MARK_ALL_KEYS, MARKS };
 
@@ -100,14 +99,14 @@ void cache_store(struct cache *self, const struct cache_ticket *ticket, struct c
                  struct bytes request, struct payload *answer, int64_t revision)
 {
     size_t bytes = request.len + answer->len;
-    if (bytes > ENTRY_BYTES_MAX || written_since(self, ticket) ||
+    if (bytes > proxy_bounds.cache_bytes / 8 || written_since(self, ticket) ||
         revision < self->marks[ticket->mark].revision ||
         revision < self->marks[MARK_ALL_KEYS].revision)
         return;
     struct entry *entry = caller_map_find(&self->entries, caller, request);
     if (entry)
         evict(self, entry);
-    while (self->count == ENTRIES_MAX || self->bytes + bytes > BYTES_MAX)
+    while (self->count == ENTRIES_MAX || self->bytes + bytes > proxy_bounds.cache_bytes)
         evict_least_used(self);
     entry = caller_map_add(&self->entries, caller, request, sizeof(*entry));
     entry->ticket = *ticket;

@@ -3,6 +3,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "proxy/feed_internal.h"
 #include "proxy/namespace.h"
+#include "proxy/proxy_bounds.h"
 #include "proxy/proxy_metrics.h"
 
 #include <stdlib.h>
@@ -11,7 +12,6 @@
 #define ASK_AGAIN_MS 250
 /* How far readers of one feed may drift apart. A single reader needs no such room. */
 #define BACKLOG_BATCHES_MAX 1024
-#define BACKLOG_BYTES_MAX   ((size_t)4 << 20)
 
 enum { REQUEST_CREATE = 1, REQUEST_PROGRESS = 3, CREATE_START_REVISION = 3 };
 
@@ -44,7 +44,7 @@ static void wake_joining(struct feed *self)
 
 bool feed_is_full(const struct feed *self)
 {
-    size_t bytes_max = self->reader_count > 1 ? BACKLOG_BYTES_MAX : RELAY_WINDOW_BYTES;
+    size_t bytes_max = self->reader_count > 1 ? proxy_bounds.backlog_bytes : RELAY_WINDOW_BYTES;
     return self->backlog.count >= BACKLOG_BATCHES_MAX ||
            self->backlog.bytes > (payload_memory_is_short() ? 0 : bytes_max);
 }
@@ -178,10 +178,12 @@ static void on_message(void *ctx, struct bytes message)
             BYTES_LIT("grpc-proxy: a member sent a malformed watch response"));
 }
 
-static bool member_is_lost(enum grpc_status status, struct bytes text)
+/* If a watch is refused for want of a leader, the relay has asked all members. If an open one ends
+ * so, only its own member has said it. */
+static bool member_is_lost(const struct feed *self, enum grpc_status status, struct bytes text)
 {
     if (status == GRPC_UNAVAILABLE)
-        return !bytes_equal(text, bytes_str(err_text(ERR_NO_LEADER)));
+        return self->open || !bytes_equal(text, bytes_str(err_text(ERR_NO_LEADER)));
     return status == GRPC_OK || status == GRPC_CANCELLED || status == GRPC_INTERNAL;
 }
 
@@ -191,8 +193,9 @@ static void on_done(void *ctx, enum grpc_status status, struct bytes text)
     /* Begin as late as possible, because earlier revisions may have been compacted. */
     if (self->through > 0 && self->through >= self->backlog.next)
         self->backlog.next = self->through + 1;
+    bool lost = member_is_lost(self, status, text);
     forget_call(self);
-    if (member_is_lost(status, text))
+    if (lost)
         feed_open(self, REOPEN_MS);
     else
         end(self, status, text);
@@ -213,7 +216,7 @@ void feed_open(struct feed *self, uint64_t delay_ms)
     struct relay_request request = caller_request(watch->caller, bytes_str(client_watch_watch.path),
                                                   bytes_of(self->request.data, bytes));
     request.delay_ms = delay_ms;
-    request.keep_open = request.lasting = request.repeatable = true;
+    request.keep_open = request.lasting = request.repeatable = request.resumable = true;
     request.handler = &handler;
     request.ctx = self;
     self->start_revision = self->backlog.next;

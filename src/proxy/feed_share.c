@@ -2,12 +2,10 @@
  */
 #include "base/check.h"
 #include "proxy/feed_internal.h"
+#include "proxy/proxy_bounds.h"
 #include "proxy/proxy_metrics.h"
 
 #define READERS_PER_STEP 64
-/* Each held feed costs the proxy a backlog and a window, and the member about 256 KiB. */
-#define HELD_FEEDS_MAX        1024
-#define CLIENT_HELD_BYTES_MAX ((size_t)32 << 20)
 /* A shared feed that stays behind another for so long is at a member that is stuck. */
 #define JOIN_PATIENCE_MS 1000
 
@@ -31,8 +29,8 @@ static int64_t oldest_needed(struct feed *self)
 static bool hold(struct feed *self, struct feed_client *client, size_t backlog_bytes)
 {
     struct feeds *feeds = self->topic->feeds;
-    if (feeds->held_count == HELD_FEEDS_MAX || client->held_bytes >= CLIENT_HELD_BYTES_MAX ||
-        payload_memory_is_short())
+    if (feeds->held_count == proxy_bounds.held_feeds ||
+        client->held_bytes >= proxy_bounds.client_held_bytes || payload_memory_is_short())
         return false;
     feed_demote(self);
     self->holder = client;

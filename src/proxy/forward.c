@@ -7,6 +7,7 @@
 #include "proxy/methods.h"
 #include "proxy/namespace.h"
 #include "proxy/peek.h"
+#include "proxy/proxy_bounds.h"
 #include "proxy/registration.h"
 #include "wire/binary.h"
 #include "wire/decode.h"
@@ -15,11 +16,8 @@
 #include <stdlib.h>
 
 #define CONN_CALLS_MAX          1024
-#define CONN_ANSWER_BYTES_MAX   ((size_t)32 << 20)
 #define CONN_ANSWER_BYTES_SHORT ((size_t)1 << 20) /* while memory is short */
-#define REQUEST_BYTES_MAX       ((size_t)256 << 20)
-#define ANSWER_BYTES_MAX        ((size_t)256 << 20)
-#define CALL_BYTES              2048 /* what a call takes beside its request */
+#define CALL_BYTES              2048              /* what a call takes beside its request */
 #define STALE_RETRY_MS          25
 #define STALE_ANSWERS_MAX       40
 
@@ -99,10 +97,12 @@ static size_t unread_bytes(const struct proxy_conn *conn)
 
 static bool has_room(const struct proxy_conn *conn, bool for_large)
 {
-    size_t max = payload_memory_is_short() ? CONN_ANSWER_BYTES_SHORT : CONN_ANSWER_BYTES_MAX;
+    size_t max = proxy_bounds.conn_answer_bytes;
+    if (payload_memory_is_short() && max > CONN_ANSWER_BYTES_SHORT)
+        max = CONN_ANSWER_BYTES_SHORT;
     if (for_large)
         return unread_bytes(conn) + conn->queue.answer_bytes <= max &&
-               conn->proxy->forwarder->answer_bytes < ANSWER_BYTES_MAX;
+               conn->proxy->forwarder->answer_bytes < proxy_bounds.answer_bytes;
     return unread_bytes(conn) <= max && conn->queue.in_flight < CONN_CALLS_MAX;
 }
 
@@ -123,7 +123,7 @@ static bool admit(struct forward *self)
 {
     struct forwarder *all = self->call.proxy->forwarder;
     struct forward_queue *queue = &self->call.conn->queue;
-    if (all->request_bytes + queue->request_bytes > REQUEST_BYTES_MAX) {
+    if (all->request_bytes + queue->request_bytes > proxy_bounds.request_bytes) {
         proxy_call_fail(&self->call, ERR_REQUEST_TOO_MANY_REQUESTS);
         return false;
     }
@@ -159,7 +159,8 @@ static void on_large(void *ctx, size_t bytes)
         return;
     const struct proxy_conn *conn = self->call.conn;
     bool fits = self->answer_bytes > 0 || has_room(conn, true);
-    bool hopeless = !fits && unread_bytes(conn) + conn->queue.answer_bytes > ANSWER_BYTES_MAX;
+    bool hopeless =
+        !fits && unread_bytes(conn) + conn->queue.answer_bytes > proxy_bounds.answer_bytes;
     count_relayed(self, -1);
     self->answer_bytes = bytes;
     count_relayed(self, 1);
@@ -253,6 +254,7 @@ static void pass_on(struct forward *self)
     request.delay_ms = self->stale_answers > 1 ? STALE_RETRY_MS : 0;
     request.repeatable = self->flags & PROXY_READS;
     request.lasting = self->flags & (PROXY_WAITS | PROXY_STREAMS);
+    request.resumable = request.repeatable && (self->flags & PROXY_WAITS);
     request.handler = &handler;
     request.ctx = self;
     self->relayed = relay_call_start(self->call.proxy->relay, &request);

@@ -4,9 +4,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "etcdserverpb.pb-c.h"
+#include "io/resources.h"
 #include "proxy/endpoint_sync.h"
 #include "proxy/forward.h"
 #include "proxy/methods.h"
+#include "proxy/proxy_bounds.h"
 #include "proxy/proxy_metrics.h"
 #include "proxy/proxy_pages.h"
 #include "proxy/registration.h"
@@ -213,12 +215,14 @@ err grpc_proxy_new(struct io_loop *loop, const struct grpc_proxy_config *config,
         return e;
     }
     io_loop_refresh(loop);
+    uint64_t memory_bytes = io_resources_read().memory_bytes;
+    bounds_init(&self->bounds, 1, memory_bytes);
+    proxy_bounds_init(memory_bytes);
     proxy_metrics_register();
     arena_init(&context->scratch, 16384);
     context->relay = relay_new(loop, &config->members, log_endpoint);
     context->forwarder = forwarder_new();
     context->watches = watch_streams_new(context);
-    bounds_init(&self->bounds, 1, UINT64_MAX);
     const struct client_conns_config conns = {.loop = loop,
                                               .limits = config->limits,
                                               .bounds = &self->bounds,

@@ -14,6 +14,7 @@ proxy_lib = static_library('proxy', files(
   'own_call.c',
   'payload.c',
   'peek.c',
+  'proxy_bounds.c',
   'proxy_context.c',
   'proxy_metrics.c',
   'proxy_pages.c',

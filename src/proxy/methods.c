@@ -26,7 +26,7 @@ static const struct proxy_method methods[] = {
     {"/etcdserverpb.Maintenance/Status", PROXY_READS},
     {"/etcdserverpb.Maintenance/Snapshot", PROXY_READS | PROXY_STREAMS},
     {"/etcdserverpb.Maintenance/", 0},
-    {"/etcdserverpb.Auth/Authenticate", 0},
+    {"/etcdserverpb.Auth/Authenticate", PROXY_READS},
     {"/etcdserverpb.Auth/", PROXY_WRITES_ANY},
     {"/v3lockpb.Lock/Lock", PROXY_WRITES_ANY | PROXY_WAITS},
     {"/v3lockpb.Lock/", PROXY_WRITES_ANY},

@@ -2,10 +2,10 @@
 
 #include "base/check.h"
 #include "front/client_conn.h"
+#include "proxy/proxy_bounds.h"
 
 #include <stdlib.h>
 
-#define MEMORY_BYTES_MAX ((size_t)256 << 20)
 /* What the allocator and the holders of a payload take beside its bytes. */
 #define OVERHEAD_BYTES 64
 /* Up to here a copy is cheaper than a data source. */
@@ -40,7 +40,7 @@ void payload_unref(struct payload *self)
 
 bool payload_memory_is_short(void)
 {
-    return memory_bytes > MEMORY_BYTES_MAX;
+    return memory_bytes > proxy_bounds.payload_bytes;
 }
 
 /* A message that is being written. Positions count from the start of its head. */

@@ -27,6 +27,6 @@ void payload_send(struct payload *self, struct rpc_call *call, struct bytes head
 /* Answers a unary call with the whole payload. */
 void payload_answer(struct payload *self, struct rpc_call *call);
 
-/* True while all payloads together take more than 256 MiB. The proxy then keeps nothing more for
- * clients that do not read. */
+/* True while all payloads together take more than their bound. The proxy then keeps nothing more
+ * for clients that do not read. */
 bool payload_memory_is_short(void);

@@ -6,10 +6,13 @@ import signal
 import socket
 import sys
 
+from harness import http2
 from harness.cluster import Cluster, free_ports, http_get
+from harness.connection import RawConnection
+from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.proxies import Proxy, get, must_ctl, put, range_request, values_of
 from harness.raw import COMPACT, DELETE_RANGE, PUT, RANGE, RANGE_STREAM, TXN, Side, field, fields, number_of
-from harness.verdict import leave, run_cases
+from harness.verdict import leave, run_cases, skip_part
 from harness.waiting import wait_for
 
 from seekers import members_of
@@ -111,6 +114,46 @@ def slow_client(etcd):
         assert side.call(PUT, field(1, b"k") + field(2, bytes(2 << 20)))[1][0] == "RESOURCE_EXHAUSTED"
 
 
+def abandoned_uploads(etcd):
+    """Each was given memory for a whole request, and together for more than there is."""
+    with Cluster(etcd) as cluster, Proxy(cluster) as proxy:
+        client = RawConnection(proxy)
+        for stream in range(1, 200, 2):
+            client.send(http2.frame(http2.HEADERS, http2.END_HEADERS, stream, http2.grpc_headers(PUT)) +
+                        http2.frame(http2.DATA, 0, stream, http2.grpc_message(b"", length=1400000)))
+        client.send(http2.frame(http2.PING, 0, 0, bytes(8)))
+        assert client.frames.until(http2.PING)
+        for stream in range(1, 200, 2):
+            client.send(http2.frame(http2.RST_STREAM, 0, stream, bytes([0, 0, 0, 8])))
+        side = Side(proxy.client)
+        put(side, b"k", bytes(1400000))
+        assert get(side, b"k") == {b"k": bytes(1400000)}
+        client.close()
+
+
+def unread_answers_in_a_container(etcd):
+    """In 64 MiB, large answers get under 4 MiB. A write cannot wait for room and run again, so it ends with an
+    error, and has happened once."""
+    if not can_make_up_a_host():
+        skip_part("containers: no control groups, or no namespaces for this user")
+        return
+    with Cluster(etcd) as cluster:
+        proxy, direct = Proxy(cluster), Side(cluster.endpoints())
+        command = made_up_host(cluster.dir, {"memory.max": 64 << 20}) + proxy.args()
+        proxy.args = lambda: command
+        first = put(direct, b"large", bytes(1000000))
+        write_and_read = field(2, field(2, field(1, b"k"))) + field(2, field(1, range_request(b"large")))
+        with proxy:
+            slow = RawConnection(proxy, window=0)
+            slow.send(b"".join(http2.grpc_call(TXN, write_and_read, stream) for stream in range(1, 24, 2)))
+            while slow.read_frame()[:2] != (http2.HEADERS, http2.END_HEADERS | http2.END_STREAM):
+                pass  # only an error can end a call whose window is shut
+            wait_for(lambda: number_of(number_of(direct.must(RANGE, range_request(b"k")), 1), 3) == first + 12,
+                     "each write has happened once")
+            assert get(Side(proxy.client), b"large") == {b"large": bytes(1000000)}
+            slow.close()
+
+
 def other_services(etcd):
     with Cluster(etcd) as cluster, Proxy(cluster, "--experimental-enable-grpc-logging") as proxy:
         side, snapshot = Side(proxy.client), os.path.join(cluster.dir, "snapshot.db")
@@ -188,5 +231,5 @@ def pages(etcd):
 
 
 if __name__ == "__main__":
-    leave(run_cases([cache, namespace, renewals, slow_client, other_services, ordering, registration, auto_sync, pages],
-                    sys.argv[1], only=sys.argv[2:]))
+    leave(run_cases([cache, namespace, renewals, slow_client, abandoned_uploads, unread_answers_in_a_container,
+                     other_services, ordering, registration, auto_sync, pages], sys.argv[1], only=sys.argv[2:]))

@@ -109,6 +109,23 @@ def slow_with_many_ranges(etcd):
         assert read_events(slow, 900) == dict.fromkeys(range(300), revisions)
 
 
+def from_a_compacted_revision(etcd):
+    """That watcher learns where history begins. Others on the same key and stream go on."""
+    with Cluster(etcd) as cluster, Proxy(cluster) as proxy:
+        side = Side(proxy.client)
+        stream = Stream(side)
+        live = stream.create(b"k").watch_id
+        revisions = [put(side, b"k") for _ in range(3)]
+        stream.wait_events(live, 3)
+        side.must(COMPACT, field(1, revisions[-1]))
+        late = stream.create(b"k", start=revisions[0]).watch_id
+        end = wait_for(lambda: [r for r in stream.of(late) if r.canceled], "the late watch ends")
+        assert [r.compact_revision for r in end] == revisions[-1:] and not stream.events(late), stream.of(late)
+        revisions.append(put(side, b"k"))
+        assert [e.revision for e in stream.wait_events(live, 4)] == revisions
+        wait_member_watchers(cluster, 1)
+
+
 def few_streams(etcd):
     """More watches and lock waiters than one connection to the member carries hold up nobody."""
     with Cluster(etcd, flags=["--max-concurrent-streams=8"]) as cluster, Proxy(cluster) as proxy:
@@ -229,7 +246,7 @@ def periodic_progress(etcd):
 
 if __name__ == "__main__":
     cases = [as_a_member, ten_thousand, slow_watchers, slow_with_many_ranges, few_streams, churn, outages,
-             revisions_go_back, periodic_progress]
+             from_a_compacted_revision, revisions_go_back, periodic_progress]
     if sys.argv[2:]:
         cases += [promises, slow_and_compacted, long_churn]
     leave(run_cases(cases, sys.argv[1], only=sys.argv[2:]))

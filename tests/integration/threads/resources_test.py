@@ -13,28 +13,18 @@ import re
 import select
 import signal
 import socket
-import subprocess
 import sys
 
 from harness.client import Client, grpc
 from harness.cluster import Cluster, Member, http_get
 from harness.contend import Contend
+from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.http2 import http1
 from harness.verdict import leave, skip_part
 from harness.waiting import PATIENCE_S, wait_for
 
 MIB = 1 << 20
 LISTENING, ESTABLISHED = "0A", "01"
-
-
-def cgroup_mount():
-    with open("/proc/self/mountinfo") as f:
-        return next((line.split()[4] for line in f if re.search(r" - (cgroup2 |cgroup \S+ \S*\bmemory\b)", line)), None)
-
-
-def can_make_up_a_host():
-    return cgroup_mount() and subprocess.run(
-        ["unshare", "-rm", "mount", "--bind", cgroup_mount(), cgroup_mount()], capture_output=True).returncode == 0
 
 
 @contextlib.contextmanager
@@ -44,13 +34,7 @@ def running(etcd, flags=(), before=(), variable="", limits=None):
     member = cluster.members[0]
     member.environment["CORACLE_FRONTS"] = variable
     if limits is not None:
-        group = os.path.join(cluster.dir, "group")
-        os.mkdir(group)
-        for name, text in (limits | {"online": "0-63"}).items():
-            with open(os.path.join(group, name), "w") as f:
-                print(text, file=f)
-        script = 'mount --bind "$0" "$1" && mount --bind "$0/online" /sys/devices/system/cpu/online && shift && exec "$@"'
-        before = ["unshare", "-rm", "sh", "-c", script, group, cgroup_mount(), *before]
+        before = [*made_up_host(cluster.dir, limits), *before]
     member.args = lambda: [*before, *Member.args(member)]
     with cluster:
         yield member
