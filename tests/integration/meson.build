@@ -1,6 +1,7 @@
 # Our programs at work. ../meson.build describes the rows.
 subdir('article')
 subdir('auth')
+subdir('clients')
 subdir('ctl')
 subdir('damage')
 subdir('faults')

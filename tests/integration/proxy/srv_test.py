@@ -1,27 +1,19 @@
 #!/usr/bin/python3
-"""DNS SRV records for members, etcdctl and the proxies.
-
-The test moves into a network and a mount namespace of its own. There /etc/resolv.conf names the
-test's name server on loopback, and no question can leave the machine."""
-import os
+"""DNS SRV records for members, etcdctl and the proxies."""
 import socket
 import struct
-import subprocess
 import sys
-import tempfile
-import threading
 
 from harness.cluster import Cluster
+from harness.name_server import NO_SUCH_NAME, SERVER_FAILURE, SRV, A, isolate
 from harness.pki import Cert
 from harness.proxies import Proxy, ctl, must_ctl
 from harness.raw import STATUS, Side, number_of
 from harness.tls_rig import CA, Server, pair
-from harness.verdict import leave, run_cases, skip
+from harness.verdict import leave, run_cases
 
 from seekers import assert_refused, published_members, seekers
 
-A, SRV = 1, 33
-SERVER_FAILURE, NO_SUCH_NAME = 2, 3
 DOMAIN = "--discovery-srv=etcd.test"
 zone = {}  # name: [(priority, weight, port, target)]; every name that begins with "host" is 127.0.0.1
 
@@ -30,43 +22,12 @@ def encode_name(name):
     return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".") if label) + b"\0"
 
 
-def answer(question):
-    at, labels = 12, []
-    while question[at]:
-        labels.append(question[at + 1:at + 1 + question[at]].decode())
-        at += 1 + question[at]
-    name, kind = ".".join(labels).lower(), struct.unpack_from("!H", question, at + 1)[0]
-    code, records = 0, []
+def resolve(name, kind):
     if name.startswith("host"):
-        records = [socket.inet_aton("127.0.0.1")] if kind == A else []
-    elif name in zone and kind == SRV:
-        records = [struct.pack("!3H", *record[:3]) + encode_name(record[3]) for record in zone[name]]
-    else:
-        code = SERVER_FAILURE if name.startswith("failing") else NO_SUCH_NAME
-    return (question[:2] + struct.pack("!5H", 0x8580 | code, 1, len(records), 0, 0) + question[12:at + 5]
-            + b"".join(struct.pack("!3HIH", 0xC00C, kind, 1, 0, len(data)) + data for data in records))
-
-
-def serve(server):
-    while True:
-        question, sender = server.recvfrom(4096)
-        server.sendto(answer(question), sender)
-
-
-def isolate():
-    if not os.environ.get("SRV_TEST_ISOLATED"):
-        unshare = ["unshare", "--net", "--mount"] + (["--map-root-user"] if os.getuid() else [])
-        if subprocess.run(unshare + ["mount", "--bind", "/dev/null", "/etc/resolv.conf"]).returncode:
-            skip("no namespaces can be made")
-        os.execvpe("unshare", unshare + [sys.executable] + sys.argv, dict(os.environ, SRV_TEST_ISOLATED="1"))
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for path, text in (("/etc/resolv.conf", "nameserver 127.0.0.1\n"), ("/etc/nsswitch.conf", "hosts: files dns\n")):
-        with tempfile.NamedTemporaryFile("w") as own:
-            print(text, file=own, flush=True)
-            subprocess.run(["mount", "--bind", own.name, path], check=os.path.exists(path))
-    server = socket.socket(type=socket.SOCK_DGRAM)
-    server.bind(("127.0.0.1", 53))
-    threading.Thread(target=serve, args=(server,), daemon=True).start()
+        return 0, [socket.inet_aton("127.0.0.1")] if kind == A else []
+    if name in zone and kind == SRV:
+        return 0, [struct.pack("!3H", *record[:3]) + encode_name(record[3]) for record in zone[name]]
+    return SERVER_FAILURE if name.startswith("failing") else NO_SUCH_NAME, []
 
 
 def record(address, priority=0, target="host.etcd.test"):
@@ -150,5 +111,5 @@ def forged_records(etcd):
 
 
 if __name__ == "__main__":
-    isolate()
+    isolate(resolve)
     leave(run_cases([members, refusals, clients, forged_records], sys.argv[1], only=sys.argv[2:]))

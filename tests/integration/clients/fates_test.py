@@ -1,0 +1,125 @@
+#!/usr/bin/python3
+"""What our clients repeat, and what they say of a write's fate, in front of servers that answer as they are told.
+
+    fates_test.py ETCD LIBRARY_SHELL [CASE...]
+"""
+import concurrent.futures
+import contextlib
+import http.server
+import sys
+import threading
+
+from harness.client import grpc
+from harness.cluster import Cluster, free_ports
+from harness.proxies import Proxy, ctl
+from harness.raw import PUT, Side, field
+from harness.verdict import leave, run_cases
+
+from library import NO_EFFECT, OK, OPEN, TIMEOUT, UNAVAILABLE, Library
+
+DECLINED = ("UNAVAILABLE", "there is no connection available")
+TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
+PUT_K = field(1, b"k")
+
+
+class Servers(grpc.GenericRpcHandler):
+    """Three endpoints. Whichever gets a Put gives the next of the outcomes, and the last one for ever."""
+
+    def __init__(self):
+        self.outcomes, self.puts = [], 0
+        self.addresses = ["127.0.0.1:%d" % port for port in free_ports(3)]
+        self.endpoints = ",".join(self.addresses)
+        self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [self])
+        for address in self.addresses:
+            self.server.add_insecure_port(address)
+
+    def answer(self, *outcomes):
+        self.outcomes, self.puts = outcomes, 0
+
+    def service(self, details):
+        return grpc.unary_unary_rpc_method_handler(self.put) if details.method == PUT else None
+
+    def put(self, request, context):
+        outcome = self.outcomes[min(self.puts, len(self.outcomes) - 1)]
+        self.puts += 1
+        if outcome:
+            context.abort(grpc.StatusCode[outcome[0]], outcome[1])
+        return field(1, field(3, 2))
+
+    def __enter__(self):
+        self.server.start()
+        return self
+
+    def __exit__(self, *unused):
+        self.server.stop(None)
+
+
+def etcdctl(etcd, shell):
+    with Servers() as servers:
+        def put():
+            return ctl(etcd, "--endpoints", servers.endpoints, "--command-timeout=60s", "put", "k", "v")
+        servers.answer(DECLINED, DECLINED, None)
+        assert (put().stdout, servers.puts) == ("OK\n", 3)
+        servers.answer(DECLINED, TIMED_OUT, None)
+        said = put().stderr
+        assert servers.puts == 2 and OPEN in said and said.endswith("Error: %s\n" % TIMED_OUT[1]), said
+    said = ctl(etcd, "--endpoints", servers.endpoints, "--command-timeout=100ms", "put", "k", "v").stderr
+    assert NO_EFFECT in said and said.endswith("Error: context deadline exceeded\n"), said
+
+
+def library(etcd, shell):
+    with Servers() as servers, Library(shell, servers.endpoints) as client:
+        servers.answer(DECLINED, DECLINED, None)
+        assert (client.call("put", "k"), servers.puts) == ((OK, ""), 3)
+        for outcome in [TIMED_OUT, ("CANCELLED", "context canceled"), ("UNKNOWN", "context deadline exceeded"),
+                        ("INTERNAL", "input/output error"), ("UNKNOWN", DECLINED[1])]:
+            servers.answer(outcome, None)
+            assert (client.call("put", "k"), servers.puts) == ((UNAVAILABLE, outcome[1] + "; " + OPEN), 1)
+        servers.answer(("UNKNOWN", "etcdserver: too many requests"))
+        assert client.call("put", "k") == (1, "etcdserver: too many requests")
+    with Library(shell, servers.endpoints, 0.1) as client:
+        status, text = client.call("put", "k")
+        assert status == TIMEOUT and text.endswith(NO_EFFECT), text
+
+
+def proxy(etcd, shell):
+    """Go's client repeats a write that was declined. So the proxy may say that only if all members did."""
+    with Servers() as servers, Proxy(Cluster(etcd), "--endpoints=" + servers.endpoints) as in_front:
+        side = Side(in_front.client)
+        for outcomes, error, puts in [((DECLINED, DECLINED, None), None, 3), ((DECLINED,), DECLINED, 4),
+                                      ((DECLINED, TIMED_OUT, DECLINED), TIMED_OUT, 2)]:
+            servers.answer(*outcomes)
+            assert (side.call(PUT, PUT_K)[1], servers.puts) == (error, puts)
+
+
+def v2_tool(etcd, shell):
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            seen.append(self.path)
+            body = b'{"errorCode":300,"message":"Raft Internal Error","cause":"%s"}' % cause.encode()
+            self.send_response(500)
+            self.send_header("Content-Length", len(body))
+            self.end_headers()
+            self.wfile.write(body)
+        do_GET = do_POST
+
+        def log_message(self, *unused):
+            pass
+
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Handler)) for _ in range(2)]
+        for server in servers:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            stack.callback(server.shutdown)
+        endpoints = ",".join("http://127.0.0.1:%d" % server.server_port for server in servers)
+        append = ["mk", "--in-order", "/queue", "v"]
+        for words, cause, tries in [(append, TIMED_OUT[1], 1), (append, DECLINED[1], 2), (["get", "/k"], TIMED_OUT[1], 2)]:
+            seen = []
+            ctl(etcd, "--no-sync", "--timeout=60s", "--total-timeout=60s", "--endpoints", endpoints, *words,
+                environment={"ETCDCTL_API": "2"}, status=4)
+            assert len(seen) == tries, (words, cause, seen)
+
+
+if __name__ == "__main__":
+    leave(run_cases([etcdctl, library, proxy, v2_tool], *sys.argv[1:3], only=sys.argv[3:]))

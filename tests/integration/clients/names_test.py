@@ -1,0 +1,85 @@
+#!/usr/bin/python3
+"""Our clients reach a member although DNS is slow, and although its name has dead addresses too.
+
+    names_test.py ETCD LIBRARY_SHELL [CASE...]
+"""
+import contextlib
+import socket
+import sys
+import threading
+import time
+
+from harness import name_server
+from harness.cluster import Cluster
+from harness.proxies import Proxy, ctl, put
+from harness.raw import Side
+from harness.verdict import leave, run_cases
+
+from library import Library
+
+SLOW_S = 2.5  # more than the time for dialling
+# The system sorts addresses by how near they are to its own, 127.0.0.1.
+OFF, FROZEN, ALIVE = "127.0.0.2", "127.0.0.4", "127.0.0.200"
+ADDRESSES = {"slow.test": [ALIVE], "quick.test": [ALIVE], "several.test": [OFF, FROZEN, ALIVE]}
+
+
+def resolve(name, kind):
+    if name == "slow.test":
+        time.sleep(SLOW_S)
+    if name == "unanswered.test":
+        threading.Event().wait()
+    return 0, [socket.inet_aton(a) for a in ADDRESSES.get(name, []) if kind == name_server.A]
+
+
+def all_reach(etcd, shell, cluster, port, *hosts):
+    endpoints = ",".join("http://%s:%d" % (host, port) for host in hosts)
+
+    def etcdctl():
+        ctl(etcd, "--endpoints", endpoints, "--command-timeout=20s", "put", "k", "v", status=0)
+
+    def library():
+        with Library(shell, endpoints) as client:
+            client.must("put", "k")
+
+    def proxy():
+        with Proxy(cluster, "--endpoints=" + endpoints) as in_front:
+            put(Side(in_front.client), b"k")
+
+    def v2_tool():
+        ctl(etcd, "--no-sync", "--endpoints", endpoints, "--timeout=2s" if "slow" in endpoints else "--timeout=20s",
+            "--total-timeout=20s", "set", "k", "v", environment={"ETCDCTL_API": "2"}, status=0)
+    # HTTP/1.1 has no greeting that would tell a frozen member from a slow one.
+    run_cases([etcdctl, library, proxy] + ([v2_tool] if "several.test" not in hosts else []), at_once=4)
+
+
+def slow_dns(etcd, shell, cluster, port):
+    all_reach(etcd, shell, cluster, port, "slow.test")
+
+
+def dead_addresses(etcd, shell, cluster, port):
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(socket.create_server((FROZEN, port)))
+        stack.enter_context(socket.create_server((OFF, port), backlog=0))
+        stack.enter_context(socket.create_connection((OFF, port)))  # the queue is full: further SYNs are dropped
+        all_reach(etcd, shell, cluster, port, "several.test")
+
+
+def a_name_without_answer(etcd, shell, cluster, port):
+    """It holds up no other name. The resolver waits longer than the command."""
+    endpoints = ",".join("%s.test:%d" % (host, port) for host in ["unanswered"] * 4 + ["quick"])
+    for _ in range(3):
+        ctl(etcd, "--endpoints", endpoints, "--command-timeout=20s", "put", "k", "v", status=0)
+
+
+def main(etcd, shell, *only):
+    name_server.isolate(resolve)
+    cluster = Cluster(etcd, flags=["--enable-v2"])
+    member = cluster.members[0]
+    port = int(member.client.split(":")[1])
+    member.flags = ["--listen-client-urls=http://%s,http://%s:%d" % (member.client, ALIVE, port)]
+    with cluster:
+        run_cases([slow_dns, dead_addresses, a_name_without_answer], etcd, shell, cluster, port, only=only, at_once=3)
+
+
+if __name__ == "__main__":
+    leave(main(*sys.argv[1:]))
