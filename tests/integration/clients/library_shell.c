@@ -61,10 +61,10 @@ int main(int argc, char **argv)
     if (coracle_open(&options, &client) != CORACLE_OK)
         return 1;
     for (char line[256]; fgets(line, sizeof(line), stdin);) {
-        const char *verb = strtok(line, " \n"), *word = strtok(NULL, " \n");
-        const char *number = strtok(NULL, " \n");
+        char *rest = line;
+        const char *verb = strsep(&rest, " \n"), *word = strsep(&rest, " \n");
         answer[0] = 0;
-        enum coracle_status status = run(verb, word, number ? strtoul(number, NULL, 10) : 0);
+        enum coracle_status status = run(verb, word, strtoul(rest, NULL, 10));
         (void)printf("%d %s\n", status, status == CORACLE_OK ? answer : coracle_error());
         (void)fflush(stdout);
     }
