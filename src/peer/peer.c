@@ -81,6 +81,10 @@ const char *peer_notice_text(enum peer_notice_kind kind)
         return "prober found high clock drift";
     case PEER_NOTICE_CLUSTER_MISMATCH:
         return "request cluster ID mismatch";
+    case PEER_NOTICE_CLUSTER_REJECTED:
+        return "request sent was ignored by remote peer due to cluster ID mismatch";
+    case PEER_NOTICE_ID_MISMATCH:
+        return "ignored streaming request; ID mismatch";
     case PEER_NOTICE_ORIGIN_MISMATCH:
         return "members began with different data, and do not form a cluster";
     case PEER_NOTICE_VERSION_MISMATCH:
@@ -115,6 +119,8 @@ void peers_notice(struct peers *self, const struct peer_notice *notice)
     bool is_refusal =
         notice->kind == PEER_NOTICE_REFUSED || notice->kind == PEER_NOTICE_VERSION_MISMATCH;
     bool may_repeat = notice->kind == PEER_NOTICE_CLUSTER_MISMATCH ||
+                      notice->kind == PEER_NOTICE_CLUSTER_REJECTED ||
+                      notice->kind == PEER_NOTICE_ID_MISMATCH ||
                       notice->kind == PEER_NOTICE_ORIGIN_MISMATCH ||
                       (is_refusal && !peers_find(self, notice->peer));
     if (may_repeat && !refusals_should_log(&self->refusals, notice, io_loop_now_ms(self->loop)))
@@ -171,6 +177,8 @@ void peer_refused(struct peer *self, const char *way, unsigned status, struct by
         notice.kind = PEER_NOTICE_REMOVED;
         said = &self->removed_said;
     } else if (status == 412 && text_holds(text, "cluster ID mismatch")) {
+        notice.kind = PEER_NOTICE_CLUSTER_REJECTED;
+        peers_notice(peers, &notice);
         notice.kind = PEER_NOTICE_CLUSTER_MISMATCH;
         said = &self->cluster_said;
     } else if (status == 412 && text_holds(text, "incompatible version")) {

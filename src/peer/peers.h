@@ -56,6 +56,8 @@ enum peer_notice_kind {
     PEER_NOTICE_BUFFER_FULL,        /* messages are dropped: it takes them too slowly; way */
     PEER_NOTICE_CLOCK,              /* difference_ns is above a second; each 30 s while it is */
     PEER_NOTICE_CLUSTER_MISMATCH,   /* it belongs to cluster `theirs` */
+    PEER_NOTICE_CLUSTER_REJECTED,   /* we dialed it, and it belongs to cluster `theirs` */
+    PEER_NOTICE_ID_MISMATCH,        /* it asked us for a stream of another member */
     PEER_NOTICE_ORIGIN_MISMATCH,    /* its data began with `their_origin`, ours with `origin` */
     PEER_NOTICE_VERSION_MISMATCH,   /* it refused us, or we it, for the version; detail */
     PEER_NOTICE_REFUSED,            /* asked for something we refuse, or refused us; detail */

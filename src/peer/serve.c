@@ -206,7 +206,10 @@ static void stream_begin(struct peers *self, struct http_exchange *exchange, str
         return;
     }
     if (!bytes_equal(http_exchange_header(exchange, "X-Raft-To"), bytes_str(self->id_text))) {
-        peer_say_refused(self, from, "it takes us for another member");
+        peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_ID_MISMATCH,
+                                                 .peer = from,
+                                                 .direction = PEER_SENDING,
+                                                 .detail = "it takes us for another member"});
         peer_serve_text(self, exchange, 412, "to field mismatch");
         return;
     }

@@ -38,6 +38,8 @@ static enum log_level level_of(enum peer_notice_kind kind)
     case PEER_NOTICE_UNREACHABLE:
     case PEER_NOTICE_BUFFER_FULL:
     case PEER_NOTICE_CLOCK:
+    case PEER_NOTICE_CLUSTER_REJECTED:
+    case PEER_NOTICE_ID_MISMATCH:
     case PEER_NOTICE_REFUSED:
     case PEER_NOTICE_MALFORMED:
     case PEER_NOTICE_SNAPSHOT_NOT_SENT:
@@ -77,6 +79,10 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
                                   "that member belongs to another cluster: it first started with "
                                   "another --initial-cluster-token or --initial-cluster");
     }
+    /* Bitnami's start script deletes the data of a member that logs this field. So, as in etcd, a
+     * member that a stranger has dialed does not log it. */
+    if (notice->kind == PEER_NOTICE_CLUSTER_REJECTED)
+        fields[count++] = LOG_STR("error", "cluster ID mismatch");
     char ours[ORIGIN_TEXT_BYTES], theirs[ORIGIN_TEXT_BYTES];
     if (notice->kind == PEER_NOTICE_ORIGIN_MISMATCH) {
         fields[count++] = LOG_STR("local-origin", origin_describe(notice->origin, ours));
