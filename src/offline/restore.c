@@ -6,6 +6,7 @@
 #include "offline/export.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
+#include "server/placeholder.h"
 #include "server/restored.h"
 #include "state/ids.h"
 
@@ -308,6 +309,10 @@ static err make_all(struct restoring *self)
     TRY(prepare_wal(self));
     TRY(make_store(self));
     TRY(make_log(self));
+    err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;
+    if (e.code)
+        return refuse(self, e,
+                      arena_printf(self->arena, "cannot write %s/snap/db", self->unfinished));
     return give_name(self);
 }
 

@@ -31,6 +31,7 @@ struct restore_options {
     bool mark_compacted;
     uint64_t bump_revision;
     bool for_etcd;             /* etcd's own layout: snap/db instead of our store */
+    bool placeholder;          /* as the member's --snap-db-placeholder */
     struct origin *ret_origin; /* gets what the member begins with; may be NULL */
 };
 

@@ -11,6 +11,8 @@
 X(STR, name, "name", "default", NULL, LIVE, "member name")
 X(STR, data_dir, "data-dir", "", NULL, LIVE, "data directory; empty means NAME.etcd")
 X(STR, wal_dir, "wal-dir", "", NULL, LIVE, "directory of the write-ahead log, if apart")
+X(BOOL, snap_db_placeholder, "snap-db-placeholder", "false", NULL, LIVE,
+  "keep a file without data at member/snap/db, for start scripts that test for it")
 X(UINT, snapshot_count, "snapshot-count", "10000", NULL, LIVE, "applied entries between snapshots")
 X(UINT, heartbeat_interval_ms, "heartbeat-interval", "100", NULL, LIVE, "heartbeat in ms")
 X(UINT, election_timeout_ms, "election-timeout", "1000", NULL, LIVE,

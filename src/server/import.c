@@ -2,6 +2,7 @@
 
 #include "bolt/reader.h"
 #include "server/namesake.h"
+#include "server/placeholder.h"
 #include "server/remedy.h"
 #include "state/snapshot_load.h"
 #include "wal/snap_file.h"
@@ -286,7 +287,9 @@ err import_stage(const struct import *self, uint64_t *ret_index, const char **re
     uint64_t snapshot = self->recovery->snapshot.index;
     *ret_index = 0;
     *ret_path = arena_printf(self->arena, "%s/db", self->snap_dir);
-    err e = try_file(self, *ret_path, 0, ret_index, ret_reason);
+    err e = placeholder_is_at(self->build->fs, *ret_path)
+                ? OK
+                : try_file(self, *ret_path, 0, ret_index, ret_reason);
     /* An etcd that was started without an export fails, and may leave a db without any bucket. Our
      * store and the log need no db; whether they are complete is checked afterwards. */
     bool is_needless = err_is(e, ERR_CORRUPT) && self->has_store &&

@@ -339,8 +339,7 @@ static err run_life(struct member_run *self)
     member_metrics_use(self->life->replica, self->life->pins);
     life_start(self->life, self->fronts.inboxes);
     idle_start(&self->idle, self->loop, self->life->replica, &self->fronts);
-    superseded_start(&self->superseded, self->loop, self->life->replica, &self->fs,
-                     self->config->data_dir);
+    superseded_start(&self->superseded, self->loop, self->life->replica, &self->fs, self->config);
     return fronts_start(&self->fronts);
 }
 

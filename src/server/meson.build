@@ -38,6 +38,7 @@ server_src = files(
   'namesake.c',
   'opened_store.c',
   'peer_bridge.c',
+  'placeholder.c',
   'plain_passwords.c',
   'remedy.c',
   'restored.c',

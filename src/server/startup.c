@@ -9,6 +9,7 @@
 #include "server/lineage.h"
 #include "server/log_metadata.h"
 #include "server/namesake.h"
+#include "server/placeholder.h"
 #include "server/remedy.h"
 #include "wal/start.h"
 
@@ -179,7 +180,7 @@ static bool has_foreign_store(struct boot *self, const struct startup_config *co
     if (io_open(config->boot.fs, IO_CWD, path, IO_READ, 0, &file).code)
         return false;
     io_close(config->boot.fs, file);
-    return true;
+    return !placeholder_is_at(config->boot.fs, path);
 }
 
 static err refuse_without_log(struct boot *self, const struct startup_config *config,
@@ -276,6 +277,16 @@ static err take_over(struct boot *self, const struct startup_config *config,
     return boot_open_store(self, &config->boot, index, ret_reason);
 }
 
+static err ensure_placeholder(struct boot *self, const struct startup_config *config,
+                              const char **ret_reason)
+{
+    const char *member = arena_printf(&self->arena, "%s/member", config->config->data_dir);
+    err e = placeholder_ensure(config->boot.fs, member);
+    return e.code ? boot_refuse(self, ret_reason, e,
+                                "--snap-db-placeholder: cannot write snap/db in", member)
+                  : OK;
+}
+
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
 
 static err open_all(struct boot *self, const struct startup_config *config, const char **ret_reason)
@@ -294,6 +305,8 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     if (forced && !self->is_new)
         TRY(force_mark_check(self, boot, ret_reason));
     TRY(boot_prepare(self, boot, ret_reason));
+    if (config->config->snap_db_placeholder)
+        TRY(ensure_placeholder(self, config, ret_reason));
     if (forced && !self->is_new)
         TRY(boot_force_new_cluster(self, boot->log_completions, ret_reason));
     if (!config->is_tool)

@@ -3,9 +3,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "server/import.h"
+#include "server/placeholder.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define LOOK_MS      1000
 #define INDEX_DIGITS 16
@@ -25,12 +27,27 @@ static void warn_of(const char *path)
         LOG_STR("path", path));
 }
 
+/* A start script must find a `db` wherever a kill interrupts this. So the file gets its new name as
+ * a second one. The rename serves filesystems without hard links; after an interrupted attempt both
+ * names are of one file, and it does nothing. */
+static err give_way_to_placeholder(const struct io_fs *fs, int dir, const char *path,
+                                   const char *to)
+{
+    TRY(placeholder_prepare(fs, dir));
+    if (linkat(IO_CWD, path, IO_CWD, to, 0) != 0)
+        TRY(io_rename(fs, IO_CWD, path, IO_CWD, to));
+    TRY(io_sync_dir(fs, dir));
+    return placeholder_name(fs, dir);
+}
+
 /* A failure is reported once, and the next start tries again. */
-static void rename_away(const struct superseded *self, int dir, const char *path, uint64_t index,
-                        struct arena *arena)
+static void rename_away(const struct superseded *self, int dir, const char *path, bool is_db,
+                        uint64_t index, struct arena *arena)
 {
     const char *to = arena_printf(arena, "%s" SUFFIX "%016" PRIx64, path, index);
-    err e = io_rename(self->fs, IO_CWD, path, IO_CWD, to);
+    err e = is_db && self->config->snap_db_placeholder
+                ? give_way_to_placeholder(self->fs, dir, path, to)
+                : io_rename(self->fs, IO_CWD, path, IO_CWD, to);
     if (err_ok(e))
         e = io_sync_dir(self->fs, dir);
     if (e.code) {
@@ -51,7 +68,7 @@ static void rename_below(struct superseded *self, uint64_t limit, bool is_start)
     struct io_names names AUTO(io_names_done) = {0};
     int dir;
     arena_init(&arena, 1024);
-    const char *snap_dir = arena_printf(&arena, "%s/member/snap", self->data_dir);
+    const char *snap_dir = arena_printf(&arena, "%s/member/snap", self->config->data_dir);
     err e = io_open(self->fs, IO_CWD, snap_dir, IO_READ | IO_DIRECTORY, 0, &dir);
     bool is_open = err_ok(e);
     if (is_open)
@@ -61,14 +78,14 @@ static void rename_below(struct superseded *self, uint64_t limit, bool is_start)
     for (size_t i = 0; i < names.count; i++) {
         const char *name = names.names[i].text;
         const char *path = arena_printf(&arena, "%s/%s", snap_dir, name);
-        bool is_db = strcmp(name, "db") == 0;
+        bool is_db = strcmp(name, "db") == 0 && !placeholder_is_at(self->fs, path);
         if (is_start && strstr(name, SUFFIX))
             warn_of(path);
         if (!is_db && !is_received_db(name))
             continue;
         uint64_t index = is_db ? import_db_index(self->fs, path) : strtoull(name, NULL, 16);
         if (index < limit)
-            rename_away(self, dir, path, index, &arena);
+            rename_away(self, dir, path, is_db, index, &arena);
         else if (index < self->oldest_index)
             self->oldest_index = index;
     }
@@ -103,10 +120,10 @@ static void look(void *ctx)
 }
 
 void superseded_start(struct superseded *self, struct io_loop *loop, const struct replica *replica,
-                      const struct io_fs *fs, const char *data_dir)
+                      const struct io_fs *fs, const struct config *config)
 {
     *self = (struct superseded){
-        .loop = loop, .replica = replica, .fs = fs, .data_dir = data_dir, .begin_ms = wall_ms()};
+        .loop = loop, .replica = replica, .fs = fs, .config = config, .begin_ms = wall_ms()};
     io_timer_init(&self->timer, look, self);
     rename_below(self, limit_now(self), true);
     look(self);

@@ -12,6 +12,7 @@
  *
  * The member's store is durable before any of this, and a rename is one step, so a crash leaves
  * either name and the next start goes on. Nothing is deleted, because the files are not ours.
+ * With --snap-db-placeholder, a placeholder (server/placeholder.h) takes the name `db`.
  *
  * Thread: the core's. */
 #pragma once
@@ -19,6 +20,7 @@
 #include "io/file.h"
 #include "io/loop.h"
 #include "replica/replica.h"
+#include "server/config.h"
 
 #define SUPERSEDED_GRACE_MS ((int64_t)60 * 60 * 1000)
 
@@ -26,7 +28,7 @@ struct superseded {
     struct io_loop *loop;
     const struct replica *replica;
     const struct io_fs *fs;
-    const char *data_dir;
+    const struct config *config;
     struct io_timer timer;
     int64_t begin_ms;      /* by the wall clock, as backup jobs are scheduled */
     uint64_t oldest_index; /* of the files that still have their names; UINT64_MAX: none */
@@ -35,6 +37,6 @@ struct superseded {
 /* Renames what is due, and warns of every renamed file. The arguments are borrowed until
  * superseded_stop. */
 void superseded_start(struct superseded *self, struct io_loop *loop, const struct replica *replica,
-                      const struct io_fs *fs, const char *data_dir);
+                      const struct io_fs *fs, const struct config *config);
 /* Harmless on a zeroed struct. */
 void superseded_stop(struct superseded *self);

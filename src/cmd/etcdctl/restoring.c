@@ -7,6 +7,8 @@
 #include "server/cluster_list.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 static void tell_other_hosts(const struct restore_options *options, struct arena *arena)
 {
@@ -29,6 +31,14 @@ static void tell_other_hosts(const struct restore_options *options, struct arena
     (void)fputc('\n', stderr);
 }
 
+/* A start script runs between the restore and the member. Every spelling of "true" that the member
+ * takes begins with one of these letters, and no spelling of "false". */
+static bool member_wants_placeholder(void)
+{
+    const char *value = getenv("ETCD_SNAP_DB_PLACEHOLDER");
+    return value && strspn(value, "1tT") > 0;
+}
+
 int restoring_run(const struct restore_options *options, bool with_log, struct arena *arena)
 {
     const char *why = NULL;
@@ -36,6 +46,7 @@ int restoring_run(const struct restore_options *options, bool with_log, struct a
     struct origin origin;
     struct restore_options asking = *options;
     asking.ret_origin = &origin;
+    asking.placeholder = member_wants_placeholder();
     if (with_log)
         tool_log_begin(LOG_CONSOLE);
     progress_step_polled("Restoring", offline_fs_written_bytes);
