@@ -1,12 +1,13 @@
 #include "credentials/jwt_key.h"
 
 #include "base/check.h"
+#include "wire/pem.h"
 
 #include <errno.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/rsa.h>
+#include <openssl/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -161,20 +162,31 @@ static err key_file_read(struct key_file *self, struct bytes path, struct buf *w
     return OK;
 }
 
-/* Without this callback OpenSSL asks at the terminal. */
-static int no_passphrase(char *to, int size, int writing, void *ctx)
+/* The key alone, a certificate, or an RSA key in the form of PKCS #1. */
+static EVP_PKEY *decode_public_key(struct bytes der)
 {
-    return -1;
+    const uint8_t *at = der.data;
+    EVP_PKEY *key = d2i_PUBKEY(NULL, &at, (long)der.len);
+    if (key)
+        return key;
+    at = der.data;
+    X509 *certificate = d2i_X509(NULL, &at, (long)der.len);
+    at = der.data;
+    key = certificate ? X509_get_pubkey(certificate)
+                      : d2i_PublicKey(EVP_PKEY_RSA, NULL, &at, (long)der.len);
+    X509_free(certificate);
+    return key;
 }
 
-static EVP_PKEY *pem_public_key(BIO *in)
+/* As in etcd, the bytes tell the form of a key, and the label does not matter. */
+static EVP_PKEY *first_key(struct bytes text, bool is_private)
 {
-    EVP_PKEY *key = PEM_read_bio_PUBKEY(in, NULL, no_passphrase, NULL);
-    if (key || BIO_reset(in) != 1)
-        return key;
-    X509 *certificate = PEM_read_bio_X509(in, NULL, no_passphrase, NULL);
-    key = certificate ? X509_get_pubkey(certificate) : NULL;
-    X509_free(certificate);
+    struct pem_reader AUTO(pem_reader_done) reader;
+    EVP_PKEY *key = NULL;
+    pem_reader_init(&reader, text);
+    for (struct pem_block block; !key && pem_reader_next(&reader, &block);)
+        key = is_private ? d2i_AutoPrivateKey(NULL, &block.der.data, (long)block.der.len)
+                         : decode_public_key(block.der);
     return key;
 }
 
@@ -182,11 +194,7 @@ static err key_file_parse(struct key_file *self, const struct jwt_method *method
 {
     if (self->text.len == 0)
         return OK;
-    BIO *in = BIO_new_mem_buf(self->text.data, (int)self->text.len);
-    CHECK(in);
-    self->key = self->is_private ? PEM_read_bio_PrivateKey(in, NULL, no_passphrase, NULL)
-                                 : pem_public_key(in);
-    BIO_free(in);
+    self->key = first_key(buf_bytes(&self->text), self->is_private);
     if (!self->key)
         return REFUSE(why, INVALID "%s holds no %s in PEM form", self->path,
                       self->is_private ? "unencrypted private key" : "public key or certificate");

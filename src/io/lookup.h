@@ -24,7 +24,7 @@ struct addrinfo;
 /* Any thread's, which may wait for a name server: getaddrinfo of stream addresses, freeaddrinfo
  * takes them. port: NULL, or a number. Fails: ERR_NOT_FOUND, ERR_AGAIN. */
 MUST err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_found);
-/* Likewise, the name of an IP address. Fails: ERR_NOT_FOUND. */
+/* Likewise, the first name of an IP address; io/reverse.h has all. Fails: ERR_NOT_FOUND. */
 MUST err io_lookup_name_now(const struct io_address *address, char ret_host[256]);
 /* io_lookup_now for the host's first address alone. */
 MUST err io_lookup_first(const char *host, uint16_t port, struct io_address *ret_address);

@@ -87,6 +87,8 @@ static bool poll_group(struct tls_monitor *self, enum tls_group which)
             LOGI("reloaded TLS file", LOG_STR("side", side), LOG_STR("path", status.file));
         if (status.key_is_exposed)
             LOGW("all users can read the key file", LOG_STR("path", status.key_file));
+        if (status.damaged_blocks > 0)
+            LOGW("skipped PEM blocks that are cut off or damaged", LOG_STR("path", status.file));
         *told = (struct told){.loads = status.loads};
     }
     if (status.changes != told->changes)

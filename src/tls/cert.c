@@ -5,6 +5,8 @@
 #include "tls/reason.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
+#include <openssl/err.h>
 #include <time.h>
 
 int64_t tls_time_s(const ASN1_TIME *time)
@@ -51,6 +53,50 @@ struct tls_text tls_cert_serial_text(const X509 *cert)
     return out;
 }
 
+bool tls_general_name_bytes(const GENERAL_NAME *name, struct bytes *ret_bytes)
+{
+    int type;
+    const ASN1_STRING *value = GENERAL_NAME_get0_value(name, &type);
+    if (type != GEN_DNS && type != GEN_IPADD && type != GEN_EMAIL && type != GEN_URI)
+        return false;
+    *ret_bytes = tls_string_bytes(value);
+    return true;
+}
+
+bool tls_hosts_equal(struct bytes a, struct bytes b)
+{
+    for (size_t i = 0; a.len == b.len && i < a.len; i++)
+        if (tolower(a.data[i]) != tolower(b.data[i]))
+            return false;
+    return a.len == b.len;
+}
+
+X509 *tls_cert_decode(struct bytes der)
+{
+    const uint8_t *at = der.data;
+    X509 *cert = d2i_X509(NULL, &at, (long)der.len);
+    if (cert && at == bytes_end(der))
+        (void)X509_check_purpose(cert, -1, 0); /* fills its caches before threads share it */
+    else
+        X509_free(TAKE(cert));
+    ERR_clear_error();
+    return cert;
+}
+
+void tls_cert_ignore_key_usage(X509 *leaf)
+{
+    ASN1_BIT_STRING *usage = X509_get_ext_d2i(leaf, NID_key_usage, NULL, NULL);
+    if (usage && !ASN1_BIT_STRING_get_bit(usage, 0)) {
+        X509_EXTENSION *parsed = X509_get_ext(leaf, X509_get_ext_by_NID(leaf, NID_key_usage, -1));
+        uint8_t *der = NULL;
+        CHECK(ASN1_BIT_STRING_set_bit(usage, 0, 1));
+        int len = i2d_ASN1_BIT_STRING(usage, &der);
+        CHECK(len > 0 && ASN1_OCTET_STRING_set(X509_EXTENSION_get_data(parsed), der, len));
+        OPENSSL_free(der);
+    }
+    ASN1_BIT_STRING_free(usage);
+}
+
 void tls_cert_common_name(const X509 *cert, struct buf *out)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
@@ -84,39 +130,74 @@ unsigned tls_cert_list_hosts(const X509 *cert, struct tls_reason *out)
     return count;
 }
 
-/* Not X509_check_host: it refuses "*.etcd", the usual name of the pods of a Kubernetes service. */
-static bool name_matches(struct bytes pattern, struct bytes host)
+/* Labels of letters, digits, '_' and '-', which does not begin one. */
+static bool is_host_name(struct bytes name)
 {
-    if (bytes_has_prefix(pattern, BYTES_LIT("*."))) {
-        const uint8_t *dot = memchr(host.data, '.', host.len);
-        if (!dot || dot == host.data)
+    bool begins_label = true;
+    for (size_t i = 0; i < name.len; i++) {
+        uint8_t c = name.data[i];
+        if (!isalnum(c) && c != '_' && (begins_label || (c != '-' && c != '.')))
             return false;
-        pattern = bytes_skip(pattern, 1);
-        host = bytes_skip(host, (size_t)(dot - host.data));
+        begins_label = c == '.';
     }
-    return pattern.len == host.len &&
-           OPENSSL_strncasecmp((const char *)pattern.data, (const char *)host.data, host.len) == 0;
+    return !begins_label;
 }
 
-bool tls_cert_has_host(X509 *cert, const char *host)
+/* Not X509_check_host: it refuses "*.etcd", the usual name of the pods of a Kubernetes service.
+ * Odd names, such as those of Unix sockets, match only themselves. */
+static bool name_matches(struct bytes pattern, struct bytes host)
 {
-    struct io_address address;
-    if (err_ok(io_address_parse(host, 0, &address))) {
-        struct bytes ip = io_address_ip(&address);
-        return X509_check_ip(cert, ip.data, ip.len, 0) == 1;
-    }
-    struct bytes wanted = bytes_str(host);
-    if (wanted.len > 0 && host[wanted.len - 1] == '.')
-        wanted.len--;
+    if (host.len == 0 || bytes_equal(host, BYTES_LIT(".")))
+        return false;
+    if (tls_hosts_equal(pattern, host))
+        return true;
+    if (host.data[host.len - 1] == '.')
+        host.len--;
+    if (!is_host_name(host))
+        return false;
+    const uint8_t *dot = memchr(host.data, '.', host.len);
+    if (dot && bytes_has_prefix(pattern, BYTES_LIT("*.")))
+        return tls_hosts_equal(bytes_skip(pattern, 1), bytes_skip(host, (size_t)(dot - host.data)));
+    return tls_hosts_equal(pattern, host);
+}
+
+static struct bytes unmapped(struct bytes ip)
+{
+    const struct bytes prefix = BYTES_LIT("\0\0\0\0\0\0\0\0\0\0\xff\xff");
+    return ip.len == 16 && bytes_has_prefix(ip, prefix) ? bytes_skip(ip, prefix.len) : ip;
+}
+
+static bool has_name(const X509 *cert, int type, struct bytes wanted)
+{
     GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     bool found = false;
-    for (int i = 0; wanted.len > 0 && !found && i < sk_GENERAL_NAME_num(names); i++) {
-        int type;
-        const ASN1_STRING *name = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, i), &type);
-        found = type == GEN_DNS && name_matches(bytes_of(name->data, (size_t)name->length), wanted);
+    for (int i = 0; !found && i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        struct bytes text;
+        if (name->type == type && tls_general_name_bytes(name, &text))
+            found = type == GEN_DNS ? name_matches(text, wanted)
+                                    : bytes_equal(unmapped(text), unmapped(wanted));
     }
     GENERAL_NAMES_free(names);
     return found;
+}
+
+bool tls_cert_has_ip(const X509 *cert, struct bytes ip)
+{
+    return has_name(cert, GEN_IPADD, ip);
+}
+
+bool tls_cert_has_host(const X509 *cert, const char *host)
+{
+    char bare[IO_ADDRESS_TEXT_BYTES_MAX];
+    size_t len = strlen(host);
+    bool has_brackets = len > 2 && len < sizeof(bare) && host[0] == '[' && host[len - 1] == ']';
+    if (has_brackets)
+        (void)snprintf(bare, sizeof(bare), "%.*s", (int)len - 2, host + 1);
+    struct io_address address;
+    if (err_ok(io_address_parse(has_brackets ? bare : host, 0, &address)))
+        return tls_cert_has_ip(cert, io_address_ip(&address));
+    return has_name(cert, GEN_DNS, bytes_str(host));
 }
 
 err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason)

@@ -27,12 +27,31 @@ struct tls_text tls_ip_text(struct bytes ip);
 /* In lower-case hexadecimal digits. */
 struct tls_text tls_cert_serial_text(const X509 *cert);
 
+static inline struct bytes tls_string_bytes(const ASN1_STRING *string)
+{
+    return bytes_of(ASN1_STRING_get0_data(string), (size_t)ASN1_STRING_length(string));
+}
+
+/* False unless it is one of the kinds that Go reads: DNS name, IP address, mail address or URI. */
+bool tls_general_name_bytes(const GENERAL_NAME *name, struct bytes *ret_bytes);
+/* Ignores the case of ASCII letters. */
+bool tls_hosts_equal(struct bytes a, struct bytes b);
+
+/* A new certificate that threads may share; NULL unless the bytes are exactly one certificate. */
+X509 *tls_cert_decode(struct bytes der);
+/* In TLS 1.2, OpenSSL neither shows nor accepts a server's EC certificate whose keyUsage lacks
+ * digitalSignature. Go ignores a leaf's keyUsage. This sets the bit in what OpenSSL has parsed; the
+ * bytes that are signed and sent stay. Call it before OpenSSL first judges the certificate. */
+void tls_cert_ignore_key_usage(X509 *leaf);
+
 /* Appends the subject's common name as UTF-8. Of several, the last one counts. */
 void tls_cert_common_name(const X509 *cert, struct buf *out);
 /* Appends its DNS names and IP addresses, separated by ", ". Returns how many there are. */
 unsigned tls_cert_list_hosts(const X509 *cert, struct tls_reason *out);
+/* ip has 4 or 16 bytes. An IPv4 address equals its IPv6 form. */
+bool tls_cert_has_ip(const X509 *cert, struct bytes ip);
 /* host is a name or an IP address. Only subject alternative names count, never the common name. */
-bool tls_cert_has_host(X509 *cert, const char *host);
+bool tls_cert_has_host(const X509 *cert, const char *host);
 /* Fails: ERR_USAGE if it has expired or is not valid yet. */
 MUST err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason);
 /* The certificate that expires first; certs must not be empty. */

@@ -9,8 +9,10 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "tls/form.h"
 #include "tls/protocol.h"
 #include "tls/reason.h"
+#include "tls/system.h"
 #include "tls/verify.h"
 
 #include <openssl/err.h>
@@ -157,6 +159,10 @@ static err judge_pair(struct tls_context *self, struct group *group,
                       const struct tls_contents *pair)
 {
     const char *path = group->paths[MAIN_FILE];
+    const char *fault = tls_form_check_syntax(sk_X509_value(pair->certs, 0));
+    ERR_clear_error();
+    if (fault)
+        return TLS_REFUSE(&group->fault, "%s: x509: %s", path, fault);
     SSL *trial = SSL_new(self->http1);
     CHECK(trial);
     bool usable = use_pair(trial, pair);
@@ -175,15 +181,31 @@ static err judge_pair(struct tls_context *self, struct group *group,
     return OK;
 }
 
+/* Replaces the leaf by a copy, because OpenSSL has judged the parsed one. */
+static void prepare_leaf(struct tls_contents *pair)
+{
+    X509 *parsed = sk_X509_value(pair->certs, 0), *leaf = X509_dup(parsed);
+    CHECK(leaf && sk_X509_set(pair->certs, 0, leaf));
+    X509_free(parsed);
+    tls_cert_ignore_key_usage(leaf);
+    (void)X509_check_purpose(leaf, -1, 0); /* fills its caches before threads share it */
+}
+
 static err parse(struct tls_context *self, enum tls_group which, const struct tls_file *file,
                  const struct tls_file *key, struct tls_contents *contents)
 {
     struct group *group = &self->groups[which];
     if (which == TLS_GROUP_CRL)
         return tls_contents_parse_crls(contents, file, &group->fault);
-    TRY(tls_contents_parse_certs(contents, file, &group->fault));
+    TRY(which == TLS_GROUP_CA ? tls_contents_parse_authorities(contents, file, &group->fault)
+                              : tls_contents_parse_certs(contents, file, &group->fault));
+    /* The file may be half written. A start takes the whole blocks, as etcd's does. */
+    if (contents->cut_off && group->in_use)
+        return TLS_REFUSE(&group->fault, "%s: x509: malformed certificate (number %d is cut off)",
+                          file->path, sk_X509_num(contents->certs) + 1);
     if (which == TLS_GROUP_CA)
         return OK;
+    prepare_leaf(contents);
     TRY(tls_contents_parse_key(contents, key, &group->fault));
     return judge_pair(self, group, contents);
 }
@@ -254,22 +276,11 @@ static void refresh(struct tls_context *self, enum tls_group which, bool thoroug
         group->fault.text[0] = '\0';
 }
 
-/* They are read at first need, because parsing them takes 50 ms. The paths are those of several
- * distributions, because a static program runs on any of them. */
+/* They are read at first need, because that takes long. */
 static struct version *system_authorities(void)
 {
-    const char *const paths[] = {
-        secure_getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt",
-        "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
     struct version *version = version_new();
-    struct tls_reason unused;
-    bool chosen = paths[0] && paths[0][0];
-    size_t end = chosen ? 1 : sizeof(paths) / sizeof(paths[0]);
-    for (size_t i = chosen ? 0 : 1; i < end; i++) {
-        if (err_ok(tls_contents_load(&version->contents, paths[i], NULL, &unused)))
-            break;
-        tls_contents_done(&version->contents);
-    }
+    tls_system_authorities_load(&version->contents);
     return version;
 }
 
@@ -289,6 +300,7 @@ void tls_context_poll(struct tls_context *self, enum tls_group which,
     if (group->loads > 0 && which != TLS_GROUP_CRL) {
         const STACK_OF(X509) *certs = group->in_use->contents.certs;
         const X509 *first = tls_certs_first_to_expire(certs);
+        ret_status->damaged_blocks = group->in_use->contents.damaged_blocks;
         ret_status->not_after_s = tls_time_s(X509_get0_notAfter(first));
         (void)snprintf(ret_status->subject, sizeof(ret_status->subject), "%s",
                        tls_name_text(X509_get_subject_name(first)).text);
@@ -308,6 +320,8 @@ static int on_verify(X509_STORE_CTX *store, void *ctx)
     struct tls_context *self = ctx;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_remote *remote = SSL_get_app_data(ssl);
+    if (remote->host)
+        tls_cert_ignore_key_usage(X509_STORE_CTX_get0_cert(store));
     if (!verifies(self, remote))
         return 1;
     pthread_mutex_lock(&self->files_lock);
@@ -382,10 +396,12 @@ static bool name_server(struct tls_context *self, SSL *ssl, struct tls_remote *r
     /* RFC 6066, section 3: no IP address and no dot at the end. */
     struct io_address unused;
     size_t len = strlen(remote->host);
-    if (len > 0 && remote->host[len - 1] == '.')
-        remote->host[--len] = '\0';
-    return len == 0 || err_ok(io_address_parse(remote->host, 0, &unused)) ||
-           SSL_set_tlsext_host_name(ssl, remote->host);
+    char *name = strndup(remote->host, len > 0 && remote->host[len - 1] == '.' ? len - 1 : len);
+    CHECK(name);
+    bool named = !name[0] || err_ok(io_address_parse(name, 0, &unused)) ||
+                 SSL_set_tlsext_host_name(ssl, name);
+    free(name);
+    return named;
 }
 
 SSL *tls_context_new_ssl(struct tls_context *self, struct tls_remote *remote, bool http2)

@@ -58,6 +58,7 @@ struct tls_group_status {
     uint64_t changes;            /* how often the files were found changed */
     struct tls_reason fault;     /* why the files on the disk are not in use; "": they are */
     bool key_is_exposed;         /* all users of the machine may read the key file */
+    unsigned damaged_blocks;     /* that were skipped in the file of certificates in use */
     int64_t not_after_s;         /* Unix time at which the first certificate in use expires */
     char subject[256];           /* of that certificate */
 };

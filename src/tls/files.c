@@ -2,15 +2,16 @@
 
 #include "base/check.h"
 #include "tls/reason.h"
+#include "wire/pem.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <unistd.h>
 
 #define FIRST_READ_BYTES 8192
+#define DAMAGED          " (a block is cut off or damaged)"
 
 /* ---- Bytes ------------------------------------------------------------------------------- */
 
@@ -58,77 +59,71 @@ void tls_file_done(struct tls_file *self)
 
 /* ---- PEM --------------------------------------------------------------------------------- */
 
-static BIO *reader_new(const struct tls_file *file)
+static err parse_certs(struct tls_contents *self, const struct tls_file *file, bool any_label,
+                       struct tls_reason *ret_reason)
 {
-    BIO *reader = BIO_new_mem_buf(file->data, (int)file->len);
-    CHECK(reader);
-    ERR_clear_error();
-    return reader;
-}
-
-/* Without this callback OpenSSL would ask for a password on the terminal. */
-static int no_password(char *to, int cap, int writing, void *was_asked)
-{
-    if (was_asked)
-        *(bool *)was_asked = true;
-    return -1;
-}
-
-/* OpenSSL takes a "-----BEGIN" line that is cut off for text between blocks. */
-static bool ends_in_begin_line(const struct tls_file *file)
-{
-    const uint8_t *newline = memrchr(file->data, '\n', file->len);
-    struct bytes last = bytes_skip(bytes_of(file->data, file->len),
-                                   newline ? (size_t)(newline - file->data) + 1 : 0);
-    const struct bytes begin = BYTES_LIT("-----BEGIN");
-    return last.len > 0 && (bytes_has_prefix(last, begin) || bytes_has_prefix(begin, last));
-}
-
-/* After a read has given nothing. True: the reader had come to the end of a whole file. */
-static bool reader_end(BIO *reader, const struct tls_file *file)
-{
-    unsigned long last = ERR_peek_last_error();
-    ERR_clear_error();
-    BIO_free(reader);
-    return ERR_GET_LIB(last) == ERR_LIB_PEM && ERR_GET_REASON(last) == PEM_R_NO_START_LINE &&
-           !ends_in_begin_line(file);
+    struct pem_reader AUTO(pem_reader_done) reader;
+    pem_reader_init(&reader, bytes_of(file->data, file->len));
+    self->certs = sk_X509_new_null();
+    CHECK(self->certs);
+    for (struct pem_block block; pem_reader_next(&reader, &block);) {
+        bool is_labelled = bytes_equal(block.label, BYTES_LIT("CERTIFICATE"));
+        X509 *cert = is_labelled || any_label ? tls_cert_decode(block.der) : NULL;
+        if (cert)
+            CHECK(sk_X509_push(self->certs, cert));
+        else if (is_labelled)
+            return TLS_REFUSE(ret_reason, "%s: x509: malformed certificate (number %d)", file->path,
+                              sk_X509_num(self->certs) + 1);
+    }
+    self->damaged_blocks = reader.damaged;
+    self->cut_off = reader.cut_off;
+    if (sk_X509_num(self->certs) == 0)
+        return TLS_REFUSE(ret_reason, "%s: tls: failed to find any PEM data in certificate input%s",
+                          file->path, reader.damaged ? DAMAGED : "");
+    return OK;
 }
 
 err tls_contents_parse_certs(struct tls_contents *self, const struct tls_file *file,
                              struct tls_reason *ret_reason)
 {
-    BIO *reader = reader_new(file);
-    self->certs = sk_X509_new_null();
-    CHECK(self->certs);
-    for (X509 *cert; (cert = PEM_read_bio_X509(reader, NULL, no_password, NULL));) {
-        (void)X509_check_purpose(cert, -1, 0); /* fills its caches before threads share it */
-        CHECK(sk_X509_push(self->certs, cert));
-    }
-    if (!reader_end(reader, file))
-        return TLS_REFUSE(ret_reason,
-                          "%s: x509: malformed certificate (number %d is cut off or damaged)",
-                          file->path, sk_X509_num(self->certs) + 1);
-    if (sk_X509_num(self->certs) == 0)
-        return TLS_REFUSE(ret_reason, "%s: tls: failed to find any PEM data in certificate input",
-                          file->path);
-    return OK;
+    return parse_certs(self, file, false, ret_reason);
+}
+
+err tls_contents_parse_authorities(struct tls_contents *self, const struct tls_file *file,
+                                   struct tls_reason *ret_reason)
+{
+    return parse_certs(self, file, true, ret_reason);
+}
+
+static bool is_key_label(struct bytes label)
+{
+    const struct bytes ending = BYTES_LIT(" PRIVATE KEY");
+    return bytes_equal(label, bytes_skip(ending, 1)) ||
+           (label.len >= ending.len &&
+            bytes_equal(bytes_skip(label, label.len - ending.len), ending));
 }
 
 err tls_contents_parse_key(struct tls_contents *self, const struct tls_file *file,
                            struct tls_reason *ret_reason)
 {
-    BIO *reader = reader_new(file);
-    bool encrypted = false;
-    self->key = PEM_read_bio_PrivateKey(reader, NULL, no_password, &encrypted);
-    BIO_free(reader);
+    struct pem_reader AUTO(pem_reader_done) reader;
+    struct pem_block block;
+    pem_reader_init(&reader, bytes_of(file->data, file->len));
+    do {
+        if (!pem_reader_next(&reader, &block))
+            return TLS_REFUSE(ret_reason, "%s: tls: failed to find any PEM data in key input%s",
+                              file->path, reader.damaged ? DAMAGED : "");
+    } while (!is_key_label(block.label));
+    self->key = d2i_AutoPrivateKey(NULL, &block.der.data, (long)block.der.len);
     bool fits = self->key && X509_check_private_key(sk_X509_value(self->certs, 0), self->key);
     ERR_clear_error();
     if (fits)
         return OK;
+    bool encrypted = block.has_headers || bytes_has_prefix(block.label, BYTES_LIT("ENCRYPTED"));
     return TLS_REFUSE(ret_reason, "%s: tls: %s", file->path,
                       self->key   ? "private key does not match public key"
                       : encrypted ? "the key is protected by a password; `openssl pkey` removes it"
-                                  : "failed to find any PEM data in key input");
+                                  : "failed to parse private key");
 }
 
 static void add_crl(struct tls_contents *self, X509_CRL *crl)
@@ -136,6 +131,22 @@ static void add_crl(struct tls_contents *self, X509_CRL *crl)
     /* The first search would sort it, perhaps on a loop. */
     sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(crl));
     CHECK(sk_X509_CRL_push(self->crls, crl));
+}
+
+/* Returns whether all blocks are whole. */
+static bool add_pem_crls(struct tls_contents *self, const struct tls_file *file)
+{
+    struct pem_reader AUTO(pem_reader_done) reader;
+    pem_reader_init(&reader, bytes_of(file->data, file->len));
+    for (struct pem_block block; pem_reader_next(&reader, &block);) {
+        if (!bytes_equal(block.label, BYTES_LIT("X509 CRL")))
+            continue;
+        X509_CRL *crl = d2i_X509_CRL(NULL, &block.der.data, (long)block.der.len);
+        if (!crl)
+            return false;
+        add_crl(self, crl);
+    }
+    return reader.damaged == 0;
 }
 
 err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *file,
@@ -150,12 +161,8 @@ err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *fi
     while (at < end && isspace(*at))
         at++;
     bool whole = at == end;
-    if (sk_X509_CRL_num(self->crls) == 0) {
-        BIO *reader = reader_new(file);
-        while ((crl = PEM_read_bio_X509_CRL(reader, NULL, no_password, NULL)))
-            add_crl(self, crl);
-        whole = reader_end(reader, file);
-    }
+    if (sk_X509_CRL_num(self->crls) == 0)
+        whole = add_pem_crls(self, file);
     ERR_clear_error();
     if (!whole || sk_X509_CRL_num(self->crls) == 0)
         return TLS_REFUSE(ret_reason, "%s: x509: malformed crl", file->path);

@@ -1,6 +1,6 @@
-/* Reads certificates, keys and revocation lists. PEM blocks of other kinds and text between blocks
- * are skipped, so one file may hold a certificate and its key. A block that is cut off or damaged
- * fails the whole file, because the file may be half written.
+/* Reads certificates, keys and revocation lists. PEM blocks of other kinds are skipped, so one file
+ * may hold a certificate and its key. Damaged blocks are skipped too, as Go does, except among
+ * revocation lists, where that would let in whom the file is meant to keep out.
  * All that can fail does so with ERR_USAGE and a reason that names the file.
  * Thread: any; reading waits for the disk. */
 #pragma once
@@ -25,12 +25,18 @@ struct tls_contents {
     STACK_OF(X509) * certs;
     EVP_PKEY *key;
     STACK_OF(X509_CRL) * crls;
+    unsigned damaged_blocks; /* in the file of certificates */
+    bool cut_off;            /* that file ends inside a block */
 };
 
 /* At least one certificate. */
 MUST err tls_contents_parse_certs(struct tls_contents *self, const struct tls_file *file,
                                   struct tls_reason *ret_reason);
-/* The private key of the first of the certificates, which were parsed before. */
+/* The same for trusted certificates. As in etcd, the label of a block does not matter here. */
+MUST err tls_contents_parse_authorities(struct tls_contents *self, const struct tls_file *file,
+                                        struct tls_reason *ret_reason);
+/* The private key of the first of the certificates, which were parsed before. The first block
+ * whose label ends in PRIVATE KEY counts, whichever of PKCS #1, PKCS #8 and SEC 1 it holds. */
 MUST err tls_contents_parse_key(struct tls_contents *self, const struct tls_file *file,
                                 struct tls_reason *ret_reason);
 /* At least one revocation list; all in DER, or all in PEM. */

@@ -1,16 +1,20 @@
 tls_inc = declare_dependency(compile_args: '-I' + inc_root / 'tls')
-tls_deps = [io_dep, ssl_dep, crypto_dep]
+tls_deps = [io_dep, wire_dep, ssl_dep, crypto_dep]
 tls_src = files(
   'acceptor.c',
   'cert.c',
+  'constraints.c',
   'context.c',
   'engine.c',
   'expiry.c',
   'files.c',
+  'form.c',
   'issue.c',
+  'path.c',
   'protocol.c',
   'reason.c',
   'socket.c',
+  'system.c',
   'verify.c',
 )
 tls_lib = static_library('tls', tls_src, dependencies: tls_deps + [tls_inc])

@@ -5,6 +5,7 @@
 #include "tls/reason.h"
 
 #include <openssl/ssl.h>
+#include <stdatomic.h>
 
 #define CHAIN_BYTES_MAX (64 << 10)
 
@@ -124,6 +125,20 @@ bool tls_protocol_allows_http2(const struct tls_settings *settings)
     return false;
 }
 
+typedef int security_policy(const SSL *ssl, const SSL_CTX *ctx, int question, int bits, int nid,
+                            void *subject, void *data);
+
+static security_policy *_Atomic library_policy;
+
+/* Go shows its chain as it is, and leaves the verdict to the other end. That end may trust the leaf
+ * itself, or need none of the old links with SHA-1 that a bundle still holds. */
+static int on_security_question(const SSL *ssl, const SSL_CTX *ctx, int question, int bits, int nid,
+                                void *subject, void *data)
+{
+    return question == SSL_SECOP_CA_MD || question == SSL_SECOP_CA_KEY ||
+           atomic_load(&library_policy)(ssl, ctx, question, bits, nid, subject, data);
+}
+
 err tls_protocol_apply(const struct tls_settings *settings, SSL_CTX *ctx,
                        struct tls_reason *ret_reason)
 {
@@ -140,6 +155,9 @@ err tls_protocol_apply(const struct tls_settings *settings, SSL_CTX *ctx,
 
     /* Level 1 is Go's rule: RSA keys from 1,024 bits, and no signatures with SHA-1 or MD5. */
     SSL_CTX_set_security_level(ctx, 1);
+    CHECK(SSL_CTX_get_security_callback(ctx) != on_security_question);
+    atomic_store(&library_policy, SSL_CTX_get_security_callback(ctx));
+    SSL_CTX_set_security_callback(ctx, on_security_question);
     SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                  SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     /* OpenSSL decrypts in a buffer of its own, where a password would outlive its call. */

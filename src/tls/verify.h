@@ -1,12 +1,14 @@
 /* Judges the certificates that the other end shows. The rules are those of Go and etcd, which
  * differ from OpenSSL's defaults. In this order:
  *
- *  1. The chain leads to any trusted certificate, which need not be a root. All are in date.
- *  2. Each certificate of the chain allows the other end's role, allows any usage, or has no
+ *  1. A valid path leads to any trusted certificate, which need not be a root (tls/path.h).
+ *  2. Each certificate of the path allows the other end's role, allows any usage, or has no
  *     extended key usage. The key usage bits of the leaf do not matter.
  *  3. A server's certificate is valid for the host that was dialled.
  *  4. If there is a list of allowed names or hosts, one entry matches.
- *  5. No certificate of the chain is revoked.
+ *  5. No certificate that was shown is revoked, nor is the trusted one.
+ *
+ * If a path breaks a rule, another path may keep all.
  *
  * Thread: any.  Owns: nothing. */
 #pragma once
@@ -21,7 +23,7 @@ struct tls_rules {
     const char *host;                   /* NULL: the other end is a client */
 };
 
-/* `shown` begins with the leaf. Returns X509_V_OK and the chain up to the trusted certificate,
+/* `shown` begins with the leaf. Returns X509_V_OK and the certificates of rule 5, leaf first,
  * which the caller frees; or a reason, and the code from which OpenSSL chooses the alert. */
 int tls_verify(const struct tls_rules *rules, STACK_OF(X509) * shown, STACK_OF(X509) * *ret_chain,
                struct tls_reason *ret_reason);
@@ -31,7 +33,7 @@ MUST err tls_verify_not_revoked(const struct tls_contents *revoked, const STACK_
 
 /* Whether a client's certificate belongs to the address that the client comes from. It does if it
  * names no host at all, if it names the IP address, if one of its DNS names resolves to the
- * address, or if the address resolves to one of its DNS names. Resolving may wait for seconds.
+ * address, or if one of them covers any name of the address. Resolving may wait for seconds.
  * Fails: ERR_AGAIN if the answer needs may_resolve; ERR_USAGE with a reason. */
 MUST err tls_verify_address(X509 *leaf, const struct io_address *from, bool may_resolve,
                             struct tls_reason *ret_reason);

@@ -162,6 +162,7 @@ RECIPES = {
     "etcdutl-3.7": go_program("etcdutl", "", ordinary=True),
     "walread-3.7": go_program("etcd37", "walread", ordinary=True),
     "canonical-3.7": go_program("etcd37", "canonical", ordinary=True),
+    "handshakes-3.7": go_program("etcd37", "handshakes", ordinary=True),
     "go-client": go_program("client37", "client", ordinary=True),
     "go-gauntlet": go_program("client37", "gauntlet", ordinary=True),
     "node": Recipe(build_node, ".", contents("node/*"), True),

@@ -1,7 +1,13 @@
 # The same calls and files for etcd 3.7 and for Coracle.
 wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [storage_dep])
 canonical_tool = executable('canonical_tool', 'canonical_tool.c', dependencies: [state_dep])
+certificates_tool = executable('certificates_tool', 'certificates_tool.c',
+  dependencies: [tls_dep, credentials_dep])
 process_tests += [
+  ['compare-certificates', 'ordinary', [files('certificates_test.py'), certificates_tool, '--chains', '200',
+    '--files', '100']],
+  ['compare-certificates-long', 'long-seeds', [files('certificates_test.py'), certificates_tool, '--seed', '2',
+    '--chains', '2000', '--files', '2000']],
   ['compare-wal', 'ordinary', [files('wal_test.py'), wal_tool]],
   ['compare-canonical-3.7', 'ordinary', [files('canonical_test.py'), canonical_tool, '3.7']],
   ['compare-canonical-3.6', 'long-versions', [files('canonical_test.py'), canonical_tool, '3.6']],
