@@ -62,6 +62,7 @@ struct client_config {
     /* Borrowed; NULL: https endpoints are verified by the system's authorities. An endpoint without
      * a scheme follows the first endpoint, and if that has none, it uses TLS if this is set. */
     struct tls_context *tls;
+    bool use_proxy; /* obeys HTTPS_PROXY and NO_PROXY (client/tunnel.h) */
     /* For tools: a call fails at once if TLS was refused with all endpoints that could serve it and
      * none of them was ever reached. Such a client does not dial again. */
     bool fail_if_refused;

@@ -33,6 +33,16 @@ static const char *reason_text(err e)
     }
 }
 
+static const char *dialled_host(const struct endpoint_conn *self)
+{
+    return self->tunnel ? self->tunnel->host : self->endpoint.host;
+}
+
+static uint16_t dialled_port(const struct endpoint_conn *self)
+{
+    return self->tunnel ? self->tunnel->port : self->endpoint.port;
+}
+
 static void failure_note(struct endpoint_conn *self, err e)
 {
     const struct endpoint *at = &self->endpoint;
@@ -46,9 +56,16 @@ static void failure_note(struct endpoint_conn *self, err e)
         (void)snprintf(self->failure, sizeof(self->failure), "%s", tls_failure);
         return;
     }
+    if (tunnel_refusal(&self->socket)) {
+        (void)snprintf(self->failure, sizeof(self->failure),
+                       "failed to do connect handshake with the proxy in HTTPS_PROXY, response: %s",
+                       tunnel_refusal(&self->socket));
+        return;
+    }
     if (self->state == ENDPOINT_CONN_LOOKUP) {
         (void)snprintf(self->failure, sizeof(self->failure), "dial tcp: lookup %.120s: %s",
-                       at->host, err_is(e, ERR_NOT_FOUND) ? "no such host" : reason_text(e));
+                       dialled_host(self),
+                       err_is(e, ERR_NOT_FOUND) ? "no such host" : reason_text(e));
         return;
     }
     if (self->state != ENDPOINT_CONN_CONNECTING) {
@@ -61,8 +78,9 @@ static void failure_note(struct endpoint_conn *self, err e)
     }
     if (self->address_count > 0)
         io_address_text(&self->addresses[self->address_at], text);
-    (void)snprintf(self->failure, sizeof(self->failure), "dial %s %s: %s",
-                   at->unix_socket ? "unix" : "tcp", text, reason_text(e));
+    (void)snprintf(self->failure, sizeof(self->failure), "%sdial %s %s: %s",
+                   self->tunnel ? "proxyconnect tcp: " : "", at->unix_socket ? "unix" : "tcp", text,
+                   reason_text(e));
 }
 
 static void lookup_leave(struct endpoint_conn *self)
@@ -152,7 +170,9 @@ static err connect_to(struct endpoint_conn *self, const struct io_address *addre
     self->heard = false;
     TRY(io_socket_connect(&self->socket, self->hub->loop, address, self->dial_deadline_ms,
                           &self->hub->ready));
-    if (self->endpoint.tls)
+    if (self->tunnel)
+        tunnel_dial(self->tunnel, &self->socket, self->endpoint.tls ? &dial : NULL);
+    else if (self->endpoint.tls)
         tls_socket_dial(&self->socket, &dial);
     return OK;
 }
@@ -250,8 +270,8 @@ static void lookup_start(struct endpoint_conn *self)
     list_init(&box->node);
     err e = hub_workers(self->hub, &workers);
     if (err_ok(e))
-        e = io_lookup_start(&box->lookup, workers, self->hub->loop, self->endpoint.host,
-                            self->endpoint.port, on_lookup, box);
+        e = io_lookup_start(&box->lookup, workers, self->hub->loop, dialled_host(self),
+                            dialled_port(self), on_lookup, box);
     if (!err_ok(e)) {
         free(box);
         give_up(self, e);
@@ -274,7 +294,7 @@ void endpoint_conn_connect(struct endpoint_conn *self)
             connect_first(self, 1);
         return;
     }
-    if (err_ok(io_address_parse(self->endpoint.host, self->endpoint.port, &self->addresses[0])))
+    if (err_ok(io_address_parse(dialled_host(self), dialled_port(self), &self->addresses[0])))
         connect_first(self, 1);
     else
         lookup_start(self);
@@ -398,6 +418,8 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
     *self = (struct endpoint_conn){.hub = hub, .config = config, .endpoint = *endpoint, .bad = bad};
     endpoint->text = NULL;
     self->socket.fd = -1;
+    if (config->use_proxy && !bad)
+        self->tunnel = tunnel_new(&self->endpoint);
     if (bad)
         (void)snprintf(self->failure, sizeof(self->failure),
                        "dial tcp: address %.200s: bad address", self->endpoint.text);
@@ -408,5 +430,6 @@ void endpoint_conn_done(struct endpoint_conn *self)
 {
     endpoint_conn_disconnect(self);
     list_remove(&self->hub_node);
+    tunnel_free(self->tunnel);
     endpoint_done(&self->endpoint);
 }

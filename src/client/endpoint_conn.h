@@ -16,6 +16,7 @@
 #include "client/endpoint.h"
 #include "client/health.h"
 #include "client/hub.h"
+#include "client/tunnel.h"
 #include "io/lookup.h"
 #include "io/socket.h"
 #include "rpc/client.h"
@@ -36,6 +37,7 @@ struct endpoint_conn_config {
     struct bytes user_agent;
     struct tls_context *tls; /* for endpoints with TLS; NULL: the hub's default */
     uint32_t window_bytes;   /* as rpc_client_config's */
+    bool use_proxy;
     uint64_t dial_timeout_ms;
     uint64_t ping_interval_ms;
     uint64_t ping_timeout_ms;
@@ -53,7 +55,8 @@ struct endpoint_conn {
     struct list hub_node;
     const struct endpoint_conn_config *config; /* the holder's */
     struct endpoint endpoint;
-    bool bad; /* its endpoint cannot be understood: never connected */
+    struct tunnel *tunnel; /* NULL: no proxy lies between */
+    bool bad;              /* its endpoint cannot be understood: never connected */
     enum endpoint_conn_state state;
     struct io_socket socket;
     struct rpc_client *rpc; /* from GREETING on */

@@ -276,6 +276,7 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
         .endpoints = endpoints.items,
         .endpoint_count = endpoints.count,
         .tls = self->tls,
+        .use_proxy = true,
         .fail_if_refused = true,
         .user = o->user,
         .password = o->password,

@@ -7,6 +7,7 @@ process_tests += [
     'keepalive_behind_a_full_socket', 'json_on_a_quiet_thread', 'requests_that_wait_for_their_client']],
   ['tls-reloading', 'ordinary', [files('reloading_test.py'), etcd_exe], {'fronts': 4}],
   ['tls-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
+  ['tls-surroundings', 'ordinary', [files('surroundings_test.py'), etcd_exe], {'fronts': 2}],
   ['tls-tools', 'ordinary', [files('tools_test.py'), etcd_exe], {'fronts': 1}],
   ['tls-verification', 'ordinary', [files('verification_test.py'), etcd_exe], {'fronts': 2}],
   ['tls-habits-large', 'long-large', [files('habits_test.py'), etcd_exe, 'unread_json',
