@@ -118,10 +118,10 @@ static int check_with_openssl(STACK_OF(X509) * path, struct tls_reason *ret_reas
 static int check_go_rules(const STACK_OF(X509) * path, int depth, struct tls_reason *ret_reason)
 {
     X509 *issuer = sk_X509_value(path, depth);
-    /* OpenSSL also takes a root whose keyUsage allows signing; RFC 5280, section 4.2.1.9, does not.
-     */
-    if (X509_get_version(issuer) == X509_VERSION_3 &&
-        !(X509_get_extension_flags(issuer) & EXFLAG_BCONS)) {
+    /* For OpenSSL, keyUsage is enough to make the last one an authority. RFC 5280, section 4.2.1.9,
+     * demands more. */
+    if (depth == sk_X509_num(path) - 1 && X509_get_version(issuer) == X509_VERSION_3 &&
+        !(X509_get_extension_flags(issuer) & EXFLAG_CA)) {
         tls_reason_set(ret_reason, UNKNOWN_AUTHORITY "(\"%s\" lacks basicConstraints with CA:TRUE)",
                        tls_name_text(X509_get_subject_name(issuer)).text);
         return X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT;

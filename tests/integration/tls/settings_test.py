@@ -51,7 +51,7 @@ def bad_files():
                 (certs + keys + crl, missing, "no such file or directory"),
                 (certs + keys + crl, pki.FOLDER, "is a directory"),
                 (certs, SERVER.key_file, "failed to find any PEM data in certificate input"),
-                (certs, file_of(SERVER.pem + CA.pem[:200]), "number 2 is cut off"),
+                (certs, file_of(SERVER.pem[:200]), "a block is cut off or damaged"),
                 (keys, SERVER.file, "failed to find any PEM data in key input"),
                 (keys, USER.key_file, "private key does not match public key"),
                 (keys, locked, "protected by a password"),

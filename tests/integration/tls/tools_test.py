@@ -84,7 +84,7 @@ def ways_to_ask():
                       environment={"ETCDCTL_API": "2"}), "two")
         other = Cert("other")
         with Server(**pair(Cert("s", other, ["127.0.0.1"]))) as second:
-            there, trusted = second.at["client"], {"SSL_CERT_FILE": other.file}
+            there, trusted = second.at["client"], {"SSL_CERT_FILE": other.file, "SSL_CERT_DIR": "/missing"}
             fails(ctl("https://" + there, "get", "k", cert=None, ca=None), "unknown authority")
             mirror = Live(ETCDCTL, at, [*identity(USER), "make-mirror", "--prefix=k", "--dest-cacert", other.file, there])
             wait_for(lambda: ctl(there, "--insecure-transport=false", "get", "k", cert=None, ca=None,

@@ -7,7 +7,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from harness import pki
 from harness.pki import Cert, file_of
-from harness.tls_rig import CA, PATIENCE_S, USER, Server, both_sides, has, identity, main, outcome, pair, run
+from harness.tls_rig import CA, PATIENCE_S, USER, Server, both_sides, ctl, has, identity, main, outcome, pair, run
 from harness.waiting import wait_for
 
 EVERYWHERE = ("client", "peer", "metrics")
@@ -106,9 +106,32 @@ def old_bundle():
             has(outcome(server.at["client"], cert), result)
 
 
+def renewed_and_cross_signed():
+    """compare/certificates_test.py has the many cases. Here a member and etcdctl show that they judge alike."""
+    old, new = Cert("old", days=(-9, -1)), Cert("new")
+    renewed, crossed = Cert("old", key=old.key), Cert("old", new, ca=True, key=old.key)
+    by_serial = x509.AuthorityKeyIdentifier(None, [x509.DirectoryName(old.subject)], old.serial)
+    cert = Cert("both", old, ["127.0.0.1"], more=by_serial)
+    cert.file = file_of(cert.pem + old.pem + crossed.pem)
+    for trusted in (renewed, new):
+        trusted.file = file_of(old.pem + trusted.pem)
+        with Server(trusted_ca_file=trusted.file, **pair(cert)) as server:
+            has(ctl("https://" + server.at["client"], "put", "a", "b", cert=cert, ca=trusted).stdout, "OK")
+            has(ctl("https://" + server.at["client"], "put", "a", "b", cert=cert, ca=old).stderr, "has expired")
+
+
+def files_from_templates():
+    cert = Cert("server", CA, ["127.0.0.1"], more=x509.KeyUsage(False, False, True, *[False] * 6))
+    cut_off = file_of(CA.pem + USER.pem[:200])
+    with Server(cert_file=file_of(cert.pem.replace(b"\n", b"\n\n")), key_file=file_of(cert.key_pem.replace(b" EC ", b" RSA ")),
+                trusted_ca_file=cut_off, tls_max_version="TLS1.2") as server:
+        has(ctl("https://" + server.at["client"], "put", "a", "b").stdout, "OK")
+        server.wait_line("skipped PEM blocks", cut_off)
+
+
 def system_authorities():
     server = Server(client_cert_auth="true", **pair())
-    server.environment["SSL_CERT_FILE"] = CA.file
+    server.environment |= {"SSL_CERT_FILE": CA.file, "SSL_CERT_DIR": "/missing"}
     with server:
         check(server, USER, listeners=["client"])
         check(server, Cert("a", Cert("other")), "UNKNOWN_CA", listeners=["client"])
@@ -175,4 +198,4 @@ def revoked_on_separate_ports():
 
 
 main(chains, anchors, named_like_its_authority, system_authorities, no_certificate_asked, key_types, allowed_names,
-     allowed_hosts, addresses, old_bundle, revoked_on_separate_ports)
+     allowed_hosts, addresses, old_bundle, renewed_and_cross_signed, files_from_templates, revoked_on_separate_ports)

@@ -164,7 +164,8 @@ def compare_files(judges, seed):
     secret = private_block(random, key)
     if random.random() < 0.25:
         forms = [PublicFormat.SubjectPublicKeyInfo] + [PublicFormat.PKCS1] * (key.kind == "rsa")
-        public = choice([own.der, *(key.private.public_key().public_bytes(Encoding.DER, form) for form in forms)])
+        public = choice([key.private.public_key().public_bytes(Encoding.DER, form) for form in forms]
+                        + [own.der] * (key.kind != "ed25519"))
         files = {"key": file_of(random, story, [secret]),
                  "cert": file_of(random, story, [(choice(["PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE"]), public)])}
         judges.compare("token keys", story, {"p256": "ES256", "rsa": "RS256", "ed25519": "EdDSA"}[key.kind], **files)
@@ -186,6 +187,7 @@ def known_differences(judges):
     own_key = pem("PRIVATE KEY", LEAF.key.pkcs8)
     negative = h.Certificate(ROOT.subject, ROOT.key, None, -1, AUTHORITY)
     undecodable = h.Certificate(LEAF.subject, LEAF.key, ROOT, 7, [*FOR_HOST, ("2.16.840.1.113730.1.1", False, h.NULL)])
+    edwards = h.Certificate(LEAF.subject, h.key("ed25519", 104), ROOT, 8, [])
     for what, verdicts, role, case in (
             ("a CA file without certificates", "refused unusable", "serve", {"ca": b"nothing\n"}),
             ("a key in the CA file", "unusable accepted", "serve", {"ca": bundle(ROOT) + own_key}),
@@ -194,6 +196,8 @@ def known_differences(judges):
             ("a byte order mark", "unusable accepted", "serve", {"key": BYTE_ORDER_MARK + own_key}),
             ("no certificate behind the leaf", "refused unusable", "serve", {"cert": bundle(LEAF) + pem("CERTIFICATE", b"x")}),
             ("parameters before a key for tokens", "unusable accepted", "ES256", {"key": pem(*EC_PARAMETERS) + own_key}),
+            ("a certificate as the public key for EdDSA", "unusable accepted", "EdDSA",
+             {"cert": bundle(edwards), "key": pem("PRIVATE KEY", edwards.key.pkcs8)}),
             ("an extension that OpenSSL cannot decode", "accepted refused", "serve", {"shown": [undecodable]}),
             ("a root's serial number is revoked", "refused accepted", "serve",
              {"shown": [LEAF, MIDDLE, ROOT], "crl": h.revocation_list([ROOT.serial])}),

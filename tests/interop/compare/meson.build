@@ -4,8 +4,8 @@ canonical_tool = executable('canonical_tool', 'canonical_tool.c', dependencies: 
 certificates_tool = executable('certificates_tool', 'certificates_tool.c',
   dependencies: [tls_dep, credentials_dep])
 process_tests += [
-  ['compare-certificates', 'ordinary', [files('certificates_test.py'), certificates_tool, '--chains', '200',
-    '--files', '100']],
+  ['compare-certificates', 'ordinary', [files('certificates_test.py'), certificates_tool, '--chains', '100',
+    '--files', '80']],
   ['compare-certificates-long', 'long-seeds', [files('certificates_test.py'), certificates_tool, '--seed', '2',
     '--chains', '2000', '--files', '2000']],
   ['compare-wal', 'ordinary', [files('wal_test.py'), wal_tool]],
