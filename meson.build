@@ -66,15 +66,10 @@ m_dep = cc.find_library('m', required: false)
 # -Dstatic=true: programs that need nothing of the system that they run on.
 static = get_option('static')
 if static
-  add_project_arguments('-DCORACLE_STATIC', language: 'c')
-  add_project_link_arguments('-static-pie', language: 'c')
-  isal_dep = declare_dependency(
-    link_args: run_command('scripts/isal-static.sh', check: true).stdout().strip())
-  uv_dep = dependency('libuv-static')
-else
-  isal_dep = dependency('libisal')
-  uv_dep = dependency('libuv')
+  # PROGRAM.map tells scripts/package-licenses.sh which libraries went into the program.
+  add_project_link_arguments('-static-pie', '-Wl,-Map=%.map', language: 'c')
 endif
+uv_dep = dependency(static ? 'libuv-static' : 'libuv')
 nghttp2_dep = dependency('libnghttp2', static: static)
 protobufc_dep = dependency('libprotobuf-c', static: static)
 crypto_dep = dependency('libcrypto', static: static)

@@ -23,7 +23,6 @@ BuildRequires:  pkgconfig(libssl)
 BuildRequires:  pkgconfig(json-c)
 BuildRequires:  pkgconfig(yaml-0.1)
 BuildRequires:  pkgconfig(libcares)
-BuildRequires:  pkgconfig(libisal)
 BuildRequires:  libdeflate-devel
 BuildRequires:  libxcrypt-devel
 BuildRequires:  llhttp-devel

@@ -8,7 +8,7 @@ set -eu
 
 build_packages="gcc libc6-dev meson ninja-build pkg-config dpkg-dev
     libnghttp2-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler libssl-dev
-    libjson-c-dev libyaml-dev libc-ares-dev libisal-dev libdeflate-dev libcrypt-dev"
+    libjson-c-dev libyaml-dev libc-ares-dev libdeflate-dev libcrypt-dev"
 # Debian 12 has no such library; scripts/llhttp.sh takes its sources instead.
 if [ "$(. /etc/os-release && echo "$ID ${VERSION_ID:-}")" = "debian 13" ]; then
     build_packages="$build_packages libllhttp-dev"
@@ -18,7 +18,7 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
     openssl python3-cryptography
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
-static_packages="nasm make ca-certificates"
+static_packages="ca-certificates"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
     llvm-14"

@@ -3,7 +3,8 @@ io_deps = [base_dep, uv_dep, crypto_dep]
 io_src = files('address.c', 'background.c', 'bulk.c', 'file.c', 'listener.c', 'lookup.c', 'loop.c',
   'resources.c', 'reverse.c', 'socket.c', 'standard_files.c', 'worker.c')
 if io_src.length() > 0
-  io_lib = static_library('io', io_src, dependencies: io_deps + [io_inc])
+  io_lib = static_library('io', io_src, dependencies: io_deps + [io_inc],
+    c_args: static ? '-DCORACLE_STATIC' : [])
   io_dep = declare_dependency(link_with: io_lib, dependencies: io_deps + [io_inc])
 else
   io_dep = declare_dependency(dependencies: io_deps + [io_inc])

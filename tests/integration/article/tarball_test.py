@@ -22,9 +22,6 @@ def main():
     script, old_kernel = sys.argv[1:3]
     if os.geteuid() != 0:
         skip("not root: no root directory of its own")
-    for tool in ("nasm", "make"):
-        if not shutil.which(tool):
-            skip("%s is not installed: scripts/deps.sh --static" % tool)
     with tempfile.TemporaryDirectory(prefix="coracle-tarball-") as work:
         subprocess.run([script, work], check=True, stdout=subprocess.DEVNULL)
         name = next(n for n in os.listdir(work) if n.endswith(".tar.gz"))

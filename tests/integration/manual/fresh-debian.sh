@@ -21,9 +21,8 @@ if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered" ]; then
     apt="apt-get -qq -o Dir::Etc::SourceList=debian.list -o Dir::Cache::Archives=$mirror -o APT::Sandbox::User=root"
     inside "$apt update
         $apt install --download-only --no-install-recommends $(echo $offered)
-        $apt download node-llhttp
-        $apt source --download-only libisal"
-    (cd "$debian$mirror" && apt-ftparchive packages . >Packages && apt-ftparchive sources . >Sources)
+        $apt download node-llhttp"
+    (cd "$debian$mirror" && apt-ftparchive packages . >Packages)
     echo "deb [trusted=yes] copy:$mirror ./" >"$debian/etc/apt/sources.list"
     inside "apt-get -qq update"
     echo "$offered" >"$debian$mirror/offered"

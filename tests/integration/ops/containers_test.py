@@ -230,7 +230,7 @@ def main():
         for check in (check_defaults, check_stop_during_start, check_compose, check_kubernetes):
             check(image)
         return
-    need("buildah", "nasm", "ip", "nsenter")
+    need("buildah", "ip", "nsenter")
     if not can_unshare("-mnpf"):
         skip("no namespaces here")
     with tempfile.TemporaryDirectory(prefix="coracle-image-") as work:

@@ -20,7 +20,7 @@ def check_dependencies(debs):
         skip_part("the dependencies: this machine has no package lists")
         return
     plan = run("apt-get", *empty, "--simulate", "--no-install-recommends", "install", *debs).stdout
-    for package in ("coracle", "libcoracle-dev", "libuv1", "libisal2", "libssl3"):
+    for package in ("coracle", "libcoracle-dev", "libuv1", "libssl3"):
         assert f"Inst {package} " in plan, plan
 
 

@@ -97,6 +97,35 @@ static void crc_continues_and_combines(void **state)
     }
 }
 
+static uint32_t crc_bit_by_bit(uint32_t crc, uint8_t byte)
+{
+    uint32_t state = ~crc ^ byte;
+    for (int bit = 0; bit < 8; bit++)
+        state = (state >> 1) ^ (state & 1 ? 0x82f63b78U : 0);
+    return ~state;
+}
+
+/* Members on different processors read each other's checksums. */
+static void crc_is_the_same_on_every_processor(void **state)
+{
+    static uint8_t data[400000];
+    struct prng prng;
+    prng_init(&prng, 4);
+    for (size_t i = 0; i < sizeof(data); i++)
+        data[i] = (uint8_t)prng_next(&prng);
+    for (size_t from = 0; from < 8; from++) {
+        uint32_t before = (uint32_t)prng_next(&prng);
+        uint32_t expected = before;
+        for (size_t n = 0; from + n < sizeof(data); n++) {
+            if (n < 1700 || n % 49152 == 0 || n % 39989 == 0) {
+                assert_int_equal(crc32c(before, bytes_of(data + from, n)), expected);
+                assert_int_equal(crc32c_portable(before, bytes_of(data + from, n)), expected);
+            }
+            expected = crc_bit_by_bit(expected, data[from + n]);
+        }
+    }
+}
+
 /* A length of 2^40 cannot be laid out: a run of zeros is folded by doubling instead. */
 static void crc_combines_long_lengths(void **state)
 {
@@ -237,6 +266,7 @@ int main(void)
         cmocka_unit_test(try_returns_the_first_failure),
         cmocka_unit_test(crc_has_the_known_values),
         cmocka_unit_test(crc_continues_and_combines),
+        cmocka_unit_test(crc_is_the_same_on_every_processor),
         cmocka_unit_test(crc_combines_long_lengths),
         cmocka_unit_test(prng_repeats_and_stays_within_bounds),
         cmocka_unit_test(duration_reads_as_go_writes_it),
