@@ -64,6 +64,8 @@ static int unknown_command(const char *name)
 {
     bool any = false;
     (void)fprintf(stderr, "Error: unknown command \"%s\" for \"%s\"\n", name, root->name);
+    if (root->explain_unknown)
+        root->explain_unknown(name);
     for (unsigned i = 0; i < root->child_count; i++) {
         const struct command *child = &root->children[i];
         if (!child->run && !child->children)

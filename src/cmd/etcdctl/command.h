@@ -27,6 +27,8 @@ struct command {
     int (*run)(struct ctl *ctl, const void *options, struct strings args);
     const struct command *children;
     unsigned child_count;
+    /* Of a program: says more on stderr about a command that it does not know; NULL. */
+    void (*explain_unknown)(const char *name);
     bool offline; /* asks no server: the environment is not looked at */
 };
 

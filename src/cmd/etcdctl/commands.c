@@ -7,6 +7,9 @@
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
 #include "etcdctl/snapshot.h"
+#include "etcdctl/v2.h"
+
+#include <string.h>
 
 static const struct command member_commands[] = {
     {.name = "add",
@@ -471,6 +474,17 @@ static const struct command commands[] = {
      .run = command_run_cluster_health},
 };
 
+/* Guides for etcd 3.3 type these without a variable, because the v2 tool was the default then. */
+static void explain_v2_command(const char *name)
+{
+    for (unsigned i = 0; i < v2_command_count; i++)
+        if (strcmp(v2_commands[i].name, name) == 0)
+            (void)fprintf(stderr,
+                          "\nThat is a command of the v2 API. Type: ETCDCTL_API=2 etcdctl %s ...\n"
+                          "The v3 API has keys of its own, and the commands put, get and del.\n",
+                          name);
+}
+
 const struct command root_command = {
     .name = "etcdctl",
     .use = "[command]",
@@ -478,4 +492,5 @@ const struct command root_command = {
     .flags = ctl_flags,
     .children = commands,
     .child_count = COUNT(commands),
+    .explain_unknown = explain_v2_command,
 };
