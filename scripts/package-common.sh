@@ -1,7 +1,9 @@
-# Sourced by the package scripts, in the project's root. Sets $version, $arch, $cross (the prefix of
-# binutils) and $work (a temporary folder). CORACLE_ARCH=arm64 selects the cross build.
+# Sourced by the package scripts, in the project's root. Sets $version (scripts/version.sh), $release
+# (the version without its count of commits), $arch, $cross (the prefix of binutils) and $work (a
+# temporary folder). CORACLE_ARCH=arm64 selects the cross build.
 umask 022
-version=$(sed -n "s/^  version: '\(.*\)',/\1/p" meson.build)
+version=$(scripts/version.sh)
+release=${version%%+*}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -22,8 +24,12 @@ fi
 # These three set $build.
 build_in() { # folder, options for meson
     build=$1
-    [ -f "$build/build.ninja" ] || meson setup "$@" -Dtests=false --buildtype=release -Db_pie=true
-    ninja -C "$build"
+    mkdir -p "$build"
+    (
+        flock 9 # two package scripts may need the same build at once
+        [ -f "$build/build.ninja" ] || meson setup "$@" -Dtests=false --buildtype=release -Db_pie=true 9<&-
+        ninja -C "$build" 9<&-
+    ) 9<"$build"
 }
 
 build_release() {

@@ -1,11 +1,12 @@
 # One executable a folder.
-configure_file(output: 'version.h',
-  configuration: {'CORACLE_VERSION': '"' + meson.project_version() + '"'})
+version_src = vcs_tag(input: 'cli/version.c.in', output: 'version.c',
+  command: [meson.project_source_root() / 'scripts/version.sh'])
 
 # No program: how the programs read flags and quote text.
 cli_deps = [base_dep]
 cli_dep = declare_dependency(dependencies: cli_deps, link_with: static_library('cli',
-  files('cli/flags.c', 'cli/flags_print.c', 'cli/text.c'), dependencies: cli_deps))
+  files('cli/flags.c', 'cli/flags_print.c', 'cli/text.c'), version_src,
+  dependencies: cli_deps))
 
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/log.h"
+#include "cli/version.h"
 #include "etcd/proxy_command.h"
 #include "io/standard_files.h"
 #include "observe/audit_log.h"
@@ -9,7 +10,6 @@
 #include "server/ending.h"
 #include "server/member.h"
 #include "server/service_checks.h"
-#include "version.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,7 +48,7 @@ static void log_args(int argc, char **argv)
 static void log_first_lines(const struct config *config, int argc, char **argv)
 {
     LOGI("Coracle: a member of an etcd cluster, written anew in C",
-         LOG_STR("coracle-version", CORACLE_VERSION), LOG_STR("etcd-version", ETCD_VERSION));
+         LOG_STR("coracle-version", coracle_version), LOG_STR("etcd-version", ETCD_VERSION));
     log_args(argc, argv);
     for (unsigned i = 0; i < config->notice_count; i++) {
         const struct config_notice *notice = &config->notices[i];
@@ -132,7 +132,7 @@ int main(int argc, char **argv)
     if (outcome == CONFIG_HELP) {
         print_usage(stdout);
     } else if (outcome == CONFIG_VERSION) {
-        printf("etcd Version: %s\nCoracle Version: %s\n", ETCD_VERSION, CORACLE_VERSION);
+        printf("etcd Version: %s\nCoracle Version: %s\n", ETCD_VERSION, coracle_version);
     } else if (outcome != CONFIG_GO) {
         code = refuse(&config, outcome, reason);
     } else if (log_outputs_start(&config.log, &config.arena, &reason).code) {

@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/etcd_version.h"
+#include "cli/version.h"
 #include "etcdctl/prompt.h"
 #include "etcdctl/srv_endpoints.h"
 #include "etcdctl/tool_log.h"
-#include "version.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -281,7 +281,8 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
         .user = o->user,
         .password = o->password,
         .token = o->auth_jwt_token,
-        .user_agent = "etcdctl/" ETCD_VERSION " coracle/" CORACLE_VERSION,
+        .user_agent =
+            arena_printf(&self->arena, "etcdctl/" ETCD_VERSION " coracle/%s", coracle_version),
         .dial_timeout_ms = duration_ms(o->dial_timeout_ns),
         .keepalive_time_ms = o->keepalive_time_ns > 0 ? ms_of(o->keepalive_time_ns) : 0,
         .keepalive_timeout_ms = duration_ms(o->keepalive_timeout_ns),
