@@ -79,7 +79,7 @@ yaml_dep = dependency('yaml-0.1', static: static)
 cares_dep = dependency('libcares', static: static)
 deflate_dep = cc.find_library('deflate', static: static)
 subdir('third_party/llhttp')
-cmocka_dep = dependency('cmocka', required: get_option('tests'))
+cmocka_dep = dependency('cmocka', required: false)
 
 # A folder sees only the folders that its dependency names: each has an include
 # path of its own (inc/<folder>/<folder> -> src/<folder>), so an upward include
@@ -89,7 +89,10 @@ inc_root = meson.project_build_root() / 'inc'
 
 subdir('proto')
 subdir('src')
-if get_option('tests')
+if get_option('tests') and cmocka_dep.found()
   subdir('tests')
+elif get_option('tests')
+  message('The tests are left out, because cmocka is missing')
 endif
 subdir('bench')
+subdir('packaging')

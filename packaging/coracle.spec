@@ -1,35 +1,22 @@
-# Builds on systems that have these libraries' development packages; the version is meson.build's.
-# With --define "programs FOLDER" what was built there is packed, and nothing is compiled.
+# Packs the static programs. scripts/package-rpm.sh defines tree, coracle_version and etcd_version.
+# One package serves CentOS 7 and its successors, so it uses nothing that rpm 4.11 lacks, and no
+# macro of a distribution.
 
-# The programs are stripped when they are laid out: there is nothing to make a debug package of.
+%global _binary_payload w6.xzdio
+%global _binary_filedigest_algorithm 8
+# The files are stripped and compressed already.
 %global debug_package %{nil}
+%global __os_install_post %{nil}
+%global _build_id_links none
 
 Name:           coracle
-Version:        0.1.0
-Release:        1%{?dist}
+Version:        %{coracle_version}
+Release:        1
 Summary:        Replicated key-value store that speaks etcd's interface
-License:        Apache-2.0
-Source0:        coracle-%{version}.tar.gz
-
-BuildRequires:  gcc
-BuildRequires:  meson >= 1.0
-BuildRequires:  ninja-build
-BuildRequires:  protobuf-c-compiler
-BuildRequires:  pkgconfig(libnghttp2)
-BuildRequires:  pkgconfig(libuv)
-BuildRequires:  pkgconfig(libprotobuf-c)
-BuildRequires:  pkgconfig(libcrypto)
-BuildRequires:  pkgconfig(libssl)
-BuildRequires:  pkgconfig(json-c)
-BuildRequires:  pkgconfig(yaml-0.1)
-BuildRequires:  pkgconfig(libcares)
-BuildRequires:  libdeflate-devel
-BuildRequires:  libxcrypt-devel
-BuildRequires:  llhttp-devel
-BuildRequires:  systemd-rpm-macros
+License:        Apache-2.0 AND MIT AND BSD-2-Clause AND LGPL-2.1-or-later
+AutoReqProv:    no
 Requires(pre):  shadow-utils
-%{?systemd_requires}
-Provides:       etcd = 3.7.4
+Provides:       etcd = %{etcd_version}
 Conflicts:      etcd
 
 %description
@@ -37,67 +24,53 @@ Coracle is etcd written anew in C: the same to clients, members, files and peopl
 the processor time and memory. This package brings the server etcd, the tools etcdctl and etcdutl,
 and the service.
 
-%prep
-%autosetup
-
-%build
-%if %{undefined programs}
-meson setup build-release -Dtests=false --buildtype=release -Db_pie=true
-ninja -C build-release
-%endif
-
 %install
-scripts/package-stage.sh %{?programs}%{!?programs:build-release} %{buildroot} %{_unitdir}
-mv %{buildroot}%{_datadir}/zsh/vendor-completions %{buildroot}%{_datadir}/zsh/site-functions
-install -d -m 700 %{buildroot}%{_sharedstatedir}/etcd
+cp -a "%{tree}/." "%{buildroot}"
+mv "%{buildroot}/usr/share/zsh/vendor-completions" "%{buildroot}/usr/share/zsh/site-functions"
+install -d -m 700 "%{buildroot}/var/lib/etcd"
 
 %pre
 getent group etcd >/dev/null || groupadd -r etcd
 getent passwd etcd >/dev/null ||
-    useradd -r -g etcd -d %{_sharedstatedir}/etcd -s /sbin/nologin -c "etcd key-value store" etcd
-exit 0
+    useradd -r -g etcd -d /var/lib/etcd -s /sbin/nologin -c "etcd key-value store" etcd
 
 %post
-%systemd_post etcd.service etcd-backup.timer
+/usr/libexec/etcd-setup
 
 %preun
-%systemd_preun etcd.service etcd-backup.timer
+if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
+    systemctl --no-reload disable etcd.service etcd-backup.timer || :
+    systemctl stop etcd.service etcd-backup.timer || :
+fi
 
 %postun
-%systemd_postun_with_restart etcd.service
+if [ -d /run/systemd/system ]; then
+    systemctl daemon-reload || :
+    [ "$1" = 0 ] || systemctl try-restart etcd.service || :
+fi
 
 %files
-%dir %{_docdir}/coracle
-%license %{_docdir}/coracle/LICENSE
-%doc %{_docdir}/coracle/README.md
-%doc %{_docdir}/coracle/docs
-%doc %{_docdir}/coracle/etcd-backup.cron
-%{_bindir}/etcd
-%{_bindir}/etcdctl
-%{_bindir}/etcdutl
-%{_libexecdir}/etcd-backup
-%{_unitdir}/etcd.service
-%{_unitdir}/etcd-backup.service
-%{_unitdir}/etcd-backup.timer
-%{_sysusersdir}/etcd.conf
-%{_tmpfilesdir}/etcd.conf
-%{_prefix}/lib/firewalld/services/etcd.xml
-%{_mandir}/man1/etcdctl.1.gz
-%{_mandir}/man1/etcdutl.1.gz
-%{_mandir}/man5/etcd.conf.5.gz
-%{_mandir}/man8/etcd.8.gz
-%{_mandir}/man8/etcd-backup.8.gz
-%{_datadir}/coracle
-%{_datadir}/zsh/site-functions/_etcd
-%{_datadir}/fish/vendor_completions.d/etcd.fish
-%{_datadir}/bash-completion/completions/etcd
-%{_datadir}/bash-completion/completions/etcdctl
-%{_datadir}/bash-completion/completions/etcdutl
-%{_datadir}/zsh/site-functions/_etcdctl
-%{_datadir}/zsh/site-functions/_etcdutl
-%{_datadir}/fish/vendor_completions.d/etcdctl.fish
-%{_datadir}/fish/vendor_completions.d/etcdutl.fish
-%dir %{_sysconfdir}/etcd
-%config(noreplace) %{_sysconfdir}/etcd/etcd.conf
-%config(noreplace) %{_sysconfdir}/etcd/backup.conf
-%attr(700, etcd, etcd) %dir %{_sharedstatedir}/etcd
+%defattr(-, root, root, -)
+%dir /usr/share/doc/coracle
+%license /usr/share/doc/coracle/LICENSE
+%license /usr/share/doc/coracle/licenses
+%doc /usr/share/doc/coracle/README.md
+%doc /usr/share/doc/coracle/docs
+%doc /usr/share/doc/coracle/etcd-backup.cron
+%doc /usr/share/man/man*/*
+/usr/bin/*
+/usr/libexec/*
+# etcd-setup replaces this unit on an old systemd.
+%verify(not md5 size mtime) /usr/lib/systemd/system/etcd.service
+/usr/lib/systemd/system/etcd-backup.*
+/usr/lib/sysusers.d/etcd.conf
+/usr/lib/tmpfiles.d/etcd.conf
+/usr/lib/firewalld/services/etcd.xml
+/usr/share/coracle
+/usr/share/bash-completion/completions/*
+/usr/share/fish/vendor_completions.d/*
+/usr/share/zsh/site-functions/*
+%dir /etc/etcd
+%config(noreplace) /etc/etcd/etcd.conf
+%config(noreplace) /etc/etcd/backup.conf
+%attr(700, etcd, etcd) %dir /var/lib/etcd

@@ -1,27 +1,31 @@
 #!/bin/sh
-# Installs from Debian 12 what building needs; with --test also what the gates,
-# the tests and the load generator's comparison need, with --static what static
-# programs need, with --arm64 the cross compiler, with --long all that the long
-# tests need. What is there already is
-# left alone, so that a second run needs neither root nor a network.
+# Installs on Debian 12 or 13 what building needs. What is there already is left alone, so that a
+# second run needs neither root nor a network. On another system it only says what is missing.
+#
+#   --test      also what the gates, the tests and the load generator's comparison need
+#   --static    also what the tarball, the RPM and the image need
+#   --arm64     also the cross compiler
+#   --long      also all that the long tests need
+#   --list 12   installs nothing, and prints the packages that Debian 12 (or 13) needs for building
 set -eu
 
 build_packages="gcc libc6-dev meson ninja-build pkg-config dpkg-dev
     libnghttp2-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler libssl-dev
     libjson-c-dev libyaml-dev libc-ares-dev libdeflate-dev libcrypt-dev"
+system=$([ ! -r /etc/os-release ] || { . /etc/os-release && echo "${ID:-} ${VERSION_ID:-}"; })
+[ "${1:-}" != --list ] || system="debian ${2:?--list needs 12 or 13}"
 # Debian 12 has no such library; scripts/llhttp.sh takes its sources instead.
-if [ "$(. /etc/os-release && echo "$ID ${VERSION_ID:-}")" = "debian 13" ]; then
-    build_packages="$build_packages libllhttp-dev"
-fi
+[ "$system" != "debian 13" ] || build_packages="$build_packages libllhttp-dev"
 test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev
     etcd-client etcd-server python3 python3-etcd3 python3-grpcio python3-pip mypy
     openssl python3-cryptography
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
-static_packages="ca-certificates"
+test_packages="$test_packages libisal-dev" # the tests build earlier releases, which used it
+static_packages="ca-certificates rpm"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
-    llvm-14"
+    llvm-14 createrepo-c dnf cron"
 
 wanted=$build_packages
 case "${1:-}" in
@@ -30,9 +34,29 @@ case "${1:-}" in
 --static) wanted="$wanted $static_packages" ;;
 --arm64) wanted="$wanted $arm64_packages" ;;
 --long) wanted="$wanted $test_packages $static_packages $arm64_packages $long_packages" ;;
+--list)
+    echo $build_packages
+    exit
+    ;;
 *)
-    echo "usage: scripts/deps.sh [--test | --static | --arm64 | --long]" >&2
+    echo "usage: scripts/deps.sh [--test | --static | --arm64 | --long | --list RELEASE]" >&2
     exit 2
+    ;;
+esac
+
+case $system in
+"debian 12") ;;
+"debian 13")
+    case ${1:-} in
+    --test | --long)
+        echo "deps.sh: the gates need the tools of Debian 12, such as clang 14; 'meson test' does not" >&2
+        wanted="$build_packages libcmocka-dev"
+        ;;
+    esac
+    ;;
+*)
+    [ $# = 0 ] || echo "deps.sh: $1 knows only Debian's packages; checking what building needs" >&2
+    exec "$(dirname "$0")/deps-check.sh"
     ;;
 esac
 

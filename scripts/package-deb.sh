@@ -11,6 +11,7 @@ build=${2:-}
 [ -z "$cross" ] || export STRIP="${cross}strip" STAGE_EMULATOR=qemu-aarch64 QEMU_LD_PREFIX="$sysroot"
 tree=$work/tree
 scripts/package-stage.sh "$build" "$tree" /lib/systemd/system
+rm "$tree/usr/libexec/etcd-setup" "$tree/usr/share/coracle/etcd-219.service" # postinst does that job
 version=${3:-$version}
 depends=$(deb_depends "$tree"/usr/bin/*)
 

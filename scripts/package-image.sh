@@ -21,6 +21,7 @@ install -D -m 644 LICENSE "$rootfs/usr/share/doc/coracle/LICENSE"
 # Debian's public authorities, without those that were added on the build host.
 install -d "$rootfs/etc/ssl/certs"
 awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$rootfs/etc/ssl/certs/ca-certificates.crt"
+scripts/package-licenses.sh "$build" "$rootfs/usr/share/doc/coracle/licenses" /usr/share/ca-certificates/mozilla
 printf '%s:x:%s::/:/sbin/nologin\n' root 0:0 nonroot 65532:65532 nobody 65534:65534 >"$rootfs/etc/passwd"
 printf '%s:x:%s:\n' root 0 nonroot 65532 nobody 65534 >"$rootfs/etc/group"
 echo 'hosts: files dns' >"$rootfs/etc/nsswitch.conf"

@@ -23,9 +23,10 @@ install_shared() { # library folder
 # One object in which only the public names are global. Otherwise internal names such as buf_init
 # would collide with a program's own. gcc's intermediate form goes, because it still has those names.
 make_static() {
+    set -- "$build"/third_party/*/*.a
+    [ -e "$1" ] || set -- # the system has llhttp
     "${cross}ld" -r -o "$work/coracle.o" --whole-archive "$build/src/library/liblibrary.a" \
-        --no-whole-archive --start-group "$build"/src/*/*.a "$build"/proto/*.a \
-        "$build"/third_party/*/*.a --end-group
+        --no-whole-archive --start-group "$build"/src/*/*.a "$build"/proto/*.a "$@" --end-group
     sed -n 's/^ *\(coracle_.*\);/\1/p' src/library/libcoracle.map >"$work/public"
     "${cross}objcopy" --strip-debug -R '.gnu.lto_*' -R '.gnu.debuglto_*' \
         --keep-global-symbols="$work/public" "$work/coracle.o"
@@ -45,11 +46,12 @@ install_development() { # root, prefix, library folder below the prefix
     cat >"$top/$3/pkgconfig/coracle.pc" <<END
 prefix=$2
 libdir=\${prefix}/$3
+includedir=\${prefix}/include
 
 Name: coracle
 Description: C client for Coracle and etcd
 Version: $version
-Cflags: -I\${prefix}/include
+Cflags: -I\${includedir}
 Libs: -L\${libdir} -lcoracle
 Libs.private: $(echo $libraries) -pthread
 END
@@ -57,6 +59,7 @@ END
 
 make_deb() { # name, section, what it holds, control lines about other packages
     install -D -m 644 LICENSE "$work/$1/usr/share/doc/$1/copyright"
+    scripts/package-licenses.sh "$build" "$work/$1/usr/share/doc/$1/licenses"
     cat >"$work/$1/DEBIAN/control" <<END
 Package: $1
 Source: coracle

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Lays out what a package holds, from a build folder, below a folder of its own:
 #   scripts/package-stage.sh BUILD DEST [UNIT_DIR]
-# Binaries, unit, settings, man pages, completions, firewalld's service. The list of settings in
+# Binaries, unit, settings, man pages, completions, licences, firewalld's service. The settings in
 # etcd.conf and the flags and commands in the man pages are asked of the programs themselves, so
 # that they cannot fall behind them.
 set -eu
@@ -31,10 +31,12 @@ for tool in $tools; do
     put 755 "$work/$tool" "/usr/bin/$tool"
 done
 put 755 "$packaging/etcd-backup" /usr/libexec/etcd-backup
+put 755 "$packaging/etcd-setup" /usr/libexec/etcd-setup
 
 for unit in etcd.service etcd-backup.service etcd-backup.timer; do
     put 644 "$packaging/systemd/$unit" "$units/$unit"
 done
+put 644 "$packaging/systemd/etcd-219.service" /usr/share/coracle/etcd-219.service
 put 644 "$packaging/systemd/etcd.sysusers" /usr/lib/sysusers.d/etcd.conf
 put 644 "$packaging/systemd/etcd.tmpfiles" /usr/lib/tmpfiles.d/etcd.conf
 put 644 "$packaging/firewalld/etcd.xml" /usr/lib/firewalld/services/etcd.xml
@@ -185,6 +187,7 @@ install -D -m 644 -t "$dest/usr/share/doc/coracle/docs/images" "$root"/docs/imag
 for doc in README.md LICENSE; do
     put 644 "$root/$doc" "/usr/share/doc/coracle/$doc"
 done
+"$root/scripts/package-licenses.sh" "$build" "$dest/usr/share/doc/coracle/licenses"
 put 644 "$packaging/etcd-backup.cron" /usr/share/doc/coracle/etcd-backup.cron
 for doc in "$root"/docs/*.md; do
     put 644 "$doc" "/usr/share/doc/coracle/docs/${doc##*/}"

@@ -17,7 +17,10 @@ name=etcd-v$version-linux-$arch
 # Programs lie at the top, as in etcd's own tarballs: `tar -xf` into a folder of the PATH works.
 mkdir "$work/$name"
 mv "$work"/tree/usr/bin/* "$work/$name/"
-mv "$work"/tree/usr/share/doc/coracle/* "$work/$name/"
+# Nothing else there may begin with "etcd", because people install etcd*.
+for doc in README.md LICENSE docs licenses; do
+    [ ! -e "$work/tree/usr/share/doc/coracle/$doc" ] || cp -al "$work/tree/usr/share/doc/coracle/$doc" "$work/$name/"
+done
 # Settings lie apart, so that copying share/system over an installation leaves edited ones alone.
 mkdir -p "$work/$name/share/settings"
 mv "$work/tree/etc" "$work/$name/share/settings/"

@@ -19,7 +19,8 @@ if [ ! -d "$sysroot" ]; then
     }
     apt update
     apt install --download-only --no-install-recommends \
-        $(sed -n '/^build_packages=/,/"$/p' "$root/scripts/deps.sh" | grep -o 'lib[a-z0-9.-]*-dev')
+        $("$root/scripts/deps.sh" --list "$(. /etc/os-release && echo "$VERSION_ID")" |
+            grep -o 'lib[a-z0-9.-]*-dev')
     for deb in "$work"/archives/*.deb; do
         dpkg-deb -x "$deb" "$work/root"
         dpkg-deb -I "$deb" shlibs >>"$work/root/shlibs" 2>/dev/null || true

@@ -5,7 +5,7 @@ library_src = files('connection.c', 'keys.c', 'lease.c', 'lock.c', 'monitor.c', 
 library_lib = static_library('library', library_src, dependencies: library_deps + [library_inc])
 library_dep = declare_dependency(link_with: library_lib, dependencies: library_deps + [library_inc])
 
-# scripts/package-library.sh installs this, and makes libcoracle.a from the static libraries.
+# scripts/package-library.sh installs this, also for `meson install`, and makes libcoracle.a.
 libcoracle = []
 if not static
   libcoracle = shared_library('coracle', link_whole: library_lib, dependencies: library_deps,

@@ -3,7 +3,10 @@ process_tests += [
   ['article-steps', 'ordinary', [files('steps_test.py'), build_root, files('../../../scripts/package-stage.sh'),
     clock_shift], {'build': 'plain'}],
   ['article-package', 'ordinary', [files('package_test.py'), build_root], {'build': 'plain'}],
-  ['article-rpm', 'long-packages', [files('rpm_test.py'), meson.project_source_root()], {'build': 'plain'}],
-  ['article-tarball', 'long-packages', [files('tarball_test.py'), files('../../../scripts/package-tarball.sh'),
-    files('../runtime/old_kernel_test.py')], {'build': 'plain'}],
+  ['article-sources', 'ordinary', [files('sources_test.py')]],
+  ['article-rpm', 'long-packages', [files('rpm_test.py')], {'build': 'plain'}],
+  ['article-tarball', 'long-packages', [files('tarball_test.py')], {'build': 'plain'}],
+  ['article-release', 'long-packages', [files('release_test.py')], {'build': 'plain', 'timeout': 5400}],
+  ['article-meson-debian-12', 'long-packages', [files('meson_test.py'), '12'], {'build': 'plain'}],
+  ['article-meson-debian-13', 'long-packages', [files('meson_test.py'), '13'], {'build': 'plain'}],
 ]

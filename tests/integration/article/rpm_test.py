@@ -1,130 +1,148 @@
 #!/usr/bin/python3
-"""The RPM, compiled from the sources by packaging/coracle.spec: what it holds, its scripts, and its
-life on a host: installed, started, upgraded, removed.
+"""The RPM by docs/centos.md: made, published, installed from a file and from the repository, used as guides for etcd
+3.3 say, upgraded and removed.
 
-    rpm_test.py SOURCE_ROOT
+The hosts are Debian, made to resemble CentOS 7: dnf is yum, bash is sh, systemd-sysusers is missing, and systemctl
+says that it is version 219.
+
+    rpm_test.py
 """
-import glob
-import os
 import re
 import shutil
-import subprocess
-import sys
 import tempfile
+from pathlib import Path
 
 from harness.hosts import Network
-from harness.programs import need
+from harness.programs import need, run
 from harness.verdict import skip_part
 from harness.waiting import wait_for
+from integration.manual.ledger import ROOT, own_commands
 
-# What systems with RPM bring along (systemd-rpm-macros), as far as the spec asks for it.
-MACROS = r"""
-%_unitdir /usr/lib/systemd/system
-%_sysusersdir /usr/lib/sysusers.d
-%_tmpfilesdir /usr/lib/tmpfiles.d
-%_docdir /usr/share/doc
-%_sharedstatedir /var/lib
-%systemd_requires Requires(post): systemd
-%systemd_post() if [ $1 -eq 1 ]; then systemctl --no-reload preset %{*} || :; fi
-%systemd_preun() if [ $1 -eq 0 ]; then systemctl --no-reload disable --now %{*} || :; fi
-%systemd_postun_with_restart() if [ $1 -ge 1 ]; then systemctl daemon-reload; systemctl try-restart %{*} || :; fi
+from article import Article
+from licenses import check_licenses
+
+MAKE, INSTALL, PUBLISH, SUBSCRIBE, V2_LINES, CRON_LINE = own_commands()
+RPM_4_11_HAS = {"rpmlib(CompressedFileNames)", "rpmlib(FileDigests)", "rpmlib(PayloadFilesHavePrefix)",
+                "rpmlib(PayloadIsXz)"}
+# Looked up in src/core/load-fragment-gperf.gperf.m4 of CentOS 7's systemd. Look a new setting up before you add it.
+SYSTEMD_219_HAS = set("""After CapabilityBoundingSet Description Documentation Environment EnvironmentFile ExecStart
+    Group LimitNOFILE OOMScoreAdjust PrivateDevices PrivateTmp ProtectHome ProtectSystem Restart RestartSec
+    TimeoutStartSec TimeoutStopSec Type UMask User WantedBy Wants WorkingDirectory""".split())
+UNIT = "/usr/lib/systemd/system/etcd.service"
+# What every such system has installed.
+BASE_SPEC = """Name: base
+Version: 7
+Release: 1
+Summary: base
+License: none
+Provides: shadow-utils /bin/sh
+%description
+%files
+"""
+LIKE_CENTOS_7 = r"""set -e
+rm /usr/bin/systemd-sysusers /usr/bin/systemd-tmpfiles
+ln -sf bash /bin/sh
+mkdir -p /usr/lib/real /etc/yum.repos.d /etc/pki/rpm-gpg /etc/dnf/vars
+mv /usr/bin/systemctl /usr/lib/real
+printf '#!/bin/sh\n[ "$1" != --version ] || exec echo systemd 219\nexec /usr/lib/real/systemctl "$@"' >/usr/bin/systemctl
+printf '#!/bin/sh\nexec dnf --releasever 7 "$@"' >/usr/bin/yum
+chmod +x /usr/bin/systemctl /usr/bin/yum
+echo '%_dbpath /var/lib/rpm' >/root/.rpmmacros
+echo 192.168.0.13 example.org >>/etc/hosts
+rpm -i /root/base-*.rpm
 """
 
 
-def run(*args, **more):
-    done = subprocess.run(args, capture_output=True, text=True, timeout=1800, **more)
-    assert done.returncode == 0, (args, done.stdout[-2000:], done.stderr[-2000:])
-    return done.stdout
+def check_contents(package):
+    requires = {line.split()[0] for line in run("rpm", "-qp", "--requires", package).stdout.splitlines()}
+    assert requires <= RPM_4_11_HAS | {"/bin/sh", "shadow-utils", "config(coracle)"}, requires
+    assert run("rpm", "-qpc", package).stdout.split() == ["/etc/etcd/backup.conf", "/etc/etcd/etcd.conf"]
+    assert "etcd = 3." in run("rpm", "-qp", "--provides", package).stdout
 
 
-def version_of(root):
-    with open(os.path.join(root, "meson.build")) as file:
-        return re.search(r"^  version: '(.*)',", file.read(), re.M).group(1)
-
-
-def make(root, work, release, *options):
-    version = version_of(root)
-    folder = os.path.join(work, release)
-    os.makedirs(os.path.join(folder, "SOURCES"))
-    run("tar", "-C", root, "--transform", "s,^,coracle-%s/," % version, "-czf",
-        os.path.join(folder, "SOURCES", "coracle-%s.tar.gz" % version), "--null", "-T", "-",
-        input=run("git", "-C", root, "ls-files", "-z"))
-    macros = os.path.join(folder, "macros")
-    with open(macros, "w") as file:
-        file.write(MACROS)
-    spec = os.path.join(folder, "coracle.spec")
-    with open(os.path.join(root, "packaging", "coracle.spec")) as plain, open(spec, "w") as file:
-        text = plain.read()
-        assert re.search(r"^Version: +%s$" % re.escape(version), text, re.M), "the spec's version"
-        file.write(re.sub(r"^Release: .*$", "Release: " + release, text, flags=re.M))
-    run("rpmbuild", "-bb", "--nodeps", "--load", macros, "--define", "_topdir " + folder,
-        *options, spec, cwd=folder)
-    return glob.glob(os.path.join(folder, "RPMS", "*", "*.rpm"))[0]
-
-
-def check_contents(package, work):
-    listed = run("rpm", "-qplv", package)
-    files = {line.split()[-1]: line.split() for line in listed.splitlines()}
-    for path, mode, owner in (
-            ("/usr/bin/etcd", "-rwxr-xr-x", "root"), ("/usr/bin/etcdctl", "-rwxr-xr-x", "root"),
-            ("/usr/bin/etcdutl", "-rwxr-xr-x", "root"),
-            ("/usr/lib/systemd/system/etcd.service", "-rw-r--r--", "root"),
-            ("/etc/etcd/etcd.conf", "-rw-r--r--", "root"), ("/var/lib/etcd", "drwx------", "etcd")):
-        assert files[path][0] == mode and files[path][2] == owner, (path, files.get(path))
-    assert run("rpm", "-qpc", package).split() == ["/etc/etcd/backup.conf", "/etc/etcd/etcd.conf"]
-    assert "/usr/share/man/man8/etcd.8.gz" in run("rpm", "-qpd", package)
-    provides = run("rpm", "-qp", "--provides", package)
-    assert "etcd = 3." in provides, provides
-    requires = run("rpm", "-qp", "--requires", package)
-    assert "libc.so.6" in requires and "shadow-utils" in requires, requires
-    for script in ("prein", "postin", "preun", "postun"):
-        text = run("rpm", "-qp", "--qf", "%{" + script.upper() + "}", package)
-        assert text != "(none)" and "%" not in text, (script, text)
-        path = os.path.join(work, script)
-        with open(path, "w") as file:
-            file.write(text)
-        run("sh", "-n", path)
-    return len(files)
-
-
-def life(host):
-    """Dependencies are another system's packages: only they are left out."""
-    install = "rpm -U --nodeps /root/coracle-*-%d.*.rpm"
-    host.purge_debian_etcd()
-    host.sh(install % 1)
+def check_installed(host):
     assert host.sh("stat -c %U:%a /var/lib/etcd") == "etcd:700\n"
-    host.sh("systemctl daemon-reload")
-    host.sh("systemctl start etcd")
-    assert host.sh("etcdctl put kept value") == "OK\n"
-    settings = host.read("/etc/etcd/etcd.conf") + "# the operator's\n"
-    host.write("/etc/etcd/etcd.conf", settings)
-    pid = host.main_pid()
-    host.sh(install % 2)
-    wait_for(lambda: host.main_pid() not in (0, pid), "an upgrade starts it anew")
-    assert host.sh("etcdctl get kept --print-value-only") == "value\n"
-    assert host.read("/etc/etcd/etcd.conf") == settings
-    host.sh("rpm -e coracle")
+    assert host.try_sh("systemctl is-active etcd")[1] == "inactive\n", "a cluster is set up first"
+    assert host.sh("rpm -V coracle") == ""
+    check_licenses(Path(host.outside("/usr/share/doc/coracle/licenses")))
+    unit = host.read(UNIT)
+    assert set(re.findall(r"^(\w+)=", unit, re.M)) <= SYSTEMD_219_HAS and "=strict" not in unit, unit
+    how_it_starts = re.compile(r"^(?:Type|Environment\w*|ExecStart|User|Restart|LimitNOFILE)=.*", re.M)
+    assert how_it_starts.findall(unit) == how_it_starts.findall((ROOT / "packaging/systemd/etcd.service").read_text())
+
+
+def publish(host, package):
+    """The host also plays the machine that makes the packages."""
+    for path in (package, ROOT / "scripts/package-yum-repository.sh"):
+        host.sh("mkdir -p /srv/clone/dist /srv/clone/scripts")
+        shutil.copy(path, host.outside("/srv/clone/" + ("dist" if path == package else "scripts")))
+    host.write("/root/.gnupg/gpg.conf", "batch\npinentry-mode loopback\npassphrase secret\n")  # nobody types it
+    host.sh("set -e; cd /srv/clone\n" + PUBLISH)
+    host.sh("systemd-run python3 -m http.server --directory /srv/www --bind %s 80" % host.address)
+    wait_for(lambda: host.try_sh("curl -f http://example.org/coracle-rpm/coracle.asc")[0] == 0, "the web server")
+
+
+def install(article, package):
+    shutil.copy(package, article.first.outside("/root"))
+    article.first.sh("cd; " + INSTALL)
+    publish(article.third, package)
+    for host in article.hosts[1:]:
+        shutil.copy(article.third.outside("/srv/www/coracle-rpm/coracle.asc"), host.outside("/etc/pki/rpm-gpg"))
+        host.sh("set -e\n" + SUBSCRIBE)
+    for host in article.hosts:
+        check_installed(host)
+
+
+def lines_that_change(host):
+    out = host.sh("set -e\n" + V2_LINES)
+    assert out.count("isLeader=true") == 1 and out.endswith("\nHello\nHello\n"), out
+    host.sh(CRON_LINE.replace("0 1 * * *", "@reboot") + "systemd-run cron -f")
+    wait_for(lambda: host.try_sh("etcdutl snapshot status /backups/etcd-snapshot-20??????.db")[0] == 0, "cron's backup")
+    host.sh("rm -r /backups")
+
+
+def upgrade_and_remove(article, later):
+    host, server = article.second, article.third
+    add = "/srv/clone/scripts/package-yum-repository.sh /srv/www/coracle-rpm rpms@example.org /root/coracle-*.rpm"
+    shutil.copy(later, server.outside("/root"))
+    server.sh(add + " && " + add)
+    settings, unit, pid = host.read("/etc/etcd/etcd.conf"), host.read(UNIT), host.main_pid()
+    host.sh("yum upgrade -y --refresh coracle")
+    assert host.sh("rpm -q coracle") == later.stem + "\n"
+    assert host.main_pid() not in (0, pid), "an upgrade starts it anew"
+    assert (host.read("/etc/etcd/etcd.conf"), host.read(UNIT)) == (settings, unit)
+    article.wait_healthy("healthy after the upgrade")
+    assert host.sh("etcdctl get /message --print-value-only") == "Hello\n"
+    host.sh("yum remove -y --noautoremove coracle")
     assert host.try_sh("systemctl is-active etcd")[0] != 0
-    assert host.try_sh("test -e /usr/bin/etcd")[0] != 0
-    host.sh("test -d /var/lib/etcd/member")
+    host.sh("test ! -e /usr/bin/etcd -a ! -e %s -a -d /var/lib/etcd/data.etcd/member" % UNIT)
 
 
 def main():
-    root = os.path.abspath(sys.argv[1])
-    need("rpmbuild", "rpm", "git")
-    skip_part("an RPM system's own macros for systemd, and its check of dependencies: the hosts are Debian")
-    with tempfile.TemporaryDirectory(prefix="coracle-rpm-") as work:
-        packages = [make(root, work, "1", "--noclean")]
-        compiled, = glob.glob(work + "/1/BUILD/**/build-release", recursive=True)
-        packages.append(make(root, work, "2", "--define", "programs " + compiled))
-        print("%d files" % check_contents(packages[0], work))
-        with Network() as network:
-            host = network.host("one", "192.168.0.11")
-            for package in packages:
-                shutil.copy(package, host.outside("/root/"))
-            life(host)
-        print("installed, upgraded, removed")
+    need("rpmbuild", "rpmsign", "createrepo_c", "dnf", "gpg", "cron", "curl", "ss")
+    skip_part("CentOS 7's own systemd, yum, kernel and SELinux: the hosts are Debian")
+    with tempfile.TemporaryDirectory(prefix="coracle-rpm-") as folder, Network() as network:
+        work = Path(folder)
+        run("sh", "-c", MAKE.strip() + ' "$0"', work, cwd=ROOT, timeout_s=2400)  # into `work` instead of dist/
+        package, = work.glob("*.rpm")
+        check_contents(package)
+        version = (ROOT / "VERSION").read_text().strip() + "+99999.g0000000"
+        later = Path(run(ROOT / "scripts/package-rpm.sh", work, "build-static", version, timeout_s=600).stdout.strip())
+        (work / "base.spec").write_text(BASE_SPEC)
+        run("rpmbuild", "-bb", "--define", "_topdir %s" % work, work / "base.spec")
+
+        article = Article(network)
+        for host in article.hosts:
+            host.purge_debian_etcd()
+            shutil.copy(next(work.glob("RPMS/*/base-*.rpm")), host.outside("/root"))
+            host.sh(LIKE_CENTOS_7)
+        install(article, package)
+        article.runs_a_cluster()
+        article.ports()
+        lines_that_change(article.first)
+        article.restore(article.backup())
+        upgrade_and_remove(article, later)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -1,50 +1,75 @@
 #!/usr/bin/python3
-"""The tarball of static programs, made and unpacked where there is nothing else: a root directory
-with the three programs, /dev/null and /dev/urandom, on the system calls of Linux 3.10.
+"""The tarball of static programs. Installed by the manual, it runs a cluster of three. Its programs also run where
+there is nothing else: in a root directory with /dev/null and /dev/urandom, on the system calls of Linux 3.10.
 
-    tarball_test.py PACKAGE_SCRIPT OLD_KERNEL_TEST
+    tarball_test.py
 """
 import os
 import shutil
 import stat
 import subprocess
 import sys
-import tarfile
 import tempfile
+from pathlib import Path
 
-from harness.verdict import skip
+from harness.hosts import Network
+from harness.programs import run
+from harness.verdict import skip, skip_part
+from integration.manual.ledger import ROOT, blocks
 
-TOOLS = ("etcd", "etcdctl", "etcdutl")
+from article import Article
+from licenses import check_licenses
+
+TOOLS = ["etcd", "etcdctl", "etcdutl"]
 DEVICES = {"null": (1, 3), "urandom": (1, 9)}
 
 
+def check_bare_root(unpacked, root):
+    for folder in ("bin", "dev", "tmp"):
+        (root / folder).mkdir(parents=True)
+    for tool in TOOLS:
+        facts = (unpacked / tool).stat()
+        assert stat.S_IMODE(facts.st_mode) == 0o755 and facts.st_uid == 0, facts
+        shutil.copy(unpacked / tool, root / "bin")
+    try:
+        for device, number in DEVICES.items():
+            os.mknod(root / "dev" / device, stat.S_IFCHR | 0o666, os.makedev(*number))
+    except PermissionError:
+        skip_part("a bare root directory: no device files can be made here")
+        return
+    status = subprocess.call([sys.executable, ROOT / "tests/integration/runtime/old_kernel_test.py",
+                              *("/bin/" + tool for tool in TOOLS), "--root", root])
+    if status:
+        sys.exit(status)
+
+
+def check_cluster(tarball):
+    (commands, _), = blocks("install.md", "The tarball")
+    with Network() as network:
+        article = Article(network)
+        for host in article.hosts:
+            host.purge_debian_etcd()
+            shutil.copy(tarball, host.outside("/root"))
+            host.sh("set -e; cd; rm /usr/bin/systemd-sysusers /usr/bin/systemd-tmpfiles\n" + commands)
+        article.runs_a_cluster()
+        assert "Seccomp:\t2" in article.first.read("/proc/%d/status" % article.first.main_pid()), "the usual unit"
+        article.first.sh("test -f /usr/share/doc/coracle/etcd-backup.cron")
+
+
 def main():
-    script, old_kernel = sys.argv[1:3]
     if os.geteuid() != 0:
         skip("not root: no root directory of its own")
-    with tempfile.TemporaryDirectory(prefix="coracle-tarball-") as work:
-        subprocess.run([script, work], check=True, stdout=subprocess.DEVNULL)
-        name = next(n for n in os.listdir(work) if n.endswith(".tar.gz"))
-        root = os.path.join(work, "root")
-        for folder in ("bin", "dev", "tmp"):
-            os.makedirs(os.path.join(root, folder))
-        with tarfile.open(os.path.join(work, name)) as tarball:
-            for tool in TOOLS:
-                member = tarball.getmember("%s/%s" % (name.removesuffix(".tar.gz"), tool))
-                assert member.mode == 0o755 and member.uid == 0, member
-                with open(os.path.join(root, "bin", tool), "wb") as file:
-                    shutil.copyfileobj(tarball.extractfile(member), file)
-                os.chmod(file.name, member.mode)
-        for device, number in DEVICES.items():
-            try:
-                os.mknod(os.path.join(root, "dev", device), stat.S_IFCHR | 0o666,
-                         os.makedev(*number))
-            except PermissionError:
-                skip("no device files can be made here")
-        done = subprocess.run([sys.executable, old_kernel] + ["/bin/" + t for t in TOOLS] +
-                              ["--root", root])
-        return done.returncode
+    with tempfile.TemporaryDirectory(prefix="coracle-tarball-") as folder:
+        work = Path(folder)
+        run(ROOT / "scripts/package-tarball.sh", work, timeout_s=2400)
+        tarball, = work.glob("*.tar.gz")
+        run("tar", "-C", work, "-xf", tarball)
+        unpacked = work / tarball.name.removesuffix(".tar.gz")
+        assert sorted(path.name for path in unpacked.glob("etcd*")) == TOOLS, "people install etcd*"
+        check_licenses(unpacked / "licenses")
+        check_cluster(tarball)
+        check_bare_root(unpacked, work / "root")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -5,8 +5,7 @@ set -eu
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 debian=$root/.deps/debian
 mirror=/srv/mirror
-eval "$(sed -n '/^build_packages=/,/^long_packages=/p' "$root/scripts/deps.sh")"
-offered="$build_packages $static_packages ccache busybox curl etcd-server etcd-client apt-utils gnupg prometheus
+offered="$("$root/scripts/deps.sh" --list 12) ca-certificates rpm ccache busybox curl etcd-server etcd-client apt-utils gnupg prometheus
     prometheus-node-exporter buildah python3-yaml"
 
 inside() {

@@ -51,7 +51,8 @@ def symptoms(programs):
 def translation():
     """The Chinese guide has only commands and outputs of the English pages."""
     english = {(re.sub(r"^# on .*\n| +# .*", "", commands), output)
-               for page in ("install.md", "cluster.md", "v2.md", "backup.md") for commands, output in blocks(page)}
+               for page in ("install.md", "centos.md", "cluster.md", "v2.md", "backup.md")
+               for commands, output in blocks(page)}
     for commands, _ in set(blocks("cluster.zh.md")) - english:
         yield "cluster.zh.md: no English page has this block:\n" + commands
 

@@ -145,7 +145,7 @@ def tarball(host):
     data.served_by("3.4")
 
     install = ("cd /root/etcd-v*/ && install etcd* /usr/bin && cp -r share/system/. / && cp -rn share/settings/. / && "
-               "systemd-sysusers && systemctl daemon-reload && systemctl enable etcd")
+               "/usr/libexec/etcd-setup && systemctl enable etcd")
     host.sh("systemctl disable --now etcd && rm /etc/systemd/system/etcd.service && " + install)
     host.sh("mkdir -p /var/lib/etcd && mv /srv/etcd /var/lib/etcd/default && chown -R etcd: /var/lib/etcd")
     start_is_refused(host, "/var/lib/etcd is empty", "/var/lib/etcd/default holds")
@@ -161,7 +161,7 @@ def tarball(host):
 def main():
     build, scripts, *chosen = sys.argv[1:]
     debian_etcd()
-    need("apt-get", "dpkg-deb", "systemd-sysusers")
+    need("apt-get", "dpkg-deb")
     with tempfile.TemporaryDirectory(prefix="coracle-debian-") as work, Network() as network:
         for version in ("1.0", "1.1"):
             make_deb(build, work, version)

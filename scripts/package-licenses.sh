@@ -1,0 +1,49 @@
+#!/bin/sh
+# Writes into a folder the licences of others' code that the programs of a build hold, and their
+# versions into the file VERSIONS. Makes no folder if the programs hold no such code.
+#   scripts/package-licenses.sh BUILD FOLDER [FILE...]     FILE: more files of the system that ship
+# The linker's maps name the libraries, so a new library cannot be forgotten.
+set -eu
+build=$1
+folder=$2
+shift 2
+
+fail() {
+    echo "${0##*/}: $*" >&2
+    exit 1
+}
+
+add() { # package, version, copyright file
+    mkdir -p "$folder"
+    echo "$1 $2" >>"$folder/VERSIONS"
+    install -m 644 "$3" "$folder/$1.txt"
+    # Debian's files only refer to the text of a common licence.
+    for text in $(grep -oE '/usr/share/common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "$3"); do
+        [ ! -f "$text" ] || install -D -m 644 -t "$folder/common-licenses" "$text"
+    done
+}
+
+linked() {
+    for map in "$build"/src/cmd/etcd*.map; do
+        [ ! -f "$map" ] || sed -n 's|^\(/[^ (]*\.a\)(.*|\1|p' "$map"
+    done | sort -u
+}
+
+rm -f "$folder/VERSIONS"
+packages=
+for file in $(linked) "$@"; do
+    file=$(realpath "$file")
+    owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}" 2>/dev/null) ||
+        fail "cannot find the licence of $file: no Debian package holds it"
+    packages="$packages ${owner%%: *}"
+done
+for package in $(printf '%s\n' $packages | sort -u); do
+    add "$(dpkg-query -W -f '${source:Package}' "$package")" \
+        "$(dpkg-query -W -f '${source:Version}' "$package")" "/usr/share/doc/${package%:*}/copyright"
+done
+
+if [ -e "$build/third_party/llhttp/libllhttp.a" ]; then
+    root=$("$(dirname "$0")/llhttp.sh")
+    add llhttp "$(sed -n 's/^#define LLHTTP_VERSION_[A-Z]* //p' "$root/usr/share/include/llhttp/llhttp.h" |
+        paste -s -d .)" "$root/usr/share/doc/node-llhttp/copyright"
+fi

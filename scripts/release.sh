@@ -1,0 +1,37 @@
+#!/bin/sh
+# Makes all that a release holds, from a commit: the source, the Debian packages (on x86-64 also for
+# arm64), the tarball, the RPM, the image, and their checksums in SHA256SUMS.
+#   scripts/release.sh [DEST]     DEST: dist/VERSION. It must not exist, and appears only when whole.
+set -eu
+cd "$(dirname "$0")/.."
+unset CORACLE_ARCH
+. scripts/package-common.sh
+dest=${1:-dist/$version}
+[ ! -e "$dest" ] || fail "$dest exists"
+[ -e .git ] && [ "$(git rev-parse --is-shallow-repository)" = false ] ||
+    fail "a release needs a whole clone, because the version counts commits"
+[ -z "$(git status --porcelain --untracked-files=no)" ] || fail "commit your changes first: the version names a commit"
+command -v buildah >/dev/null || fail "the image needs buildah: apt install buildah"
+made=$work/made
+mkdir "$made"
+
+# Without git, the file VERSION must hold the whole version.
+git archive --prefix="coracle-$version/" HEAD | tar -x -C "$work"
+echo "$version" >"$work/coracle-$version/VERSION"
+tar -C "$work" --owner=0 --group=0 --mode=go-w --sort=name --mtime="@$(git log -1 --format=%ct)" \
+    -czf "$made/coracle-$version-source.tar.gz" "coracle-$version"
+
+for kind in deb library tarball rpm image; do
+    "scripts/package-$kind.sh" "$made" >&2
+done
+if [ "$arch" = amd64 ]; then
+    CORACLE_ARCH=arm64 scripts/package-deb.sh "$made" >&2
+    CORACLE_ARCH=arm64 scripts/package-library.sh "$made" >&2
+fi
+rm -rf "$made/image" # what the image was built from
+
+[ "$(scripts/version.sh)" = "$version" ] || fail "the checkout changed during the build"
+(cd "$made" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
+mkdir -p "$(dirname "$dest")"
+mv -T "$made" "$dest"
+echo "$dest"

@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""A clone of this commit, built and installed by the manual in a Debian that debootstrap has just made. Three hosts
+start from that system, without the clone, and run a cluster and a program that uses the library.
+
+    meson_test.py 12|13 [--root FOLDER] [--setup=OPTIONS]
+
+--root keeps the system and its build for the next run. --setup adds options to `meson setup`.
+"""
+import argparse
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+
+from harness.hosts import Network
+from harness.programs import need, run
+from harness.verdict import skip
+from integration.manual.ledger import ROOT, own_commands
+
+from article import Article
+
+SUITES = {"12": "bookworm", "13": "trixie"}
+CLONE = "root/coracle"
+
+
+def bootstrap(suite, root):
+    mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").stdout.split()[:1]
+    done = run("debootstrap", "--variant=minbase", "--include=systemd,dbus,iproute2,git,make", suite, root, *mirror,
+               status=None, timeout_s=1800)
+    if done.returncode:
+        skip("debootstrap cannot make Debian %s here: %s" % (suite, (done.stdout + done.stderr)[-200:].strip()))
+
+
+def inside(root, commands):
+    subprocess.run(["chroot", root, "env", "-i", "PATH=/usr/sbin:/usr/bin", "HOME=/root", "LC_ALL=C.UTF-8",
+                    "sh", "-ec", "cd /%s\n%s" % (CLONE, commands)], check=True, stdin=subprocess.DEVNULL)
+
+
+def files_below(folder):
+    return {str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_symlink() or not path.is_dir()}
+
+
+def build(root, options):
+    run("git", "init", root / CLONE)
+    run("git", "-C", root / CLONE, "fetch", "--update-shallow", ROOT, "HEAD")
+    run("git", "-C", root / CLONE, "checkout", "--force", "--detach", "FETCH_HEAD")
+    commands, = own_commands()
+    inside(root, commands.replace("meson setup build", "meson setup build -Dwerror=true " + options))
+
+
+def check_cluster(root, version):
+    with Network(system=str(root)) as network:
+        article = Article(network)
+        for host in article.hosts:
+            host.sh("rm -r /" + CLONE)
+        host = article.first
+        assert "Coracle Version: " + version in host.sh("etcd --version")
+        article.runs_a_cluster()
+        host.sh("cd /usr/local/share && ls man/man8/etcd.8.gz man/man3/coracle.3.gz bash-completion/completions/etcdctl")
+        assert host.sh("cd /usr/local/share/doc/libcoracle-dev/examples && make -s lock && ./lock") == "1\n"
+        assert host.sh("cd /usr/local/share/doc/libcoracle-dev/examples && "
+                       "cc lock.c -o lock $(pkg-config --static --libs coracle | sed s/-lcoracle/-l:libcoracle.a/) && "
+                       "./lock") == "2\n"
+
+
+def check_again_and_away(root):
+    settings = root / "etc/etcd/etcd.conf"
+    edited = settings.read_text() + "# the operator's\n"
+    settings.write_text(edited)
+    installed = files_below(root / "usr/local")
+    inside(root, "rm -rf /tmp/staged; DESTDIR=/tmp/staged meson install -C build --quiet")
+    assert files_below(root / "tmp/staged/etc") == {"etcd/etcd.conf", "etcd/backup.conf"}
+    staged = files_below(root / "tmp/staged/usr/local")
+    assert "bin/etcd" in staged and staged <= installed
+    inside(root, "meson install -C build --quiet; ninja -C build uninstall >/dev/null")
+    assert files_below(root / "usr/local") == installed - staged
+    assert settings.read_text() == edited
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("release", choices=SUITES)
+    parser.add_argument("--root", type=Path)
+    parser.add_argument("--setup", default="")
+    options = parser.parse_args()
+    need("debootstrap", "apt-get", "git")
+    if os.geteuid() != 0 or not (ROOT / ".git").exists():
+        skip("this needs root and a clone")
+    with tempfile.TemporaryDirectory(prefix="coracle-meson-") as work:
+        root = options.root or Path(work) / "root"
+        if not root.exists():
+            bootstrap(SUITES[options.release], root)
+        version = run(ROOT / "scripts/version.sh").stdout
+        build(root, options.setup)
+        check_cluster(root, version)
+        check_again_and_away(root)
+
+
+if __name__ == "__main__":
+    main()

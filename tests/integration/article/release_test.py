@@ -1,0 +1,67 @@
+#!/usr/bin/python3
+"""A whole release: each artefact is there with its checksum and one version, and the Debian package runs a cluster.
+
+    release_test.py
+"""
+import shutil
+import tarfile
+import tempfile
+from pathlib import Path
+
+from harness.hosts import Network
+from harness.programs import need, run
+from harness.verdict import skip
+from integration.manual.ledger import ROOT, own_commands
+
+from article import Article
+from licenses import check_licenses
+
+
+def check_files(release, version):
+    names = {"coracle-%s-source.tar.gz", "coracle-%s-1.x86_64.rpm", "etcd-v%s-linux-amd64.tar.gz"}
+    names |= {"%s_%%s_%s.deb" % (package, arch)
+              for package in ("coracle", "libcoracle1", "libcoracle-dev") for arch in ("amd64", "arm64")}
+    image, = release.glob("*-image.tar")
+    names = {name % version for name in names} | {image.name}
+    assert {path.name for path in release.iterdir()} == names | {"SHA256SUMS"}, list(release.iterdir())
+    assert set(run("sha256sum", "--check", "SHA256SUMS", cwd=release).stdout.splitlines()) == {n + ": OK" for n in names}
+    return image
+
+
+def check_image(image, work):
+    with tarfile.open(image) as archive:
+        layer = max(archive, key=lambda member: member.size)
+        tarfile.open(fileobj=archive.extractfile(layer)).extractall(work / "image")
+    licenses = work / "image/usr/share/doc/coracle/licenses"
+    check_licenses(licenses)
+    assert "Mozilla" in (licenses / "ca-certificates.txt").read_text()
+
+
+def main():
+    need("git", "buildah", "rpmbuild", "dpkg-deb", "aarch64-linux-gnu-gcc", "qemu-aarch64")
+    if run("dpkg", "--print-architecture").stdout != "amd64\n":
+        skip("a whole release is made on x86-64")
+    state = run("sh", "-c", "git rev-parse --is-shallow-repository; git status -s -uno", cwd=ROOT, status=None).stdout
+    if state != "false\n":
+        skip("a release needs a whole clone without uncommitted changes")
+    version = run(ROOT / "scripts/version.sh").stdout.strip()
+    with tempfile.TemporaryDirectory(prefix="coracle-release-") as folder, Network() as network:
+        work = Path(folder)
+        release = work / "release"
+        command, = own_commands()
+        run("sh", "-c", command.strip() + ' "$0"', release, cwd=ROOT, timeout_s=4800)  # instead of dist/
+        check_image(check_files(release, version), work)
+        run("tar", "-C", work, "-xf", release / ("coracle-%s-source.tar.gz" % version))
+        assert run(work / ("coracle-" + version) / "scripts/version.sh").stdout == version + "\n"
+
+        article = Article(network)
+        for host in article.hosts:
+            host.purge_debian_etcd()
+            shutil.copy(release / ("coracle_%s_amd64.deb" % version), host.outside("/root"))
+            host.sh("dpkg -i /root/coracle_*.deb")
+        assert "Coracle Version: %s\n" % version in article.first.sh("etcd --version")
+        article.runs_a_cluster()
+
+
+if __name__ == "__main__":
+    main()

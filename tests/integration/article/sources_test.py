@@ -1,0 +1,65 @@
+#!/usr/bin/python3
+"""What the scripts say about a copy of the sources: its version, and what a strange system lacks for a build.
+
+    sources_test.py
+"""
+import itertools
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
+from harness.programs import need, run
+from harness.verdict import skip_part
+from integration.manual.ledger import ROOT
+
+
+def versions_order_packages(work):
+    clone = work / "clone"
+    (clone / "scripts").mkdir(parents=True)
+    shutil.copy(ROOT / "scripts/version.sh", clone / "scripts")
+
+    def git(*args):
+        return run("git", "-C", clone, "-c", "user.name=Test", "-c", "user.email=test@example.org", *args,
+                   environment={"GIT_CONFIG_GLOBAL": "/dev/null"}).stdout.strip()
+
+    def version(folder=clone):
+        return run(folder / "scripts/version.sh").stdout.strip()
+
+    def commit(release):
+        (clone / "VERSION").write_text(release + "\n")
+        git("add", ".")
+        git("commit", "--allow-empty", "-m", "a change")
+        return version()
+
+    git("init")
+    commit("0.1.0")
+    versions = ["0.1.0"] + [commit(release) for release in ["0.9.0"] * 12 + ["0.9.1", "0.10.0", "0.10.0"]]
+    head = git("rev-parse", "HEAD")[:7]
+    assert versions[1] == "0.9.0" and versions[-2:] == ["0.10.0", "0.10.0+1.g" + head], versions
+    for earlier, later in itertools.pairwise(versions):
+        run("dpkg", "--compare-versions", earlier, "lt", later)
+        assert run("rpm", "--eval", "%%{lua:print(rpm.vercmp('%s', '%s'))}" % (earlier, later)).stdout == "-1\n"
+    git("clone", "--depth=1", clone.as_uri(), work / "shallow")
+    assert version(work / "shallow") == "0.10.0+0.g" + head, "a shallow clone does not pass for the release"
+    shutil.rmtree(clone / ".git")
+    assert version() == "0.10.0"
+
+
+def a_strange_system_is_told_what_to_install(work):
+    if os.geteuid() != 0 or run("unshare", "--mount", "true", status=None).returncode:
+        skip_part("deps.sh on another system: no mount namespace")
+        return
+    (work / "os-release").write_text("ID=other\n")
+    script = 'mount --bind "$0" /etc/os-release && exec "$1"'
+    deps = ["unshare", "--mount", "sh", "-c", script, work / "os-release", ROOT / "scripts/deps.sh"]
+    assert run(*deps).stderr == "", "it has all that built these programs"
+    said = run(*deps, status=1, environment={"PKG_CONFIG_LIBDIR": "/nonexistent", "PKG_CONFIG_PATH": ""}).stderr
+    assert "libssl 3.0 or later" in said and " openssl-devel" in said and "meson" not in said, said
+
+
+if __name__ == "__main__":
+    need("git", "dpkg", "rpm")
+    with tempfile.TemporaryDirectory(prefix="coracle-sources-") as folder:
+        versions_order_packages(Path(folder))
+        a_strange_system_is_told_what_to_install(Path(folder))
