@@ -149,13 +149,18 @@ void request_note_leader_wish(struct request *self)
     services_leader_wanted(self->front);
 }
 
+bool request_lacks_leader(const struct request *self, const struct replica_view *view)
+{
+    return view->leader_id == 0 && requires_leader(self);
+}
+
 err request_admissible(struct request *self, const struct replica_view *view)
 {
     if (view->is_learner && !(self->method && self->method->on_learner))
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
     if (self->call && !utf8_plain(rpc_call_metadata(self->call, RPC_METADATA_CLIENT_API_VERSION)))
         return ERR_INVALID_CLIENT_API_VERSION;
-    if (view->leader_id == 0 && requires_leader(self))
+    if (request_lacks_leader(self, view))
         return ERR_NO_LEADER;
     return OK;
 }

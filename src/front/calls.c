@@ -3,6 +3,10 @@
 
 #include "base/clock.h"
 
+/* Some HTTP clients shut down their sending side right after the request, and read on. One that
+ * does so later than this has waited first, and has now closed the connection. */
+#define HALF_CLOSE_NS UINT64_C(100000000)
+
 /* Clients ask the same again and again: the last method is looked at first. */
 static const struct method *conn_method(struct front_conn *self, const struct rpc_call *call,
                                         bool *ret_service_known)
@@ -162,13 +166,16 @@ static void call_closed(void *ctx, struct rpc_call *call)
     struct request *request = rpc_call_data(call);
     if (request) {
         rpc_call_set_data(call, NULL);
+        to_core_withdraw(request);
         request_lost(request);
     }
 }
 
 static void call_cancelled(void *ctx, struct rpc_call *call, enum rpc_cancel why)
 {
-    const struct request *request = rpc_call_data(call);
+    struct request *request = rpc_call_data(call);
+    if (request)
+        to_core_withdraw(request);
     if (request && request->method && why == RPC_CANCEL_REFUSED)
         call_metrics_stream_failed(request->method, false);
     /* A full socket delays the close, and a waiter that has given up must not get the lock. */
@@ -189,11 +196,13 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
         request_set_credit(request, CREDIT_UNREAD);
 }
 
-/* A client that has given up waiting for a lock must not get it. */
+/* A client that has given up waiting for a lock must not get it, nor may its write be sent. */
 static void http_half_closed(void *ctx, struct http_exchange *exchange)
 {
-    const struct request *request = http_exchange_data(exchange);
+    struct request *request = http_exchange_data(exchange);
     const struct method *method = request ? request->method : NULL;
+    if (request && clock_mono_ns() - request->begin_ns > HALF_CLOSE_NS)
+        to_core_withdraw(request);
     if (request &&
         (request->credit == CREDIT_RESTS || (method && (method->server_streams || method->blocks))))
         http_exchange_abort(exchange);
@@ -204,6 +213,7 @@ static void http_closed(void *ctx, struct http_exchange *exchange, bool complete
     struct request *request = http_exchange_data(exchange);
     if (request) {
         http_exchange_set_data(exchange, NULL);
+        to_core_withdraw(request);
         request_lost(request);
     }
 }

@@ -32,22 +32,26 @@ struct front_member_request {
     struct member_change change; /* its texts are the request's, until its reply */
 };
 
-#define FRONT_BATCH_MAX         256
-#define FRONT_BATCH_LEASES_MAX  64
-#define FRONT_BATCH_MEMBERS_MAX 8
-#define FRONT_BATCH_TASKS_MAX   8
-#define FRONT_BATCH_BYTES       ((size_t)1 << 20) /* of proposals, but for the last one */
+#define FRONT_BATCH_MAX             256
+#define FRONT_BATCH_LEASES_MAX      64
+#define FRONT_BATCH_MEMBERS_MAX     8
+#define FRONT_BATCH_TASKS_MAX       8
+#define FRONT_BATCH_WITHDRAWALS_MAX 64
+#define FRONT_BATCH_BYTES           ((size_t)1 << 20) /* of proposals, but for the last one */
 
 /* One pass's requests of one front. */
 struct front_batch {
     struct mailbox_node node;
     unsigned front;
     unsigned proposal_count, read_count, member_count, lease_count, defragment_count;
+    unsigned withdrawal_count;
     struct replica_proposal proposals[FRONT_BATCH_MAX];
     uint64_t reads[FRONT_BATCH_MAX];
     struct front_member_request members[FRONT_BATCH_MEMBERS_MAX];
     struct replica_lease_ask leases[FRONT_BATCH_LEASES_MAX];
     uint64_t defragments[FRONT_BATCH_TASKS_MAX]; /* each answered by a REPLY_TASK */
+    /* Of proposals and changes of members in this batch or an earlier one. */
+    struct replica_withdrawal withdrawals[FRONT_BATCH_WITHDRAWALS_MAX];
     struct raft_blob *blob; /* holds the proposals; the reader drops this one reference when it has
                              * proposed them. NULL: none */
 };

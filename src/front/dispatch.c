@@ -92,11 +92,6 @@ static void serve_held(struct request *request)
 static void caught_up(struct request *request, const struct replica_reply *reply)
 {
     err e = reply->result.error;
-    /* A write does not fail for a change of leader, so its barrier must not either. */
-    if (err_is(e, ERR_LEADER_CHANGED)) {
-        front_read_barrier(request->front, request, caught_up);
-        return;
-    }
     if (e.code) {
         request_fail(request, e);
         return;

@@ -28,6 +28,8 @@ void call_trace_end(struct request *request, unsigned code);
 /* ── admission.c ── */
 /* A stream begins: if its client requires a leader, the stream ends when there is none for long. */
 void request_note_leader_wish(struct request *self);
+/* True if the client requires a leader and there is none. */
+bool request_lacks_leader(const struct request *self, const struct replica_view *view);
 /* What a request costs beside its message. */
 #define REQUEST_BYTES 1024
 /* True if the member is ready and there is credit for another request. */
@@ -76,6 +78,8 @@ void to_core_flush(struct front *self);
 /* Between these two, batches stay with the front. The second sends them, and flushes. */
 void to_core_hold(struct front *self);
 void to_core_let_go(struct front *self);
+/* The client has given up: no write of the request is sent to the leader from now on. */
+void to_core_withdraw(struct request *request);
 /* No reply will come from the core that was asked. Asks again if that is harmless, and otherwise
  * replies with ERR_TIMEOUT. Inside a guard. */
 void to_core_give_up(struct request *request);

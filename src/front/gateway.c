@@ -38,6 +38,7 @@ static void deadline_passed(void *ctx)
     struct request *request = ctx;
     struct front *front = request->front;
     front_guard_enter(front);
+    to_core_withdraw(request);
     request_time_out(request);
     front_guard_leave(front);
 }

@@ -43,9 +43,10 @@ struct request_wait {
     void (*cancel)(struct request_wait *self);
 };
 
-/* What a request has asked the core, as far as it can be asked again. */
+/* What a request has asked the core, as far as it can be asked again or withdrawn. */
 struct core_question {
     enum replica_reply_kind kind;
+    uint64_t request_id; /* of a proposal */
     enum replica_lease_kind lease_kind;
     int64_t lease_id;
 };
@@ -62,17 +63,19 @@ struct request {
     uint32_t slot, generation;
     enum request_state state;
     enum request_credit credit;
-    bool source_pending; /* rpc holds the answer's data source, which may outlive the call */
-    bool wants_leader;   /* a stream that ends if there is no leader for long */
-    bool streaming;      /* an exchange whose response has begun */
-    bool until_swept;    /* a physical compaction: answered when it has finished */
-    bool hides_codes;    /* errors other than a passed deadline have the code Unknown */
-    bool asked;          /* it has been at the core at least once */
-    bool deferred;       /* it has waited for its turn to have its token checked */
-    bool only_reads;     /* a transaction that writes nothing */
-    bool canonical;      /* raw is exactly as our encoder would write it */
-    bool audited;        /* the audit log has a record of it */
-    struct buf *audit;   /* a record that waits for the outcome, or NULL */
+    bool source_pending;  /* rpc holds the answer's data source, which may outlive the call */
+    bool wants_leader;    /* a stream that ends if there is no leader for long */
+    bool streaming;       /* an exchange whose response has begun */
+    bool until_swept;     /* a physical compaction: answered when it has finished */
+    bool hides_codes;     /* errors have the code Unknown, but for a deadline and ERR_DECLINED */
+    bool asked;           /* it has been at the core at least once */
+    bool may_have_effect; /* one of its proposals was not declined */
+    bool given_up;        /* by its client */
+    bool deferred;        /* it has waited for its turn to have its token checked */
+    bool only_reads;      /* a transaction that writes nothing */
+    bool canonical;       /* raw is exactly as our encoder would write it */
+    bool audited;         /* the audit log has a record of it */
+    struct buf *audit;    /* a record that waits for the outcome, or NULL */
     uint64_t begin_ns;
     uint64_t range_ns; /* when a range began to read; 0: not yet, or not a range */
     size_t bytes;      /* counted against the limits: the arena and `kept` */

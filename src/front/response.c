@@ -106,12 +106,13 @@ void request_fail(struct request *self, err e)
         return;
     }
     enum grpc_status status = (enum grpc_status)err_grpc_code(e);
-    if (self->hides_codes && status != GRPC_DEADLINE_EXCEEDED)
+    bool is_declined = err_is(e, ERR_DECLINED); /* clients go by its exact code and text */
+    if (self->hides_codes && status != GRPC_DEADLINE_EXCEEDED && !is_declined)
         status = GRPC_UNKNOWN;
     const char *text = err_text(e);
     /* A client that requires a leader has asked to be stopped by ERR_NO_LEADER. */
     if (self->method && self->method->logs_in && status == GRPC_UNAVAILABLE &&
-        !err_is(e, ERR_NO_LEADER))
+        !err_is(e, ERR_NO_LEADER) && !is_declined)
         text = arena_printf(&self->arena, "%s; log in again", text);
     request_fail_text(self, status, bytes_str(text));
 }

@@ -69,6 +69,7 @@ static struct front_batch *batch_get(struct front *self)
         batch->member_count < FRONT_BATCH_MEMBERS_MAX &&
         batch->lease_count < FRONT_BATCH_LEASES_MAX &&
         batch->defragment_count < FRONT_BATCH_TASKS_MAX &&
+        batch->withdrawal_count < FRONT_BATCH_WITHDRAWALS_MAX &&
         self->to_core.entries.len < FRONT_BATCH_BYTES)
         return batch;
     to_core_flush(self);
@@ -81,7 +82,7 @@ static struct front_batch *batch_get(struct front *self)
     }
     batch->front = self->config.index;
     batch->proposal_count = batch->read_count = batch->member_count = batch->lease_count = 0;
-    batch->defragment_count = 0;
+    batch->defragment_count = batch->withdrawal_count = 0;
     batch->blob = NULL;
     self->to_core.batch = batch;
     return batch;
@@ -126,14 +127,48 @@ static void wait_for_core(struct request *request, enum replica_reply_kind kind,
     request->asked = true;
 }
 
+/* For replica_proposal.deadline_ms. */
+static uint64_t deadline_of(const struct request *request)
+{
+    const uint64_t long_past_ms = 1;
+    if (request->given_up)
+        return long_past_ms;
+    if (request->call)
+        return rpc_call_deadline_ms(request->call);
+    return request->deadline ? request->deadline->deadline.at_ms : 0;
+}
+
+static void withdraw(struct request *request)
+{
+    const struct core_question *question = &request->question;
+    struct front_batch *batch = batch_get(request->front);
+    batch->withdrawals[batch->withdrawal_count++] = (struct replica_withdrawal){
+        .token = request_token(request),
+        .request_id = question->kind == REPLY_RESULT ? question->request_id : 0};
+}
+
+static bool asks_for_change(const struct request *request)
+{
+    return request->question.kind == REPLY_RESULT || request->question.kind == REPLY_MEMBER;
+}
+
+void to_core_withdraw(struct request *request)
+{
+    if (!request->given_up && request->state == REQUEST_AT_CORE && asks_for_change(request))
+        withdraw(request);
+    request->given_up = true;
+}
+
 uint8_t *front_propose(struct front *self, struct request *request, uint64_t request_id, size_t len,
                        request_reply_fn *on_reply)
 {
     const struct replica_proposal proposal = {.token = request_token(request),
                                               .request_id = request_id,
                                               .data = bytes_of(NULL, len),
+                                              .deadline_ms = deadline_of(request),
                                               .until_swept = request->until_swept};
     uint8_t *at = propose(self, &proposal);
+    request->question.request_id = request_id;
     if (request->trace.call)
         call_trace_proposal(request);
     wait_for_core(request, REPLY_RESULT, on_reply);
@@ -155,6 +190,8 @@ void front_member_request(struct front *self, struct request *request,
     *item = *what;
     item->token = request_token(request);
     wait_for_core(request, REPLY_MEMBER, on_reply);
+    if (request->given_up)
+        withdraw(request);
 }
 
 void front_ask_lease(struct front *self, struct request *request, enum replica_lease_kind kind,
@@ -187,14 +224,31 @@ static bool sends_run(const struct front *self, size_t made, size_t left)
     return made >= RUN_ANSWERS && left >= RUN_ANSWERS && list_empty(&self->conns.sockets_ready);
 }
 
+/* What the client is told if the core declines a step of its call. It would repeat all steps after
+ * ERR_DECLINED, and so put a second key in a lock's queue, say. */
+static err refusal_of(struct request *request)
+{
+    if (request->may_have_effect)
+        return ERR_TIMEOUT;
+    return request_lacks_leader(request, front_view(request->front)) ? ERR_NO_LEADER : ERR_DECLINED;
+}
+
 static void deliver(struct request *request, const struct replica_reply *reply)
 {
+    struct replica_reply declined;
     request->state = REQUEST_OPEN;
     if (request->trace.call)
         call_trace_reply(request);
     if (!request->call && !request->exchange) {
         request_free(request); /* its client had left */
         return;
+    }
+    if (err_is(reply->result.error, ERR_DECLINED)) {
+        declined = *reply;
+        declined.result.error = refusal_of(request);
+        reply = &declined;
+    } else if (asks_for_change(request)) {
+        request->may_have_effect = true;
     }
     bool is_page = !request->method;
     access_deliver_reply(request, reply);

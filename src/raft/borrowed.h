@@ -3,6 +3,10 @@
  *
  *     message                  field         meaning
  *     MsgProp                  reject_hint   milliseconds for which the proposals may still wait
+ *                              entry.index   the same for that entry alone; it takes precedence
+ *     MsgApp, MsgHeartbeat     vote          the leader's clock in milliseconds; so it announces
+ *                                            that it takes a MsgProp that names a term
+ *     MsgProp with a term      vote          an estimate of that clock when it was sent
  *     MsgReadIndex             log_term      the sender's term (term_in_reads)
  *     votes, pre-votes and     commit        the sender's commit index (commit_in_votes),
  *       their answers          reject_hint   and the term of that entry
@@ -21,6 +25,26 @@ static inline uint64_t raft_proposal_time_left_ms(const struct raft_message *m)
 static inline void raft_proposal_set_time_left_ms(struct raft_message *m, uint64_t left_ms)
 {
     m->reject_hint = left_ms;
+}
+
+static inline uint64_t raft_proposed_entry_time_left_ms(const struct raft_entry *entry)
+{
+    return entry->index;
+}
+
+static inline void raft_proposed_entry_set_time_left_ms(struct raft_entry *entry, uint64_t left_ms)
+{
+    entry->index = left_ms;
+}
+
+static inline uint64_t raft_leader_clock_ms(const struct raft_message *m)
+{
+    return m->vote;
+}
+
+static inline void raft_set_leader_clock_ms(struct raft_message *m, uint64_t clock_ms)
+{
+    m->vote = clock_ms;
 }
 
 static inline uint64_t raft_read_sender_term(const struct raft_message *m)

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 
+#include "raft/borrowed.h"
 #include "raft/conf_codec.h"
 
 #include <inttypes.h>
@@ -136,13 +137,17 @@ err raft_forward_proposal(struct raft *self, const struct raft_message *m)
         return raft_drop_proposal(self, m);
     /* Forward it in our own name. It may have come from the member that now leads, which would
      * refuse a message from itself. */
-    raft_send(self, (struct raft_message){
-                        .type = RAFT_MSG_PROP,
-                        .to = self->leader,
-                        .from = self->config.id,
-                        .entries = raft_keep_entries(self, m->entries, m->entry_count, false),
-                        .entry_count = m->entry_count,
-                    });
+    struct raft_message forwarded = {
+        .type = RAFT_MSG_PROP,
+        .to = self->leader,
+        .from = self->config.id,
+        .term = m->term,
+        .entries = raft_keep_entries(self, m->entries, m->entry_count, false),
+        .entry_count = m->entry_count,
+    };
+    raft_proposal_set_time_left_ms(&forwarded, raft_proposal_time_left_ms(m));
+    raft_set_leader_clock_ms(&forwarded, raft_leader_clock_ms(m));
+    raft_send(self, forwarded);
     return OK;
 }
 
@@ -155,16 +160,18 @@ err raft_drop_proposal(struct raft *self, const struct raft_message *m)
     return ERR_PROPOSAL_DROPPED;
 }
 
+err raft_propose_message(struct raft *self, struct raft_message message)
+{
+    CHECK(message.term == 0 || message.term == self->term);
+    message.type = RAFT_MSG_PROP;
+    message.from = message.to = self->config.id;
+    return raft_step_any(self, &message);
+}
+
 err raft_propose_entries(struct raft *self, const struct raft_entry *entries, size_t count)
 {
-    struct raft_message m = {
-        .type = RAFT_MSG_PROP,
-        .from = self->config.id,
-        .to = self->config.id,
-        .entries = entries,
-        .entry_count = count,
-    };
-    return raft_step_any(self, &m);
+    return raft_propose_message(self,
+                                (struct raft_message){.entries = entries, .entry_count = count});
 }
 
 err raft_propose(struct raft *self, struct bytes data, struct raft_blob *blob)

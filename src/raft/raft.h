@@ -174,6 +174,10 @@ MUST err raft_step_local(struct raft *self, const struct raft_message *response)
  *                              forwarding disabled, leader removed
  *        ERR_MISMATCH          a membership change among them does not decode */
 MUST err raft_propose_entries(struct raft *self, const struct raft_entry *entries, size_t count);
+/* The same with the entries of a MsgProp, whose type, sender and receiver are filled in. A follower
+ * forwards its term and borrowed fields too. A term other than 0 must be the present one; the
+ * entries then enter a log in that term or never. */
+MUST err raft_propose_message(struct raft *self, struct raft_message message);
 MUST err raft_propose(struct raft *self, struct bytes data, struct raft_blob *blob);
 /* v1: as a ConfChange entry (exactly one change, transition auto), which every etcd understands.
  * A change that may not be made now enters the log as an empty entry. */

@@ -16,8 +16,7 @@ void appends_send(struct replica *self, const struct raft_message *message)
                                    sizeof(*self->sends.items));
     struct raft_message *out = &self->sends.items[self->sends.count++];
     *out = *message;
-    if (message->type == RAFT_MSG_PROP)
-        raft_proposal_set_time_left_ms(out, proposals_time_left_ms(self));
+    forwarded_announce(self, out);
 }
 
 static struct append *append_new(struct replica *self, const struct raft_entry *entries,

@@ -3,13 +3,13 @@
  * before the barrier arrived.
  *
  *     collecting ──start──> flying ──index──> group ──applied >= index──> answered
- *                             │ leader changed, too old
+ *                             │ too old, declined
  *                             └──> answered with the error
  *
  * Requests get lost with messages and leaders, so a round in flight asks again (with a new id)
- * every 500 ms and when a term's first entry is applied. The answer to any of its requests counts,
- * because all of them left after its barriers had arrived. If only the newest counted, reads would
- * never finish on a link whose round trip is longer than 500 ms. */
+ * every 500 ms, of a new leader, and when a term's first entry is applied. The answer to any of its
+ * requests counts, because all of them left after its barriers had arrived. If only the newest
+ * counted, reads would never finish on a link whose round trip is longer than 500 ms. */
 #include "base/bug.h"
 #include "replica/replica_internal.h"
 
@@ -37,6 +37,30 @@ static void barriers_answer(struct replica *self, const struct barrier_list *lis
         self->barriers.reads_failed += (unsigned)list->count;
 }
 
+static bool is_own(const struct barrier *barrier)
+{
+    return barrier->token == TOKEN_LEASES || barrier->token == TOKEN_CATCH_UP;
+}
+
+static bool is_clients(const struct barrier *barrier)
+{
+    return !is_own(barrier);
+}
+
+static void fail_those(struct replica *self, struct barrier_list *list,
+                       bool (*fails)(const struct barrier *barrier), err error)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        if (fails(&list->items[i]))
+            barrier_answer(self, &list->items[i], error);
+        else
+            list->items[kept++] = list->items[i];
+    }
+    self->barriers.reads_failed += (unsigned)(list->count - kept);
+    list->count = kept;
+}
+
 static void collect(struct replica *self, uint64_t token)
 {
     struct barrier_list *to = &self->barriers.collecting;
@@ -48,8 +72,8 @@ void replica_read(struct replica *self, const uint64_t *tokens, size_t count, ui
 {
     self->now_ms = self->sweep.busy_ms = now_ms;
     for (size_t i = 0; i < count; i++) {
-        if (self->stopping || disk_stands_back(self)) {
-            publish_error(self, tokens[i], REPLY_READ, ERR_STOPPED);
+        if (decline_is_due(self)) {
+            publish_error(self, tokens[i], REPLY_READ, ERR_DECLINED);
             continue;
         }
         collect(self, tokens[i]);
@@ -133,9 +157,11 @@ static void ask(struct replica *self)
 
 void barriers_start_round(struct replica *self)
 {
+    bool leader_is_new = self->barriers.leader_is_new;
+    self->barriers.leader_is_new = false;
     collect_catch_up(self);
     if (self->barriers.round_flies) {
-        if (self->applying.empty_applied ||
+        if (leader_is_new || self->applying.empty_applied ||
             self->now_ms >= self->barriers.round_sent_ms + READ_RETRY_MS)
             ask(self);
         return;
@@ -220,13 +246,25 @@ void barriers_release(struct replica *self)
     self->barriers.groups_end = at;
 }
 
+/* The core's own barriers are about the leader that was asked. Clients' go on to the new one. */
 void barriers_leader_changed(struct replica *self)
 {
+    self->barriers.leader_is_new = true;
     if (!self->barriers.round_flies)
         return;
-    self->barriers.round_flies = false;
-    barriers_answer(self, &self->barriers.flying, ERR_LEADER_CHANGED);
-    self->barriers.flying.count = 0;
+    fail_those(self, &self->barriers.flying, is_own, ERR_LEADER_CHANGED);
+    self->barriers.round_flies = self->barriers.flying.count > 0;
+}
+
+void barriers_decline(struct replica *self)
+{
+    fail_those(self, &self->barriers.collecting, is_clients, ERR_DECLINED);
+    if (self->barriers.round_flies) {
+        fail_those(self, &self->barriers.flying, is_clients, ERR_DECLINED);
+        self->barriers.round_flies = self->barriers.flying.count > 0;
+    }
+    for (struct read_group *group = self->barriers.groups; group; group = group->next)
+        fail_those(self, &group->waiting, is_clients, ERR_DECLINED);
 }
 
 static void expire_list(struct replica *self, struct barrier_list *list)

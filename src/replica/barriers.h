@@ -25,6 +25,7 @@ struct barriers {
     struct barrier_list collecting; /* for the next round */
     struct barrier_list flying;     /* of the round that waits for its read index */
     bool round_flies;
+    bool leader_is_new;   /* and has not been asked yet */
     bool lease_collected; /* `collecting` holds the barrier of barriers_confirm_leases */
     uint64_t round_first_id, round_id; /* of the round's first and newest request to raft */
     uint64_t round_sent_ms;
@@ -41,6 +42,8 @@ struct barriers {
 void barriers_start_round(struct replica *self);
 void barriers_confirmed(struct replica *self, struct bytes context, uint64_t index);
 void barriers_leader_changed(struct replica *self);
+/* Answers all clients' barriers with ERR_DECLINED. */
+void barriers_decline(struct replica *self);
 void barriers_release(struct replica *self);
 void barriers_expire(struct replica *self);
 void barriers_fail_all(struct replica *self, err error);

@@ -216,6 +216,13 @@ static void watch_time(struct replica *self)
         self->leases.unconfirmed = true;
 }
 
+uint64_t leases_paused_ms(const struct replica *self)
+{
+    uint64_t gap_ms = self->leases.pass_ms ? self->now_ms - self->leases.pass_ms : 0;
+    bool is_pause = gap_ms > (uint64_t)LEASE_GAP_HEARTBEATS * self->settings.heartbeat_ms;
+    return is_pause && gap_ms > self->leases.paused_ms ? gap_ms : self->leases.paused_ms;
+}
+
 static void ask_quorum(struct replica *self)
 {
     if (!self->leases.unconfirmed || self->leases.confirming || !is_primary(self) || self->stopping)
@@ -552,11 +559,13 @@ static bool judge(struct replica *self, struct lease_ask *ask)
 {
     bool elsewhere = !self->leading || self->leader != self->member_id;
     if (self->stopping)
-        return fail(self, ask, ERR_STOPPED);
+        return fail(self, ask, ERR_DECLINED);
     if (is_primary(self))
         return answer_here(self, ask);
     if (elsewhere && (ask->what.from_member || ask->what.kind == LEASE_LIST))
         return fail(self, ask, ERR_NOT_LEADER);
+    if (decline_is_cut_off(self))
+        return fail(self, ask, ERR_DECLINED);
     if (!elsewhere || self->leader == RAFT_NONE || self->now_ms < ask->retry_ms)
         return false;
     self->leases.forwards = array_grow(self->leases.forwards, self->leases.forward_count,
@@ -645,6 +654,8 @@ static void run_asks(struct replica *self)
 {
     struct list again;
     list_init(&again);
+    if (decline_is_cut_off(self))
+        leases_fail_all(self, ERR_DECLINED);
     while (!list_empty(&self->leases.waiting))
         list_push(&again, list_pop(&self->leases.waiting));
     while (!list_empty(&again)) {

@@ -53,6 +53,9 @@ void leases_on_removed(void *ctx, struct lease *lease);
 /* An entry of leases was applied. */
 void leases_applied(struct replica *self, const struct state_result *result);
 void leases_confirmed(struct replica *self, err error);
+/* The longest time for which this process has stood still since a quorum last confirmed it, or
+ * since the last pass. 0: none. */
+uint64_t leases_paused_ms(const struct replica *self);
 /* True: call again soon. */
 bool leases_run(struct replica *self);
 /* When revoking may continue after this pass used up its pace; UINT64_MAX if it did not. */

@@ -89,6 +89,8 @@ struct promotion {
     uint64_t id;
     struct buf auth_token;
     bool from_member;
+    bool was_away;   /* so a leader may have proposed it */
+    bool given_up;   /* by its caller */
     uint64_t number; /* of a forward; 0: not away */
     uint64_t start_ms;
     uint64_t retry_ms;   /* not forwarded before this time */
@@ -139,6 +141,7 @@ static bool judge_here(struct replica *self, const struct promotion *p)
 static void forward(struct replica *self, struct promotion *p)
 {
     p->number = ++self->promotions.number;
+    p->was_away = true;
     self->promotions.forwards =
         array_grow(self->promotions.forwards, self->promotions.forward_count,
                    &self->promotions.forward_cap, sizeof(self->promotions.forwards[0]));
@@ -153,12 +156,16 @@ static void forward(struct replica *self, struct promotion *p)
 static bool promotion_run(struct replica *self, struct promotion *p)
 {
     bool leads = self->leading && self->leader == self->member_id;
+    if (decline_is_due(self) && !p->was_away)
+        return fail(self, p, ERR_DECLINED);
     if (self->stopping)
         return fail(self, p, ERR_STOPPED);
     if (self->now_ms >= p->start_ms + request_timeout_ms(self))
         return fail(self, p, self->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
     if (p->number)
         return false;
+    if (p->given_up)
+        return fail(self, p, ERR_CONTEXT_CANCELED);
     if (leads)
         return judge_here(self, p);
     if (p->from_member)
@@ -183,6 +190,14 @@ void replica_promotion_answered(struct replica *self, uint64_t ask, err error, u
             promotion_free(p);
         }
         return;
+    }
+}
+
+void members_withdraw(struct replica *self, uint64_t token)
+{
+    LIST_FOREACH (node, &self->promotions.waiting) {
+        struct promotion *p = LIST_ENTRY(node, struct promotion, node);
+        p->given_up |= p->token == token;
     }
 }
 

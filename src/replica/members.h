@@ -14,6 +14,8 @@ struct promotions {
     size_t forward_count, forward_cap;
 };
 
+/* The caller of a promotion has given up. Any other token is ignored. */
+void members_withdraw(struct replica *self, uint64_t token);
 void members_run(struct replica *self);
 /* Records, for metrics, the outcome of a promotion that this leader decided. */
 void members_promoted(struct replica *self, err error);

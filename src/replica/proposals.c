@@ -1,14 +1,27 @@
 /* Proposals under way: found by request id when their entry is applied, and by age when it is not.
- * All have the same time to live, so the list by age is the order of arrival. */
+ * All have the same time to live, so the list by age is the order of arrival.
+ *
+ *     unsent ──┬─> bound to a term ──┬── its entry is applied ──> answered
+ *       ▲      │                     └── an entry of a later term is applied ──┐
+ *       │      └─> unbound: answered, or timed out                             │
+ *       └──────────────────────────────────────────────────────────────────────┘
+ *
+ * 1. A bound proposal enters a log in its term or never (forwarded.h). Terms never fall along the
+ *    log. So if it is still pending when an entry of a later term is applied, it is lost for good,
+ *    and to send it again cannot make it take effect twice. No clock has a part in this.
+ * 2. That needs every entry to be applied here. A received snapshot hides some, but it also ends
+ *    the replica with all its proposals.
+ * 3. Only clients' entries are bound. A change of members is never repeated, because it was judged
+ *    by the members of its time. An entry without a caller cannot be withdrawn.
+ * 4. Nothing is sent, or sent again, once its caller has given up.
+ * 5. A proposal that raft was ever given is not declined.
+ * 6. While proposals of a past term are bound, no others are sent. So none overtakes them. */
 #include "base/bug.h"
+#include "raft/borrowed.h"
 #include "replica/replica_internal.h"
 #include "state/request.h"
 
 #include <stdlib.h>
-
-/* Bounds on the proposals that proposals_hold keeps. Further ones are lost, as all are in etcd. */
-#define HELD_MESSAGES_MAX 4096
-#define HELD_BYTES_MAX    ((size_t)16 << 20)
 
 static bool backlog_refuses(const struct replica *self, struct bytes data)
 {
@@ -21,10 +34,25 @@ static bool backlog_refuses(const struct replica *self, struct bytes data)
 static void pending_free(struct replica *self, struct pending *p)
 {
     list_remove(&p->by_age);
-    list_remove(&p->unsent);
+    list_remove(&p->by_stage);
     raft_blob_unref(p->blob);
     self->proposals.pending_count--;
     free(p);
+}
+
+static enum replica_reply_kind reply_kind(const struct pending *p)
+{
+    return p->kind == PENDING_ENTRY ? REPLY_RESULT : REPLY_MEMBER;
+}
+
+static void fail(struct replica *self, struct pending *p, err error)
+{
+    (void)map_remove(&self->proposals.pending, p->request_id);
+    publish_error(self, p->token, reply_kind(p), error);
+    if (p->is_promotion)
+        members_promoted(self, error);
+    self->proposals.failed_count++;
+    pending_free(self, p);
 }
 
 /* Queues a proposal in the list `unsent`. Returns NULL if it was refused and answered. */
@@ -33,8 +61,8 @@ static struct pending *pending_new(struct replica *self, uint64_t token, uint64_
                                    struct bytes data)
 {
     err refused = OK;
-    if (self->stopping || disk_stands_back(self))
-        refused = ERR_STOPPED;
+    if (decline_is_due(self))
+        refused = ERR_DECLINED;
     else if (backlog_refuses(self, data))
         refused = ERR_REQUEST_TOO_MANY_REQUESTS;
     else if (map_get(&self->proposals.pending, request_id))
@@ -48,8 +76,9 @@ static struct pending *pending_new(struct replica *self, uint64_t token, uint64_
     p->token = token;
     p->request_id = request_id;
     p->start_ms = self->now_ms;
+    p->deadline_ms = UINT64_MAX;
     list_push(&self->proposals.aging, &p->by_age);
-    list_push(unsent, &p->unsent);
+    list_push(unsent, &p->by_stage);
     (void)map_put(&self->proposals.pending, request_id, p);
     self->proposals.pending_count++;
     return p;
@@ -69,6 +98,8 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
         p->data = from->data;
         p->blob = raft_blob_ref(from->blob);
         p->until_swept = from->until_swept;
+        if (from->deadline_ms)
+            p->deadline_ms = from->deadline_ms;
     }
 }
 
@@ -113,6 +144,44 @@ void proposals_change_members(struct replica *self, uint64_t token,
 
 /* --- on their way ------------------------------------------------------------------------ */
 
+static bool is_given_up(const struct replica *self, const struct pending *p)
+{
+    return self->now_ms >= p->deadline_ms && !BUG(abandoned_write_sent);
+}
+
+static uint64_t time_until_ms(const struct replica *self, uint64_t end_ms)
+{
+    return end_ms > self->now_ms ? end_ms - self->now_ms : 1;
+}
+
+/* A forwarded proposal expires a little before its timeout here, to leave time for the commit. */
+static uint64_t expiry_ms(const struct replica *self, const struct pending *p)
+{
+    return p->start_ms + request_timeout_ms(self) - election_ms(self) / 2;
+}
+
+static struct raft_message message_of(const struct replica *self, const struct pending *oldest,
+                                      const struct raft_entry *entries, size_t count)
+{
+    struct raft_message message = {.entries = entries, .entry_count = count};
+    raft_proposal_set_time_left_ms(&message, time_until_ms(self, expiry_ms(self, oldest)));
+    return message;
+}
+
+static void mark_sent(struct replica *self, struct pending *p, bool is_bound)
+{
+    p->sent_term = raft_term(self->raft);
+    p->sent_to = raft_leader(self->raft);
+    list_remove(&p->by_stage);
+    if (p->kind == PENDING_ENTRY)
+        list_push(is_bound ? &self->proposals.bound : &self->proposals.unbound, &p->by_stage);
+}
+
+static struct pending *first_of(const struct list *stage)
+{
+    return LIST_ENTRY(stage->next, struct pending, by_stage);
+}
+
 static bool send_conf_change(struct replica *self, const struct pending *p)
 {
     struct raft_conf_change change = {
@@ -122,63 +191,69 @@ static bool send_conf_change(struct replica *self, const struct pending *p)
         .context = p->data,
     };
     change.changes[0] = (struct raft_conf_single){p->conf_type, p->node_id};
-    return err_ok(raft_propose_conf_change(self->raft, &change, true));
-}
-
-/* Gives raft as many of the oldest proposals as fit into one message. Returns how many. */
-static size_t send_entries(struct replica *self)
-{
-    struct raft_entry entries[FORWARD_ENTRIES_MAX];
-    size_t n = 0;
-    size_t bytes = 0;
-    LIST_FOREACH (node, &self->proposals.unsent) {
-        const struct pending *p = LIST_ENTRY(node, struct pending, unsent);
-        if (p->kind != PENDING_ENTRY || n == FORWARD_ENTRIES_MAX ||
-            (n && bytes + p->data.len > FORWARD_BYTES_MAX))
-            break;
-        bytes += p->data.len;
-        entries[n++] =
-            (struct raft_entry){.type = RAFT_ENTRY_NORMAL, .data = p->data, .blob = p->blob};
-    }
-    return err_ok(raft_propose_entries(self->raft, entries, n)) ? n : 0;
-}
-
-static void note_end(struct replica *self, uint64_t end_ms)
-{
-    if (!self->proposals.forward_end_ms || end_ms < self->proposals.forward_end_ms)
-        self->proposals.forward_end_ms = end_ms;
-}
-
-/* A forwarded proposal expires a little before its client's timeout, to leave time for the
- * commit. */
-static void mark_sent(struct replica *self, struct pending *p)
-{
-    list_remove(&p->unsent);
-    p->sent = true;
-    note_end(self, p->start_ms + request_timeout_ms(self) - election_ms(self) / 2);
-}
-
-uint64_t proposals_time_left_ms(const struct replica *self)
-{
-    if (!self->proposals.forward_end_ms)
-        return 0;
-    return self->proposals.forward_end_ms > self->now_ms
-               ? self->proposals.forward_end_ms - self->now_ms
-               : 1;
+    struct buf AUTO(buf_done) encoded;
+    buf_init(&encoded, 0);
+    if (!err_ok(raft_conf_change_encode(RAFT_ENTRY_CONF_CHANGE, &change, &encoded)))
+        return false;
+    const struct raft_entry entry = {.type = RAFT_ENTRY_CONF_CHANGE, .data = buf_bytes(&encoded)};
+    return err_ok(raft_propose_message(self->raft, message_of(self, p, &entry, 1)));
 }
 
 /* One at a time: raft turns a change into an empty entry while the previous one is not applied. */
 static void send_changes(struct replica *self)
 {
     while (!list_empty(&self->proposals.unsent_changes) && !raft_conf_change_pending(self->raft)) {
-        struct pending *p = LIST_ENTRY(self->proposals.unsent_changes.next, struct pending, unsent);
+        struct pending *p = first_of(&self->proposals.unsent_changes);
         bool removes_us = p->conf_type == RAFT_REMOVE_NODE && p->node_id == self->member_id;
         if (removes_us && handover_before_removal(self))
             return;
         if (!send_conf_change(self, p))
             return; /* leadership is being handed over, say: they wait */
-        mark_sent(self, p);
+        mark_sent(self, p, false);
     }
+}
+
+static bool has_caller(const struct pending *p)
+{
+    return p->token != TOKEN_NONE;
+}
+
+static struct raft_entry entry_of(const struct replica *self, const struct pending *p)
+{
+    struct raft_entry entry = {.type = RAFT_ENTRY_NORMAL, .data = p->data, .blob = p->blob};
+    uint64_t end_ms = p->deadline_ms < expiry_ms(self, p) ? p->deadline_ms : expiry_ms(self, p);
+    raft_proposed_entry_set_time_left_ms(&entry, time_until_ms(self, end_ms));
+    return entry;
+}
+
+/* Gives raft as many of the oldest proposals as fit into one message. False if raft refuses. */
+static bool send_entries(struct replica *self)
+{
+    struct raft_entry entries[FORWARD_ENTRIES_MAX];
+    const struct pending *oldest = first_of(&self->proposals.unsent);
+    size_t n = 0;
+    size_t bytes = 0;
+    LIST_FOREACH (node, &self->proposals.unsent) {
+        const struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
+        if (n == FORWARD_ENTRIES_MAX || (n && bytes + p->data.len > FORWARD_BYTES_MAX) ||
+            is_given_up(self, p) || has_caller(p) != has_caller(oldest))
+            break;
+        bytes += p->data.len;
+        entries[n++] = entry_of(self, p);
+    }
+    struct raft_message message = message_of(self, oldest, entries, n);
+    bool is_bound = has_caller(oldest) && forwarded_bind(self, &message);
+    if (!err_ok(raft_propose_message(self->raft, message)))
+        return false;
+    for (; n; n--)
+        mark_sent(self, first_of(&self->proposals.unsent), is_bound);
+    return true;
+}
+
+static bool has_bound_before(const struct replica *self, uint64_t term)
+{
+    return !list_empty(&self->proposals.bound) &&
+           first_of(&self->proposals.bound)->sent_term < term;
 }
 
 void proposals_send(struct replica *self)
@@ -186,110 +261,73 @@ void proposals_send(struct replica *self)
     if (raft_leader(self->raft) == RAFT_NONE || appends_are_many(self))
         return;
     send_changes(self);
+    if (has_bound_before(self, raft_term(self->raft)))
+        return;
     while (!list_empty(&self->proposals.unsent) && !appends_are_many(self)) {
-        size_t n = send_entries(self);
-        if (n == 0)
+        struct pending *oldest = first_of(&self->proposals.unsent);
+        if (is_given_up(self, oldest))
+            fail(self, oldest, ERR_CONTEXT_DEADLINE);
+        else if (!send_entries(self))
             return;
-        for (; n; n--)
-            mark_sent(self, LIST_ENTRY(self->proposals.unsent.next, struct pending, unsent));
     }
 }
 
-/* --- others' that must wait --------------------------------------------------------------- */
-
-/* NULL: the message proposes no change of members that could be read. */
-static const struct raft_conf_change *change_in(const struct raft_message *message,
-                                                struct raft_conf_change *room)
+bool proposals_requeue_lost(struct replica *self)
 {
-    for (size_t i = 0; i < message->entry_count; i++) {
-        const struct raft_entry *entry = &message->entries[i];
-        if (entry->type != RAFT_ENTRY_NORMAL)
-            return err_ok(raft_conf_change_decode(entry->type, entry->data, room)) ? room : NULL;
+    struct list *bound = &self->proposals.bound;
+    uint64_t term = BUG(repeated_too_early) ? raft_term(self->raft) : self->applied_term;
+    if (!has_bound_before(self, term))
+        return false;
+    while (!list_empty(bound)) {
+        struct list *newest = bound->prev;
+        list_remove(newest);
+        list_push_front(&self->proposals.unsent, newest);
     }
-    return NULL;
-}
-
-static bool must_wait(struct replica *self, const struct raft_message *message)
-{
-    struct raft_conf_change room;
-    if (raft_transferee(self->raft) != RAFT_NONE)
-        return true;
-    const struct raft_conf_change *change = change_in(message, &room);
-    if (!change || change->count == 0)
-        return false;
-    bool removes_us = change->changes[0].type == RAFT_REMOVE_NODE &&
-                      change->changes[0].node_id == self->member_id;
-    return raft_conf_change_pending(self->raft) || (removes_us && handover_before_removal(self));
-}
-
-bool proposals_are_late(const struct replica *self, const struct raft_message *message)
-{
-    uint64_t left_ms = message->reject_hint ? message->reject_hint : request_timeout_ms(self);
-    uint64_t now_paused_ms = self->leases.pass_ms ? self->now_ms - self->leases.pass_ms : 0;
-    return self->leases.paused_ms > left_ms || now_paused_ms > left_ms;
-}
-
-bool proposals_hold(struct replica *self, const struct raft_message *message)
-{
-    size_t bytes = (size_t)raft_entries_bytes(message->entries, message->entry_count);
-    bool between = raft_leader(self->raft) == RAFT_NONE &&
-                   (self->stopping || self->handover.for_removal_ms || self->proposals.held_count);
-    if (message->reject_hint) /* raft may forward it */
-        note_end(self, self->now_ms + message->reject_hint);
-    if ((!must_wait(self, message) && !between) ||
-        self->proposals.held_bytes + bytes > HELD_BYTES_MAX ||
-        self->proposals.held_count >= HELD_MESSAGES_MAX)
-        return false;
-    /* etcd does not say how long its clients wait. Hold its proposals for as long as a handover may
-     * take. */
-    uint64_t left_ms = message->reject_hint ? message->reject_hint : election_ms(self);
-    if (left_ms > request_timeout_ms(self))
-        left_ms = request_timeout_ms(self);
-    self->proposals.held = array_grow(self->proposals.held, self->proposals.held_count,
-                                      &self->proposals.held_cap, sizeof(struct held));
-    self->proposals.held[self->proposals.held_count++] =
-        (struct held){raft_message_copy(message), self->now_ms + left_ms};
-    self->proposals.held_bytes += bytes;
     return true;
-}
-
-void proposals_unhold(struct replica *self)
-{
-    size_t kept = 0;
-    bool leaderless = raft_leader(self->raft) == RAFT_NONE;
-    for (size_t i = 0; i < self->proposals.held_count; i++) {
-        struct held held = self->proposals.held[i];
-        struct raft_message *message = held.message;
-        bool ended = self->now_ms >= held.end_ms && !BUG(held_without_end);
-        if (!ended && (leaderless || must_wait(self, message))) {
-            self->proposals.held[kept++] = held;
-            continue;
-        }
-        if (!ended) {
-            note_end(self, held.end_ms);
-            (void)raft_step(self->raft, message).code; /* refused: as if it had been lost */
-        }
-        self->proposals.held_bytes -=
-            (size_t)raft_entries_bytes(message->entries, message->entry_count);
-        raft_message_free(message);
-    }
-    self->proposals.held_count = kept;
-}
-
-void proposals_free(struct replica *self)
-{
-    for (size_t i = 0; i < self->proposals.held_count; i++)
-        raft_message_free(self->proposals.held[i].message);
-    free(self->proposals.held);
-    self->proposals.held = NULL;
-    self->proposals.held_count = self->proposals.held_cap = self->proposals.held_bytes = 0;
 }
 
 /* --- their end --------------------------------------------------------------------------- */
 
-static enum replica_reply_kind reply_kind(const struct pending *p)
+static struct pending *find_unsent_change(struct replica *self, uint64_t token)
 {
-    return p->kind == PENDING_ENTRY ? REPLY_RESULT : REPLY_MEMBER;
+    LIST_FOREACH (node, &self->proposals.unsent_changes) {
+        struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
+        if (p->token == token)
+            return p;
+    }
+    return NULL;
+}
+
+void replica_withdraw(struct replica *self, struct replica_withdrawal what, uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    if (!what.request_id)
+        members_withdraw(self, what.token);
+    struct pending *p = what.request_id ? map_get(&self->proposals.pending, what.request_id)
+                                        : find_unsent_change(self, what.token);
+    if (!p || p->token != what.token || BUG(abandoned_write_sent))
+        return;
+    if (p->sent_term)
+        p->deadline_ms = now_ms;
+    else
+        fail(self, p, ERR_CONTEXT_CANCELED);
+}
+
+static void decline_all(struct replica *self, struct list *stage)
+{
+    LIST_FOREACH_SAFE (node, after, stage) {
+        struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
+        if (!p->sent_term || BUG(sent_write_declined))
+            fail(self, p, ERR_DECLINED);
+    }
+}
+
+void proposals_decline_unsent(struct replica *self)
+{
+    decline_all(self, &self->proposals.unsent);
+    decline_all(self, &self->proposals.unsent_changes);
+    if (BUG(sent_write_declined))
+        decline_all(self, &self->proposals.bound);
 }
 
 struct pending *proposals_take(struct replica *self, uint64_t request_id)
@@ -306,7 +344,7 @@ void proposals_answer(struct replica *self, struct pending *p, const struct stat
         p->swept.op.children = NULL;
         p->swept.op.child_count = 0;
         list_remove(&p->by_age);
-        list_remove(&p->unsent);
+        list_remove(&p->by_stage);
         list_push(&self->proposals.sweeping, &p->by_age);
         return;
     }
@@ -339,7 +377,7 @@ void proposals_sweep_done(struct replica *self)
 /* Why an entry that was on its way did not come back in time, as far as can be told. */
 static err cause_of(const struct replica *self, const struct pending *p)
 {
-    if (!p->sent)
+    if (!p->sent_term)
         return ERR_CONTEXT_DEADLINE;
     uint64_t window = 2 * election_ms(self);
     uint64_t lost_ms = self->leader_since_ms > window ? self->leader_since_ms - window : 0;
@@ -353,15 +391,20 @@ static err cause_of(const struct replica *self, const struct pending *p)
     return connected ? ERR_TIMEOUT : ERR_TIMEOUT_DUE_TO_CONNECTION_LOST;
 }
 
-static void fail_first(struct replica *self, err error)
+/* A leader that does not take bound proposals may pass them on after its term. If its connection
+ * has ended and nothing has come for an election timeout, spare their callers the rest of the wait.
+ */
+static void fail_orphans(struct replica *self)
 {
-    struct pending *p = LIST_ENTRY(self->proposals.aging.next, struct pending, by_age);
-    (void)map_remove(&self->proposals.pending, p->request_id);
-    publish_error(self, p->token, reply_kind(p), error);
-    if (p->is_promotion)
-        members_promoted(self, error);
-    self->proposals.failed_count++;
-    pending_free(self, p);
+    if (self->leader == RAFT_NONE || self->now_ms < self->leader_since_ms + election_ms(self))
+        return;
+    LIST_FOREACH_SAFE (node, after, &self->proposals.unbound) {
+        struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
+        if (p->sent_term >= self->applied_term)
+            break;
+        if (!peer_connected_since(self, p->sent_to, self->now_ms))
+            fail(self, p, ERR_TIMEOUT_DUE_TO_LEADER_FAIL);
+    }
 }
 
 void replica_told_removed(struct replica *self, uint64_t now_ms)
@@ -384,17 +427,18 @@ void proposals_expire(struct replica *self)
     if (BUG(proposal_sent_twice)) {
         LIST_FOREACH (node, &self->proposals.aging) {
             struct pending *p = LIST_ENTRY(node, struct pending, by_age);
-            if (!p->sent || p->kind != PENDING_ENTRY || self->now_ms < p->start_ms + 1000)
+            if (!p->sent_term || p->kind != PENDING_ENTRY || self->now_ms < p->start_ms + 1000)
                 continue;
-            p->sent = false;
-            list_push(&self->proposals.unsent, &p->unsent);
+            list_remove(&p->by_stage);
+            list_push(&self->proposals.unsent, &p->by_stage);
         }
     }
+    fail_orphans(self);
     while (!list_empty(&self->proposals.aging)) {
         struct pending *p = LIST_ENTRY(self->proposals.aging.next, struct pending, by_age);
         if (self->now_ms < p->start_ms + request_timeout_ms(self))
             break;
-        fail_first(self, cause_of(self, p));
+        fail(self, p, cause_of(self, p));
     }
     while (!list_empty(&self->proposals.sweeping)) {
         struct pending *p = LIST_ENTRY(self->proposals.sweeping.next, struct pending, by_age);
@@ -408,14 +452,29 @@ void proposals_expire(struct replica *self)
 
 void proposals_fail_all(struct replica *self, err error)
 {
+    proposals_decline_unsent(self);
     while (!list_empty(&self->proposals.aging))
-        fail_first(self, error);
+        fail(self, LIST_ENTRY(self->proposals.aging.next, struct pending, by_age), error);
     proposals_sweep_done(self);
 }
 
-void proposals_drop_first(struct replica *self)
+void proposals_init(struct replica *self)
 {
-    struct list *from =
-        list_empty(&self->proposals.aging) ? &self->proposals.sweeping : &self->proposals.aging;
-    pending_free(self, LIST_ENTRY(from->next, struct pending, by_age));
+    struct proposals *proposals = &self->proposals;
+    map_init(&proposals->pending);
+    list_init(&proposals->aging);
+    list_init(&proposals->sweeping);
+    list_init(&proposals->unsent);
+    list_init(&proposals->unsent_changes);
+    list_init(&proposals->bound);
+    list_init(&proposals->unbound);
+}
+
+void proposals_free(struct replica *self)
+{
+    LIST_FOREACH_SAFE (node, after, &self->proposals.aging)
+        pending_free(self, LIST_ENTRY(node, struct pending, by_age));
+    LIST_FOREACH_SAFE (node, after, &self->proposals.sweeping)
+        pending_free(self, LIST_ENTRY(node, struct pending, by_age));
+    map_done(&self->proposals.pending);
 }

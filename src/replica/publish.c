@@ -71,6 +71,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .is_published = cluster_is_published(self),
         .disk_stalled = self->disk.stalled,
         .disk_full = self->disk.log_full || self->disk.store_full,
+        .declines = decline_is_due(self),
         .auth = state_auth(self->state),
         .auth_standing = auth_peers_standing(self),
     };
@@ -88,8 +89,9 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->leaderless_since_ms == b->leaderless_since_ms && a->is_removed == b->is_removed &&
            a->disk_stalled == b->disk_stalled && a->disk_full == b->disk_full &&
            /* these can change alone, and would then never be published */
-           a->is_behind == b->is_behind && a->has_caught_up == b->has_caught_up &&
-           a->awaits_leader == b->awaits_leader && a->is_stranded == b->is_stranded &&
+           a->declines == b->declines && a->is_behind == b->is_behind &&
+           a->has_caught_up == b->has_caught_up && a->awaits_leader == b->awaits_leader &&
+           a->is_stranded == b->is_stranded &&
            a->versions.unreached_id == b->versions.unreached_id &&
            cluster_version_compare(a->versions.lowest, b->versions.lowest) == 0 &&
            a->reads_failed == b->reads_failed && a->reads_slow == b->reads_slow &&

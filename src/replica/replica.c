@@ -74,6 +74,7 @@ static void take_config(struct replica *self, const struct replica_config *confi
     self->settings.kept_entries = config->kept_entries ? config->kept_entries : KEPT_ENTRIES;
     self->settings.release_log = config->release_log;
     self->settings.strict_reconfig = config->strict_reconfig;
+    self->settings.decline_without_leader = config->decline_without_leader;
     self->settings.kept_bytes_max =
         config->kept_bytes_max ? config->kept_bytes_max : KEPT_BYTES_MAX;
     self->settings.lease_checkpoints = config->lease_checkpoints;
@@ -128,12 +129,8 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     CHECK(config->front_count > 0 && config->front_count <= 1u << TOKEN_FRONT_BITS);
     struct replica *self = calloc(1, sizeof(*self));
     CHECK(self);
-    list_init(&self->proposals.aging);
-    list_init(&self->proposals.unsent);
-    list_init(&self->proposals.unsent_changes);
+    proposals_init(self);
     list_init(&self->promotions.waiting);
-    list_init(&self->proposals.sweeping);
-    map_init(&self->proposals.pending);
     leases_init(self);
     self->appends.end = &self->appends.first;
     self->barriers.groups_end = &self->barriers.groups;
@@ -164,9 +161,8 @@ void replica_free(struct replica *self)
 {
     if (!self)
         return;
-    while (!list_empty(&self->proposals.aging) || !list_empty(&self->proposals.sweeping))
-        proposals_drop_first(self);
     proposals_free(self);
+    forwarded_free(self);
     barriers_free(self);
     leases_free(self);
     members_free(self);
@@ -181,7 +177,6 @@ void replica_free(struct replica *self)
     raft_free(self->raft);
     log_cache_done(&self->log);
     state_free(self->state);
-    map_done(&self->proposals.pending);
     membership_free(self->settings.boot);
     arena_done(&self->settings.arena);
     free(self);
@@ -223,10 +218,15 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
     if (message->type == RAFT_MSG_SNAP ||
         (message->type == RAFT_MSG_PROP && has_joint_change(message)))
         return true;
-    if (message->type == RAFT_MSG_PROP &&
-        (proposals_are_late(self, message) || proposals_hold(self, message)))
+    if (message->type == RAFT_MSG_PROP) {
+        forwarded_take(self, message);
         return true;
-    err e = raft_step(self->raft, message); /* refused: as if it had been lost */
+    }
+    err e = raft_step(self->raft, message);
+    if (err_ok(e)) { /* refused: as if it had been lost */
+        forwarded_heard(self, message);
+        decline_heard(self, message);
+    }
     return message->type != RAFT_MSG_HEARTBEAT || !err_is(e, ERR_CORRUPT);
 }
 
@@ -307,6 +307,8 @@ static void pass_tick(struct replica *self)
     compactor_tick(self);
     auth_peers_tick(self);
     self->published.stale |= state_sweep_tokens(self->state, self->now_ms);
+    decline_tick(self);
+    forwarded_tick(self);
     proposals_expire(self);
     barriers_expire(self);
 }
@@ -373,7 +375,6 @@ static void pass_ready(struct replica *self)
         else if (m->type != RAFT_MSG_STORAGE_APPLY)
             appends_send(self, m);
     }
-    self->proposals.forward_end_ms = 0;
     if (sync)
         appends_sync_state(self);
     applying_queue(self, ready.committed, ready.committed_count);
@@ -421,7 +422,7 @@ static void pass_end(struct replica *self, bool more)
     e->bucket_floor_seq = mvcc_store_bucket_marked_seq(state_store(self->state));
     /* The change that others waited for is done. */
     bool next_change = self->applying.conf_applied &&
-                       (self->proposals.held_count || !list_empty(&self->proposals.unsent_changes));
+                       (self->forwarded.held_count || !list_empty(&self->proposals.unsent_changes));
     e->more = err_ok(self->failure) && (more || next_change || raft_has_ready(self->raft));
     e->deadline_ms = pass_deadline(self);
 }
@@ -433,14 +434,16 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     pass_tick(self);
     members_run(self);
     campaign_run(self);
+    decline_run(self);
     barriers_start_round(self);
-    proposals_unhold(self);
+    forwarded_release(self);
     proposals_send(self);
     if (err_ok(self->failure))
         pass_ready(self);
     applying_sweep(self); /* first, so that it cannot drop what this pass's results refer to */
     bool more = applying_run(self);
-    if (self->applying.empty_applied)
+    more |= proposals_requeue_lost(self);
+    if (self->applying.empty_applied || self->barriers.leader_is_new)
         barriers_start_round(self);
     appends_note_frame(self);
     publish_view(self);

@@ -14,7 +14,8 @@
  * 4. A barrier is answered only after the leader has committed in its term, a quorum has confirmed
  *    the leader in a round that began after the barrier arrived, and the read index is applied.
  * 5. A proposal is answered exactly once: with its entry's result or with an error. After an error
- *    the entry may still be applied, as in etcd.
+ *    the entry may still be applied, as in etcd, but not after ERR_DECLINED. It is applied at most
+ *    once, although a proposal that was lost with its leader is sent again.
  * 6. A received snapshot is installed by making a new replica from the disk. The old replica
  *    never acknowledges it.
  * 7. The leader's own proposals (the cluster version, revokes) are never forwarded.
@@ -89,9 +90,10 @@ struct replica_config {
     unsigned heartbeat_ms;
     unsigned election_ticks;
     bool pre_vote;
-    unsigned snapshot_entries; /* a snapshot record after so many; 0: 10,000 */
-    unsigned kept_entries;     /* and so many before it stay readable; 0: 5,000 */
-    bool strict_reconfig;      /* --strict-reconfig-check */
+    unsigned snapshot_entries;   /* a snapshot record after so many; 0: 10,000 */
+    unsigned kept_entries;       /* and so many before it stay readable; 0: 5,000 */
+    bool strict_reconfig;        /* --strict-reconfig-check */
+    bool decline_without_leader; /* --decline-without-leader */
     bool release_log; /* release old entries; the caller must then send effects.snapshots */
     /* Above this size old entries are released even if a follower needs them, and a snapshot record
      * comes sooner; 0: 512 MiB. */
@@ -156,17 +158,25 @@ struct replica_proposal {
     uint64_t request_id; /* header.ID inside data; what the entry is known by */
     struct bytes data;   /* canonical InternalRaftRequest, inside blob */
     struct raft_blob *blob;
-    bool until_swept; /* a physical compaction: answered once it has finished, or has stood
-                       * still for the time below */
+    uint64_t deadline_ms; /* of its caller: it is not sent from then on; 0: none */
+    bool until_swept;     /* a physical compaction: answered once it has finished, or has stood
+                           * still for the time below */
 };
 /* Takes its own references. Each is answered by one REPLY_RESULT, at once with
- * ERR_REQUEST_TOO_MANY_REQUESTS (backlog) or ERR_STOPPED. Without a leader it waits here and
- * fails with ERR_CONTEXT_DEADLINE after 5 s + 2 election timeouts; once on its way it fails after
- * the same time with ERR_TIMEOUT, ERR_TIMEOUT_DUE_TO_LEADER_FAIL or
+ * ERR_REQUEST_TOO_MANY_REQUESTS (backlog) or ERR_DECLINED. Without a leader it waits here until
+ * it is declined, or fails with ERR_CONTEXT_DEADLINE after 5 s + 2 election timeouts; once on its
+ * way it fails after the same time with ERR_TIMEOUT, ERR_TIMEOUT_DUE_TO_LEADER_FAIL or
  * ERR_TIMEOUT_DUE_TO_CONNECTION_LOST. */
 void replica_propose(struct replica *self, const struct replica_proposal *proposals, size_t count,
                      uint64_t now_ms);
-/* Barriers, each answered by one REPLY_READ: OK, ERR_TIMEOUT, ERR_LEADER_CHANGED, ERR_STOPPED. */
+struct replica_withdrawal {
+    uint64_t token;
+    uint64_t request_id; /* 0: of a change of members */
+};
+/* The caller of a proposal has given up, so it is not sent from now on. It is still answered: with
+ * ERR_CONTEXT_CANCELED if it was never sent. Does nothing if it has been answered. */
+void replica_withdraw(struct replica *self, struct replica_withdrawal what, uint64_t now_ms);
+/* Barriers, each answered by one REPLY_READ: OK, ERR_TIMEOUT or ERR_DECLINED. */
 void replica_read(struct replica *self, const uint64_t *tokens, size_t count, uint64_t now_ms);
 /* This member has missed entries: its views say is_behind until it has caught up again. */
 void replica_fell_behind(struct replica *self);
@@ -196,7 +206,7 @@ void replica_transfer_leader(struct replica *self, uint64_t token, uint64_t targ
  * they are handed out as lease_forwards and asked again until the request's time is up
  * (ERR_NO_LEADER, ERR_TIMEOUT), but for those that another member sent here and LEASE_LIST, which
  * fail with ERR_NOT_LEADER at once.
- * Also ERR_TIMEOUT_WAIT_APPLIED_INDEX (1 s), ERR_STOPPED; a list: ERR_LIMIT. */
+ * Also ERR_TIMEOUT_WAIT_APPLIED_INDEX (1 s), ERR_DECLINED; a list: ERR_LIMIT. */
 struct replica_lease_ask {
     uint64_t token;
     enum replica_lease_kind kind;
@@ -252,7 +262,7 @@ enum replica_peer_event {
 void replica_peer_report(struct replica *self, uint64_t peer, enum replica_peer_event event,
                          struct cluster_version version, uint64_t now_ms);
 
-/* Hands leadership over, refuses new work and fails waiting requests with ERR_STOPPED.
+/* Hands leadership over, declines calls and fails proposals that were sent with ERR_STOPPED.
  * effects->stopped is set once the process may end: another member leads, no member can take over,
  * or half a second (at least three heartbeats) has passed. */
 void replica_stop(struct replica *self, uint64_t now_ms);

@@ -14,7 +14,9 @@
 #include "replica/campaign.h"
 #include "replica/cluster.h"
 #include "replica/compactor.h"
+#include "replica/decline.h"
 #include "replica/disk_health.h"
+#include "replica/forwarded.h"
 #include "replica/handover.h"
 #include "replica/leases.h"
 #include "replica/log_cache.h"
@@ -51,6 +53,7 @@ struct replica_settings {
     unsigned kept_entries;
     bool release_log;
     bool strict_reconfig;
+    bool decline_without_leader;
     uint64_t kept_bytes_max;
     void (*trace)(void *ctx, enum raft_trace_level level, const char *line);
     void *trace_ctx;
@@ -87,6 +90,8 @@ struct replica {
     bool led_at_tick; /* at the last one */
 
     struct proposals proposals;
+    struct forwarded forwarded;
+    struct decline decline;
     struct barriers barriers;
     struct appends appends;
     struct sends sends;

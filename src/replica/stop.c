@@ -8,7 +8,7 @@ void replica_stop(struct replica *self, uint64_t now_ms)
     self->stopping = true;
     self->stop.begin_ms = now_ms;
     self->stop.led = self->leading;
-    barriers_fail_all(self, ERR_STOPPED);
+    barriers_fail_all(self, ERR_DECLINED);
 }
 
 static uint64_t stop_limit_ms(const struct replica *self)
@@ -40,7 +40,7 @@ void stop_run(struct replica *self)
             return;
     }
     proposals_fail_all(self, ERR_STOPPED);
-    leases_fail_all(self, ERR_STOPPED);
+    leases_fail_all(self, ERR_DECLINED);
     handover_end(self);
     self->effects.stopped = true;
 }

@@ -60,6 +60,7 @@ struct replica_view {
     bool is_published; /* its name and client URLs are in the applied membership */
     bool disk_stalled; /* the oldest append is older than an election timeout */
     bool disk_full;
+    bool declines; /* writes and linearizable reads get ERR_DECLINED */
     /* The member has started, has been cut off or is being sent a snapshot, and has yet to apply
      * what a quorum had committed by then. */
     bool is_behind;

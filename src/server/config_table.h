@@ -113,6 +113,8 @@ X(STR, discovery_fallback, "discovery-fallback", "exit", "-", INERT,
 X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,
   "refuse changes of members that cost the quorum")
 X(BOOL, pre_vote, "pre-vote", "true", NULL, LIVE, "start an election only if a majority would vote")
+X(BOOL, decline_without_leader, "decline-without-leader", "true", NULL, LIVE,
+  "send clients on to other members after three election timeouts without a leader")
 X(STR, auto_compaction_retention, "auto-compaction-retention", "0", NULL, LIVE,
   "history to keep, as hours, a duration or revisions; 0 turns automatic compaction off")
 X(STR, auto_compaction_mode, "auto-compaction-mode", "periodic", NULL, LIVE, "periodic or revision")

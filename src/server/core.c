@@ -177,6 +177,8 @@ static void take_batch(struct core *self, struct front_batch *batch, uint64_t no
         else
             replica_change_members(replica, member->token, &member->change, false, now_ms);
     }
+    for (unsigned i = 0; i < batch->withdrawal_count; i++)
+        replica_withdraw(replica, batch->withdrawals[i], now_ms);
     if (batch->lease_count)
         replica_ask_leases(replica, batch->leases, batch->lease_count, now_ms);
     for (unsigned i = 0; i < batch->defragment_count; i++)

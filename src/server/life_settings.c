@@ -37,6 +37,7 @@ static struct replica_config replica_of(const struct config *config, struct aren
         .election_ticks = (unsigned)(config->election_timeout_ms / config->heartbeat_interval_ms),
         .pre_vote = config->pre_vote,
         .strict_reconfig = config->strict_reconfig_check,
+        .decline_without_leader = config->decline_without_leader,
         .snapshot_entries = (unsigned)config->snapshot_count,
         .kept_entries = (unsigned)config->snapshot_catchup_entries,
         .release_log = true,

@@ -56,7 +56,7 @@ static void serve_js(struct request *request, struct bytes body)
 /* Every kind of refusal is a 401, at which the page asks for a password. */
 static void fail_data(struct request *request, err e)
 {
-    if (err_is(e, ERR_TIMEOUT) || err_is(e, ERR_STOPPED))
+    if (err_is(e, ERR_TIMEOUT) || err_is(e, ERR_DECLINED))
         answer(request, 503, "Content-Type", PAGE_TEXT_PLAIN,
                BYTES_LIT("This member has not caught up with a majority\n"));
     else

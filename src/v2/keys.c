@@ -54,7 +54,6 @@ static void serve_keys(struct request *request, struct bytes body)
         pages_refuse_method(request, "HEAD,GET,PUT,POST,DELETE");
         return;
     }
-    request->fail = v2_fail;
     struct bytes target = http_exchange_target(request->exchange);
     size_t path_len = request->path.len < target.len ? request->path.len + 1 : target.len;
     const struct v2_asked asked = {.path = bytes_skip(request->path, keys.len),
@@ -72,6 +71,7 @@ static void serve_keys(struct request *request, struct bytes body)
 static const struct page pages[] = {
     {.path = "/v2/keys",
      .serve = serve_keys,
+     .fail = v2_fail,
      .has_own_guard = true,
      .judged_fresh = true,
      .subtree = true},

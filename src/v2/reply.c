@@ -40,7 +40,7 @@ void v2_reply_failure(struct request *request, err e)
 {
     if (err_is(e, ERR_PERMISSION_DENIED))
         v2_reply_error(request, 401, "Insufficient credentials");
-    else if (err_is(e, ERR_CORRUPT))
+    else if (err_is(e, ERR_CORRUPT) || err_is(e, ERR_DECLINED))
         v2_reply_error(request, 500, err_text(e));
     else
         v2_reply_error(request, 500, "Internal Server Error");

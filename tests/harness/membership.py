@@ -46,6 +46,7 @@ def settled(call, what, done=lambda: False, timeout_s=2 * PATIENCE_S):
         code, out, error = call()
         unknown = "timed out" in error or "deadline exceeded" in error
         assert code == 0 or unknown or error in (
+            "there is no connection available",
             "etcdserver: unhealthy cluster",
             "etcdserver: re-configuration failed due to not enough started members",
             "etcdserver: can only promote a learner member which is in sync with leader"), error

@@ -14,10 +14,11 @@
  *  2. a write's answer (revision, outcome, previous values) is what its entry did;
  *  3. nothing answered is older than what was answered before it was asked;
  *  4. errors are those that leave the outcome open, or what the entry itself came to;
- *  5. what failed takes effect soon, or never (client_life.c). */
+ *  5. what failed takes effect soon, or never; what was declined, never (client_life.c). */
 #include "client_internal.h"
 
 #include "base/check.h"
+#include "member_internal.h"
 #include "wire/encode.h"
 
 #include <stdlib.h>
@@ -68,7 +69,11 @@ static void propose(struct clients *self, struct op *op, struct node *member,
     request->header = &header;
     struct bytes data = wire_encode_arena(&request->base, &self->arena);
     life_asked(self, op);
-    member_propose(member, token_of(self, op), op->request_id, data, op->swept);
+    member_propose(member, (struct replica_proposal){.token = token_of(self, op),
+                                                     .request_id = op->request_id,
+                                                     .data = data,
+                                                     .deadline_ms = op->given_up_ms,
+                                                     .until_swept = op->swept});
 }
 
 static void ask_write(struct clients *self, struct op *op, struct node *member)
@@ -174,7 +179,8 @@ static bool is_open(err e)
                         ERR_TIMEOUT_DUE_TO_LEADER_FAIL,
                         ERR_TIMEOUT_DUE_TO_CONNECTION_LOST,
                         ERR_CONTEXT_DEADLINE,
-                        ERR_LEADER_CHANGED,
+                        ERR_CONTEXT_CANCELED,
+                        ERR_DECLINED,
                         ERR_REQUEST_TOO_MANY_REQUESTS,
                         ERR_STOPPED};
     for (size_t i = 0; i < sizeof(open) / sizeof(open[0]); i++)
@@ -265,7 +271,7 @@ void clients_reply(struct clients *self, struct node *member, const struct repli
      * when it comes across them. */
     bool led_well =
         !sim->rotten_ended_us || op->asked_us > sim->rotten_ended_us + sim_slower(sim, ELECTED_US);
-    if (op->last && !err_ok(e) && !err_is(e, ERR_STOPPED) && led_well)
+    if (op->last && !err_ok(e) && !member->life->stopping && led_well)
         sim_fail(sim, "m%u refuses a request when all is well: %s", member->at, err_name(e));
     if (reply->kind == REPLY_RESULT && is_open(e))
         life_failed(self, member, op, e);
@@ -357,14 +363,18 @@ static void ask(struct clients *self, unsigned who, struct node *member)
         timer(self, who, 1 + sim_around(sim, sim->plan.think_us));
         return;
     }
+    uint64_t patience_us = sim->plan.patience_us / 16 + sim_below(sim, sim->plan.patience_us);
     self->items[who].op = self->count;
+    op->parting = (enum parting)sim_below(sim, PARTING_COUNT);
+    if (op->parting == PARTING_DEADLINE)
+        op->given_up_ms = member_ms(member) + patience_us / MS;
     if (op->kind == OP_LINEAR)
         member_read(member, token_of(self, op));
     else if (op->kind == OP_KEEP)
         lease_asked(self, op, member);
     else
         ask_write(self, op, member);
-    timer(self, who, sim->plan.patience_us / 16 + sim_below(sim, sim->plan.patience_us));
+    timer(self, who, patience_us);
 }
 
 /* One that stays asks who does not answer again and again, until it ends; then its lease is
@@ -382,6 +392,16 @@ static struct node *whom(struct clients *self, struct client *client)
     return member;
 }
 
+static void give_up(struct clients *self, struct op *op)
+{
+    struct node *member = self->sim->members[op->member];
+    self->sim->counts->client_gave_up++;
+    if (op->parting != PARTING_CANCEL || !op->request_id)
+        return;
+    op->given_up_ms = member_ms(member);
+    member_withdraw(member, token_of(self, op), op->request_id);
+}
+
 void clients_event(struct clients *self, unsigned who, uint64_t generation)
 {
     struct sim *sim = self->sim;
@@ -395,7 +415,7 @@ void clients_event(struct clients *self, unsigned who, uint64_t generation)
         return;
     }
     if (client->op) {
-        sim->counts->client_gave_up++;
+        give_up(self, &self->ops[client->op - 1]);
         client->op = 0;
         if (sim->plan.clients_stay && sim_chance(sim, 80))
             client->lease = 0;

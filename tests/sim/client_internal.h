@@ -27,6 +27,9 @@ enum op_kind {
     OP_CHANGE
 };
 
+/* How a client tells the member that it gives up. */
+enum parting { PARTING_SILENT, PARTING_DEADLINE, PARTING_CANCEL, PARTING_COUNT };
+
 struct op {
     enum op_kind kind;
     unsigned client, member;
@@ -35,6 +38,11 @@ struct op {
     unsigned key;
     int64_t lease;
     bool answered, swept, last, keeps;
+    enum parting parting;
+    uint64_t given_up_ms; /* by its member's clock; 0: it does not know */
+    bool has_left;        /* its member, in a proposal or an append */
+    bool is_loose;        /* it has left in a proposal that names no term */
+    bool declined;
     bool refused;      /* before it was proposed */
     uint64_t stood_us; /* sim.stood_us then, less what was still to come of it */
 };

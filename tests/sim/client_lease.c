@@ -74,7 +74,7 @@ void lease_answered(struct clients *self, struct node *member, struct op *op,
 {
     struct sim *sim = self->sim;
     err e = reply->result.error;
-    if (err_is(e, ERR_NO_LEADER) || err_is(e, ERR_TIMEOUT) || err_is(e, ERR_STOPPED) ||
+    if (err_is(e, ERR_NO_LEADER) || err_is(e, ERR_TIMEOUT) || err_is(e, ERR_DECLINED) ||
         err_is(e, ERR_TIMEOUT_WAIT_APPLIED_INDEX))
         return;
     if (!err_ok(e))

@@ -27,15 +27,18 @@ static void batch_post(struct node *self, struct front_batch *batch)
     member_wake(self);
 }
 
-void member_propose(struct node *self, uint64_t token, uint64_t request_id, struct bytes data,
-                    bool until_swept)
+void member_propose(struct node *self, struct replica_proposal proposal)
 {
     struct front_batch *batch = batch_new();
-    struct replica_proposal *proposal = &batch->proposals[batch->proposal_count++];
-    *proposal = (struct replica_proposal){
-        .token = token, .request_id = request_id, .until_swept = until_swept};
-    proposal->blob = raft_blob_copy(data, &proposal->data);
-    batch->blob = proposal->blob;
+    batch->blob = proposal.blob = raft_blob_copy(proposal.data, &proposal.data);
+    batch->proposals[batch->proposal_count++] = proposal;
+    batch_post(self, batch);
+}
+
+void member_withdraw(struct node *self, uint64_t token, uint64_t request_id)
+{
+    struct front_batch *batch = batch_new();
+    batch->withdrawals[batch->withdrawal_count++] = (struct replica_withdrawal){token, request_id};
     batch_post(self, batch);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "raft/borrowed.h"
 #include "server/startup.h"
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
@@ -65,7 +66,13 @@ static void load_config(struct node *self, struct life *life)
 
 static void core_send(void *ctx, const struct raft_message *messages, size_t count)
 {
-    network_send(ctx, messages, count);
+    struct node *self = ctx;
+    for (size_t i = 0; i < count; i++) {
+        struct raft_message message = messages[i];
+        if (self->flags.is_older && message.type != RAFT_MSG_PROP)
+            raft_set_leader_clock_ms(&message, 0);
+        network_send(self, &message, 1);
+    }
 }
 
 static void core_send_snapshot(void *ctx, const struct raft_message *message)
@@ -183,6 +190,7 @@ static err make_replica(struct node *self, struct life *life)
         .heartbeat_ms = sim->plan.heartbeat_ms,
         .election_ticks = sim->plan.election_ticks,
         .pre_vote = self->flags.pre_vote,
+        .decline_without_leader = self->flags.declines,
         .snapshot_entries = self->flags.snapshot_entries,
         .kept_entries = self->flags.kept_entries,
         .release_log = sim->plan.release_log,

@@ -190,6 +190,7 @@ static void check_leader(struct oracle *self, struct node *member,
 void oracle_send(struct oracle *self, struct node *member, const struct raft_message *message)
 {
     quorum_send(self->quorum, member, message);
+    lives_sent(self->sim->clients, member, message);
     if (message->type == RAFT_MSG_VOTE_RESP && !message->reject) {
         note_vote(self, member, message->term, message->to);
         check_durable(self, member, message->term, message->to);
@@ -458,7 +459,7 @@ void oracle_look(struct oracle *self, struct node *member)
     replica_status_get(member_replica(member), &status);
     check_leader(self, member, &status);
     if (status.is_leader)
-        lives_log(self->sim->clients, status.term, status.last_index);
+        lives_log(self->sim->clients, member, status.term, status.last_index);
     if (status.appends_in_flight > 4096 || status.proposals_pending > 8192)
         sim_fail(self->sim, "m%u: %u appends and %u proposals wait", member->at,
                  status.appends_in_flight, status.proposals_pending);

@@ -41,6 +41,8 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
     /* What is as small as a simulated store would else be read from memory alone. */
     static const size_t tail_bytes[] = {0, 1, 2000, 20000};
     ret_flags->tail_bytes = tail_bytes[sim_below(sim, 4)];
+    ret_flags->declines = ret_flags->checkpoint_bytes % 4 != 0;
+    ret_flags->is_older = ret_flags->checkpoint_bytes % 5 == 0;
     ret_flags->mass_keys = ret_flags->kept_entries % 3; /* a new draw would change the kept seeds */
     if (sim->plan.change_permille)
         ret_flags->pre_vote = true; /* as plan_more() says */

@@ -65,8 +65,10 @@ static void put(struct sim *sim, struct node *member)
     body.value = (ProtobufCBinaryData){sizeof(value), value};
     request.header = &header;
     request.put = &body;
-    member_propose(member, ++sim->restores->writes, header.id,
-                   wire_encode_arena(&request.base, &arena), false);
+    member_propose(member,
+                   (struct replica_proposal){.token = ++sim->restores->writes,
+                                             .request_id = header.id,
+                                             .data = wire_encode_arena(&request.base, &arena)});
 }
 
 static void save(struct restores *self, struct node *member)

@@ -40,7 +40,7 @@
  *   members     added as learners or voters, promoted (too soon too), removed at any time, started
  *               again after that; one whose disk is lost is replaced, at its address or another;
  *               as long as enough voters are left for whatever of it comes true
- *   clients     give up at any time; what became of the request is then unknown
+ *   clients     give up at any time: by a deadline, by cancelling, or without a word
  *
  * What must hold is said where it is checked: oracle.c, client.c, member.c. */
 #pragma once
@@ -125,6 +125,8 @@
     X(entries)         \
     X(writes_answered) \
     X(writes_failed)   \
+    X(writes_declined) \
+    X(writes_repeated) \
     X(lives_checked)   \
     X(reads_linear)    \
     X(reads_serial)    \
@@ -305,6 +307,8 @@ struct sim_options {
 /* What an operator sets, and may set otherwise at the next start. */
 struct sim_flags {
     bool pre_vote;
+    bool declines; /* without a leader */
+    bool is_older; /* as a leader it does not announce that it takes bound proposals */
     unsigned snapshot_entries, kept_entries;
     uint64_t log_segment_bytes, store_segment_bytes, checkpoint_bytes;
     size_t log_cache_bytes; /* 0: as usual */
@@ -581,8 +585,9 @@ uint64_t member_ms(const struct node *self);
 void member_clock_jump(struct node *self, uint64_t us);
 struct replica *member_replica(const struct node *self);
 struct storage_log *member_log(const struct node *self);
-void member_propose(struct node *self, uint64_t token, uint64_t request_id, struct bytes data,
-                    bool until_swept);
+/* Its data are copied. */
+void member_propose(struct node *self, struct replica_proposal proposal);
+void member_withdraw(struct node *self, uint64_t token, uint64_t request_id);
 void member_read(struct node *self, uint64_t token);
 void member_ask_lease(struct node *self, uint64_t token, enum replica_lease_kind kind,
                       int64_t lease_id);
@@ -670,8 +675,10 @@ void watchers_event(struct clients *self, unsigned who);
 void watchers_run(struct clients *self, struct node *member);
 void watchers_member_ended(struct clients *self, const struct node *member);
 extern const struct watch_ops watchers_ops;
-/* client_life.c: a leader's log has grown, or not; a request was applied for the first time. */
-void lives_log(struct clients *self, uint64_t term, uint64_t last_index);
+/* client_life.c: a leader's log has grown, or not; a message leaves; a request was applied for the
+ * first time. */
+void lives_log(struct clients *self, const struct node *leader, uint64_t term, uint64_t last_index);
+void lives_sent(struct clients *self, const struct node *from, const struct raft_message *message);
 void lives_applied(struct clients *self, uint64_t request_id, const struct raft_entry *entry);
 /* At the end: every member takes a write, a read and a question about a lease, and answers. */
 void clients_last(struct clients *self);

@@ -18,7 +18,7 @@ CHANGES = [
     ("POST", "/v3/maintenance/alarm", "json", '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":1}'),
     ("POST", "/v2/members", "json", '{"peerURLs":["http://127.0.0.1:%d"]}' % free_ports(1)[0]),
 ]
-REFUSALS = (NOBODY, "Insufficient credentials", "timed out", "leader changed")
+REFUSALS = (NOBODY, "Insufficient credentials", "timed out", "no connection available")
 
 
 def send(member, method, path, kind, body, headers=()):

@@ -40,7 +40,8 @@ PAGES = [("PUT", "/config/local/log", '{"Level":"info"}'), ("GET", "/debug/pprof
          ("PUT", "/v2/auth/enable", None), ("POST", "/v2/members", "{}"), ("DELETE", "/v2/members/1", None)]
 # As in etcd, a refused Observe just ends.
 REFUSED = re.compile("user name is empty|Insufficient credentials|Sign in first|bserve: (ended well|200 b'')")
-NOT_NOW = re.compile("request timed out|server stopped|not caught up|not supported for learner|: no answer")
+NOT_NOW = re.compile("request timed out|server stopped|no connection available|not caught up|"
+                     "not supported for learner|: no answer")
 
 
 def by_grpc(channel, method, timeout_s):
@@ -182,7 +183,7 @@ def is_stranded(late, others):
 def is_alone_with_a_root(last):
     """It may have missed nothing but `auth enable`."""
     wait_listening(last.start())
-    assert "request timed out" in by_http(last, "POST", "/v3/kv/range", json.dumps(LOCAL), PATIENCE_S)
+    assert "no connection available" in by_http(last, "POST", "/v3/kv/range", json.dumps(LOCAL), PATIENCE_S)
 
 
 def joins(cluster, member):

@@ -109,7 +109,8 @@ def hashes_after_two_quick_compactions():
 
 
 def without_a_quorum():
-    with Cluster(ETCD, 2) as cluster, concurrent.futures.ThreadPoolExecutor(3) as pool:
+    as_etcd = ["--decline-without-leader=false"]
+    with Cluster(ETCD, 2, as_etcd) as cluster, concurrent.futures.ThreadPoolExecutor(3) as pool:
         member = cluster.members[0]
         cluster.members[1].kill()
         wait_for(lambda: member.metric("etcd_server_has_leader") == 0, "no leader")

@@ -85,7 +85,7 @@ def fill(cluster, faults, part, text):
     wait_for(lambda: written() and full.log_lines(text), "it says that it has no room")
     wait_for(lambda: leader_of(cluster.members) not in (None, full), "another leads")
     wait_for(lambda: error_of(lambda: Client(full).put(b"fill", b"", timeout=10)) ==
-             ("UNAVAILABLE", "etcdserver: server stopped"), "it sends clients away")
+             ("UNAVAILABLE", "there is no connection available"), "it sends clients away")
     for _ in range(20):
         wait_for(written, "a write")
     assert "NOSPACE" not in http_get("http://%s/health" % third.client)[1]

@@ -60,11 +60,8 @@ def without_quorum(cluster):
     wait_for(lambda: http_get("http://%s/health" % last.client)[0] == 503, "no leader any more")
     put = stubs.kv.Put.future(rpc.PutRequest(key=b"x", value=b"y"), timeout=PATIENCE_S)
     read = stubs.kv.Range.future(rpc.RangeRequest(key=b"there"), timeout=PATIENCE_S)
-    # A write that no leader was there to take, and a read whose round nobody answered.
-    assert put.code() == grpc.StatusCode.DEADLINE_EXCEEDED, put.code()
-    assert put.details() == "context deadline exceeded", put.details()
-    assert read.code() == grpc.StatusCode.UNAVAILABLE, read.code()
-    assert read.details() == "etcdserver: request timed out", read.details()
+    for call in (put, read):
+        assert (call.code().name, call.details()) == ("UNAVAILABLE", "there is no connection available"), call
     assert stubs.get(b"there", serializable=True).kvs[0].value == b"value"
     status, body = http_get("http://%s/health" % last.client)
     assert (status, "RAFT NO LEADER" in body) == (503, True), (status, body)

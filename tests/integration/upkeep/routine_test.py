@@ -95,7 +95,7 @@ def checks_fail_when_they_should(ours):
             member.kill()
         status, body = page("/readyz")
         assert status == 503, body
-        assert "[-]linearizable_read failed: etcdserver: request timed out\n" in body, body
+        assert "[-]linearizable_read failed: " in body, body
         assert "[+]serializable_read ok\n" in body and "[+]data_corruption ok\n" in body
         assert page("/readyz?exclude=linearizable_read") == (200, "ok\n")
         assert page("/readyz/serializable_read") == (200, "ok\n")

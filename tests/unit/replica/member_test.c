@@ -166,7 +166,7 @@ static void a_new_leader_answers_no_read_before_its_first_commit(void **ctx)
     for (unsigned i = 0; i < 3; i++)
         w.nodes[i].hold_log = false;
     const struct answer *a = world_await(&w, token, 7000);
-    assert_true(a->result.error.code == 0 || a->result.error.code == ERR_LEADER_CHANGED_);
+    assert_int_equal(a->result.error.code, 0);
     world_end(&w);
 }
 
@@ -370,8 +370,8 @@ static void stopping_hands_leadership_over_and_refuses_new_work(void **ctx)
         world_step(&w);
         assert_true(w.now_ms - from < 600);
     }
-    assert_int_equal(world_await(&w, after, 0)->result.error.code, ERR_STOPPED_);
-    assert_int_equal(world_await(&w, read, 0)->result.error.code, ERR_STOPPED_);
+    assert_int_equal(world_await(&w, after, 0)->result.error.code, ERR_DECLINED_);
+    assert_int_equal(world_await(&w, read, 0)->result.error.code, ERR_DECLINED_);
     assert_non_null(world_answer(&w, before));
     assert_ptr_not_equal(world_leader(&w), leader);
     assert_non_null(world_leader(&w));
@@ -686,8 +686,8 @@ static void who_has_no_room_steps_back_and_the_others_go_on(void **ctx)
     assert_int_equal(replica_view_get(leader->replica)->alarms->count, 0);
     /* Whoever asks it is told at once to ask another. */
     uint64_t put = node_put(full, "a", "3"), read = node_read(full);
-    assert_int_equal(world_await(&w, put, 2)->result.error.code, ERR_STOPPED_);
-    assert_int_equal(world_await(&w, read, 2)->result.error.code, ERR_STOPPED_);
+    assert_int_equal(world_await(&w, put, 2)->result.error.code, ERR_DECLINED_);
+    assert_int_equal(world_await(&w, read, 2)->result.error.code, ERR_DECLINED_);
     full->disk_full = false;
     world_run(&w, 1000);
     assert_int_equal(put_through(&w, full, "4"), 0);

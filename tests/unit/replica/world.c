@@ -1,5 +1,7 @@
 #include "world_disk.h"
 
+#include "raft/borrowed.h"
+
 #include "mvcc/hash.h"
 #include "raft/conf_codec.h"
 
@@ -150,6 +152,7 @@ err world_try(struct world *w, unsigned at)
         .election_ticks = WORLD_ELECTION,
         .pre_vote = true,
         .strict_reconfig = !w->lenient,
+        .decline_without_leader = w->declines,
         .snapshot_entries = w->snapshot_entries,
         .kept_entries = w->kept_entries,
         .kept_bytes_max = w->kept_bytes_max,
@@ -337,6 +340,8 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     p->message = raft_message_copy(m);
     if (m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_HEARTBEAT_RESP)
         w->pauses_named += m->reject_hint != 0;
+    if (from->is_older)
+        raft_set_leader_clock_ms(p->message, 0);
     struct packet **at = &w->packets;
     while (*at && (*at)->due_ms <= p->due_ms)
         at = &(*at)->next;

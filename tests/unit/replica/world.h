@@ -62,7 +62,9 @@ struct node {
     bool hold_log;  /* its disk does not complete */
     bool disk_full; /* as its store says */
     bool disk_full_told;
-    bool frozen; /* gets no time (SIGSTOP) */
+    bool frozen;   /* gets no time (SIGSTOP) */
+    bool is_older; /* as a leader it does not announce that it takes bound proposals */
+    struct replica_withdrawal last_proposal;
     struct disk disk;
     struct disk_job *jobs;
     struct disk_job **jobs_end;
@@ -130,6 +132,7 @@ struct world {
     unsigned delay_ms;     /* 0..delay more */
     unsigned log_delay_ms; /* 0..delay */
     bool sockets_hold;     /* what is sent to a frozen member waits until it goes on */
+    bool declines;         /* members with --decline-without-leader */
     bool lenient;          /* members without --strict-reconfig-check */
     unsigned apply_ops_max;
     unsigned backlog_max;
@@ -172,6 +175,9 @@ void world_boot(struct world *w, unsigned at);
 err world_try(struct world *w, unsigned at);
 
 uint64_t node_put(struct node *n, const char *key, const char *value);
+uint64_t node_put_until(struct node *n, const char *key, uint64_t deadline_ms);
+/* The caller of its newest proposal gives up. */
+void node_withdraw_last(struct node *n);
 /* One transaction that puts up to 128 keys. */
 uint64_t node_put_many(struct node *n, unsigned count);
 uint64_t node_propose(struct node *n, const Etcdserverpb__InternalRaftRequest *request);

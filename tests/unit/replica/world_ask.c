@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 static uint64_t propose(struct node *n, const Etcdserverpb__InternalRaftRequest *request,
-                        bool until_swept)
+                        bool until_swept, uint64_t deadline_ms)
 {
     struct world *w = n->world;
     Etcdserverpb__InternalRaftRequest r = *request;
@@ -19,7 +19,9 @@ static uint64_t propose(struct node *n, const Etcdserverpb__InternalRaftRequest 
     r.header = &header;
     struct replica_proposal p = {.token = token_make(0, ++w->next_slot, 1),
                                  .request_id = header.id,
+                                 .deadline_ms = deadline_ms,
                                  .until_swept = until_swept};
+    n->last_proposal = (struct replica_withdrawal){p.token, p.request_id};
     p.blob = raft_blob_copy(wire_encode_arena(&r.base, &arena), &p.data);
     replica_propose(n->replica, &p, 1, w->now_ms);
     raft_blob_unref(p.blob);
@@ -29,7 +31,7 @@ static uint64_t propose(struct node *n, const Etcdserverpb__InternalRaftRequest 
 
 uint64_t node_propose(struct node *n, const Etcdserverpb__InternalRaftRequest *request)
 {
-    return propose(n, request, false);
+    return propose(n, request, false, 0);
 }
 
 uint64_t node_put_many(struct node *n, unsigned count)
@@ -62,7 +64,7 @@ uint64_t node_compact(struct node *n, int64_t revision)
     Etcdserverpb__CompactionRequest c = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     c.revision = revision;
     r.compaction = &c;
-    return propose(n, &r, true);
+    return propose(n, &r, true, 0);
 }
 
 uint64_t node_put(struct node *n, const char *key, const char *value)
@@ -73,6 +75,20 @@ uint64_t node_put(struct node *n, const char *key, const char *value)
     put.value = (ProtobufCBinaryData){strlen(value), (uint8_t *)value};
     r.put = &put;
     return node_propose(n, &r);
+}
+
+uint64_t node_put_until(struct node *n, const char *key, uint64_t deadline_ms)
+{
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)key};
+    r.put = &put;
+    return propose(n, &r, false, deadline_ms);
+}
+
+void node_withdraw_last(struct node *n)
+{
+    replica_withdraw(n->replica, n->last_proposal, n->world->now_ms);
 }
 
 uint64_t node_put_with(struct node *n, const char *key, int64_t lease)

@@ -1,0 +1,44 @@
+#include "replica/replica_internal.h"
+
+/* An ordinary election is over sooner, and the calls that waited for it succeed. */
+static unsigned patience_ticks(const struct replica *self)
+{
+    return DECLINE_AFTER_ELECTIONS * self->settings.election_ticks;
+}
+
+bool decline_is_cut_off(const struct replica *self)
+{
+    return self->settings.decline_without_leader && !self->leading &&
+           self->decline.silent_ticks >= patience_ticks(self);
+}
+
+bool decline_is_due(const struct replica *self)
+{
+    return self->stopping || decline_is_cut_off(self) || disk_stands_back(self);
+}
+
+void decline_heard(struct replica *self, const struct raft_message *message)
+{
+    bool replicates = message->type == RAFT_MSG_APP || message->type == RAFT_MSG_APP_RESP ||
+                      message->type == RAFT_MSG_HEARTBEAT ||
+                      message->type == RAFT_MSG_HEARTBEAT_RESP;
+    if (replicates && message->term == raft_term(self->raft) &&
+        raft_leader(self->raft) != RAFT_NONE)
+        self->decline.silent_ticks = 0;
+}
+
+void decline_tick(struct replica *self)
+{
+    if (self->leading && raft_conf(self->raft)->voters.count == 1)
+        self->decline.silent_ticks = 0;
+    else if (self->decline.silent_ticks < patience_ticks(self))
+        self->decline.silent_ticks++;
+}
+
+void decline_run(struct replica *self)
+{
+    if (!decline_is_due(self))
+        return;
+    proposals_decline_unsent(self);
+    barriers_decline(self);
+}

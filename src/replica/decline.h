@@ -1,0 +1,26 @@
+/* When this member sends its clients on to the others.
+ *
+ * Clients spread their calls over all members. A member that cannot serve its share answers with
+ * ERR_DECLINED at once, and they repeat the call at another. They repeat even writes, so a write is
+ * declined only if raft was never given it.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+struct decline {
+    /* Since it last heard a leader or, as the leader, a follower. Ticks and not time, because a
+     * process that stood still has yet to read what was sent to it. */
+    unsigned silent_ticks;
+};
+
+/* True if this member declines writes and linearizable reads. */
+bool decline_is_due(const struct replica *self);
+/* True if it does so for lack of a leader. It then declines questions about leases too, which need
+ * the leader but not this member's disk. */
+bool decline_is_cut_off(const struct replica *self);
+/* Call after raft has stepped the message. */
+void decline_heard(struct replica *self, const struct raft_message *message);
+void decline_tick(struct replica *self);
+/* Declines the calls that wait, if that is due. */
+void decline_run(struct replica *self);

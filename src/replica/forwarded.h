@@ -1,0 +1,36 @@
+/* Proposals between members: what the leader announces to its followers, and what it does with the
+ * proposals that they forward.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+/* Another member's proposals that wait here. */
+struct held {
+    struct raft_message *message; /* owned; each entry says its time left, as of since_ms */
+    uint64_t since_ms;
+    uint64_t end_ms; /* no caller waits any more */
+};
+
+struct forwarded {
+    struct held *held;
+    size_t held_count, held_cap, held_bytes;
+    uint64_t announced_term; /* the last one whose leader has told its clock */
+    int64_t leader_ahead_ms; /* that clock less ours, at least */
+};
+
+/* Steps a MsgProp, without the entries whose callers have given up. It is held first if it arrives
+ * during a handover, or if it changes members while another change is under way, because raft would
+ * drop it without telling the sender. */
+void forwarded_take(struct replica *self, const struct raft_message *message);
+/* Steps the held messages that need wait no longer. */
+void forwarded_release(struct replica *self);
+void forwarded_free(struct replica *self);
+
+/* Call for each message that leaves, and after raft has stepped one that arrived. */
+void forwarded_announce(const struct replica *self, struct raft_message *message);
+void forwarded_heard(struct replica *self, const struct raft_message *message);
+void forwarded_tick(struct replica *self);
+/* Binds a MsgProp to the present term, so that its entries enter a log in that term or never.
+ * Returns false if the leader has not announced that it takes such a message. */
+bool forwarded_bind(const struct replica *self, struct raft_message *message);
