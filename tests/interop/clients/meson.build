@@ -5,6 +5,9 @@ process_tests += [
     '--burst']],
   ['clients-npm', 'ordinary', [files('npm_test.py'), etcd_exe], {'fronts': 2}],
   ['clients-python', 'ordinary', [files('python_test.py'), etcd_exe], {'fronts': 0}],
+  ['clients-cut-off', 'ordinary', [files('cut_off_test.py'), etcd_exe, fault_switch, 'go-3.7,python,node']],
+  ['clients-cut-off-all', 'long-clients', [files('cut_off_test.py'), etcd_exe, fault_switch,
+    'go-3.4,go-3.5,go-3.6,go-3.7,java']],
   # Rust's client takes minutes to build, so only the long runs have it.
   ['clients-gauntlet', 'ordinary', [files('gauntlet_test.py'), etcd_exe, '--only',
     'go,python,node,java', '--seconds', '5']],

@@ -1,0 +1,138 @@
+#!/usr/bin/python3
+"""Calls at a member without a leader: what it declines, what it goes on serving, and that it does not send a write
+later whose caller has given up.
+
+    fate_test.py ETCD [CASE...]
+"""
+import contextlib
+import http.client
+import json
+import signal
+import socket
+import sys
+
+from harness.client import Client, b64, error_of, post, rpc, try_post, wait_leader
+from harness.cluster import Cluster, http_get
+from harness.raw import Side, field
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
+
+DECLINED = "there is no connection available"
+
+
+@contextlib.contextmanager
+def left_alone(cluster):
+    """A former follower, while the other members stand still."""
+    leader = wait_leader(cluster.members)
+    alone = next(m for m in cluster.members if m is not leader)
+    others = [m for m in cluster.members if m is not alone]
+    for member in others:
+        member.signal(signal.SIGSTOP)
+    try:
+        wait_for(lambda: alone.metric("etcd_server_has_leader") == 0, "no leader")
+        yield alone
+    finally:
+        for member in others:
+            member.signal(signal.SIGCONT)
+
+
+def v2(member, method, path, body=None):
+    with contextlib.closing(http.client.HTTPConnection(member.client, timeout=PATIENCE_S)) as connection:
+        connection.request(method, "/v2/keys/" + path, body, {"Content-Type": "application/x-www-form-urlencoded"})
+        answer = connection.getresponse()
+        return answer.status, json.load(answer)
+
+
+def revision_once_all_is_sent(member):
+    """A member sends its writes in order, so no earlier one comes after this one."""
+    member.wait_healthy()
+    with Client(member) as client:
+        return client.put(b"last").header.revision
+
+
+def declines_what_needs_a_quorum(etcd):
+    with Cluster(etcd, 3, ["--enable-v2"]) as cluster:
+        with Client(cluster.members[0]) as client:
+            lease, before = client.grant(600), client.put(b"k").header.revision
+        for member in cluster.members:
+            post(member, "kv/range", {"key": b64("k")})
+        with left_alone(cluster) as alone, Client(alone) as client:
+            side = Side(alone.client)
+            assert error_of(client.put, b"k") == ("UNAVAILABLE", DECLINED)  # it has waited unsent
+            calls = {"etcdserverpb.KV/Range": field(1, b"k"),
+                     "etcdserverpb.KV/DeleteRange": field(1, b"k"),
+                     "etcdserverpb.KV/Txn": field(2, field(2, field(1, b"k"))),
+                     "etcdserverpb.Lease/LeaseGrant": field(1, 60),
+                     "etcdserverpb.Lease/LeaseTimeToLive": field(1, lease),
+                     "etcdserverpb.Auth/Authenticate": field(1, b"root") + field(2, b"secret"),
+                     "v3lockpb.Lock/Lock": field(1, b"lock"),
+                     "v3lockpb.Lock/Unlock": field(1, b"lock/1"),
+                     "v3electionpb.Election/Campaign": field(1, b"office") + field(2, lease),
+                     "v3electionpb.Election/Leader": field(1, b"office")}
+            for name, request in calls.items():
+                error = error_of(side.channel.unary_unary("/" + name), request, timeout=PATIENCE_S)
+                assert error == ("UNAVAILABLE", DECLINED), (name, error)
+            renewals = client.lease.LeaseKeepAlive(iter([rpc.LeaseKeepAliveRequest(ID=lease)]), timeout=PATIENCE_S)
+            assert error_of(next, renewals) == ("UNAVAILABLE", DECLINED)
+            assert error_of(client.kv.Put, rpc.PutRequest(key=b"k"), timeout=PATIENCE_S,
+                            metadata=[("hasleader", "true")]) == ("UNAVAILABLE", "etcdserver: no leader")
+            assert try_post(alone, "kv/put", {"key": b64("k")}) == (503, {"code": 14, "message": DECLINED})
+            for status, answer in (v2(alone, "PUT", "k", "value=v"), v2(alone, "PUT", "k", "value=v&ttl=60"),
+                                   v2(alone, "GET", "k?quorum=true")):
+                assert (status, answer["cause"]) == (500, DECLINED), (status, answer)
+
+            assert client.get(b"k", serializable=True).kvs[0].value == b"v"
+            assert client.status().leader == 0
+            assert http_get("http://%s/livez" % alone.client)[0] == 200
+        assert revision_once_all_is_sent(alone) == before + 1
+
+
+def http_put(member, key, headers=""):
+    """A connection on which a put has been sent."""
+    host, port = member.client.split(":")
+    body = json.dumps({"key": b64(key)})
+    connection = socket.create_connection((host, int(port)), PATIENCE_S)
+    connection.sendall(("POST /v3/kv/put HTTP/1.1\r\nHost: member\r\n%sContent-Length: %d\r\n\r\n%s" % (
+        headers, len(body), body)).encode())
+    return connection
+
+
+def puts_counted(member, stage):
+    return sum(count for name, count in member.metrics().items()
+               if name.startswith("grpc_server_%s_total" % stage) and 'grpc_method="Put"' in name)
+
+
+def sends_nothing_for_callers_that_gave_up(etcd):
+    with Cluster(etcd, 3, ["--decline-without-leader=false"]) as cluster:
+        with left_alone(cluster) as alone, Client(alone) as client, Client(alone) as leaving:
+            client.status(), leaving.status()
+            late = client.kv.Put.future(rpc.PutRequest(key=b"deadline"), timeout=0.5)
+            canceled = client.kv.Put.future(rpc.PutRequest(key=b"canceled"))
+            closed = leaving.kv.Put.future(rpc.PutRequest(key=b"closed"))
+            with http_put(alone, "http deadline", "Grpc-Timeout: 500m\r\n") as timed, http_put(alone, "http closed"):
+                assert b" 504 " in timed.recv(4096)
+                late.exception()
+                wait_for(lambda: puts_counted(alone, "started") >= 4, "the puts have arrived")
+            canceled.cancel()
+            leaving.channel.close()
+            closed.exception()
+            wait_for(lambda: puts_counted(alone, "handled") == puts_counted(alone, "started"), "it has noticed")
+        assert revision_once_all_is_sent(alone) == 2
+
+
+def waits_like_etcd_if_told_to(etcd):
+    with Cluster(etcd, 3, ["--decline-without-leader=false", "--heartbeat-interval=50",
+                           "--election-timeout=250"]) as cluster:
+        with left_alone(cluster) as alone, Client(alone) as client:
+            assert error_of(client.get, b"k") == ("UNAVAILABLE", "etcdserver: request timed out")
+
+
+def serves_a_client_that_shuts_down_its_sending_side(etcd):
+    with Cluster(etcd) as cluster, http_put(cluster.members[0], "k") as connection:
+        connection.shutdown(socket.SHUT_WR)
+        assert b" 200 " in connection.recv(4096)
+
+
+run_cases([declines_what_needs_a_quorum, sends_nothing_for_callers_that_gave_up, waits_like_etcd_if_told_to,
+           serves_a_client_that_shuts_down_its_sending_side], sys.argv[1], only=sys.argv[2:], at_once=4)
+leave()

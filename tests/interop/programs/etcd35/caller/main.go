@@ -1,0 +1,1 @@
+../../client37/caller/main.go
