@@ -7,7 +7,7 @@ nothing; without a leader the rest goes on, without a quorum it says so, and it 
 import signal
 import sys
 
-from harness.client import Client, error_of, grpc, leader_of, rpc, wait_leader
+from harness.client import Client, error_of, leader_of, rpc, wait_leader
 from harness.cluster import Cluster, http_get
 from harness.connection import RawConnection
 from harness.faults import SYNC, WRITE, Fault
