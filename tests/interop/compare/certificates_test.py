@@ -95,7 +95,8 @@ def compare_chain(judges, seed):
         judges.compare("chain", story, role, ca=trusted, shown=made.shown, host=made.host,
                        version=random.choice([TLS12, TLS13]), cn=random.choice([""] * 12 + [made.common_name] * 3 + ["M1"]),
                        crl=h.revocation_list(made.revoked) if made.revoked and role == "serve" else None)
-    if random.random() < 0.25:
+    is_announced = made.leaf.digest != "sha224" and made.leaf.signer.key.kind != "ed448"  # see known_differences()
+    if random.random() < 0.25 and is_announced:
         judges.compare("own chain", story, random.choice(["serve", "serve", "dial"]), version=random.choice([TLS12, TLS13]),
                        cert=bundle(*made.shown), key=pem("PRIVATE KEY", made.leaf.key.pkcs8))
 
@@ -198,6 +199,8 @@ def known_differences(judges):
             ("parameters before a key for tokens", "unusable accepted", "ES256", {"key": pem(*EC_PARAMETERS) + own_key}),
             ("a certificate as the public key for EdDSA", "unusable accepted", "EdDSA",
              {"cert": bundle(edwards), "key": pem("PRIVATE KEY", edwards.key.pkcs8)}),
+            ("an own leaf whose signature the client does not announce", "accepted refused", "serve",
+             {"cert": bundle(h.Certificate(LEAF.subject, LEAF.key, ROOT, 9, [], digest="sha224"))}),
             ("an extension that OpenSSL cannot decode", "accepted refused", "serve", {"shown": [undecodable]}),
             ("a root's serial number is revoked", "refused accepted", "serve",
              {"shown": [LEAF, MIDDLE, ROOT], "crl": h.revocation_list([ROOT.serial])}),
