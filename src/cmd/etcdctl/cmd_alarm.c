@@ -45,7 +45,14 @@ static int alarms_ask(struct ctl *ctl, const Etcdserverpb__AlarmRequest *request
                       const Etcdserverpb__AlarmResponse **ret_response)
 {
     const ProtobufCMessage *response = NULL;
-    int code = ctl_call(ctl, &client_maintenance_alarm, &request->base, &response);
+    const struct client_request call = {
+        .method = &client_maintenance_alarm,
+        .message = &request->base,
+        .timeout_ms = ctl_timeout_ms(ctl),
+        .endpoint = CLIENT_ANY_ENDPOINT,
+        .read = request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET,
+    };
+    int code = ctl_request(ctl, &call, &response);
     *ret_response = (const Etcdserverpb__AlarmResponse *)response;
     return code;
 }
