@@ -160,4 +160,5 @@ def unread_watches(etcd, shell, fault):
 
 if __name__ == "__main__":
     leave(run_cases([short_calls_end_a_hung_connection, library_at_a_hung_member, proxies_at_a_hung_member,
-                     streams_of_etcdctl, unread_watches], *sys.argv[1:4], only=sys.argv[4:], at_once=6))
+                     streams_of_etcdctl, a_full_disk, unread_watches],
+                    *sys.argv[1:4], only=sys.argv[4:], at_once=6))
