@@ -161,7 +161,7 @@ static err open_peer_bridge(struct life *self)
                                               .identity = self->config.identity,
                                               .loop = self->config.loop,
                                               .workers = self->workers,
-                                              .bulk = self->bulk,
+                                              .bulk = self->transfers,
                                               .dialer = &self->dialer,
                                               .epoch = &self->epoch,
                                               .pins = self->pins,
@@ -200,6 +200,7 @@ static err make_workers(struct life *self)
 {
     TRY(io_workers_new(2, &self->workers));
     TRY(io_workers_new_background(2, &self->bulk));
+    TRY(io_workers_new(2, &self->transfers));
     return self->dialer.tls ? io_workers_new(1, &self->dialer.handshakes) : OK;
 }
 
@@ -303,6 +304,7 @@ void life_free(struct life *self)
     /* First, or a job that comes back would post its successor to workers that are gone. */
     peer_bridge_disconnect(&self->bridge);
     io_workers_free(self->dialer.handshakes);
+    io_workers_free(self->transfers);
     io_workers_free(self->bulk);
     io_loop_run_tasks(loop);
     if (self->started) {

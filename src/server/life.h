@@ -37,7 +37,9 @@ struct life {
     struct epoch epoch;
     struct epoch_slot *slot; /* of the core's loop */
     struct io_workers *workers;
-    struct io_workers *bulk; /* for what takes long: snapshots for members and clients */
+    struct io_workers *bulk; /* for what takes long, such as a client's snapshot */
+    /* For snapshots between members. They restore redundancy, so they have the normal priority. */
+    struct io_workers *transfers;
     struct peer_dialer dialer;
     struct boot_config boot_config;
     struct boot boot;
