@@ -115,6 +115,28 @@ static bool is_damaged(const struct replica_view *view)
     return revlog_is_damaged(view->mvcc->log, NULL);
 }
 
+/* Why this member serves no linearizable read now; NULL if only a barrier can tell. */
+static const char *sickness_of(const struct replica_view *view)
+{
+    if (view->log_stalled)
+        return "the disk of the write-ahead log stalls";
+    if (!view->declines)
+        return NULL;
+    if (view->disk_full)
+        return "the disk is full";
+    if (view->store_stalled)
+        return "the disk of the store stalls";
+    return view->leader_id && view->is_behind ? "the member catches up" : err_text(ERR_NO_LEADER);
+}
+
+/* The text of ERR_DECLINED is meant for client libraries, and would mislead a person. */
+static const char *barrier_failure(const struct replica_view *view, err e)
+{
+    if (!err_is(e, ERR_DECLINED))
+        return err_text(e);
+    return sickness_of(view) ? sickness_of(view) : "the member declines calls";
+}
+
 static void respond(struct request *request, unsigned status, const char *type, struct buf *body)
 {
     struct http_header headers[] = {{BYTES_LIT("Content-Type"), bytes_str(type)},
@@ -149,7 +171,8 @@ static void health_after_barrier(struct request *request, const struct replica_r
 {
     err e = reply->result.error;
     if (e.code)
-        health_answer(request, arena_printf(&request->arena, "RANGE ERROR:%s", err_text(e)));
+        health_answer(request, arena_printf(&request->arena, "RANGE ERROR:%s",
+                                            barrier_failure(front_view(request->front), e)));
     else
         health_pass_if_started(request);
 }
@@ -198,9 +221,7 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
     case CHECK_LINEARIZABLE:
         if (view->auth_standing.serves_nobody)
             return err_text(ERR_AUTH_STATE_INCOMPLETE);
-        if (view->disk_stalled)
-            return "the disk of the write-ahead log stalls";
-        return read_failure;
+        return sickness_of(view) ? sickness_of(view) : read_failure;
     case CHECK_LEARNER:
         return view->is_learner ? "not supported for learner" : NULL;
     }
@@ -212,7 +233,7 @@ static void checks_answer(struct request *request, const struct health *self, er
     const struct replica_view *view = front_view(request->front);
     const char *read_failure = has_started(request->front) ? NULL : not_started;
     if (barrier.code)
-        read_failure = err_text(barrier);
+        read_failure = barrier_failure(view, barrier);
     struct buf body;
     buf_init(&body, 8192);
     err e = OK;
@@ -272,9 +293,8 @@ static void health_serve(struct request *request, struct bytes request_body)
     }
     want_checks(self, request->path);
     request->data = self;
-    /* Skip the barrier if the disk stalls: the check has failed anyway, and the barrier could
-     * hang. */
-    if (self->wanted[CHECK_LINEARIZABLE] && !front_view(request->front)->disk_stalled)
+    /* A sick member has failed the check anyway, and its barrier could hang. */
+    if (self->wanted[CHECK_LINEARIZABLE] && !sickness_of(front_view(request->front)))
         front_read_barrier(request->front, request, checks_after_barrier);
     else
         checks_answer(request, self, OK);
@@ -285,7 +305,8 @@ static void health_serve(struct request *request, struct bytes request_body)
 static Grpc__Health__V1__HealthCheckResponse status_of(struct front *front)
 {
     Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    response.status = is_damaged(front_view(front))
+    const struct replica_view *view = front_view(front);
+    response.status = is_damaged(view) || view->declines
                           ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING
                           : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
     return response;
@@ -337,8 +358,7 @@ static void status_release(struct request *request)
     free(self);
 }
 
-/* Only damage changes the status, because a member serves also while it defragments. The stream
- * stays open until the member stops. */
+/* The stream stays open until the member stops. */
 static void health_watch(struct request *request, const ProtobufCMessage *message)
 {
     const Grpc__Health__V1__HealthCheckRequest *check = (const void *)message;

@@ -145,18 +145,11 @@ static uint64_t watch_leader(struct watch_front *self, const struct replica_view
     return now_ms + limit_ms;
 }
 
-/* The leader sends no entries to a follower with a full disk, unless an alarm names that follower.
- */
+/* A follower that the others leave behind because its disk is full or does not answer. */
 static bool gets_no_entries(const struct replica_view *view)
 {
-    if (!view->disk_full || !view->leader_id || view->leader_id == view->member_id)
-        return false;
-    for (size_t i = 0; i < view->alarms->count; i++) {
-        const struct alarm *alarm = &view->alarms->items[i];
-        if (alarm->member_id == view->member_id && alarm->type == ALARM_NOSPACE)
-            return false;
-    }
-    return true;
+    bool follows = view->leader_id && view->leader_id != view->member_id;
+    return follows && view->declines && (view->disk_full || view->disk_stalled);
 }
 
 /* Watches on such a member would stay open and silent while the cluster changes. Ends them, so that
@@ -174,7 +167,7 @@ static uint64_t end_stale(struct watch_front *self, const struct replica_view *v
     if (now_ms < self->stale_since_ms + limit_ms)
         return self->stale_since_ms + limit_ms;
     self->stale_since_ms = 0;
-    lose_hub(self, ERR_DISK_FULL);
+    lose_hub(self, view->disk_full ? ERR_DISK_FULL : ERR_TIMEOUT);
     return WHEEL_NEVER;
 }
 
@@ -242,7 +235,7 @@ static void view_changed(void *state, const struct replica_view *view)
     /* A compaction has no events, but must wake the hub because it waits for the hub's pin. */
     if (self->told_revision == view->mvcc->revision && self->told_leader == view->leader_id &&
         self->told_compact == view->mvcc->compact_revision &&
-        self->told_auth == auth_view_stamp(&view->auth) && !view->disk_full)
+        self->told_auth == auth_view_stamp(&view->auth) && !view->disk_full && !view->disk_stalled)
         return;
     self->told_revision = view->mvcc->revision;
     self->told_compact = view->mvcc->compact_revision;

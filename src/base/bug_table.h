@@ -104,6 +104,7 @@ X(abandoned_write_sent, "a write is sent although its caller has given up")
 X(repeated_too_early, "a write is sent again as soon as another member leads")
 X(named_term_ignored, "a forwarded write is taken by a member that does not lead its term")
 X(repeated_without_promise, "a write is sent again although its receiver may have passed it on")
+X(hung_member_serves, "a follower takes calls although its disk has long stopped answering")
 
 /* starts */
 X(forces_again, "a member that was started by force forces again when it installs a snapshot")

@@ -408,6 +408,11 @@ size_t tail_unwritten_bytes(const struct tail *self)
     return self->total_bytes - self->written_bytes;
 }
 
+bool tail_is_half_full(const struct tail *self)
+{
+    return tail_unwritten_bytes(self) >= self->limits.max_bytes / 2 || tail_is_full(self);
+}
+
 bool tail_is_full(const struct tail *self)
 {
     return tail_unwritten_bytes(self) >= self->limits.max_bytes || self->gap_count >= GAPS_MAX;

@@ -70,3 +70,4 @@ size_t tail_unwritten_bytes(const struct tail *self);
 /* True if the unwritten changes have reached the limit. Apply must then pause until a flush is
  * done. */
 bool tail_is_full(const struct tail *self);
+bool tail_is_half_full(const struct tail *self);

@@ -11,6 +11,7 @@
  *     votes, pre-votes and     commit        the sender's commit index (commit_in_votes),
  *       their answers          reject_hint   and the term of that entry
  *     MsgHeartbeatResp         reject        the sender's disk is full
+ *     MsgHeartbeatResp         index         1: the sender should not be handed the leadership
  *     MsgHeartbeat(Resp)       reject_hint   must stay 0: an earlier release takes it as a pause
  *                                            between heartbeats, or as consent to one */
 #pragma once
@@ -76,4 +77,14 @@ static inline bool raft_heartbeat_answer_no_room(const struct raft_message *m)
 static inline void raft_heartbeat_answer_set_no_room(struct raft_message *m, bool no_room)
 {
     m->reject = no_room;
+}
+
+static inline bool raft_heartbeat_answer_unfit(const struct raft_message *m)
+{
+    return m->index == 1;
+}
+
+static inline void raft_heartbeat_answer_set_unfit(struct raft_message *m, bool unfit)
+{
+    m->index = unfit;
 }

@@ -187,6 +187,11 @@ void raft_hold_elections(struct raft *self, bool hold)
     self->elections_held = hold;
 }
 
+void raft_set_unfit(struct raft *self, bool unfit)
+{
+    self->unfit = unfit;
+}
+
 void raft_set_no_room(struct raft *self, bool no_room)
 {
     self->no_room = no_room;

@@ -36,6 +36,7 @@ struct raft_progress {
     bool was_active;    /* heard from in the period before that */
     bool flow_paused;
     bool probe_out; /* a probe with entries was sent, and nothing has come back */
+    bool unfit;     /* its last heartbeat answer asked not to be handed the leadership */
     bool no_room;   /* its last heartbeat answer reported a full disk */
     bool renews;    /* see raft_renew_peer */
     bool is_learner;

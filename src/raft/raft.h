@@ -241,8 +241,8 @@ bool raft_peer_match(const struct raft *self, uint64_t peer, uint64_t *ret_index
 uint64_t raft_active_match_min(const struct raft *self);
 /* Leader: would the recently active voters be a quorum without this member? */
 bool raft_quorum_without_self(const struct raft *self);
-/* Leader: the best voter to hand over to. It is recently active, replicating, has room on its disk
- * and the highest match. RAFT_NONE if there is none. */
+/* Leader: the best voter to hand over to. It is recently active, replicating, not unfit, has room
+ * on its disk and the highest match. RAFT_NONE if there is none. */
 uint64_t raft_heir(const struct raft *self);
 /* Says whether this member's disk is full. If it is, the member reports that in each heartbeat
  * answer and skips a few elections. A leader sends no entries to such members while a quorum has
@@ -258,6 +258,9 @@ bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
  * an empty entry that this call proposes.
  * Fails: ERR_AGAIN if the others are no quorum, or while another member waits for a snapshot. */
 MUST err raft_renew_peer(struct raft *self, uint64_t peer);
+/* An unfit member says so in each heartbeat answer, and raft_heir passes it over. It may still win
+ * an election. */
+void raft_set_unfit(struct raft *self, bool unfit);
 /* While held, this member does not campaign. Used while its disk is stalled. */
 void raft_hold_elections(struct raft *self, bool hold);
 /* While set, a member with an empty log is sent a snapshot, even if the whole log is still here. */

@@ -65,6 +65,7 @@ struct raft {
     uint32_t randomized_election_ticks;
     bool first_entry_withheld;
     bool elections_held;
+    bool unfit;                /* to lead */
     bool no_room;              /* on our disk */
     uint32_t elections_passed; /* skipped for no_room since a leader was last heard */
     bool append_due;           /* group_appends: some peer's append_due */

@@ -316,6 +316,7 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
         return OK;
     peer->recent_active = true;
     peer->no_room = raft_heartbeat_answer_no_room(m);
+    peer->unfit = raft_heartbeat_answer_unfit(m);
     peer->flow_paused = false;
     /* Each heartbeat answer unblocks a probe or a full ring; an empty append is enough for that. */
     if (peer->match < raft_log_last_index(&self->log) || peer->state == RAFT_PROBE)

@@ -123,7 +123,7 @@ uint64_t raft_heir(const struct raft *self)
     for (uint32_t i = 0; i < self->tracker.count; i++) {
         const struct raft_progress *peer = &self->tracker.peers[i];
         if (peer->id == self->config.id || peer->state != RAFT_REPLICATE ||
-            !raft_progress_active_lately(peer) || peer->no_room ||
+            !raft_progress_active_lately(peer) || peer->no_room || peer->unfit ||
             !raft_id_set_has(&self->tracker.conf.voters, peer->id))
             continue;
         if (!best || peer->match > best->match)

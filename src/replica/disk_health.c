@@ -1,3 +1,4 @@
+#include "base/bug.h"
 #include "replica/replica_internal.h"
 
 #define DISK_ALARM_MASK (UINT64_MAX << 32)
@@ -45,12 +46,46 @@ bool disk_is_full(const struct replica *self)
     return self->disk.log_full || self->disk.store_full;
 }
 
-/* The leader sends no entries to a full member, so its requests would never be answered. Refuse
- * them at once, so that clients go to another member. */
+static bool follows(const struct replica *self)
+{
+    return !self->leading && self->leader != RAFT_NONE;
+}
+
+static bool is_overdue(const struct replica *self, uint64_t since_ms, unsigned elections)
+{
+    return self->now_ms > since_ms + elections * election_ms(self);
+}
+
+/* A store that hangs hurts nobody while the tail has room. */
+static bool hangs(const struct replica *self)
+{
+    const struct append *oldest = self->appends.first;
+    return (oldest && is_overdue(self, oldest->issued_ms, DECLINE_AFTER_ELECTIONS)) ||
+           (self->disk.store_stalled && tail_is_half_full(self->tail));
+}
+
+/* The leader sends no entries to a full member, unless it has raised the alarm. */
+static bool is_left_out(const struct replica *self)
+{
+    if (disk_is_full(self))
+        return !alarm_is_raised(self, self->member_id);
+    return self->settings.decline_without_leader && hangs(self) && !BUG(hung_member_serves);
+}
+
 bool disk_stands_back(const struct replica *self)
 {
-    return disk_is_full(self) && !self->leading && self->leader != RAFT_NONE &&
-           !alarm_is_raised(self, self->member_id);
+    return follows(self) && (is_left_out(self) || self->disk.stood_back || self->disk.catches_up);
+}
+
+bool disk_declines_reads(const struct replica *self)
+{
+    return follows(self) && self->settings.decline_without_leader && self->disk.stalled;
+}
+
+/* On a full disk the tail may never empty, and a compaction must still get through. */
+bool disk_holds_writes(const struct replica *self)
+{
+    return self->disk.stalled || (tail_is_half_full(self->tail) && !disk_is_full(self));
 }
 
 static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
@@ -70,7 +105,6 @@ static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
  * that need room. It lowers these alarms when that ends, even for a member that is gone by then. */
 static void watch_room(struct replica *self)
 {
-    raft_set_no_room(self->raft, disk_is_full(self));
     if (!self->leading || !raft_committed_in_term(self->raft) ||
         self->now_ms < self->disk.alarm_retry_ms)
         return;
@@ -91,13 +125,48 @@ static void watch_room(struct replica *self)
 
 static void watch_stall(struct replica *self)
 {
-    self->disk.stalled =
-        self->appends.first && self->now_ms > self->appends.first->issued_ms + election_ms(self);
-    raft_hold_elections(self->raft, self->disk.stalled || self->stopping);
+    self->disk.stalled = self->appends.first && is_overdue(self, self->appends.first->issued_ms, 1);
+    self->disk.store_stalled = self->flush.pending && !self->disk.store_full &&
+                               is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
 }
 
 void disk_health_tick(struct replica *self)
 {
     watch_stall(self);
     watch_room(self);
+}
+
+/* A follower that says it has no room gets no more entries, and the writes that it has sent would
+ * time out. It has a reserve, so it says so only when they are answered. */
+static void tell_raft(struct replica *self)
+{
+    bool full = disk_is_full(self);
+    if (!full || self->leading)
+        self->disk.may_write_ms = self->now_ms;
+    bool finishes = !self->leading && self->proposals.pending_count &&
+                    !is_overdue(self, self->disk.may_write_ms, FULL_GRACE_ELECTIONS);
+    raft_set_no_room(self->raft, full && !finishes);
+    bool must_not_lead = self->disk.stalled || self->stop.resigned;
+    raft_hold_elections(self->raft, must_not_lead);
+    raft_set_unfit(self->raft, must_not_lead || full || self->disk.store_stalled);
+}
+
+/* Calls that came back at once would wait for all that the member has missed. */
+static void watch_return(struct replica *self)
+{
+    if (self->leader == RAFT_NONE)
+        return;
+    bool is_out = follows(self) && is_left_out(self);
+    if (self->disk.stood_back && !is_out && follows(self) && !disk_is_full(self)) {
+        replica_fell_behind(self);
+        self->disk.catches_up = true;
+    }
+    self->disk.stood_back = is_out;
+    self->disk.catches_up &= barriers_is_behind(self);
+}
+
+void disk_health_run(struct replica *self)
+{
+    tell_raft(self);
+    watch_return(self);
 }

@@ -1,4 +1,14 @@
-/* Trouble with disks: this member's log stalls or is full, and the alarms for full disks.
+/* Trouble with disks: this member's log or store stalls or is full, and the alarms for full disks.
+ *
+ *     trouble                       election timeouts   this member
+ *     the log does not answer       1                   hands over, declines reads, holds writes
+ *                                   3                   stands back
+ *     the store does not answer     3                   hands over
+ *       and the tail is half full   3                   stands back
+ *     the disk is full              0                   hands over, stands back
+ *
+ * To stand back is to decline writes and reads until the disk works and the member has caught up.
+ * A leader never does, because if it could not hand over there may be no better member.
  * A part of struct replica; private to this folder. */
 #pragma once
 
@@ -9,14 +19,24 @@ struct disk_health {
     uint64_t alarms[MEMBERS_MAX]; /* members whose NOSPACE was raised for a full disk */
     size_t alarm_count;
     bool log_full, store_full;
+    uint64_t may_write_ms; /* when it last had room or led */
+    bool catches_up;       /* it stood back, and has not caught up since */
+    bool stood_back;       /* for its disk, in the last pass */
+    bool store_stalled;
     bool stalled;    /* a write to the log has taken longer than the election timeout */
     bool unreadable; /* the store could not be read for a follower's snapshot */
 };
 
 void disk_health_tick(struct replica *self);
+void disk_health_run(struct replica *self);
 /* Log or store find no room for another file. */
 bool disk_is_full(const struct replica *self);
-/* True if this member is full and the others go on without it. */
+/* True if the others go on without this member. */
 bool disk_stands_back(const struct replica *self);
+/* True if a linearizable read would wait for this member's disk, and another member's would not. */
+bool disk_declines_reads(const struct replica *self);
+/* True if new writes should wait before raft gets them. There they can still be declined, and no
+ * read waits for them. */
+bool disk_holds_writes(const struct replica *self);
 /* The entry of an alarm was applied. */
 void disk_alarm_applied(struct replica *self, uint64_t request_id);

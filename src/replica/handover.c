@@ -1,11 +1,11 @@
 #include "replica/replica_internal.h"
 
-/* Hands leadership over if a log write stalls for longer than the election timeout, or if the store
+/* Hands leadership over if the disk stalls or is full, or if the store
  * is too damaged to send a follower a snapshot. If no other member can lead, this one still may. */
 void handover_tick(struct replica *self)
 {
     uint64_t limit = election_ms(self);
-    bool is_unfit = self->disk.stalled || self->disk.unreadable;
+    bool is_unfit = self->disk.stalled || self->disk.store_stalled || self->disk.unreadable;
     if (!(is_unfit || disk_is_full(self)) || !self->leading)
         return;
     if (self->handover.for_disk_ms &&

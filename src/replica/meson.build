@@ -20,7 +20,7 @@ replica_src = files(
   'publish.c',
   'replica.c',
   'snapshots.c',
-  'stop.c',
+  'stop.c', 'window.c',
 )
 if replica_src.length() > 0
   replica_lib = static_library('replica', replica_src, dependencies: replica_deps + [replica_inc])

@@ -33,6 +33,7 @@ static bool backlog_refuses(const struct replica *self, struct bytes data)
 
 static void pending_free(struct replica *self, struct pending *p)
 {
+    window_give_back(self, p->window_number, p->data.len);
     list_remove(&p->by_age);
     list_remove(&p->by_stage);
     raft_blob_unref(p->blob);
@@ -170,6 +171,7 @@ static struct raft_message message_of(const struct replica *self, const struct p
 
 static void mark_sent(struct replica *self, struct pending *p, bool is_bound)
 {
+    p->window_number = window_take(self, p->data.len);
     p->sent_term = raft_term(self->raft);
     p->sent_to = raft_leader(self->raft);
     list_remove(&p->by_stage);
@@ -256,6 +258,11 @@ static bool has_bound_before(const struct replica *self, uint64_t term)
            first_of(&self->proposals.bound)->sent_term < term;
 }
 
+static bool may_send_more(struct replica *self)
+{
+    return !appends_are_many(self) && !disk_holds_writes(self) && window_is_open(self);
+}
+
 void proposals_send(struct replica *self)
 {
     if (raft_leader(self->raft) == RAFT_NONE || appends_are_many(self))
@@ -263,7 +270,7 @@ void proposals_send(struct replica *self)
     send_changes(self);
     if (has_bound_before(self, raft_term(self->raft)))
         return;
-    while (!list_empty(&self->proposals.unsent) && !appends_are_many(self)) {
+    while (!list_empty(&self->proposals.unsent) && may_send_more(self)) {
         struct pending *oldest = first_of(&self->proposals.unsent);
         if (is_given_up(self, oldest))
             fail(self, oldest, ERR_CONTEXT_DEADLINE);

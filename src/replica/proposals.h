@@ -16,9 +16,10 @@ struct pending {
     uint64_t request_id;
     uint64_t token; /* TOKEN_NONE: no client waits for it */
     uint64_t start_ms;
-    uint64_t deadline_ms; /* its caller has given up from then on */
-    uint64_t sent_term;   /* in which raft was last given it; 0: never */
-    uint64_t sent_to;     /* the leader then */
+    uint64_t deadline_ms;   /* its caller has given up from then on */
+    uint64_t sent_term;     /* in which raft was last given it; 0: never */
+    uint64_t sent_to;       /* the leader then */
+    uint64_t window_number; /* as window_take gave it; 0: it takes no room */
     bool until_swept;
     int64_t compact_revision;  /* while it waits for the sweep */
     struct state_result swept; /* the answer that waits for the sweep; it has no children */

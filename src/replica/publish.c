@@ -69,7 +69,9 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .is_stranded = barriers_is_stranded(self),
         .is_removed = self->is_removed,
         .is_published = cluster_is_published(self),
-        .disk_stalled = self->disk.stalled,
+        .disk_stalled = self->disk.stalled || self->disk.store_stalled,
+        .store_stalled = self->disk.store_stalled,
+        .log_stalled = self->disk.stalled,
         .disk_full = self->disk.log_full || self->disk.store_full,
         .declines = decline_is_due(self),
         .auth = state_auth(self->state),
@@ -87,7 +89,8 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->size_bytes == b->size_bytes && a->size_in_use_bytes == b->size_in_use_bytes &&
            a->leader_since_ms == b->leader_since_ms &&
            a->leaderless_since_ms == b->leaderless_since_ms && a->is_removed == b->is_removed &&
-           a->disk_stalled == b->disk_stalled && a->disk_full == b->disk_full &&
+           a->store_stalled == b->store_stalled && a->log_stalled == b->log_stalled &&
+           a->disk_full == b->disk_full &&
            /* these can change alone, and would then never be published */
            a->declines == b->declines && a->is_behind == b->is_behind &&
            a->has_caught_up == b->has_caught_up && a->awaits_leader == b->awaits_leader &&
@@ -289,8 +292,8 @@ static bool sync_is_wanted(const struct replica *self)
     return sweep_waits || appends_record_due(self, self->flush.written_index);
 }
 
-/* Asks for a flush after flush_bytes or flush_ms, one at a time. If the tail is full it flushes at
- * once, even in the middle of an entry. */
+/* Asks for a flush after flush_bytes or flush_ms, one at a time. If the tail is half full it
+ * flushes at once, even in the middle of an entry. */
 void publish_flush(struct replica *self)
 {
     bool moved = self->flush.next.open_seq > self->flush.asked.open_seq ||
@@ -298,12 +301,14 @@ void publish_flush(struct replica *self)
     bool due = tail_unwritten_bytes(self->tail) >= self->settings.flush_bytes ||
                (self->flush.dirty_since_ms &&
                 self->now_ms >= self->flush.dirty_since_ms + self->settings.flush_ms) ||
-               tail_is_full(self->tail) || !list_empty(&self->proposals.sweeping) || self->stopping;
+               tail_is_half_full(self->tail) || !list_empty(&self->proposals.sweeping) ||
+               self->stopping;
     if (moved && due && !self->flush.pending) {
         if (self->flush.next.index > self->flush.asked.index)
             note_frame(self);
         self->flush.asked = self->flush.next;
         self->flush.pending = true;
+        self->flush.moved_ms = self->now_ms;
         self->flush.dirty_since_ms = 0;
         self->effects.flush = &self->flush.asked;
     }
@@ -316,7 +321,7 @@ void publish_flush(struct replica *self)
 void replica_flush_done(struct replica *self, const struct replica_flushed *flushed,
                         uint64_t now_ms)
 {
-    self->now_ms = now_ms;
+    self->now_ms = self->flush.moved_ms = now_ms;
     self->flush.written_seq = flushed->written_seq;
     self->flush.written_index = flushed->written_index;
     if (self->flush.written_seq >= self->flush.asked.open_seq &&

@@ -24,6 +24,7 @@ struct frame_note {
 struct flushing {
     struct replica_flush next;  /* as of the entry applied last */
     struct replica_flush asked; /* handed to the store last */
+    uint64_t moved_ms;          /* when the store was last asked, or answered */
     bool pending;
     uint64_t written_seq, written_index;
     uint64_t synced_seq, synced_index;    /* of the newest durable frame */

@@ -257,6 +257,7 @@ static void pass_begin(struct replica *self, uint64_t now_ms)
     self->effects = (struct replica_effects){.stopped = stopped};
     self->appends.out_count = 0;
     self->promotions.outcome_count = self->promotions.forward_count = 0;
+    self->window.reopened = false;
     self->applying.empty_applied = false;
     self->applying.conf_applied = false;
 }
@@ -446,6 +447,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     if (self->applying.empty_applied || self->barriers.leader_is_new)
         barriers_start_round(self);
     appends_note_frame(self);
+    disk_health_run(self);
     publish_view(self);
     barriers_release(self);
     cluster_hasten_readiness(self);
@@ -456,7 +458,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     publish_flush(self);
     tail_shed(self->tail);
     (void)epoch_reclaim(self->epoch, RECLAIM_MAX);
-    pass_end(self, more);
+    pass_end(self, more || self->window.reopened);
     return &self->effects;
 }
 

@@ -262,7 +262,9 @@ enum replica_peer_event {
 void replica_peer_report(struct replica *self, uint64_t peer, enum replica_peer_event event,
                          struct cluster_version version, uint64_t now_ms);
 
-/* Hands leadership over, declines calls and fails proposals that were sent with ERR_STOPPED.
+/* Hands leadership over and stands for no election any more, but goes on serving. */
+void replica_resign(struct replica *self, uint64_t now_ms);
+/* Resigns, declines calls and fails proposals that were sent with ERR_STOPPED.
  * effects->stopped is set once the process may end: another member leads, no member can take over,
  * or half a second (at least three heartbeats) has passed. */
 void replica_stop(struct replica *self, uint64_t now_ms);

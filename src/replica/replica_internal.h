@@ -28,6 +28,7 @@
 #include "replica/snapshots.h"
 #include "replica/stop.h"
 #include "replica/tuning.h"
+#include "replica/window.h"
 #include "state/ids.h"
 #include "state/lease.h"
 #include "state/request.h"
@@ -92,6 +93,7 @@ struct replica {
     struct proposals proposals;
     struct forwarded forwarded;
     struct decline decline;
+    struct window window;
     struct barriers barriers;
     struct appends appends;
     struct sends sends;

@@ -1,13 +1,19 @@
 #include "replica/replica_internal.h"
 
-void replica_stop(struct replica *self, uint64_t now_ms)
+void replica_resign(struct replica *self, uint64_t now_ms)
 {
     self->now_ms = now_ms;
+    self->stop.resigned = true;
+    self->stop.led |= self->leading;
+}
+
+void replica_stop(struct replica *self, uint64_t now_ms)
+{
+    replica_resign(self, now_ms);
     if (self->stopping)
         return;
     self->stopping = true;
     self->stop.begin_ms = now_ms;
-    self->stop.led = self->leading;
     barriers_fail_all(self, ERR_DECLINED);
 }
 
@@ -21,11 +27,11 @@ static uint64_t stop_limit_ms(const struct replica *self)
  * next leader may need its vote. */
 void stop_run(struct replica *self)
 {
-    if (!self->stopping || self->effects.stopped)
+    if (!self->stop.resigned || self->effects.stopped)
         return;
     uint64_t heir = self->leading ? raft_heir(self->raft) : RAFT_NONE;
     bool moving = heir != RAFT_NONE || (self->stop.led && self->leader == RAFT_NONE);
-    if (moving && self->now_ms < stop_limit_ms(self)) {
+    if (!self->stopping || (moving && self->now_ms < stop_limit_ms(self))) {
         /* Choose again if the chosen member has gone. It may have been stopped just before. */
         if (heir != RAFT_NONE &&
             !peer_connected_since(self, raft_transferee(self->raft), self->now_ms))

@@ -1,12 +1,13 @@
-/* The steps from replica_stop to effects.stopped.
+/* The steps from replica_resign and replica_stop to effects.stopped.
  * A part of struct replica; private to this folder. */
 #pragma once
 
 #include "replica/replica.h"
 
 struct stop {
-    uint64_t begin_ms;
+    bool resigned;
     bool led;           /* at that time */
+    uint64_t begin_ms;  /* of replica_stop */
     uint64_t handed_ms; /* when another member was seen to lead; 0: not yet */
 };
 

@@ -25,6 +25,7 @@ enum {
     SWEEP_OWED_MAX = 128,     /* slices: enough for the largest request */
     SWEEP_QUIET_MS = 100,
     RECLAIM_MAX = 1024,
+    FULL_GRACE_ELECTIONS = 2, /* for which a full follower waits for its writes */
     STALL_PAUSE_ELECTIONS = 10,
     HANDOVER_PAUSE_ELECTIONS = 4,
     PIN_CHECK_MS = 1000,
@@ -47,6 +48,7 @@ enum {
 #define APPEND_BYTES_MAX      ((size_t)64 << 20)
 #define APPENDS_MAX           2048 /* that wait for the log, however small */
 #define KEPT_BYTES_MAX        (UINT64_C(512) << 20)
+#define WINDOW_BYTES          ((size_t)1 << 20)
 #define FORWARD_BYTES_MAX     ((size_t)1 << 20)
 #define FORWARD_ENTRIES_MAX   512u
 #define MESSAGE_BYTES_MAX     (UINT64_C(1) << 20)

@@ -58,7 +58,9 @@ struct replica_view {
     bool is_member;    /* it is in the applied membership: until then it catches up */
     bool is_removed;   /* this member has applied its own removal */
     bool is_published; /* its name and client URLs are in the applied membership */
-    bool disk_stalled; /* the oldest append is older than an election timeout */
+    bool disk_stalled; /* one of the next two */
+    bool store_stalled;
+    bool log_stalled; /* the oldest append is older than an election timeout */
     bool disk_full;
     bool declines; /* writes and linearizable reads get ERR_DECLINED */
     /* The member has started, has been cut off or is being sent a snapshot, and has yet to apply

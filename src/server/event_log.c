@@ -357,6 +357,21 @@ static void log_serving(const struct url_list *urls, const char *traffic)
              LOG_STR("traffic", traffic), LOG_STR("address", urls->items[i].host_port));
 }
 
+static void watch_stalls(struct member_watch *self, const struct replica_view *view)
+{
+    if (view->log_stalled && !self->stalled)
+        LOGW("the disk of the write-ahead log stalls; another member shall lead",
+             LOG_NS("expected-duration", (int64_t)self->config->election_timeout_ms * 1000000));
+    else if (!view->log_stalled && self->stalled)
+        LOGI("the disk of the write-ahead log answers again");
+    if (view->store_stalled && !self->store_stalled)
+        LOGW("the disk of the store stalls; another member shall lead");
+    else if (!view->store_stalled && self->store_stalled)
+        LOGI("the disk of the store answers again");
+    self->stalled = view->log_stalled;
+    self->store_stalled = view->store_stalled;
+}
+
 void member_watch_view(struct member_watch *self, const struct replica_view *view, uint64_t now_ms)
 {
     watch_leader(self, view);
@@ -369,14 +384,7 @@ void member_watch_view(struct member_watch *self, const struct replica_view *vie
     watch_compaction(self, view);
     watch_corrupt(self, view);
     watch_no_space(self, view);
-    if (view->disk_stalled != self->stalled) {
-        self->stalled = view->disk_stalled;
-        if (self->stalled)
-            LOGW("the disk of the write-ahead log stalls; another member shall lead",
-                 LOG_NS("expected-duration", (int64_t)self->config->election_timeout_ms * 1000000));
-        else
-            LOGI("the disk of the write-ahead log answers again");
-    }
+    watch_stalls(self, view);
     if (!self->ready && replica_view_is_ready(view, now_ms)) {
         self->ready = true;
         warn_if_alone(self->config, view->members->count);

@@ -35,7 +35,7 @@ struct member_watch {
     uint64_t leader_id, term;
     bool had_leader; /* since the start */
     struct cluster_version version;
-    bool published, ready, stalled, corrupt, no_space;
+    bool published, ready, stalled, store_stalled, corrupt, no_space;
     int64_t compact_revision;
 };
 

@@ -453,6 +453,17 @@ static void look_heard(struct oracle *self, const struct node *member)
         nemesis_change_heard(self->sim, member, member->changed_index);
 }
 
+/* A follower whose log does not answer sends its clients on. */
+static void check_stall(const struct oracle *self, const struct node *member,
+                        const struct replica_status *status, const struct replica_view *view)
+{
+    bool follows = status->leader_id && !status->is_leader;
+    uint64_t patience_ms = 4 * sim_election_us(self->sim) / MS;
+    if (follows && member->flags.declines && status->oldest_append_ms && !view->declines &&
+        !view->disk_full && member_ms(member) > status->oldest_append_ms + patience_ms)
+        sim_fail(self->sim, "m%u takes calls, although its log has long been silent", member->at);
+}
+
 void oracle_look(struct oracle *self, struct node *member)
 {
     struct replica_status status;
@@ -466,6 +477,7 @@ void oracle_look(struct oracle *self, struct node *member)
     const struct replica_view *view = member_view_enter(member);
     uint64_t applied = view->applied_index;
     uint64_t before = self->checked[member->at];
+    check_stall(self, member, &status, view);
     if (applied < before)
         sim_fail(self->sim, "m%u: applied goes back from %llu to %llu", member->at,
                  (unsigned long long)before, (unsigned long long)applied);

@@ -58,9 +58,10 @@ struct node {
     unsigned at;
     uint64_t id;
     bool running;
-    bool cut;       /* from everybody */
-    bool hold_log;  /* its disk does not complete */
-    bool disk_full; /* as its store says */
+    bool cut;        /* from everybody */
+    bool hold_log;   /* its disk does not complete */
+    bool hold_store; /* likewise */
+    bool disk_full;  /* as its store says */
     bool disk_full_told;
     bool frozen;   /* gets no time (SIGSTOP) */
     bool is_older; /* as a leader it does not announce that it takes bound proposals */

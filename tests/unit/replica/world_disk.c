@@ -219,7 +219,7 @@ void node_complete(struct node *n)
     }
     if (done)
         replica_log_done(n->replica, done, w->now_ms);
-    bool flushes = n->flush_waits && n->flush_due_ms <= w->now_ms;
+    bool flushes = n->flush_waits && !n->hold_store && n->flush_due_ms <= w->now_ms;
     if (flushes) {
         n->flush_waits = false;
         disk_flush(&n->disk, n->tail, &n->flush);

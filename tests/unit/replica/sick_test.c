@@ -1,0 +1,189 @@
+/* A member whose disk hangs or fills up, that resigns, or that is flooded with large writes. */
+#include "world.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define ELECTION_MS ((uint64_t)WORLD_TICK_MS * WORLD_ELECTION)
+#define PATIENCE_MS (20 * ELECTION_MS)
+
+static struct node *begin(struct world *w, uint64_t seed, size_t tail_max_bytes)
+{
+    world_begin(w, 3, seed);
+    w->declines = true;
+    w->tail_max_bytes = tail_max_bytes;
+    for (unsigned i = 0; i < w->count; i++)
+        world_boot(w, i);
+    struct node *leader = world_lead(w);
+    world_run(w, 1000);
+    return leader;
+}
+
+static struct node *after(struct node *n, unsigned places)
+{
+    return &n->world->nodes[(n->at + places) % n->world->count];
+}
+
+static int outcome(struct world *w, uint64_t token)
+{
+    return world_await(w, token, PATIENCE_MS)->result.error.code;
+}
+
+static const struct replica_view *view_of(const struct node *n)
+{
+    return replica_view_get(n->replica);
+}
+
+static uint64_t put_bytes(struct node *n, size_t bytes)
+{
+    char *value = calloc(1, bytes + 1);
+    assert_non_null(value);
+    memset(value, 'v', bytes);
+    uint64_t token = node_put(n, "large", value);
+    free(value);
+    return token;
+}
+
+static void a_hung_log_sends_clients_on_until_its_member_has_caught_up(void **ctx)
+{
+    for (unsigned place = 0; place < 2; place++) {
+        struct world w;
+        struct node *sick = after(begin(&w, 1 + place, 0), place), *other = after(sick, 1);
+        sick->hold_log = true;
+        uint64_t sent = node_put(sick, "a", "1");
+        world_run(&w, ELECTION_MS / 2);
+        uint64_t read = node_read(sick);
+        world_run(&w, ELECTION_MS);
+        assert_ptr_not_equal(world_leader(&w), sick);
+        assert_int_equal(world_await(&w, read, 1)->result.error.code, ERR_DECLINED_);
+        uint64_t held = node_put(sick, "b", "1");
+        world_run(&w, ELECTION_MS);
+        assert_null(world_answer(&w, held)); /* the disk may answer yet */
+        assert_int_equal(outcome(&w, held), ERR_DECLINED_);
+        assert_null(world_answer(&w, sent));
+        assert_int_equal(outcome(&w, node_put(other, "c", "1")), 0);
+        uint64_t missed = node_applied(other);
+        sick->hold_log = false;
+        for (unsigned ms = 0; view_of(sick)->declines; ms++) {
+            assert_true(ms < PATIENCE_MS);
+            world_step(&w);
+        }
+        assert_true(node_applied(sick) >= missed);
+        assert_int_equal(outcome(&w, sent), 0);
+        assert_int_equal(outcome(&w, node_read(sick)), 0);
+        world_end(&w);
+    }
+}
+
+static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
+{
+    struct world w;
+    struct node *sick = begin(&w, 3, 64 << 10);
+    sick->hold_store = true;
+    assert_int_equal(outcome(&w, node_put(sick, "a", "1")), 0);
+    world_run(&w, 6 * ELECTION_MS);
+    assert_ptr_not_equal(world_lead(&w), sick);
+    assert_true(view_of(sick)->disk_stalled);
+    unsigned served = 0;
+    int code;
+    while ((code = outcome(&w, put_bytes(sick, 1000))) == 0)
+        served++;
+    assert_int_equal(code, ERR_DECLINED_);
+    assert_true(served > 10);
+    sick->hold_store = false;
+    world_run(&w, 2 * ELECTION_MS);
+    assert_int_equal(outcome(&w, put_bytes(sick, 1000)), 0);
+    world_end(&w);
+}
+
+static void if_all_disks_hang_the_leader_keeps_its_calls(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 4, 0);
+    for (unsigned i = 0; i < w.count; i++)
+        w.nodes[i].hold_log = true;
+    uint64_t first = node_put(leader, "a", "1");
+    world_run(&w, 5 * ELECTION_MS);
+    uint64_t second = node_put(leader, "a", "2");
+    for (unsigned i = 0; i < w.count; i++)
+        w.nodes[i].hold_log = false;
+    assert_int_equal(outcome(&w, first), 0);
+    assert_int_equal(outcome(&w, second), 0);
+    world_end(&w);
+}
+
+static void no_write_is_lost_in_the_moment_when_a_disk_fills(void **ctx)
+{
+    for (unsigned seed = 0; seed < 20; seed++) {
+        struct world w;
+        struct node *full = after(begin(&w, 10 + seed, 0), seed % 2);
+        uint64_t tokens[150];
+        w.way_ms = 4;
+        for (unsigned ms = 0; ms < 150; ms++) {
+            full->disk_full = ms > 20 + seed;
+            tokens[ms] = node_put(full, "a", "1");
+            world_step(&w);
+        }
+        world_run(&w, 3 * ELECTION_MS);
+        for (unsigned i = 0; i < 150; i++) {
+            int code = world_await(&w, tokens[i], 1)->result.error.code;
+            assert_true(code == 0 || code == ERR_DECLINED_);
+        }
+        assert_int_equal(outcome(&w, tokens[149]), ERR_DECLINED_);
+        world_end(&w);
+    }
+}
+
+static void a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir(void **ctx)
+{
+    for (unsigned place = 1; place < 3; place++) {
+        struct world w;
+        struct node *leader = begin(&w, 5, 0);
+        after(leader, place)->hold_store = true;
+        assert_int_equal(outcome(&w, node_put(leader, "a", "1")), 0);
+        world_run(&w, 6 * ELECTION_MS);
+        uint64_t term = view_of(leader)->term, before = node_put(leader, "a", "2");
+        replica_resign(leader->replica, w.now_ms);
+        uint64_t behind = node_put(leader, "a", "3"), read = node_read(leader);
+        world_run(&w, 3 * ELECTION_MS);
+        assert_ptr_equal(world_leader(&w), after(leader, 3 - place));
+        assert_int_equal(view_of(leader)->term, term + 1);
+        assert_int_equal(outcome(&w, before) + outcome(&w, behind) + outcome(&w, read), 0);
+        assert_false(leader->stopped);
+        world_end(&w);
+    }
+}
+
+/* A read waits for what raft has been given, on the links and at the disks. */
+static void large_writes_wait_where_no_read_waits_for_them(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 6, 0);
+    uint64_t tokens[16];
+    w.way_ms = 2;
+    for (unsigned i = 0; i < 16; i++)
+        tokens[i] = put_bytes(after(leader, 1), 512 << 10);
+    for (unsigned ms = 0; !world_answer(&w, tokens[15]); ms++) {
+        struct replica_status status;
+        assert_true(ms < PATIENCE_MS);
+        world_step(&w);
+        replica_status_get(leader->replica, &status);
+        assert_true(status.last_index - status.applied_index <= 4);
+    }
+    for (unsigned i = 0; i < 16; i++)
+        assert_int_equal(outcome(&w, tokens[i]), 0);
+    world_end(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
+        cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
+        cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
+        cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
+        cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
+        cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
