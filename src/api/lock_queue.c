@@ -95,7 +95,7 @@ static void take_key_away(struct request *request)
     struct arena arena;
     struct conditional what;
     self->queued = false;
-    if (front->conns.shutting_down)
+    if (front->ends)
         return;
     arena_init(&arena, 512);
     conditional_init(&what, self->key, self->create);

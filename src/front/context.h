@@ -68,6 +68,8 @@ struct front {
     struct buf scratch;                 /* for small answers */
     void *service_states[SERVICES_MAX]; /* in the order of registration */
     atomic_uint conn_count;             /* open or expected; for any thread */
+    atomic_bool drained;                /* drain.c; for any thread */
+    bool ends;                          /* the core takes no more work */
     struct client_conns conns;
 };
 

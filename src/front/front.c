@@ -265,6 +265,7 @@ void front_shutdown(struct front *self)
 
 void front_end_streams(struct front *self)
 {
+    self->ends = true;
     front_guard_enter(self);
     for (uint32_t i = 0; i < self->requests.slot_cap; i++) {
         struct request *request = self->requests.slots[i];

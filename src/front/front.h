@@ -126,6 +126,11 @@ void front_leave_store(struct front *self);
 void front_enter_store(struct front *self, const struct front_store *store);
 /* GOAWAY to all; calls in flight go on. */
 void front_shutdown(struct front *self);
+/* After front_shutdown, again and again: looks whether no call can arrive any more, and all are
+ * answered except streams and lock waiters. */
+void front_check_drained(struct front *self);
+/* Whether it has found that. Thread: any. */
+bool front_is_drained(const struct front *self);
 /* Ends every open stream with Unavailable `server stopped`, so that watches and the like resume
  * elsewhere. */
 void front_end_streams(struct front *self);

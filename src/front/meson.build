@@ -16,6 +16,7 @@ front_src = files(
   'cold.c',
   'context.c',
   'dispatch.c',
+  'drain.c',
   'front.c',
   'gateway.c',
   'heap.c',

@@ -300,6 +300,11 @@ void rpc_conn_shutdown(struct rpc_conn *self)
     conn_touch(self);
 }
 
+bool rpc_conn_takes_calls(const struct rpc_conn *self)
+{
+    return !self->shutdown || (self->protocol == CONN_HTTP2 && !self->h2->goaway_final);
+}
+
 unsigned rpc_conn_open_count(const struct rpc_conn *self)
 {
     return self->open_count;

@@ -102,6 +102,8 @@ bool rpc_conn_finished(const struct rpc_conn *self);
 /* Graceful end: GOAWAY (HTTP/1.1: Connection: close), calls in flight go on, new ones are left
  * to the client's next connection; finished when the last is over. */
 void rpc_conn_shutdown(struct rpc_conn *self);
+/* False once the client has been told which of its calls is the last. */
+bool rpc_conn_takes_calls(const struct rpc_conn *self);
 
 /* Calls and exchanges that are open. */
 unsigned rpc_conn_open_count(const struct rpc_conn *self);

@@ -17,7 +17,7 @@
 #define PING_STRIKES_MAX          2
 #define PING_WITHOUT_CALLS_MIN_MS (2ULL * 3600 * 1000)
 /* How long a client has to learn of our GOAWAY before new streams are ignored. */
-#define SHUTDOWN_NOTICE_MS 1000
+#define SHUTDOWN_NOTICE_MS 500
 /* A connection without input for this long gives back the pages that it can. */
 #define TRIM_AFTER_MS 5000
 static const uint8_t shutdown_ping[8] = "goaway!";

@@ -220,10 +220,10 @@ void fronts_tell(struct fronts *self, void (*what)(struct front *front))
     }
 }
 
-bool fronts_idle(const struct fronts *self)
+bool fronts_are_drained(const struct fronts *self)
 {
     for (unsigned i = 0; i < self->count; i++)
-        if (front_conn_count(self->items[i]))
+        if (!front_is_drained(self->items[i]))
             return false;
     return true;
 }

@@ -59,8 +59,8 @@ void fronts_wake(struct fronts *self);
 void fronts_view_changed(struct fronts *self, const struct replica_view *view);
 /* Runs `what` for each front, on that front's thread. */
 void fronts_tell(struct fronts *self, void (*what)(struct front *front));
-/* No connection is open. */
-bool fronts_idle(const struct fronts *self);
+/* As front_is_drained, for all. */
+bool fronts_are_drained(const struct fronts *self);
 
 void fronts_leave_store(struct fronts *self);
 /* `store` is as in fronts_config. Fails: ERR_LIMIT. */

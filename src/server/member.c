@@ -28,6 +28,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define DRAIN_MS        3000
 #define STOP_TIMEOUT_MS 500
 /* A large store gets more time for its last checkpoint. Service managers often wait only 10 s. */
 #define STOP_KEYS_PER_MS  4000
@@ -63,9 +64,9 @@ struct member_run {
     int signal_number;
     bool serves;    /* the start is over */
     bool installed; /* a received snapshot waits for the next life */
-    bool stopping, core_stopped;
-    uint64_t stop_deadline_ms;
-    uint64_t leave_at_ms; /* it was removed from the cluster; 0: it was not */
+    bool stopping, drained, core_stopped;
+    uint64_t stop_deadline_ms; /* of the present step */
+    uint64_t leave_at_ms;      /* it was removed from the cluster; 0: it was not */
 };
 
 /* ── Members ────────────────────────────────────────────────────────────────────────────────── */
@@ -182,11 +183,9 @@ static err open_listeners(struct member_run *self, const char **ret_reason)
 
 /* ── Stop ───────────────────────────────────────────────────────────────────────────────────── */
 
-static void stop_check(struct member_run *self)
-{
-    if (self->stopping && self->core_stopped && fronts_idle(&self->fronts))
-        io_loop_stop(self->loop);
-}
+/* A stop has two steps, each with a deadline. First the member drains: clients are told to go
+ * elsewhere and leadership moves, but every call is still served. Then the replica stops, and what
+ * is left fails. */
 
 #define STOP_POLL_MS 5
 
@@ -194,18 +193,41 @@ static void core_has_stopped(void *ctx)
 {
     struct member_run *self = ctx;
     self->core_stopped = true;
-    stop_check(self);
+    io_loop_timer_after(self->loop, &self->stop_timer, 0);
+}
+
+static void end_drain(struct member_run *self, uint64_t now_ms)
+{
+    self->drained = true;
+    replica_stop(self->life->replica, now_ms);
+    core_wake(self->life->core);
+    uint64_t hand_over_ms = 3 * self->config->heartbeat_interval_ms; /* as the replica has it */
+    self->stop_deadline_ms =
+        now_ms + (hand_over_ms > STOP_TIMEOUT_MS ? hand_over_ms : STOP_TIMEOUT_MS);
+}
+
+/* Without a leader or a disk, calls in progress would only wait for their timeouts. */
+static bool can_finish_calls(const struct member_run *self, uint64_t now_ms)
+{
+    const struct replica_view *view = replica_view_get(self->life->replica);
+    return !view->log_stalled &&
+           (view->leader_id ||
+            now_ms < view->leaderless_since_ms + self->config->election_timeout_ms);
 }
 
 static void stop_timer_fired(void *ctx)
 {
     struct member_run *self = ctx;
     uint64_t now_ms = io_loop_now_ms(self->loop);
-    stop_check(self);
-    if (now_ms >= self->stop_deadline_ms)
+    fronts_tell(&self->fronts, front_check_drained);
+    bool is_late = now_ms >= self->stop_deadline_ms, is_quiet = fronts_are_drained(&self->fronts);
+    if (!self->drained) {
+        if (is_late || is_quiet || !can_finish_calls(self, now_ms))
+            end_drain(self, now_ms);
+    } else if (is_late || (is_quiet && self->core_stopped)) {
         io_loop_stop(self->loop);
-    else
-        io_loop_timer_after(self->loop, &self->stop_timer, STOP_POLL_MS);
+    }
+    io_loop_timer_after(self->loop, &self->stop_timer, STOP_POLL_MS);
 }
 
 static void begin_stop(struct member_run *self)
@@ -217,12 +239,10 @@ static void begin_stop(struct member_run *self)
          LOG_STR("data-dir", self->config->data_dir));
     listeners_close(&self->listeners);
     fronts_tell(&self->fronts, front_shutdown);
-    replica_stop(self->life->replica, now_ms);
+    replica_resign(self->life->replica, now_ms);
     core_wake(self->life->core);
-    uint64_t hand_over_ms = 3 * self->config->heartbeat_interval_ms; /* as the replica has it */
-    self->stop_deadline_ms =
-        now_ms + (hand_over_ms > STOP_TIMEOUT_MS ? hand_over_ms : STOP_TIMEOUT_MS);
-    io_loop_timer_after(self->loop, &self->stop_timer, STOP_POLL_MS);
+    self->stop_deadline_ms = now_ms + DRAIN_MS;
+    stop_timer_fired(self);
 }
 
 static void signal_arrived(void *ctx, int number)
