@@ -17,6 +17,16 @@ groups:
         annotations:
           summary: "Half or more of the members of {{ $labels.job }} are down."
 
+      # Clusters of one or two members never have a member to spare.
+      - alert: EtcdNoFailureTolerance
+        expr: |
+          max by (job) (coracle_failure_tolerance{job=~".*etcd.*"}) < 1
+          and max by (job) (coracle_voters{job=~".*etcd.*"}) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot afford to lose another member."
+
       - alert: EtcdNoLeader
         expr: etcd_server_has_leader{job=~".*etcd.*"} == 0
         for: 1m

@@ -265,6 +265,7 @@ void peer_update_active(struct peer *self, enum peer_direction changed, err why)
     self->active = active;
     self->active_since_ms = io_loop_now_ms(peers->loop);
     metric_set(&self->metrics->active, active);
+    fitness_update(peers);
     if (!active)
         metric_add(&self->metrics->disconnected, 1);
     self->report_active = true;

@@ -70,10 +70,30 @@ static void register_all(struct peer_metrics *self)
         "A peer's clock minus this member's.", METRIC_GAUGE, self->to_label);
     add(&self->version, "coracle_peer_version_number",
         "A peer's version: 3.7.4 is 3007004; 0 if unknown.", METRIC_GAUGE, self->to_label);
+    add(&self->disk_full, "coracle_peer_disk_full", "Whether a peer says that its disk is full.",
+        METRIC_GAUGE, self->to_label);
+    add(&self->disk_stalled, "coracle_peer_disk_stalled",
+        "Whether a peer says that its disk does not answer.", METRIC_GAUGE, self->to_label);
+    add(&self->fit, "coracle_peer_healthy",
+        "Whether a peer is reachable, is not behind and has a working disk.", METRIC_GAUGE,
+        self->to_label);
+}
+
+void peer_metrics_set_tolerance(int64_t members)
+{
+    static struct metric tolerance;
+    metric_set(&tolerance, members);
+    if (!tolerance.name)
+        add(&tolerance, "coracle_failure_tolerance",
+            "How many more members may fail; negative if the healthy ones are no majority.",
+            METRIC_GAUGE, NULL);
 }
 
 void peer_metrics_forget_probe(struct peer_metrics *self)
 {
+    metric_set(&self->disk_full, 0);
+    metric_set(&self->disk_stalled, 0);
+    metric_set(&self->fit, 0);
     metric_set(&self->lag, -1);
     metric_set(&self->clock_offset, 0);
 }

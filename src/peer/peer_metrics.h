@@ -11,8 +11,9 @@ struct peer_metrics {
     struct metric received;     /* From */
     struct metric sent_failures;
     struct metric received_failures;
-    struct metric round_trip;                 /* To */
-    struct metric lag, clock_offset, version; /* To; from the last probe */
+    struct metric round_trip;                   /* To */
+    struct metric lag, clock_offset, version;   /* To; from the last probe */
+    struct metric disk_full, disk_stalled, fit; /* To; fitness.h */
     struct peer_snapshot_metrics {
         struct metric success, failures, inflights, seconds;
     } snapshots_out /* To */, snapshots_in /* From */;
@@ -30,5 +31,7 @@ void peer_snapshot_metrics_end(struct peer_snapshot_metrics *self, bool arrived,
 void peer_metrics_forget_probe(struct peer_metrics *self);
 /* text: "3.7.4", perhaps with a suffix. */
 void peer_metrics_set_version(struct peer_metrics *self, const char *text);
+/* How many more members may fail. */
+void peer_metrics_set_tolerance(int64_t members);
 
 struct peer_metrics *peer_metrics_of(uint64_t local, uint64_t remote);

@@ -50,6 +50,7 @@ static void beat(void *ctx)
 static void swept(void *ctx)
 {
     struct peers *self = ctx;
+    fitness_update(self);
     peer_serve_sweep(self);
     snapshot_in_sweep(self);
     peer_leases_sweep(self->leases);

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "peer/auth_report.h"
+#include "peer/fitness.h"
 #include "peer/peer_conn.h"
 #include "peer/peer_metrics.h"
 #include "peer/peers.h"
@@ -107,7 +108,8 @@ struct probe {
     int64_t difference_ns;
     struct auth_report auth; /* from the head of the answer */
     bool is_foreign;         /* as peer_is_foreign, by the same head */
-    uint64_t clock_said_ms;  /* 0: never */
+    enum member_condition condition;
+    uint64_t clock_said_ms; /* 0: never */
 };
 
 struct peer {

@@ -13,6 +13,8 @@
 #define CLOCK_SAID_MS 30000
 /* The interval while a peer reports other users than ours. `auth enable` may be waiting. */
 #define AUTH_DIFFERS_MS 250
+/* The interval while a peer is not sound. An operator may be waiting to restart the next member. */
+#define UNSOUND_MS 500
 
 static void ask(struct probe *self, enum probe_step step, const char *path)
 {
@@ -54,6 +56,10 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     uint64_t applied = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
     uint64_t lag = self->begin_commit_index > applied ? self->begin_commit_index - applied : 0;
     metric_set(&self->peer->metrics->lag, applied ? (int64_t)lag : -1);
+    self->condition = fitness_condition_parse(peer_conn_header(conn, CONDITION_HEADER));
+    fitness_update(self->peer->peers);
+    if (self->condition != CONDITION_SOUND)
+        io_loop_timer_after(self->peer->peers->loop, &self->timer, UNSOUND_MS);
 }
 
 static void clock_answered(struct probe *self)

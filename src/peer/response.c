@@ -26,6 +26,9 @@ static void respond(struct peers *self, struct http_exchange *exchange, unsigned
         headers[n++] =
             (struct http_header){BYTES_LIT(AUTH_REPORT_HEADER),
                                  auth_report_write(self->handler.view(self->ctx), report)};
+    else if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/raft/probing")))
+        headers[n++] = (struct http_header){BYTES_LIT(CONDITION_HEADER),
+                                            fitness_condition_text(self->handler.view(self->ctx))};
     if (content_type)
         headers[n++] = (struct http_header){BYTES_LIT("Content-Type"), bytes_str(content_type)};
     if (is_error)

@@ -40,8 +40,10 @@
       "Lists, snapshots, hashes and watches that hold on to a state of the store.",                \
       mvcc_pins_count(store_pins))                                                                 \
     X(leases, "coracle_leases", "The number of leases.", (int64_t)view->lease_count)               \
+    X(voters, "coracle_voters", "Members that are no learners.",                                   \
+      (int64_t)membership_voter_count(view->members))                                              \
     X(disk_full, "coracle_disk_full", "Whether the disk is full.", view->disk_full)                \
-    X(disk_stalled, "coracle_disk_stalled", "Whether a log write hangs.", view->disk_stalled)      \
+    X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs.", view->disk_stalled)          \
     X(compacted_at, "etcd_debugging_mvcc_db_compaction_last",                                      \
       "When the last compaction ended, in seconds since 1970.",                                    \
       wall_s_of(view->compaction_done_ms))

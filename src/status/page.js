@@ -5,7 +5,7 @@ const POLL_MS = 2000;
 const TIMEOUT_MS = 10000;
 const CHART_MS = 5 * 60 * 1000;
 // The same thresholds as in packaging/monitoring/alerts.yml.
-const LAG_ENTRIES = 1000, QUOTA_SHARE = 0.8, CLOCK_S = 1, CERTIFICATE_S = 14 * 86400;
+const QUOTA_SHARE = 0.8, CLOCK_S = 1, CERTIFICATE_S = 14 * 86400;
 const UNKNOWN = "–";
 
 // ── Elements and numbers ──
@@ -91,7 +91,16 @@ function membersOf(report) {
   const members = report.members.map(member => {
     const common = {...member, name: member.name || member.id, started: member.name !== ""};
     if (member.id === report.member_id) {
-      return {...common, own: true, reachable: true, version: report.version, lag: report.unapplied};
+      return {
+        ...common,
+        own: true,
+        reachable: true,
+        version: report.version,
+        lag: report.unapplied,
+        full: value(report, "coracle_disk_full"),
+        stalled: value(report, "coracle_disk_stalled"),
+        behind: report.behind,
+      };
     }
     const to = `To="${member.id}"`;
     const version = value(report, "coracle_peer_version_number", to);
@@ -103,6 +112,9 @@ function membersOf(report) {
       reachable,
       version: version ? [1e6, 1e3, 1].map(unit => Math.floor(version / unit) % 1000).join(".") : UNKNOWN,
       lag: reachable && lag >= 0 ? lag : NaN,
+      full: value(report, "coracle_peer_disk_full", to),
+      stalled: value(report, "coracle_peer_disk_stalled", to),
+      behind: !value(report, "coracle_peer_healthy", to),
       roundTrip: reachable && trips ? roundTripOf(member.id, trips) : NaN,
       clock: Math.abs(value(report, "coracle_peer_clock_offset_seconds", to)),
     };
@@ -139,11 +151,12 @@ function* problemsOf(report, members) {
     const name = members.find(m => m.id === alarm.member_id)?.name ?? alarm.member_id;
     yield ["bad", `Alarm ${alarm.type} on ${name}. ${ALARM_ADVICE[alarm.type] ?? ""}`];
   }
-  if (value(report, "coracle_disk_full")) yield ["bad", "This member’s disk is full."];
-  if (value(report, "coracle_disk_stalled")) yield ["bad", "This member’s disk does not answer."];
   for (const member of members) {
+    const [tone, disk] = member.own ? ["bad", "This member’s disk"] : ["warn", `The disk of ${member.name}`];
     if (!member.reachable) yield ["warn", `${member.name} is unreachable from this member.`];
-    if (member.lag > LAG_ENTRIES) yield ["warn", `${member.name} is behind.`];
+    else if (member.full) yield [tone, `${disk} is full.`];
+    else if (member.stalled) yield [tone, `${disk} does not answer.`];
+    else if (member.behind && report.leader_id !== "0") yield ["warn", `${member.name} is behind.`];
     if (member.clock > CLOCK_S) yield ["warn", `The clock of ${member.name} differs by ${duration(member.clock)}.`];
   }
   const {share} = quotaOf(report);
@@ -160,10 +173,10 @@ function healthOf(report, member) {
   const alarm = report.alarms.find(a => a.member_id === member.id);
   if (!member.reachable) return ["bad", member.started ? "Unreachable" : "Not started"];
   if (alarm) return ["bad", alarm.type];
-  if (member.own && value(report, "coracle_disk_full")) return ["bad", "Disk full"];
-  if (member.own && value(report, "coracle_disk_stalled")) return ["bad", "Disk stalled"];
+  if (member.full) return ["bad", "Disk full"];
+  if (member.stalled) return ["bad", "Disk stalled"];
   if (report.leader_id === "0") return member.own ? ["bad", "No leader"] : ["warn", "Reachable"];
-  return member.lag > LAG_ENTRIES ? ["warn", "Behind"] : ["good", "Healthy"];
+  return member.behind ? ["warn", "Behind"] : ["good", "Healthy"];
 }
 
 // ── Drawing ──
@@ -175,15 +188,20 @@ function showVerdict(tone, title, sentences) {
   document.title = [title, $("name").textContent, "Coracle"].filter(Boolean).join(" · ");
 }
 
+function marginOf(report) {
+  const spare = value(report, "coracle_failure_tolerance");
+  if (spare === undefined) return "";
+  if (spare < 0) return "This member sees no majority of healthy members.";
+  if (spare === 0) return "The cluster cannot afford to lose a member.";
+  return `The cluster can lose ${spare} member${spare > 1 ? "s" : ""} and keep working.`;
+}
+
 function drawVerdict(report, members) {
   const problems = [...problemsOf(report, members)];
-  const sentences = problems.map(([, text]) => text);
-  const spare = Math.floor((members.filter(m => !m.learner).length - 1) / 2);
-  const margin = spare < 1 ? "cannot afford to lose a member"
-    : `can lose ${spare} member${spare > 1 ? "s" : ""} and keep working`;
+  const sentences = [...problems.map(([, text]) => text), marginOf(report)];
   if (problems.some(([tone]) => tone === "bad")) showVerdict("bad", "Failing", sentences);
   else if (problems.length) showVerdict("warn", "Needs attention", sentences);
-  else showVerdict("good", "Healthy", [`No alarms. The cluster ${margin}.`]);
+  else showVerdict("good", "Healthy", [`No alarms. ${marginOf(report)}`]);
 }
 
 function drawMembers(report, members) {
@@ -297,6 +315,9 @@ function draw(report) {
 
 // ── Polling and signing in ──
 
+const CANNOT_SIGN_IN = "Signing in needs a quorum, and this member cannot work with one now. " +
+  "A majority may be down, or this member is cut off or has trouble with its disk. Try another member.";
+
 let token = ""; // kept in memory only
 let previous = null;
 let paused = false;
@@ -322,6 +343,11 @@ async function refresh() {
       setSignedIn(false);
       return;
     }
+    if (response.status === 503) {
+      $("content").classList.add("stale");
+      showVerdict("bad", "No quorum", ["This member has not caught up with a majority. The page keeps trying."]);
+      return;
+    }
     if (!response.ok) throw new Error(`HTTP status ${response.status}`);
     previous = await response.json();
     addPoints(before, previous);
@@ -341,6 +367,7 @@ async function signIn(event) {
   show("sign-in-error");
   try {
     const response = await fetch("login", {method: "POST", body, signal: AbortSignal.timeout(3 * TIMEOUT_MS)});
+    if (response.status === 503) throw new Error(CANNOT_SIGN_IN);
     const answer = await response.json();
     if (!response.ok) throw new Error(answer.message);
     token = answer.token;

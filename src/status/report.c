@@ -117,6 +117,7 @@ err status_report_put(const struct replica_view *view, struct buf *out)
     TRY(buf_printf(out, ",\"now_s\":%" PRIu64, clock_wall_ns() / 1000000000));
     TRY(buf_printf(out, ",\"monotonic_ms\":%" PRIu64, clock_mono_ms()));
     TRY(buf_printf(out, ",\"auth_enabled\":%s", view->auth.enabled ? "true" : "false"));
+    TRY(buf_printf(out, ",\"behind\":%s", view->is_behind ? "true" : "false"));
     TRY(buf_printf(out, ",\"members\":["));
     TRY(put_members(out, view->members));
     TRY(buf_printf(out, "],\"alarms\":["));

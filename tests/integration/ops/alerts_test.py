@@ -131,7 +131,7 @@ def disks_misbehave(cluster, prometheus):
             member.fault.strike("fdatasync", IS_SLOW, 600, count=10**6)
     for member in cluster.members:
         member.fault.clear()
-    with prometheus.fires("EtcdDiskStalled"):
+    with prometheus.fires("EtcdDiskStalled", "EtcdNoFailureTolerance"):
         follower.fault.set(stall=WRITE | SYNC)
         ctl(leader, "put", "a", "b", status=None)
     follower.fault.clear()

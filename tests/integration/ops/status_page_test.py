@@ -15,12 +15,13 @@ from pathlib import Path
 
 from harness.client import wait_leader
 from harness.cluster import Cluster, http_get
+from harness.faults import SYNC, WRITE, Fault
 from harness.programs import Live, need
 from harness.verdict import skip
 from harness.waiting import wait_for
 
 from listeners import add_tls_listener
-from ops_common import BIN, ETCD, ctl, enable_auth, run, status_of
+from ops_common import BIN, BUILD, ETCD, ctl, enable_auth, run, status_of
 
 try:
     from selenium import webdriver
@@ -123,14 +124,27 @@ def check_sign_in(page, member):
     page.shows("Sign out")
 
 
+def check_sick_peer(page, cluster):
+    first, _, third = cluster.members
+    third.fault.set(stall=WRITE | SYNC)
+    page.shows(f"Needs attention The disk of {third.name} does not answer. The cluster cannot afford to lose a member",
+               lambda: ctl(first, "put", "key", "v", status=None))
+    third.fault.clear()
+    page.shows("Healthy No alarms. The cluster can lose 1 member")
+
+
 def check_failures(page, cluster):
     first, second, third = cluster.members
     third.stop()
-    page.shows(f"Needs attention {third.name} is unreachable")
+    page.shows(f"Needs attention {third.name} is unreachable from this member. The cluster cannot afford")
     page.shows(f"Alarm NOSPACE on {first.name}",
                lambda: ctl(first, "--user", f"root:{PASSWORD}", "put", "key", input="x" * 10**6, status=None))
     second.kill()
-    page.shows("Failing This member has no leader")
+    page.shows("Failing This member has no leader.* no majority of healthy members")
+    page.driver.refresh()
+    page.shows("Authentication is on")
+    page.press("root", Keys.TAB, PASSWORD, Keys.ENTER)
+    page.shows("Signing in needs a quorum")
     first.kill()
     page.shows("No answer")
 
@@ -160,6 +174,7 @@ def main():
         member.name = name
     member = cluster.members[0]
     add_tls_listener(member, days=90)
+    cluster.members[2].fault = Fault(cluster.members[2], str(BUILD / "tests/harness/disk_fault.so"), "/wal/")
     with (cluster, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile,
           contextlib.closing(Page(profile)) as page):
         assert len(json.loads(http_get(f"http://{member.client}/status/data", 30)[1])["members"]) == 3
@@ -169,6 +184,7 @@ def main():
             return
         check_figures(page, cluster)
         check_devices(page)
+        check_sick_peer(page, cluster)
         check_sign_in(page, member)
         check_failures(page, cluster)
 

@@ -1,0 +1,26 @@
+/* Which members could help to form a majority now, and so how many more may fail.
+ *
+ * Each answer to /raft/probing names its member's condition in a header. Members of etcd and of
+ * earlier releases send none. The result is only for people: no decision depends on it.
+ * Thread: the core's. */
+#pragma once
+
+#include "replica/view.h"
+
+#define CONDITION_HEADER "X-Coracle-Condition"
+
+struct peers;
+
+enum member_condition {
+    CONDITION_SOUND,
+    CONDITION_DISK_FULL,
+    CONDITION_DISK_STALLED,
+    CONDITION_BEHIND, /* it has no leader, or catches up */
+};
+
+/* This member's condition, as the value of the header. */
+struct bytes fitness_condition_text(const struct replica_view *view);
+/* An unknown word counts as CONDITION_BEHIND, and a missing header as CONDITION_SOUND. */
+enum member_condition fitness_condition_parse(struct bytes text);
+/* Sets the metrics from the newest view and probes. */
+void fitness_update(struct peers *peers);
