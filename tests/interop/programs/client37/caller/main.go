@@ -2,7 +2,7 @@
 // timeout of five seconds. It keeps a steady rate whatever becomes of the calls, so a member that
 // holds calls back does not get fewer of them.
 //
-//	caller ENDPOINT,ENDPOINT,… put|get|both CALLS_A_SECOND
+//	caller [-cacert FILE -identity NAME] [-user NAME:PASSWORD] ENDPOINT,ENDPOINT,… put|get|both CALLS_A_SECOND
 //
 // It says "ready" and calls until its standard input ends. Then it prints a line for each call:
 // put or get, when it began and ended in seconds of the wall clock, and its error if it has one.
@@ -11,6 +11,9 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -25,6 +28,12 @@ import (
 )
 
 const timeout = 5 * time.Second
+
+var (
+	cacert   = flag.String("cacert", "", "use TLS, and trust this authority")
+	identity = flag.String("identity", "", "show the certificate NAME.crt, with the key NAME.key")
+	user     = flag.String("user", "", "log in with NAME:PASSWORD")
+)
 
 type call struct {
 	kind         string
@@ -68,19 +77,41 @@ func seconds(t time.Time) float64 {
 	return float64(t.UnixMicro()) / 1e6
 }
 
-func main() {
-	if len(os.Args) != 4 {
-		log.Fatal("usage: caller ENDPOINT,ENDPOINT,… put|get|both CALLS_A_SECOND")
+func tlsConfig() *tls.Config {
+	if *cacert == "" {
+		return nil
 	}
-	kinds := []string{os.Args[2]}
-	if os.Args[2] == "both" {
+	roots := x509.NewCertPool()
+	if text, err := os.ReadFile(*cacert); err != nil || !roots.AppendCertsFromPEM(text) {
+		log.Fatal("no authority in ", *cacert)
+	}
+	own, err := tls.LoadX509KeyPair(*identity+".crt", *identity+".key")
+	if err != nil {
+		log.Fatal(err)
+	}
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}}
+}
+
+func connect(endpoints string) (*clientv3.Client, error) {
+	name, password, _ := strings.Cut(*user, ":")
+	return clientv3.New(clientv3.Config{Endpoints: strings.Split(endpoints, ","), TLS: tlsConfig(),
+		Username: name, Password: password, Logger: zap.NewNop()})
+}
+
+func main() {
+	flag.Parse()
+	if flag.NArg() != 3 {
+		log.Fatal("usage: caller [FLAG…] ENDPOINT,ENDPOINT,… put|get|both CALLS_A_SECOND")
+	}
+	kinds := []string{flag.Arg(1)}
+	if flag.Arg(1) == "both" {
 		kinds = []string{"put", "get"}
 	}
-	rate, err := strconv.Atoi(os.Args[3])
+	rate, err := strconv.Atoi(flag.Arg(2))
 	if err != nil || rate <= 0 {
-		log.Fatal("not a rate: ", os.Args[3])
+		log.Fatal("not a rate: ", flag.Arg(2))
 	}
-	client, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(os.Args[1], ","), Logger: zap.NewNop()})
+	client, err := connect(flag.Arg(0))
 	if err != nil {
 		log.Fatal(err)
 	}
