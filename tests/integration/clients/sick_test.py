@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""etcdctl, the proxies and libcoracle leave a member that hangs or has a full disk.
+"""etcdctl, the proxies and libcoracle leave a member that hangs, or whose disk is full or hangs.
 
     sick_test.py ETCD LIBRARY_SHELL DISK_FAULT [CASE...]
 """
@@ -12,7 +12,7 @@ import sys
 from harness.certificates import make_certificates
 from harness.client import wait_leader
 from harness.cluster import STEADY_LEADER, Cluster
-from harness.faults import ALLOCATE, WRITE, Fault
+from harness.faults import ALLOCATE, SYNC, WRITE, Fault
 from harness.programs import Live
 from harness.proxies import Proxy, ctl, get, must_ctl, put
 from harness.raw import PUT, Side, field
@@ -144,6 +144,24 @@ def a_full_disk(etcd, shell, fault):
         faults[victim].clear()
 
 
+def a_hung_disk(etcd, shell, fault):
+    """The member answers probes, but applies nothing. Its watches would wait for ever."""
+    cluster = Cluster(etcd, 3, ["--election-timeout=2000"])
+    faults = {member: Fault(member, fault) for member in cluster.members}
+    with cluster, Library(shell, cluster.endpoints(), 1) as hasty, Library(shell, cluster.endpoints()) as patient:
+        victim, _ = follower_of(cluster)
+        watches = []
+        wait_for(lambda: watches.append(patient.must("watch", "w")) or victim.metric(WATCHERS), "a watch is there")
+        faults[victim].set(stall=WRITE | SYNC)
+        try:
+            succeeds_in_a_row(lambda: hasty.call("put", "k")[0] == OK)
+            wait_for(lambda: hasty.call("put", "k") and not victim.metric(WATCHERS), "the watches leave")
+            patient.must("put", "w")
+            assert all(patient.must("changes", n, 1) == "1" for n in range(len(watches)))
+        finally:
+            faults[victim].clear()
+
+
 def unread_watches(etcd, shell, fault):
     """A member holds back new calls on a connection for which 64 MiB wait."""
     with Cluster(etcd) as cluster, Library(shell, cluster.endpoints()) as client:
@@ -160,5 +178,5 @@ def unread_watches(etcd, shell, fault):
 
 if __name__ == "__main__":
     leave(run_cases([short_calls_end_a_hung_connection, library_at_a_hung_member, proxies_at_a_hung_member,
-                     streams_of_etcdctl, a_full_disk, unread_watches],
-                    *sys.argv[1:4], only=sys.argv[4:], at_once=6))
+                     streams_of_etcdctl, a_full_disk, a_hung_disk, unread_watches],
+                    *sys.argv[1:4], only=sys.argv[4:], at_once=7))
