@@ -1,41 +1,99 @@
+/* The text of a URL is part of a member's ID, and members of etcd parse what we publish. So a URL
+ * is read, and written again, as Go's net/url does it. */
 #include "base/url.h"
 
+#include "base/space.h"
+
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 
-static const struct {
-    const char *prefix;
-    enum url_scheme scheme;
-} schemes[] = {
-    {"http://", URL_HTTP},
-    {"https://", URL_HTTPS},
-    {"unix://", URL_UNIX},
-    {"unixs://", URL_UNIXS},
-};
+static const char *const scheme_names[] = {
+    [URL_HTTP] = "http", [URL_HTTPS] = "https", [URL_UNIX] = "unix", [URL_UNIXS] = "unixs"};
 
-static struct bytes trim(struct bytes text)
+/* Returns the length of the text before the first of these characters. */
+static size_t span_until(struct bytes text, const char *stops)
 {
-    while (text.len && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = bytes_skip(text, 1);
-    while (text.len && (text.data[text.len - 1] == ' ' || text.data[text.len - 1] == '\t'))
-        text.len--;
-    return text;
+    size_t len = 0;
+    while (len < text.len && !(text.data[len] && strchr(stops, text.data[len])))
+        len++;
+    return len;
 }
 
-static bool parse_port(struct bytes text, uint16_t *ret_port)
+bool url_take_scheme(struct bytes *text, enum url_scheme *ret_scheme)
+{
+    size_t len = span_until(*text, ":");
+    for (enum url_scheme scheme = URL_HTTP; len < text->len && scheme <= URL_UNIXS; scheme++) {
+        if (strlen(scheme_names[scheme]) != len ||
+            strncasecmp(scheme_names[scheme], (const char *)text->data, len) != 0)
+            continue;
+        *text = bytes_skip(*text, len + 1);
+        *ret_scheme = scheme;
+        return true;
+    }
+    return false;
+}
+
+struct bytes url_host_port(struct bytes text)
+{
+    text.len = span_until(text, "/?#");
+    const uint8_t *at = text.len ? memrchr(text.data, '@', text.len) : NULL;
+    return at ? bytes_skip(text, (size_t)(at - text.data) + 1) : text;
+}
+
+void url_unescape_zone(char *host)
+{
+    char *zone = strstr(host, "%25");
+    if (zone && zone[3])
+        memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
+}
+
+/* A % that begins no escape stays. */
+static const char *unescape(struct arena *arena, struct bytes text)
+{
+    char *plain = arena_copy_str(arena, text), *to = plain;
+    for (const char *at = plain; *at; at++) {
+        char byte = '\0';
+        if (at[0] == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2]))
+            byte = (char)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16);
+        *to++ = byte ? byte : *at;
+        at += byte ? 2 : 0;
+    }
+    *to = '\0';
+    return plain;
+}
+
+static const char *escape(struct arena *arena, struct bytes text)
+{
+    char *escaped = ARENA_ARRAY(arena, char, 3 * text.len + 1), *to = escaped;
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t byte = text.data[i];
+        if (byte < 0x80 && !strchr(" \\^`{|}", byte)) {
+            *to++ = (char)byte;
+            continue;
+        }
+        *to++ = '%';
+        *to++ = "0123456789ABCDEF"[byte >> 4];
+        *to++ = "0123456789ABCDEF"[byte & 15];
+    }
+    *to = '\0';
+    return escaped;
+}
+
+bool url_read_port(struct bytes text, uint16_t *ret_port)
 {
     unsigned port = 0;
-    if (text.len == 0 || text.len > 5)
-        return false;
     for (size_t i = 0; i < text.len; i++) {
         if (text.data[i] < '0' || text.data[i] > '9')
             return false;
         port = port * 10 + (text.data[i] - '0');
+        if (port > UINT16_MAX)
+            return false;
     }
-    if (port > UINT16_MAX)
-        return false;
-    *ret_port = (uint16_t)port;
-    return true;
+    if (text.len)
+        *ret_port = (uint16_t)port;
+    return text.len > 0;
 }
 
 /* Splits host:port, [v6]:port and :port. */
@@ -57,43 +115,62 @@ static bool split_host_port(struct bytes text, struct bytes *ret_host, struct by
     return true;
 }
 
-static err refuse(struct arena *arena, struct bytes text, const char *why, const char **ret_reason)
+/* `rest` follows the scheme's colon, and ends before a query or a fragment. Returns the fault, or
+ * NULL. */
+static const char *read_address(struct arena *arena, struct bytes rest, struct url *url)
 {
-    *ret_reason = arena_printf(arena, "%s: %.*s", why, (int)text.len, (const char *)text.data);
-    return ERR_SYNTAX;
+    static const char no_address[] = "URL address does not have the form \"host:port\"";
+    if (!bytes_has_prefix(rest, BYTES_LIT("//")))
+        return no_address;
+    rest = bytes_skip(rest, 2);
+    struct bytes address = url_host_port(rest), host, port;
+    if (span_until(rest, " \\^`{|}") < rest.len) /* as a template leaves them: ${HOST} */
+        return "URL holds a blank or one of \\^`{|}";
+    if (!split_host_port(address, &host, &port) || !url_read_port(port, &url->port))
+        return no_address;
+    if (memchr(rest.data, '/', rest.len))
+        return "URL must not contain a path";
+    char *name = arena_copy_str(arena, host);
+    url_unescape_zone(name);
+    url->host = name;
+    url->host_port = arena_copy_str(arena, address);
+    return NULL;
+}
+
+static const char *read_socket(struct arena *arena, struct bytes rest, struct url *url)
+{
+    if (bytes_has_prefix(rest, BYTES_LIT("//")))
+        rest = bytes_skip(rest, 2);
+    url->host = url->host_port = unescape(arena, rest);
+    return rest.len ? NULL : "URL names no socket";
+}
+
+static const char *read_url(struct arena *arena, struct bytes text, struct url *url)
+{
+    if (!url_take_scheme(&text, &url->scheme))
+        return "URL scheme must be http, https, unix, or unixs";
+    for (size_t i = 0; i < text.len; i++)
+        if (text.data[i] < ' ' || text.data[i] == 0x7f)
+            return "URL holds a control character";
+    struct bytes rest = bytes_of(text.data, span_until(text, "?#"));
+    struct bytes tail = bytes_skip(text, rest.len); /* it means nothing, but is part of the text */
+    if (tail.len && span_until(tail, "#") == tail.len - 1)
+        tail.len--;
+    url->text = arena_printf(arena, "%s:%s%s", scheme_names[url->scheme], escape(arena, rest),
+                             arena_copy_str(arena, tail));
+    return url->scheme == URL_UNIX || url->scheme == URL_UNIXS ? read_socket(arena, rest, url)
+                                                               : read_address(arena, rest, url);
 }
 
 err url_parse(struct arena *arena, struct bytes text, struct url *ret_url, const char **ret_reason)
 {
-    text = trim(text);
     struct url url = {0};
-    struct bytes rest = BYTES_NONE;
-    for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
-        struct bytes prefix = bytes_str(schemes[i].prefix);
-        if (bytes_has_prefix(text, prefix)) {
-            url.scheme = schemes[i].scheme;
-            rest = bytes_skip(text, prefix.len);
-        }
+    text = space_trim(text);
+    const char *fault = read_url(arena, text, &url);
+    if (fault) {
+        *ret_reason = arena_printf(arena, "%s: %s", fault, arena_copy_str(arena, text));
+        return ERR_SYNTAX;
     }
-    if (!rest.data)
-        return refuse(arena, text, "URL scheme must be http, https, unix, or unixs", ret_reason);
-    if (memchr(rest.data, 0, rest.len) || memchr(rest.data, ' ', rest.len))
-        return refuse(arena, text, "URL holds a blank or a zero byte", ret_reason);
-    url.text = arena_copy_str(arena, text);
-    url.host_port = arena_copy_str(arena, rest);
-    if (url.scheme == URL_UNIX || url.scheme == URL_UNIXS) {
-        url.host = url.host_port;
-        *ret_url = url;
-        return OK;
-    }
-    const uint8_t *slash = rest.len ? memchr(rest.data, '/', rest.len) : NULL;
-    struct bytes address = slash ? bytes_of(rest.data, (size_t)(slash - rest.data)) : rest;
-    struct bytes host, port;
-    if (!split_host_port(address, &host, &port) || !parse_port(port, &url.port))
-        return refuse(arena, text, "URL address does not have the form \"host:port\"", ret_reason);
-    if (slash)
-        return refuse(arena, text, "URL must not contain a path", ret_reason);
-    url.host = arena_copy_str(arena, host);
     *ret_url = url;
     return OK;
 }
@@ -113,8 +190,10 @@ err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_
     while (true) {
         const uint8_t *comma = text.len ? memchr(text.data, ',', text.len) : NULL;
         struct bytes one = comma ? bytes_of(text.data, (size_t)(comma - text.data)) : text;
-        TRY(url_parse(arena, one, &list.items[list.count], ret_reason));
-        list.count++;
+        struct url url;
+        TRY(url_parse(arena, one, &url, ret_reason));
+        if (!url_list_has(&list, &url))
+            list.items[list.count++] = url;
         if (!comma)
             break;
         text = bytes_skip(text, one.len + 1);

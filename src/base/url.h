@@ -12,7 +12,7 @@ struct url {
     const char *text;      /* scheme://host:port, as etcd prints it */
     const char *host;      /* without brackets; "" for every address; the path of a unix socket */
     uint16_t port;         /* 0 for unix sockets */
-    const char *host_port; /* as written after scheme:// */
+    const char *host_port; /* as written; the path of a unix socket */
 };
 
 struct url_list {
@@ -20,10 +20,11 @@ struct url_list {
     size_t count;
 };
 
-/* One URL. Fails: ERR_SYNTAX, and *ret_reason says why in etcd's words (arena). */
+/* One URL; space around it is dropped. Fails: ERR_SYNTAX, and *ret_reason says why in etcd's words
+ * (arena). */
 MUST err url_parse(struct arena *arena, struct bytes text, struct url *ret_url,
                    const char **ret_reason);
-/* A comma list, sorted by text as etcd sorts them. */
+/* A comma list, sorted by text as etcd sorts them, and without repeats. */
 MUST err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_list,
                         const char **ret_reason);
 bool url_list_equal(const struct url_list *a, const struct url_list *b);
@@ -34,3 +35,14 @@ const char *url_list_join(struct arena *arena, const struct url_list *self);
 bool url_is_secure(const struct url *self);
 /* Whether a listener can bind there: an IP address, localhost, no host, or a unix socket. */
 bool url_can_bind(const struct url *self);
+
+/* ── Parts of the syntax, for addresses that are less strict than these URLs ── */
+
+/* Takes a scheme, in any case, and its colon off the text. Returns false if there is none. */
+bool url_take_scheme(struct bytes *text, enum url_scheme *ret_scheme);
+/* The host and port in the text that follows "//": without a user, a path or a query. */
+struct bytes url_host_port(struct bytes text);
+/* Returns false unless the text is a decimal number up to 65535. */
+bool url_read_port(struct bytes text, uint16_t *ret_port);
+/* Rewrites fe80::1%25eth0 as fe80::1%eth0 (RFC 6874). */
+void url_unescape_zone(char *host);

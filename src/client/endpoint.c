@@ -1,7 +1,9 @@
 #include "client/endpoint.h"
 
 #include "base/check.h"
+#include "base/url.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,22 +14,6 @@ static bool take_prefix(struct bytes *text, const char *prefix)
         return false;
     *text = bytes_skip(*text, p.len);
     return true;
-}
-
-static err port_parse(struct bytes text, uint16_t *ret_port)
-{
-    uint32_t port = 0;
-    if (text.len == 0 || text.len > 5)
-        return ERR_SYNTAX;
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return ERR_SYNTAX;
-        port = port * 10 + (text.data[i] - '0');
-    }
-    if (port == 0 || port > UINT16_MAX)
-        return ERR_SYNTAX;
-    *ret_port = (uint16_t)port;
-    return OK;
 }
 
 /* Control characters, blanks and what ends an authority have no place in a host. */
@@ -51,8 +37,11 @@ static err authority_parse(struct bytes text, struct endpoint *self)
     if (colon == 0)
         return ERR_SYNTAX;
     struct bytes host = bytes_of(text.data, colon - 1);
-    TRY(port_parse(bytes_skip(text, colon), &self->port));
-    if (host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']')
+    if (!url_read_port(bytes_skip(text, colon), &self->port) || self->port == 0)
+        return ERR_SYNTAX;
+    if (host.len == 0)
+        host = BYTES_LIT("127.0.0.1");
+    else if (host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']')
         host = bytes_of(host.data + 1, host.len - 2);
     else if (memchr(host.data, ':', host.len))
         return ERR_SYNTAX;
@@ -61,7 +50,10 @@ static err authority_parse(struct bytes text, struct endpoint *self)
     if (host.len >= sizeof(self->host))
         return ERR_LIMIT;
     memcpy(self->host, host.data, host.len);
-    memcpy(self->authority, text.data, text.len);
+    url_unescape_zone(self->host);
+    (void)snprintf(self->authority, sizeof(self->authority),
+                   text.data[0] == '[' ? "[%.*s]:%u" : "%.*s:%u", (int)host.len,
+                   (const char *)host.data, self->port);
     return OK;
 }
 
@@ -83,17 +75,18 @@ err endpoint_parse(struct bytes text, struct endpoint *ret_endpoint)
     CHECK(ret_endpoint->text);
     if (text.len)
         memcpy(ret_endpoint->text, text.data, text.len);
-    if (take_prefix(&text, "unix://") || take_prefix(&text, "unix:"))
-        return unix_parse(text, ret_endpoint);
-    if (take_prefix(&text, "https://")) {
-        ret_endpoint->tls = true;
-    } else if (take_prefix(&text, "unixs://") || take_prefix(&text, "unixs:")) {
-        ret_endpoint->tls = true;
-        return unix_parse(text, ret_endpoint);
-    } else {
-        ret_endpoint->plain = take_prefix(&text, "http://");
-    }
-    return authority_parse(text, ret_endpoint);
+    struct bytes rest = text;
+    enum url_scheme scheme;
+    if (!url_take_scheme(&rest, &scheme))
+        return authority_parse(text, ret_endpoint);
+    bool has_slashes = take_prefix(&rest, "//");
+    bool is_unix = scheme == URL_UNIX || scheme == URL_UNIXS;
+    if (!is_unix && !has_slashes) /* a host named http */
+        return authority_parse(text, ret_endpoint);
+    ret_endpoint->tls = scheme == URL_HTTPS || scheme == URL_UNIXS;
+    ret_endpoint->plain = scheme == URL_HTTP;
+    return is_unix ? unix_parse(rest, ret_endpoint)
+                   : authority_parse(url_host_port(rest), ret_endpoint);
 }
 
 void endpoint_done(struct endpoint *self)

@@ -2,6 +2,8 @@
  *
  *     127.0.0.1:2379   http://host:2379[/…]   [::1]:2379   unix:///run/etcd.sock https://host:2379
  *
+ * An empty host, as in :2379, is 127.0.0.1.
+ *
  * Thread: any.  Owns: its texts. */
 #pragma once
 
@@ -14,7 +16,7 @@
 
 struct endpoint {
     char *text;                                  /* as it was given */
-    char authority[ENDPOINT_HOST_BYTES_MAX + 8]; /* host:port as written; "localhost" for unix */
+    char authority[ENDPOINT_HOST_BYTES_MAX + 8]; /* host:port; "localhost" for unix */
     char host[ENDPOINT_HOST_BYTES_MAX];          /* without brackets; the path of a unix socket */
     uint16_t port;
     bool unix_socket;
@@ -22,7 +24,7 @@ struct endpoint {
     bool plain; /* http; an endpoint that is neither leaves it to the client's settings */
 };
 
-/* Fails: ERR_SYNTAX (no port, no host, another scheme); ERR_LIMIT (too long a name).
+/* Fails: ERR_SYNTAX (no port, another scheme); ERR_LIMIT (too long a name).
  * *ret_endpoint is filled with its text even then. */
 MUST err endpoint_parse(struct bytes text, struct endpoint *ret_endpoint);
 void endpoint_done(struct endpoint *self);

@@ -1,5 +1,7 @@
 #include "peer/peer_url.h"
 
+#include "base/url.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -42,33 +44,35 @@ static err parse_host_port(struct peer_url *self)
         return ERR_LIMIT;
     memcpy(self->host, at, len);
     self->host[len] = 0;
+    url_unescape_zone(self->host);
     const char *port = *end == ']' ? end + 1 : end;
     self->port = self->is_secure ? HTTPS_PORT : HTTP_PORT;
     return *port ? parse_port(port + 1, &self->port) : OK;
 }
 
-static err copy_authority(struct peer_url *self, const char *text)
+static err copy_authority(struct peer_url *self, struct bytes text)
 {
-    size_t len = strcspn(text, "/?#");
-    if (len >= sizeof(self->authority))
+    if (text.len >= sizeof(self->authority))
         return ERR_LIMIT;
     /* It goes into a Host header as it is. */
-    for (size_t i = 0; i < len; i++)
-        if (text[i] <= ' ' || text[i] > '~' || text[i] == '@')
+    for (size_t i = 0; i < text.len; i++)
+        if (text.data[i] <= ' ' || text.data[i] > '~')
             return ERR_SYNTAX;
-    memcpy(self->authority, text, len);
-    self->authority[len] = 0;
+    memcpy(self->authority, text.data, text.len);
+    self->authority[text.len] = 0;
     return OK;
 }
 
-static err parse_unix(struct peer_url *self, const char *path)
+static err parse_unix(struct peer_url *self, const char *text)
 {
-    size_t len = strlen(path);
-    if (len == 0)
-        return ERR_SYNTAX;
-    if (len >= sizeof(self->host))
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 1024);
+    struct url url;
+    const char *unused;
+    TRY(url_parse(&arena, bytes_str(text), &url, &unused));
+    if (strlen(url.host) >= sizeof(self->host))
         return ERR_LIMIT;
-    memcpy(self->host, path, len + 1);
+    memcpy(self->host, url.host, strlen(url.host) + 1);
     self->is_unix = true;
     snprintf(self->authority, sizeof(self->authority), "localhost");
     return OK;
@@ -76,16 +80,16 @@ static err parse_unix(struct peer_url *self, const char *path)
 
 static err parse(struct peer_url *self, const char *text)
 {
-    bool is_unix = strncmp(text, "unix", 4) == 0;
-    if (!is_unix && strncmp(text, "http", 4) != 0)
+    struct bytes rest = bytes_str(text);
+    enum url_scheme scheme;
+    if (!url_take_scheme(&rest, &scheme))
         return ERR_SYNTAX;
-    self->is_secure = text[4] == 's';
-    text += self->is_secure ? 5 : 4;
-    if (strncmp(text, "://", 3) != 0)
+    self->is_secure = scheme == URL_HTTPS || scheme == URL_UNIXS;
+    if (scheme == URL_UNIX || scheme == URL_UNIXS)
+        return parse_unix(self, text);
+    if (!bytes_has_prefix(rest, BYTES_LIT("//")))
         return ERR_SYNTAX;
-    if (is_unix)
-        return parse_unix(self, text + 3);
-    TRY(copy_authority(self, text + 3));
+    TRY(copy_authority(self, url_host_port(bytes_skip(rest, 2))));
     return parse_host_port(self);
 }
 

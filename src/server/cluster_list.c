@@ -47,7 +47,7 @@ err cluster_list_parse(struct arena *arena, const char *text, struct cluster_lis
         while (pair.len && pair.data[0] == ' ')
             pair = bytes_skip(pair, 1);
         const uint8_t *equals = pair.len ? memchr(pair.data, '=', pair.len) : NULL;
-        if (!equals || equals == pair.data) {
+        if (!equals) { /* `member add` prints an empty name for one that has not started */
             *ret_reason =
                 arena_printf(arena, "--initial-cluster: \"%.*s\" is not of the form NAME=URL",
                              (int)pair.len, (const char *)pair.data);
@@ -79,7 +79,7 @@ static bool has_duplicate(const struct cluster_list *self)
     return false;
 }
 
-static const char *join_cluster(struct arena *arena, const struct cluster_list *self)
+const char *cluster_list_text(struct arena *arena, const struct cluster_list *self)
 {
     const char *text = "";
     for (size_t m = 0; m < self->count; m++)
@@ -208,8 +208,8 @@ err cluster_list_check(struct arena *arena, const struct cluster_list *self,
         return ERR_USAGE;
     }
     if (has_duplicate(self)) {
-        *ret_reason =
-            arena_printf(arena, "initial cluster %s has duplicate url", join_cluster(arena, self));
+        *ret_reason = arena_printf(arena, "initial cluster %s has duplicate url",
+                                   cluster_list_text(arena, self));
         return ERR_USAGE;
     }
     if (must_match)

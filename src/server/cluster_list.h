@@ -19,6 +19,8 @@ struct cluster_list {
 /* Fails: ERR_SYNTAX, ERR_LIMIT; *ret_reason in etcd's words. */
 MUST err cluster_list_parse(struct arena *arena, const char *text, struct cluster_list *ret_list,
                             const char **ret_reason);
+/* NAME=URL,… with each URL spelled as etcd spells it when it makes a member's ID. */
+const char *cluster_list_text(struct arena *arena, const struct cluster_list *self);
 /* That this member is in it, with the URLs that it advertises (both ways), no URL twice, and no
  * client URL of its own on another member's host. The URL comparison is left out for a member that
  * joins (must_match false). Fails: ERR_USAGE. */

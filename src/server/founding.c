@@ -11,7 +11,7 @@ err founding_of(const struct config *config, struct arena *arena, struct foundin
     struct founding self = {0};
     TRY(cluster_list_parse(arena, config->initial_cluster, &self.list, ret_reason));
     TRY(cluster_list_check(arena, &self.list, config, true, ret_reason));
-    err e = membership_parse_initial(bytes_str(config->initial_cluster),
+    err e = membership_parse_initial(bytes_str(cluster_list_text(arena, &self.list)),
                                      bytes_str(config->initial_cluster_token), &self.members);
     if (e.code) {
         *ret_reason = arena_printf(arena, "--initial-cluster: %s", err_text(e));

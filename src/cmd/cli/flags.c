@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/duration.h"
+#include "base/number.h"
+#include "base/space.h"
 #include "cli/text.h"
 
 #include <errno.h>
@@ -24,92 +26,27 @@ static const char *quoted(const char *text, struct arena *arena)
     return copy;
 }
 
-/* A number that is being read, and what Go's function for it is called. */
-struct number {
-    const char *function, *text;
-    struct arena *arena;
-    const char **ret_why;
-};
-
-static err number_fail(const struct number *self, const char *what)
+/* `function` is Go's name for what has failed. */
+static err number_fail(err e, const char *function, const char *text, struct arena *arena,
+                       const char **ret_why)
 {
-    *self->ret_why = arena_printf(self->arena, "strconv.%s: parsing %s: %s", self->function,
-                                  quoted(self->text, self->arena), what);
+    *ret_why = arena_printf(arena, "strconv.%s: parsing %s: %s", function, quoted(text, arena),
+                            err_is(e, ERR_LIMIT) ? "value out of range" : "invalid syntax");
     return ERR_SYNTAX;
-}
-
-/* Takes 0x, 0o, 0b, 0 off; returns the base that they stand for. */
-static int base_take(const char **at)
-{
-    if ((*at)[0] != '0' || !(*at)[1])
-        return 10;
-    switch ((*at)[1] | 0x20) {
-    case 'x':
-        *at += 2;
-        return 16;
-    case 'o':
-        *at += 2;
-        return 8;
-    case 'b':
-        *at += 2;
-        return 2;
-    default:
-        *at += 1;
-        return 8;
-    }
-}
-
-static int digit_of(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    char lower = (char)(c | 0x20);
-    return lower >= 'a' && lower <= 'z' ? lower - 'a' + 10 : 99;
-}
-
-/* The digits from at on, the end of text; at most `most`. */
-static err digits_parse(const struct number *self, const char *at, int base, uint64_t most,
-                        uint64_t *ret_number)
-{
-    bool underscores = base == 0, over = false;
-    uint64_t number = 0;
-    if (base == 0)
-        base = base_take(&at);
-    if (!*at)
-        return number_fail(self, "invalid syntax");
-    for (; *at; at++) {
-        if (*at == '_' && underscores && at > self->text && digit_of(at[-1]) < 36 &&
-            digit_of(at[1]) < 36)
-            continue;
-        int digit = digit_of(*at);
-        if (digit >= base)
-            return number_fail(self, "invalid syntax");
-        over = over || number > (most - (uint64_t)digit) / (uint64_t)base;
-        number = number * (uint64_t)base + (uint64_t)digit;
-    }
-    if (over)
-        return number_fail(self, "value out of range");
-    *ret_number = number;
-    return OK;
 }
 
 err number_parse(const char *text, int base, struct arena *arena, int64_t *ret_number,
                  const char **ret_why)
 {
-    const struct number self = {"ParseInt", text, arena, ret_why};
-    bool negative = *text == '-';
-    uint64_t number;
-    TRY(digits_parse(&self, text + (*text == '-' || *text == '+'), base,
-                     (uint64_t)INT64_MAX + negative, &number));
-    *ret_number = (int64_t)(negative ? 0 - number : number);
-    return OK;
+    err e = number_read_signed(text, base, ret_number);
+    return err_ok(e) ? OK : number_fail(e, "ParseInt", text, arena, ret_why);
 }
 
 err number_parse_unsigned(const char *text, int base, struct arena *arena, uint64_t *ret_number,
                           const char **ret_why)
 {
-    const struct number self = {"ParseUint", text, arena, ret_why};
-    return digits_parse(&self, text, base, UINT64_MAX, ret_number);
+    err e = number_read_unsigned(text, base, ret_number);
+    return err_ok(e) ? OK : number_fail(e, "ParseUint", text, arena, ret_why);
 }
 
 static err bool_parse(const char *text, struct arena *arena, bool *ret_value, const char **ret_why)
@@ -172,6 +109,22 @@ struct strings strings_split(const char *text, struct arena *arena)
     return (struct strings){items, count};
 }
 
+/* etcd's tools read a list as a line of CSV. So the quotes that Docker leaves in a variable do no
+ * harm. */
+static struct strings list_split(const char *text, struct arena *arena)
+{
+    struct strings list = strings_split(text, arena);
+    const char **items = ARENA_ARRAY(arena, const char *, list.count + 1);
+    for (unsigned i = 0; i < list.count; i++) {
+        struct bytes item = space_trim(bytes_str(list.items[i]));
+        if (item.len >= 2 && item.data[0] == '"' && item.data[item.len - 1] == '"')
+            item = space_trim(bytes_of(item.data + 1, item.len - 2));
+        items[i] = arena_copy_str(arena, item);
+    }
+    items[list.count] = NULL;
+    return (struct strings){items, list.count};
+}
+
 static struct strings strings_join(struct strings a, struct strings b, struct arena *arena)
 {
     const char **items = ARENA_ARRAY(arena, const char *, a.count + b.count + 1);
@@ -200,7 +153,7 @@ err flag_set_value(struct flag_set *self, unsigned index, const char *text, stru
             return duration_fail(text, arena, ret_why);
         return OK;
     case FLAG_STRINGS: {
-        struct strings *list = value, more = strings_split(text, arena);
+        struct strings *list = value, more = list_split(text, arena);
         *list = self->given >> index & 1 ? strings_join(*list, more, arena) : more;
         return OK;
     }

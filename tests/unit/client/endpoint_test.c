@@ -17,6 +17,10 @@ static void endpoints_come_bare_or_as_urls(void **state)
         {"http://host.example:80", "host.example", "host.example:80", 80, false, false},
         {"http://h:1/path?x", "h", "h:1", 1, false, false},
         {"[::1]:2379", "::1", "[::1]:2379", 2379, false, false},
+        {":2379", "127.0.0.1", "127.0.0.1:2379", 2379, false, false},
+        {"HTTPS://u:p@h:000080#x", "h", "h:80", 80, false, true},
+        {"http:2379", "http", "http:2379", 2379, false, false},
+        {"http://[fe80::1%25lo]:1", "fe80::1%lo", "[fe80::1%25lo]:1", 1, false, false},
         {"https://h:65535", "h", "h:65535", 65535, false, true},
         {"unix:///run/e.sock", "/run/e.sock", "localhost", 0, true, false},
         {"unix:e.sock", "e.sock", "localhost", 0, true, false},
@@ -35,7 +39,7 @@ static void endpoints_come_bare_or_as_urls(void **state)
 
 static void what_has_no_host_or_port_is_no_endpoint(void **state)
 {
-    static const char *const bad[] = {"",      ":",         "host",          "host:",   ":2379",
+    static const char *const bad[] = {"",      ":",         "host",          "host:",   "http://",
                                       "h:0",   "h:65536",   "h:x",           "h:-1",    "::1:2379",
                                       "a b:1", "ftp://h:1", "[]:1",          "unix://", "h:1x",
                                       "u@h:1", "h\x7f:1",   "h:111111111111"};

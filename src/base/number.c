@@ -1,0 +1,63 @@
+#include "base/number.h"
+
+#include <stdbool.h>
+
+#define NO_DIGIT 36
+
+/* Takes 0x, 0o, 0b or 0 off, and returns the base that it stands for. */
+static int take_base(const char **at)
+{
+    if ((*at)[0] != '0' || !(*at)[1])
+        return 10;
+    char letter = (char)((*at)[1] | 0x20);
+    bool has_letter = letter == 'x' || letter == 'o' || letter == 'b';
+    *at += has_letter ? 2 : 1;
+    return letter == 'x' ? 16 : letter == 'b' ? 2 : 8;
+}
+
+static int digit_of(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    char lower = (char)(c | 0x20);
+    return lower >= 'a' && lower <= 'z' ? lower - 'a' + 10 : NO_DIGIT;
+}
+
+static err read_digits(const char *text, int base, uint64_t most, uint64_t *ret_number)
+{
+    const char *at = text;
+    bool underscores = base == 0, over = false;
+    uint64_t number = 0;
+    if (base == 0)
+        base = take_base(&at);
+    if (!*at)
+        return ERR_SYNTAX;
+    for (; *at; at++) {
+        if (*at == '_' && underscores && at > text && digit_of(at[1]) != NO_DIGIT)
+            continue;
+        int digit = digit_of(*at);
+        if (digit >= base)
+            return ERR_SYNTAX;
+        over = over || number > (most - (uint64_t)digit) / (uint64_t)base;
+        number = number * (uint64_t)base + (uint64_t)digit;
+    }
+    if (over)
+        return ERR_LIMIT;
+    *ret_number = number;
+    return OK;
+}
+
+err number_read_signed(const char *text, int base, int64_t *ret_number)
+{
+    bool negative = *text == '-';
+    uint64_t number;
+    TRY(read_digits(text + (negative || *text == '+'), base, (uint64_t)INT64_MAX + negative,
+                    &number));
+    *ret_number = (int64_t)(negative ? 0 - number : number);
+    return OK;
+}
+
+err number_read_unsigned(const char *text, int base, uint64_t *ret_number)
+{
+    return read_digits(text, base, UINT64_MAX, ret_number);
+}
