@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 static err parse_v6(const char *host, uint16_t port, struct io_address *ret_address)
 {
@@ -93,6 +94,31 @@ struct bytes io_address_ip(const struct io_address *self)
         return BYTES_NONE;
     const struct in6_addr *ip = &((const struct sockaddr_in6 *)&self->storage)->sin6_addr;
     return IN6_IS_ADDR_V4MAPPED(ip) ? bytes_of(ip->s6_addr + 12, 4) : bytes_of(ip, 16);
+}
+
+bool io_address_is_wildcard(const struct io_address *self)
+{
+    struct bytes ip = io_address_ip(self);
+    return ip.len && memcmp(ip.data, &in6addr_any, ip.len) == 0;
+}
+
+void io_address_unmap(struct io_address *self)
+{
+    struct bytes ip = io_address_ip(self);
+    if (self->storage.ss_family != AF_INET6 || ip.len != 4)
+        return;
+    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(io_address_port(self))};
+    memcpy(&v4.sin_addr, ip.data, ip.len);
+    *self = (struct io_address){.len = sizeof(v4)};
+    memcpy(&self->storage, &v4, sizeof(v4));
+}
+
+bool io_address_has_ipv6(void)
+{
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0)
+        (void)close(fd);
+    return fd >= 0;
 }
 
 bool io_address_equal(const struct io_address *a, const struct io_address *b)

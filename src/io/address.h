@@ -25,4 +25,10 @@ void io_address_text(const struct io_address *self, char ret_text[IO_ADDRESS_TEX
 uint16_t io_address_port(const struct io_address *self);
 /* The 4 or 16 bytes of the IP address, inside self; 4 for IPv4 mapped to IPv6; none for unix. */
 struct bytes io_address_ip(const struct io_address *self);
+/* 0.0.0.0 or ::. */
+bool io_address_is_wildcard(const struct io_address *self);
+/* Makes an IPv4 address of ::ffff:a.b.c.d, which is how a socket for both families reports one. */
+void io_address_unmap(struct io_address *self);
+/* Whether this host can make IPv6 sockets. */
+bool io_address_has_ipv6(void);
 bool io_address_equal(const struct io_address *a, const struct io_address *b);

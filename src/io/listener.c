@@ -109,6 +109,7 @@ static bool stage_run(void *ctx)
         int fd = accept4(self->fd, (struct sockaddr *)&peer.storage, &peer.len,
                          SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
+            io_address_unmap(&peer);
             hand_over(self, fd, &peer);
             continue;
         }

@@ -446,6 +446,7 @@ static err name_of(int r, struct io_address *address, struct io_address *ret_add
 {
     if (r)
         return err_from_errno(errno);
+    io_address_unmap(address);
     *ret_address = *address;
     return OK;
 }

@@ -42,14 +42,35 @@ int listeners_peer_fds(void)
     return fds_below(2);
 }
 
-static err address_of(const struct url *url, struct io_address *ret_address)
+/* Whether the list gives the port to one IPv6 address, which a socket for both families would take
+ * away. */
+static bool has_ipv6_beside(const struct url_list *urls, uint16_t port)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        struct io_address address;
+        if (urls->items[i].port == port &&
+            err_ok(io_address_parse(urls->items[i].host, port, &address)) &&
+            address.storage.ss_family == AF_INET6 && !io_address_is_wildcard(&address))
+            return true;
+    }
+    return false;
+}
+
+/* As in Go, 0.0.0.0 and :: both mean every address of both families. */
+static err address_of(const struct url *url, const struct url_list *urls,
+                      struct io_address *ret_address)
 {
     if (url->scheme == URL_UNIX || url->scheme == URL_UNIXS)
         return io_address_unix(url->host, ret_address);
     const char *host = url->host[0] == '\0'                  ? "0.0.0.0"
                        : strcmp(url->host, "localhost") == 0 ? "127.0.0.1"
                                                              : url->host;
-    return io_address_parse(host, url->port, ret_address);
+    TRY(io_address_parse(host, url->port, ret_address));
+    io_address_unmap(ret_address);
+    if (!io_address_is_wildcard(ret_address))
+        return OK;
+    bool both = io_address_has_ipv6() && !has_ipv6_beside(urls, url->port);
+    return io_address_parse(both ? "::" : "0.0.0.0", url->port, ret_address);
 }
 
 static struct listener *find(struct listeners *self, const struct io_address *address)
@@ -91,14 +112,15 @@ static void on_rejected(void *ctx, const struct io_address *from, const char *se
     tls_monitor_rejected(self->monitor, from, server_name, why, reason);
 }
 
-static err add_url(struct listeners *self, const struct url *url, const struct listen_how *how)
+static err add_url(struct listeners *self, const struct url *url, const struct url_list *urls,
+                   const struct listen_how *how)
 {
     struct io_listener_config config = {
         .flags = IO_LISTEN_LATER | (how->reuse_port ? (unsigned)IO_LISTEN_REUSE_PORT : 0U),
         .stage_order = how->stage_order,
         .fds_below = how->fds_below,
         .accepted = on_connection};
-    TRY(address_of(url, &config.address));
+    TRY(address_of(url, urls, &config.address));
     struct listener *listener = find(self, &config.address);
     if (!listener) {
         if (self->count == LISTENERS_MAX)
@@ -120,7 +142,7 @@ err listeners_add(struct listeners *self, const struct url_list *urls, const str
                   const char **ret_reason)
 {
     for (size_t i = 0; i < urls->count; i++) {
-        err e = add_url(self, &urls->items[i], how);
+        err e = add_url(self, &urls->items[i], urls, how);
         if (e.code) {
             *ret_reason = arena_printf(how->arena, "listen tcp %s: bind: %s",
                                        urls->items[i].host_port, reason_text(e));

@@ -31,7 +31,9 @@ err proxy_process_resolve(struct proxy_process *self, const char *host_port,
     const char *why, *text = arena_printf(&self->arena, "http://%s", host_port);
     if (!err_ok(url_parse(&self->arena, bytes_str(text), &url, &why)))
         return PROXY_REFUSE(self, "failed to validate listen address: %s", host_port);
-    if (!err_ok(io_lookup_first(url.host[0] ? url.host : "0.0.0.0", url.port, ret_address)))
+    /* As for a member. The resolver would put ::1 first, and 127.0.0.1 would not be served. */
+    const char *host = strcmp(url.host, "localhost") == 0 ? "127.0.0.1" : url.host;
+    if (!err_ok(io_lookup_first(host[0] ? host : "0.0.0.0", url.port, ret_address)))
         return PROXY_REFUSE(self, "failed to resolve listen host: %s", url.host);
     return OK;
 }
@@ -104,14 +106,6 @@ static err members_from_flag(struct proxy_process *self, struct srv_records *ret
     return OK;
 }
 
-static bool is_wildcard(const struct io_address *address)
-{
-    char text[IO_ADDRESS_TEXT_BYTES_MAX];
-    io_address_text(address, text);
-    return bytes_has_prefix(bytes_str(text), BYTES_LIT("0.0.0.0:")) ||
-           bytes_has_prefix(bytes_str(text), BYTES_LIT("[::]:"));
-}
-
 /* An address belongs to this host if it is the source of the route to itself. Connecting a datagram
  * socket only looks the route up. */
 static bool is_local(const struct io_address *address)
@@ -140,7 +134,7 @@ static err refuse_loop(struct proxy_process *self, const struct srv_record *memb
     if (member->port != io_address_port(own) ||
         !err_ok(io_lookup_first(member->host, member->port, &address)))
         return OK;
-    if (!io_address_equal(&address, own) && !(is_wildcard(own) && is_local(&address)))
+    if (!io_address_equal(&address, own) && !(io_address_is_wildcard(own) && is_local(&address)))
         return OK;
     io_address_text(&address, text);
     return PROXY_REFUSE(
