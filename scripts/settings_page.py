@@ -19,11 +19,27 @@ GATES = {
     "SetMemberLocalAddr": "dials other members from the advertised peer address",
     "PriorityRequest": "gives revocations of leases priority under overload",
 }
+OLD = {
+    "debug": "taken as `--log-level=debug`",
+    "discovery": "has no effect. A member without data is refused, unless it also has `--initial-cluster` or another "
+                 "[discovery](discovery.md)",
+    "experimental-enable-v2v3": "refused, unless it is empty. Read the keys with the v3 API, or use "
+                                "[`--enable-v2`](v2.md)",
+    "proxy": "refused, unless it is `off`. Use [`etcd gateway` or `etcd grpc-proxy`](proxies.md)",
+}
+OLD_INTRO = """
+## Settings of older releases
+
+etcd 3.7 lacks these settings of etcd 3.4 to 3.6. Coracle takes them as flags, variables and YAML keys, and logs a \
+warning for each. If the successor is set too, the successor wins. A variable or a key with a value that no etcd \
+took has no effect.
+
+"""
 
 
-def rows(source: str) -> Iterator[list[str]]:
+def rows(source: str, macro: str = "[XG]") -> Iterator[list[str]]:
     """The arguments of each macro call, with adjacent strings joined."""
-    for call in re.findall(rf'^[XG]\(((?:{TEXT}|[^")])*)\)', source, re.M):
+    for call in re.findall(rf'^{macro}\(((?:{TEXT}|[^")])*)\)', source, re.M):
         yield ["".join(json.loads(part) for part in re.findall(TEXT, argument)) if argument[0] == '"' else argument
                for argument in re.findall(rf"(?:{TEXT}\s*)+|\w+", call)]
 
@@ -36,12 +52,26 @@ def table(title: str, *columns: str) -> str:
     return f"\n## {title}\n\n" + line(*columns) + line(*["---"] * len(columns))
 
 
+def old_table(flags: dict[str, str]) -> str:
+    """`flags` has the flag of each field."""
+    source = (ROOT / "src/server/config_old_table.h").read_text()
+    fates = [(name, f"taken as `--{flags[field]}`") for name, field in rows(source, "RENAMED")]
+    fates += [(name, f"sets the gate `{gate}`") for name, gate in rows(source, "GATE")]
+    fates += [(name, "has no effect") for name, in rows(source, "HARMLESS")]
+    fates += [(name, OLD[name]) for name, _, _ in rows(source, "OTHER")]
+    fates += [("logger=capnslog", "taken as `zap`"), ("discovery-fallback=proxy", "taken as `exit`"),
+              ("auto-compaction-mode=", "taken as `periodic` if there is no retention; otherwise refused")]
+    return OLD_INTRO + line("flag", "in Coracle") + line("---", "---") + "".join(
+        line(f"`--{name}`", fate) for name, fate in sorted(fates))
+
+
 def tables() -> str:
-    text, inert = "", []
+    text, inert, flags = "", [], {}
     groups = re.split(r"\n\n/\* (.*) \*/\n", (ROOT / "src/server/config_table.h").read_text())
     for title, source in zip(groups[1::2], groups[2::2], strict=True):
         text += table(title.capitalize(), "flag", "default", "meaning", "YAML key, if different")
-        for _, _, flag, default, key, standing, meaning in rows(source):
+        for _, field, flag, default, key, standing, meaning in rows(source):
+            flags[field] = flag
             if standing == "INERT":
                 inert.append(f"`--{flag}`")
             else:
@@ -54,7 +84,7 @@ def tables() -> str:
         else:
             text += line(f"`{name}`", stage.lower(), f"`{default}`", GATES[name])
     text += "\n## Accepted without effect\n\nThese tune parts of etcd that Coracle lacks or handles by itself.\n\n"
-    return text + "".join(f"- {name}\n" for name in inert)
+    return text + "".join(f"- {name}\n" for name in inert) + old_table(flags)
 
 
 def main() -> None:

@@ -2,9 +2,8 @@
 
 #include "base/check.h"
 #include "base/duration.h"
-
-#include <errno.h>
-#include <stdlib.h>
+#include "base/number.h"
+#include "base/space.h"
 
 const struct setting settings[CONFIG_COUNT] = {
 #define X(kind_, field_, flag_, default_, yaml_, standing_, help_)                                \
@@ -60,58 +59,26 @@ void config_notice(struct config *self, const char *msg, const char *key, const 
         self->notices[self->notice_count++] = (struct config_notice){msg, key, value};
 }
 
-/* Go's strconv with base 0: decimal, 0x, 0o, 0b. */
-static bool parse_number(const char *text, bool is_signed, uint64_t *ret_value)
+/* Returns `e` as a fault of syntax, in the words of Go's flags. */
+static err parsed(err e, const char **ret_reason)
 {
-    const char *digits = text + (is_signed && (text[0] == '-' || text[0] == '+'));
-    int base = 10;
-    if (digits[0] == '0' && digits[1]) {
-        base = digits[1] == 'x' || digits[1] == 'X'   ? 16
-               : digits[1] == 'b' || digits[1] == 'B' ? 2
-                                                      : 8;
-        digits += digits[1] == 'x' || digits[1] == 'X' || digits[1] == 'b' || digits[1] == 'B' ||
-                          digits[1] == 'o' || digits[1] == 'O'
-                      ? 2
-                      : 1;
-    }
-    if (!((digits[0] >= '0' && digits[0] <= '9') || base == 16))
-        return false;
-    char *end;
-    errno = 0;
-    uint64_t value = strtoull(digits, &end, base);
-    if (errno || *end || end == digits || (is_signed && value > INT64_MAX))
-        return false;
-    *ret_value = text[0] == '-' ? (uint64_t)(-(int64_t)value) : value;
-    return true;
+    if (err_ok(e))
+        return OK;
+    *ret_reason = "parse error";
+    return ERR_SYNTAX;
 }
 
-static err set_number(void *field, const char *text, bool is_signed, const char **ret_reason)
-{
-    uint64_t value;
-    if (!parse_number(text, is_signed, &value)) {
-        *ret_reason = "parse error";
-        return ERR_SYNTAX;
-    }
-    *(uint64_t *)field = value;
-    return OK;
-}
-
-static err set_bool(bool *field, const char *text, const char **ret_reason)
+err config_read_bool(const char *text, bool *ret_value, const char **ret_reason)
 {
     static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
     static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
     for (size_t i = 0; i < 6; i++) {
-        if (strcmp(text, yes[i]) == 0) {
-            *field = true;
-            return OK;
-        }
-        if (strcmp(text, no[i]) == 0) {
-            *field = false;
+        if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
+            *ret_value = strcmp(text, yes[i]) == 0;
             return OK;
         }
     }
-    *ret_reason = "parse error";
-    return ERR_SYNTAX;
+    return parsed(ERR_SYNTAX, ret_reason);
 }
 
 static void set_strs(struct config *self, struct str_list *field, struct bytes text)
@@ -129,47 +96,49 @@ static void set_strs(struct config *self, struct str_list *field, struct bytes t
     *field = list;
 }
 
-/* NAME=true,NAME=false; AllAlpha and AllBeta set what is not named itself. */
-static err set_gates(struct config *self, struct config_gates *field, struct bytes text,
-                     const char **ret_reason)
+static err set_gate(struct config *self, const char *pair, const char **ret_reason)
 {
-    bool named[GATE_COUNT] = {false};
-    for (int g = 0; g < GATE_COUNT; g++)
-        field->on[g] = gates[g].on;
+    size_t len = strcspn(pair, "=");
+    const char *name = arena_copy_str(&self->arena, space_trim(bytes_of(pair, len)));
+    if (!pair[len]) {
+        *ret_reason = arena_printf(&self->arena, "missing bool value for %s", name);
+        return ERR_SYNTAX;
+    }
+    const char *value = arena_copy_str(&self->arena, space_trim(bytes_str(pair + len + 1)));
+    bool on;
+    if (config_read_bool(value, &on, ret_reason).code) {
+        *ret_reason = arena_printf(
+            &self->arena,
+            "invalid value of %s=%s, err: strconv.ParseBool: parsing \"%s\": invalid syntax", name,
+            value, value);
+        return ERR_SYNTAX;
+    }
+    for (int g = 0; g < GATE_COUNT; g++) {
+        if (strcmp(gates[g].name, name) == 0) {
+            self->feature_gates.on[g] = on;
+            self->feature_gates.is_set[g] = true;
+            return OK;
+        }
+    }
+    *ret_reason = arena_printf(&self->arena, "unrecognized feature gate: %s", name);
+    return ERR_SYNTAX;
+}
+
+/* NAME=true,NAME=false adds to what earlier flags have set. AllAlpha and AllBeta set the rest. */
+static err set_gates(struct config *self, struct bytes text, const char **ret_reason)
+{
+    struct config_gates *field = &self->feature_gates;
     struct str_list pairs;
     set_strs(self, &pairs, text);
-    for (size_t i = 0; i < pairs.count; i++) {
-        const char *equals = strchr(pairs.items[i], '=');
-        size_t len = equals ? (size_t)(equals - pairs.items[i]) : strlen(pairs.items[i]);
-        int found = -1;
-        for (int g = 0; g < GATE_COUNT; g++)
-            if (strlen(gates[g].name) == len && memcmp(gates[g].name, pairs.items[i], len) == 0)
-                found = g;
-        const char *name = arena_copy_str(&self->arena, bytes_of(pairs.items[i], len));
-        if (!equals) {
-            *ret_reason = arena_printf(&self->arena, "missing bool value for %s", name);
-            return ERR_SYNTAX;
-        }
-        bool on;
-        const char *unused;
-        if (set_bool(&on, equals + 1, &unused).code) {
-            *ret_reason = arena_printf(&self->arena,
-                                       "invalid value of %s=%s, err: strconv.ParseBool: parsing "
-                                       "\"%s\": invalid syntax",
-                                       name, equals + 1, equals + 1);
-            return ERR_SYNTAX;
-        }
-        if (found < 0) {
-            *ret_reason = arena_printf(&self->arena, "unrecognized feature gate: %s", name);
-            return ERR_SYNTAX;
-        }
-        field->on[found] = on;
-        named[found] = true;
-    }
+    for (size_t i = 0; i < pairs.count; i++)
+        if (pairs.items[i][0])
+            TRY(set_gate(self, pairs.items[i], ret_reason));
     for (int g = GATE_AllBeta + 1; g < GATE_COUNT; g++) {
         int all = strcmp(gates[g].stage, "ALPHA") == 0 ? GATE_AllAlpha : GATE_AllBeta;
-        if (!named[g] && named[all])
+        if (field->is_set[all] && !field->is_set[g]) {
             field->on[g] = field->on[all];
+            field->is_set[g] = true;
+        }
     }
     return OK;
 }
@@ -192,31 +161,37 @@ err config_set(struct config *self, enum config_setting which, struct bytes text
     case KIND_STR:
         *(const char **)field = copy;
         return OK;
-    case KIND_URLS:
-        if (text.len == 0) {
-            *(struct url_list *)field = (struct url_list){NULL, 0};
-            return OK;
-        }
-        return url_list_parse(&self->arena, text, field, ret_reason);
+    case KIND_URLS: /* as in etcd, an empty text changes nothing */
+        return text.len ? url_list_parse(&self->arena, text, field, ret_reason) : OK;
     case KIND_UINT:
-        return set_number(field, copy, false, ret_reason);
+        return parsed(number_read_unsigned(copy, 0, field), ret_reason);
     case KIND_INT:
-        return set_number(field, copy, true, ret_reason);
+        return parsed(number_read_signed(copy, 0, field), ret_reason);
     case KIND_BOOL:
-        return set_bool(field, copy, ret_reason);
+        return config_read_bool(copy, field, ret_reason);
     case KIND_DURATION:
-        if (duration_parse(copy, field).code) {
-            *ret_reason = "parse error";
-            return ERR_SYNTAX;
-        }
-        return OK;
+        return parsed(duration_parse(copy, field), ret_reason);
     case KIND_STRS:
         set_strs(self, field, text);
         return OK;
     case KIND_GATES:
-        return set_gates(self, field, text, ret_reason);
+        return set_gates(self, text, ret_reason);
     }
     CHECK(false);
+}
+
+void config_reset(struct config *self, enum config_setting which)
+{
+    const struct setting *setting = &settings[which];
+    const char *unused;
+    if (setting->kind == KIND_URLS)
+        memset((char *)self + setting->offset, 0, sizeof(struct url_list));
+    for (int g = 0; setting->kind == KIND_GATES && g < GATE_COUNT; g++) {
+        self->feature_gates.on[g] = gates[g].on;
+        self->feature_gates.is_set[g] = false;
+    }
+    CHECK(err_ok(config_set(self, which, bytes_str(setting->default_text), &unused)));
+    self->is_set[which] = false;
 }
 
 const char *config_value(struct config *self, enum config_setting which)
@@ -259,6 +234,17 @@ static bool flag_is_ignored(struct bytes name)
     return false;
 }
 
+static bool find_old_flag(struct bytes name, unsigned *ret_index)
+{
+    for (unsigned i = 0; config_old_name(i); i++) {
+        if (bytes_equal(name, bytes_str(config_old_name(i)))) {
+            *ret_index = i;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* One flag at argv[*at], its value perhaps in the next word. Go's rules: one or two dashes, a
  * boolean needs no value, and a value may only follow a boolean after an equals sign. */
 static enum config_outcome take_flag(struct config *self, int argc, char *const *argv, int *at,
@@ -271,16 +257,21 @@ static enum config_outcome take_flag(struct config *self, int argc, char *const 
         *ret_reason = arena_printf(&self->arena, "bad flag syntax: %s", argv[*at]);
         return CONFIG_USAGE;
     }
+    if (flag_is_ignored(name)) { /* it may have a value, but the next flag is not its value */
+        *at += !equals && *at + 1 < argc && argv[*at + 1][0] != '-';
+        return CONFIG_GO;
+    }
     enum config_setting which = CONFIG_COUNT;
-    bool ignored = flag_is_ignored(name);
-    if (!ignored && config_find_flag(name, &which).code) {
+    unsigned old = 0;
+    bool is_old = find_old_flag(name, &old);
+    if (!is_old && config_find_flag(name, &which).code) {
         if (bytes_equal(name, BYTES_LIT("help")) || bytes_equal(name, BYTES_LIT("h")))
             return CONFIG_HELP;
         *ret_reason = arena_printf(&self->arena, "flag provided but not defined: -%.*s",
                                    (int)name.len, (const char *)name.data);
         return CONFIG_USAGE;
     }
-    bool is_bool = !ignored && settings[which].kind == KIND_BOOL;
+    bool is_bool = (is_old ? config_old_kind(old) : settings[which].kind) == KIND_BOOL;
     const char *value = equals ? equals + 1 : is_bool ? "true" : NULL;
     if (!value && *at + 1 < argc)
         value = argv[++*at];
@@ -289,8 +280,10 @@ static enum config_outcome take_flag(struct config *self, int argc, char *const 
                                    (const char *)name.data);
         return CONFIG_USAGE;
     }
-    if (ignored)
+    if (is_old) {
+        config_old_collect(self, old, value, true);
         return CONFIG_GO;
+    }
     const char *why;
     if (config_set(self, which, bytes_str(value), &why).code) {
         *ret_reason = is_bool
@@ -330,6 +323,19 @@ static const char *name_meant(struct config *self, struct bytes name)
         if (strcmp(plain, variable_name(self, settings[i].flag)) == 0)
             return plain;
     return NULL;
+}
+
+/* Returns false if no older release has such a variable. */
+static bool take_old_variable(struct config *self, struct bytes name, const char *value)
+{
+    for (unsigned i = 0; config_old_name(i); i++) {
+        if (!bytes_equal(name, bytes_str(variable_name(self, config_old_name(i)))))
+            continue;
+        if (value[0])
+            config_old_collect(self, i, value, false);
+        return true;
+    }
+    return false;
 }
 
 /* One ETCD_ variable of the environment. */
@@ -376,7 +382,8 @@ static enum config_outcome take_variable(struct config *self, const char *pair, 
         self->is_set[i] = true;
         return CONFIG_GO;
     }
-    if (!bytes_equal(name, BYTES_LIT("ETCD_VERIFY")) &&
+    if (!take_old_variable(self, name, equals + 1) &&
+        !bytes_equal(name, BYTES_LIT("ETCD_VERIFY")) &&
         !bytes_equal(name, BYTES_LIT("ETCD_UNSUPPORTED_ARCH")))
         config_notice(self, "unrecognized environment variable", "environment-variable",
                       arena_copy_str(&self->arena, bytes_str(pair)));
@@ -385,10 +392,9 @@ static enum config_outcome take_variable(struct config *self, const char *pair, 
 
 static void set_defaults(struct config *self)
 {
-    const char *unused;
-    for (int i = 0; i < CONFIG_COUNT; i++)
-        CHECK(err_ok(config_set(self, (enum config_setting)i, bytes_str(settings[i].default_text),
-                                &unused)));
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
+        config_reset(self, i);
+    self->old_values = NULL;
 }
 
 /* The path may also come from ETCD_CONFIG_FILE. With a file, all settings come from the file. */
@@ -427,7 +433,6 @@ static enum config_outcome load_file(struct config *self, const char *path,
     for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
         sources[i] = config_is_guard(i) ? guard_source(self, i, environment) : NULL;
     set_defaults(self);
-    memset(self->is_set, 0, sizeof(self->is_set));
     self->from_file = true;
     enum config_outcome outcome = CONFIG_REFUSED;
     if (config_read_file(self, path, &outcome, ret_reason).code)
@@ -480,7 +485,11 @@ enum config_outcome config_load(struct config *self, int argc, char *const *argv
     if (outcome != CONFIG_GO)
         return outcome;
     self->initial_cluster = config_list_text(&self->arena, self->initial_cluster);
-    if (config_verify(self, ret_reason).code == 0)
+    /* etcd cannot tell this text, which its sample file has, from its default. */
+    if (strcmp(self->initial_cluster, "default=http://localhost:2380") == 0 &&
+        (self->from_file || !config_discovers(self)))
+        self->initial_cluster = "";
+    if (err_ok(config_old_apply(self, ret_reason)) && err_ok(config_verify(self, ret_reason)))
         return CONFIG_GO;
     if (self->from_file)
         *ret_reason = arena_printf(&self->arena, "%s (%s)", *ret_reason, path);
@@ -507,4 +516,8 @@ void config_usage(struct buf *out)
                           settings[i].default_text, settings[i].help, note)
             .code;
     }
+    (void)!buf_printf(out, "\nFlags of etcd 3.4 to 3.6; the log says what becomes of each:\n\n")
+        .code;
+    for (unsigned i = 0; config_old_name(i); i++)
+        (void)!buf_printf(out, "    --%s\n", config_old_name(i)).code;
 }

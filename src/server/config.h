@@ -25,6 +25,7 @@ enum config_gate {
 
 struct config_gates {
     bool on[GATE_COUNT];
+    bool is_set[GATE_COUNT]; /* by its name, or by AllAlpha or AllBeta */
 };
 
 #define CONFIG_FIELD_STR(f)      const char *f;
@@ -48,7 +49,7 @@ struct config_notice {
     const char *key; /* field of the log line, or NULL */
     const char *value;
 };
-#define CONFIG_NOTICES_MAX 64
+#define CONFIG_NOTICES_MAX 128
 
 /* What only a file can say, under ClientTLSInfo or PeerTLSInfo. */
 struct config_tls_info {
@@ -65,6 +66,8 @@ struct config {
 #undef X
     bool is_set[CONFIG_COUNT]; /* by a flag, a variable or the file */
     bool from_file;
+    struct config_old_value *old_values; /* config_old.c */
+    bool needs_v2_discovery;             /* only --discovery says where the other members are */
     struct config_tls_info client_tls_info, peer_tls_info;
     struct log_outputs_config log; /* what the log settings say */
     struct config_notice
@@ -97,17 +100,16 @@ static inline int64_t config_quota_bytes(const struct config *self)
 {
     return self->quota_backend_bytes ? self->quota_backend_bytes : CONFIG_QUOTA_DEFAULT;
 }
-/* --corrupt-check-time, also by its older name; 0: off. Not set, it is a period of ours. */
+/* --corrupt-check-time; 0: off. Not set, it is a period of ours. */
 #define CONFIG_CORRUPT_CHECK_DEFAULT_NS ((int64_t)600 * 1000000000)
 static inline bool config_corrupt_check_is_set(const struct config *self)
 {
-    return self->is_set[CONFIG_corrupt_check_ns] || self->is_set[CONFIG_old_corrupt_check_ns];
+    return self->is_set[CONFIG_corrupt_check_ns];
 }
 static inline int64_t config_corrupt_check_ns(const struct config *self)
 {
-    if (!config_corrupt_check_is_set(self))
-        return CONFIG_CORRUPT_CHECK_DEFAULT_NS;
-    return self->corrupt_check_ns ? self->corrupt_check_ns : self->old_corrupt_check_ns;
+    return config_corrupt_check_is_set(self) ? self->corrupt_check_ns
+                                             : CONFIG_CORRUPT_CHECK_DEFAULT_NS;
 }
 /* The shortest time that a lease is given: one and a half election timeouts, in whole seconds. */
 static inline int64_t config_lease_ttl_min_s(const struct config *self)
@@ -130,7 +132,8 @@ const char *config_find_remark(const char *value);
 /* Describes an invisible character beside a value, or a typographic quote; NULL if there is none. A
  * data directory of such a name would be a new, empty one. */
 const char *config_text_fault(struct bytes text);
-/* NAME=URL,NAME=URL without the blanks that people write behind a comma. */
+/* NAME=URL,NAME=URL without empty items, and without the blanks that people write behind a comma.
+ */
 const char *config_list_text(struct arena *arena, const char *text);
 /* The list of flags, for --help. */
 void config_usage(struct buf *out);

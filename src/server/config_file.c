@@ -9,10 +9,12 @@
  */
 #include "server/config_internal.h"
 
+#include "base/number.h"
 #include "io/address.h"
 #include "tls/protocol.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -23,7 +25,6 @@
 /* Limits the bytes of keys and values visited. An alias counts each time it is followed. */
 #define SEEN_BYTES_MAX  (4 * FILE_BYTES_MAX)
 #define SEEN_BYTES_EACH 100
-#define NUMBER_MAX      64
 
 /* A key that is not in the table. It is looked at last, when the table's keys are known. */
 struct other_pair {
@@ -65,6 +66,9 @@ static err refuse(struct reader *self, size_t line, const char *what, const char
 
 static err see(struct reader *self, const yaml_node_t *node)
 {
+    if (strcmp((const char *)node->tag, "tag:yaml.org,2002:binary") == 0)
+        return refuse(self, node->start_mark.line, "error converting YAML to JSON: ", "yaml",
+                      "!!binary is not read; write the text itself");
     self->seen_bytes +=
         SEEN_BYTES_EACH + (node->type == YAML_SCALAR_NODE ? node->data.scalar.length : 0);
     return self->seen_bytes <= SEEN_BYTES_MAX
@@ -115,25 +119,27 @@ static const char *bool_text(const char *text)
     return is_one_of(text, yes) ? "true" : is_one_of(text, no) ? "false" : text;
 }
 
-/* Removes underscores, and rewrites whole numbers such as 1e3 or 5.0 as plain integers. */
+/* Rewrites whole numbers such as 8_000, 0x10, +5, 1e3 or 5.0 in decimal. NULL: it is none. */
 static const char *number_text(struct arena *arena, const char *text)
 {
-    char digits[NUMBER_MAX];
+    char *digits = arena_copy_str(arena, bytes_str(text)), *end;
     size_t n = 0;
-    for (const char *at = text; *at; at++) {
-        if (n + 1 == sizeof(digits))
-            return text;
+    for (const char *at = text; *at; at++)
         if (*at != '_')
             digits[n++] = *at;
-    }
     digits[n] = '\0';
-    if (n && strspn(digits, "+-.0123456789eE") == n && strpbrk(digits, ".eE")) {
-        char *end;
-        double value = strtod(digits, &end);
-        if (*end == '\0' && value > -0x1p63 && value < 0x1p63 && value == (double)(int64_t)value)
-            return arena_printf(arena, "%.0f", value);
-    }
-    return arena_copy_str(arena, bytes_of(digits, n));
+    int64_t number;
+    uint64_t large;
+    if (err_ok(number_read_signed(digits, 0, &number)))
+        return arena_printf(arena, "%" PRId64, number);
+    if (err_ok(number_read_unsigned(digits, 0, &large)))
+        return arena_printf(arena, "%" PRIu64, large);
+    if (n == 0 || strspn(digits, "+-.0123456789eE") != n)
+        return NULL;
+    double value = strtod(digits, &end);
+    if (*end || !(value > -0x1p63 && value < 0x1p63) || value != (double)(int64_t)value)
+        return NULL;
+    return arena_printf(arena, "%" PRId64, (int64_t)value);
 }
 
 /* The text that the flag would have. */
@@ -146,13 +152,13 @@ static const char *flag_text(struct reader *self, enum setting_kind kind, const 
         return text;
     if (kind == KIND_BOOL)
         return bool_text(text);
-    if (kind == KIND_UINT || kind == KIND_INT)
-        return number_text(arena, text);
-    if (kind != KIND_DURATION)
+    if (kind != KIND_UINT && kind != KIND_INT && kind != KIND_DURATION)
+        return text;
+    const char *number = number_text(arena, text);
+    if (!number)
         return text;
     /* A bare integer means nanoseconds. Durations such as "5s" are accepted too. */
-    const char *ns = number_text(arena, text);
-    return ns[0] && strspn(ns, "0123456789") == strlen(ns) ? arena_printf(arena, "%sns", ns) : text;
+    return kind == KIND_DURATION ? arena_printf(arena, "%sns", number) : number;
 }
 
 /* ── Settings ───────────────────────────────────────────────────────────────────────────────── */
@@ -200,6 +206,19 @@ static err read_list(struct reader *self, const char *path, const yaml_node_t *n
     return OK;
 }
 
+/* The items joined by commas, as a flag would have them. */
+static err read_list_text(struct reader *self, const char *path, const yaml_node_t *node,
+                          enum setting_kind kind, const char **ret_text)
+{
+    struct str_list list = {0};
+    AUTO(buf_done) struct buf text = {0};
+    TRY(read_list(self, path, node, kind, false, &list));
+    for (size_t i = 0; i < list.count; i++)
+        TRY(buf_printf(&text, "%s%s", text.len ? "," : "", list.items[i]));
+    *ret_text = arena_copy_str(&self->config->arena, buf_bytes(&text));
+    return OK;
+}
+
 static struct str_list *list_field(struct reader *self, enum config_setting which)
 {
     return (struct str_list *)(void *)((char *)self->config + settings[which].offset);
@@ -214,13 +233,9 @@ static err take_list(struct reader *self, enum config_setting which, const char 
     /* An empty list of allowed names allows all, so a null must not vanish from one. */
     if (kind == KIND_STRS)
         return read_list(self, path, node, kind, config_is_guard(which), list_field(self, which));
-    struct str_list list = {0};
-    AUTO(buf_done) struct buf text = {0};
-    TRY(read_list(self, path, node, kind, false, &list));
-    for (size_t i = 0; i < list.count; i++)
-        TRY(buf_printf(&text, "%s%s", text.len ? "," : "", list.items[i]));
-    return set(self, which, path, arena_copy_str(&self->config->arena, buf_bytes(&text)),
-               node->start_mark.line);
+    const char *text;
+    TRY(read_list_text(self, path, node, kind, &text));
+    return set(self, which, path, text, node->start_mark.line);
 }
 
 static err take_scalar(struct reader *self, enum config_setting which, const char *path,
@@ -240,15 +255,28 @@ static err take_scalar(struct reader *self, enum config_setting which, const cha
     return OK;
 }
 
+static bool is_empty(const yaml_node_t *node)
+{
+    return node->type == YAML_SCALAR_NODE && node->data.scalar.length == 0;
+}
+
+/* As in etcd, and only in a file. URLs and feature gates ignore an empty text everywhere. */
+static bool empty_is_default(enum config_setting which)
+{
+    return which == CONFIG_initial_cluster_state || which == CONFIG_cors ||
+           which == CONFIG_host_whitelist;
+}
+
 static err take_setting(struct reader *self, enum config_setting which, const char *path,
                         const yaml_node_t *node)
 {
     if (node->type == YAML_MAPPING_NODE)
         return refuse_value(self, path, node, "a value is expected, not a mapping");
     self->is_taken[node - self->document.nodes.start] = true;
-    self->config->is_set[which] = !is_null(node);
-    if (is_null(node))
-        return set(self, which, path, settings[which].default_text, node->start_mark.line);
+    config_reset(self->config, which);
+    if (is_null(node) || (is_empty(node) && empty_is_default(which)))
+        return OK;
+    self->config->is_set[which] = true;
     return node->type == YAML_SCALAR_NODE ? take_scalar(self, which, path, node)
                                           : take_list(self, which, path, node);
 }
@@ -269,6 +297,30 @@ static err notice_unknown(struct reader *self, const char *path, size_t line)
         return refuse(self, line, "error unmarshaling JSON: ", plain,
                       "characters that do not show are written beside the key");
     config_notice(self->config, "unrecognized key in the configuration file", "key", path);
+    return OK;
+}
+
+static bool find_old_key(const char *path, unsigned *ret_index)
+{
+    for (unsigned i = 0; config_old_name(i); i++) {
+        if (strcasecmp(config_old_name(i), path) == 0) {
+            *ret_index = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static err take_old(struct reader *self, unsigned index, const char *path, const yaml_node_t *node)
+{
+    const enum setting_kind kind = config_old_kind(index);
+    const char *text = NULL;
+    if (node->type == YAML_SEQUENCE_NODE)
+        TRY(read_list_text(self, path, node, kind, &text));
+    else if (!is_null(node))
+        text = flag_text(self, kind, node);
+    if (text && text[0])
+        config_old_collect(self->config, index, text, false);
     return OK;
 }
 
@@ -384,8 +436,12 @@ static err take_node(struct reader *self, const yaml_node_t *node)
     enum config_setting which;
     if (find_key(path, &which))
         return take_setting(self, which, path, node);
+    unsigned old;
+    if (node->type != YAML_MAPPING_NODE && find_old_key(path, &old))
+        return take_old(self, old, path, node);
     struct config_key key = config_other_key(self->path, self->depth);
-    if (node->type == YAML_MAPPING_NODE && (key.kind == KEY_UNKNOWN || key.kind == KEY_SECTION))
+    if (node->type == YAML_MAPPING_NODE && self->depth < DEPTH_MAX &&
+        (key.kind == KEY_UNKNOWN || key.kind == KEY_SECTION))
         return take_mapping(self, node);
     struct other_pair *pair = ARENA_NEW(&self->config->arena, struct other_pair);
     *pair = (struct other_pair){.key = key, .path = path, .value = node};
@@ -424,7 +480,7 @@ static err merge_all(struct reader *self, const yaml_node_t *from)
 
 static err take_pair(struct reader *self, const yaml_node_t *key, const yaml_node_t *value)
 {
-    if (key->type != YAML_SCALAR_NODE || self->depth == DEPTH_MAX)
+    if (key->type != YAML_SCALAR_NODE)
         return refuse(self, key->start_mark.line, "error converting YAML to JSON: ", "yaml",
                       "a key is expected");
     self->path[self->depth++] = arena_copy_str(

@@ -30,6 +30,10 @@ extern const struct setting settings[CONFIG_COUNT];
 /* Sets one from its text. Fails: ERR_SYNTAX, *ret_reason in etcd's words. */
 MUST err config_set(struct config *self, enum config_setting which, struct bytes text,
                     const char **ret_reason);
+/* Gives it its default again. */
+void config_reset(struct config *self, enum config_setting which);
+/* Go's strconv.ParseBool. Fails: ERR_SYNTAX. */
+MUST err config_read_bool(const char *text, bool *ret_value, const char **ret_reason);
 /* Fails: ERR_NOT_FOUND. */
 MUST err config_find_flag(struct bytes name, enum config_setting *ret_which);
 /* Reads a YAML or JSON file. Fails: any; *ret_reason is etcd's text. */
@@ -40,10 +44,25 @@ MUST err config_verify(struct config *self, const char **ret_reason);
 /* Parts of config_verify. The first fills in self->log. */
 MUST err config_read_log(struct config *self, const char **ret_reason);
 MUST err config_verify_tracing(struct config *self, const char **ret_reason);
+/* Whether the first members are to be found in DNS or at a discovery service. */
+static inline bool config_discovers(const struct config *self)
+{
+    return self->discovery_srv[0] || self->discovery_endpoints.count;
+}
 void config_notice(struct config *self, const char *msg, const char *key, const char *value);
 /* A setting of a kind that guards have (text, boolean, list), as a text for comparing. */
 const char *config_value(struct config *self, enum config_setting which);
 bool config_is_default(struct config *self, enum config_setting which);
+
+/* ── config_old.c ── */
+
+/* The names of older releases, by index from 0. NULL follows the last. */
+const char *config_old_name(unsigned index);
+enum setting_kind config_old_kind(unsigned index);
+/* Keeps the value for config_old_apply. A flag wins over a variable. */
+void config_old_collect(struct config *self, unsigned index, const char *text, bool is_flag);
+/* Sets the successors, and leaves a notice for each. Fails: ERR_SYNTAX, ERR_USAGE. */
+MUST err config_old_apply(struct config *self, const char **ret_reason);
 
 /* ── config_guards.c ── */
 

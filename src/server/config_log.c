@@ -24,12 +24,30 @@ static err read_rotation(struct config *self, const char **ret_reason)
     return log_rotation_policy_parse(self->log_rotation_json, &self->arena, policy, ret_reason);
 }
 
+/* Drops repeats, and makes a path of a file URL. */
+static void tidy_outputs(struct str_list *outputs)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < outputs->count; i++) {
+        const char *name = outputs->items[i];
+        if (bytes_has_prefix(bytes_str(name), BYTES_LIT("file:///")))
+            name += strlen("file://");
+        size_t first = 0;
+        while (first < kept && strcmp(outputs->items[first], name) != 0)
+            first++;
+        if (first == kept)
+            outputs->items[kept++] = name;
+    }
+    outputs->items[outputs->count = kept] = NULL;
+}
+
 err config_read_log(struct config *self, const char **ret_reason)
 {
+    if (self->log_outputs.count == 0)
+        config_reset(self, CONFIG_log_outputs);
+    tidy_outputs(&self->log_outputs);
     self->log = (struct log_outputs_config){
         .names = self->log_outputs.items, .count = self->log_outputs.count, .level = LOG_INFO};
-    if (strcmp(self->logger, "capnslog") == 0)
-        return refuse(ret_reason, "--logger=capnslog is removed in v3.5");
     if (strcmp(self->logger, "zap") != 0)
         return refuse(ret_reason,
                       arena_printf(&self->arena, "unknown logger option \"%s\"", self->logger));

@@ -58,7 +58,7 @@ X(DURATION, raft_read_timeout_ns, "raft-read-timeout", "5s", "-", LIVE,
   "read timeout of member connections; at least 5s")
 X(DURATION, raft_write_timeout_ns, "raft-write-timeout", "5s", "-", LIVE,
   "write timeout of member connections; at least 5s")
-X(UINT, max_learners, "max-learners", "1", NULL, LIVE, "learners allowed")
+X(INT, max_learners, "max-learners", "1", NULL, LIVE, "learners allowed")
 X(UINT, snapshot_catchup_entries, "snapshot-catchup-entries", "5000", NULL, LIVE,
   "log entries kept for slow members")
 X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in memory")
@@ -219,10 +219,6 @@ X(BOOL, version, "version", "false", "-", LIVE, "print the version and exit")
 X(BOOL, force_new_cluster, "force-new-cluster", "false", NULL, LIVE, "restart as a cluster of one")
 X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LIVE, "never sync; loses data")
 X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JSON gateway")
-X(BOOL, old_initial_corrupt_check, "experimental-initial-corrupt-check", "false", NULL, LIVE,
-  "older name of the gate InitialCorruptCheck")
-X(DURATION, old_corrupt_check_ns, "experimental-corrupt-check-time", "0s", NULL, LIVE,
-  "older name of corrupt-check-time")
 X(DURATION, corrupt_check_ns, "corrupt-check-time", "0s", NULL, LIVE,
   "how often to compare members; 0 is off; not set, every 10 minutes from cluster version 3.6 on")
 X(DURATION, compact_hash_check_ns, "compact-hash-check-time", "1m0s", NULL, LIVE,

@@ -10,13 +10,13 @@ static bool ends_word(char c)
 
 const char *config_find_remark(const char *value)
 {
-    bool is_path = value[0] == '/' || value[0] == '.';
     for (const char *at = value; *at; at++) {
-        size_t len = at[0] == '#' ? 1 : at[0] == '/' && at[1] == '/' ? 2 : 0;
-        if (len == 0)
+        if (at[0] == ':' && at[1] == '/' && at[2] == '/') { /* the slashes of a URL */
+            at += strspn(at + 1, "/");
             continue;
-        char before = at > value ? at[-1] : '\0';
-        if (ends_word(before) || ends_word(at[len]) || (len == 2 && before != ':' && !is_path))
+        }
+        size_t len = at[0] == '#' ? 1 : at[0] == '/' && at[1] == '/' ? 2 : 0;
+        if (len && ((at > value && ends_word(at[-1])) || ends_word(at[len])))
             return at;
     }
     return NULL;
@@ -68,7 +68,8 @@ const char *config_list_text(struct arena *arena, const char *text)
         bool begins = n == 0 || out[n - 1] == ',' || out[n - 1] == '=';
         while (n && (*at == ',' || *at == '=') && is_blank(out[n - 1]))
             n--;
-        if (!begins || !is_blank(*at))
+        bool is_empty_item = *at == ',' && (n == 0 || out[n - 1] == ',');
+        if (!is_empty_item && (!begins || !is_blank(*at)))
             out[n++] = *at;
     }
     while (n && (is_blank(out[n - 1]) || out[n - 1] == ','))

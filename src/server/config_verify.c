@@ -1,7 +1,10 @@
 /* The rules that hold between settings, in the order and with the words of etcd. */
 #include "server/config_internal.h"
 
+#include "base/check.h"
 #include "base/duration.h"
+#include "base/space.h"
+#include "io/route.h"
 #include "tls/protocol.h"
 #include "wire/utf8.h"
 
@@ -119,9 +122,7 @@ static err verify_choices(struct config *self, const char **ret_reason)
             arena_printf(&self->arena, "--compact-hash-check-time must be >0 (set to %s)", text));
     }
     if (strcmp(self->discovery_fallback, "exit") != 0)
-        return refuse(ret_reason,
-                      "v2 proxy is deprecated, and --discovery-fallback can't be "
-                      "configured as \"proxy\"");
+        return refuse(ret_reason, "--discovery-fallback must be exit");
     const struct tls_settings tls = {.cipher_suites = self->cipher_suites.items,
                                      .min_version = self->tls_min_version,
                                      .max_version = self->tls_max_version};
@@ -141,7 +142,7 @@ static err parse_retention(const char *text, bool by_number, int64_t *ret_value)
     errno = 0;
     long long number = strtoll(text, &end, 10);
     bool plain = end != text && *end == '\0' && errno == 0 && number >= 0 &&
-                 (text[0] == '+' || (text[0] >= '0' && text[0] <= '9'));
+                 (text[0] == '+' || text[0] == '-' || (text[0] >= '0' && text[0] <= '9'));
     if (!plain)
         return duration_parse(text, ret_value);
     if (!by_number && number > INT64_MAX / HOUR_NS)
@@ -169,8 +170,84 @@ err config_compaction(const struct config *self, struct arena *arena, int64_t *r
     return OK;
 }
 
+/* A member that listens on 0.0.0.0 and would advertise localhost at the default port advertises the
+ * address of its default route instead, as etcd does. */
+static void advertise_default_host(struct config *self, enum config_setting which,
+                                   const struct url *listen, const struct url_list *advertised)
+{
+    char host[INET_ADDRSTRLEN];
+    if (strcmp(listen->host, "0.0.0.0") != 0 ||
+        strcmp(url_list_join(&self->arena, advertised), settings[which].default_text) != 0 ||
+        !err_ok(io_route_default_host(host)))
+        return;
+    const char *unused, *port = strrchr(listen->host_port, ':');
+    const char *url = arena_printf(&self->arena, "http://%s%s", host, port);
+    CHECK(err_ok(config_set(self, which, bytes_str(url), &unused)));
+    config_notice(self, "detected default host for advertise", settings[which].flag, url);
+}
+
+static void advertise_default_hosts(struct config *self)
+{
+    /* Where the list says localhost, etcd replaces the URL too, and then refuses to start. */
+    const char *list = self->initial_cluster;
+    bool lists_localhost =
+        list[0] ? strstr(list, "//localhost:2380") || strstr(list, "//127.0.0.1:2380")
+                : strcmp(self->name, "default") == 0 && !config_discovers(self);
+    if (!lists_localhost)
+        advertise_default_host(self, CONFIG_advertise_peer_urls, &self->listen_peer_urls.items[0],
+                               &self->advertise_peer_urls);
+    advertise_default_host(self, CONFIG_advertise_client_urls, &self->listen_client_urls.items[0],
+                           &self->advertise_client_urls);
+}
+
+/* A browser's Origin header has no blanks, and its scheme is in lower case. */
+static void tidy_origins(struct config *self)
+{
+    for (size_t i = 0; i < self->cors.count; i++) {
+        struct bytes text = space_trim(bytes_str(self->cors.items[i]));
+        struct url url;
+        const char *unused;
+        bool is_url = err_ok(url_parse(&self->arena, text, &url, &unused));
+        self->cors.items[i] = is_url ? url.text : arena_copy_str(&self->arena, text);
+    }
+}
+
+/* Values by which etcd means the default, or more than will ever be reached. */
+static void replace_special_values(struct config *self)
+{
+    if (self->auto_compaction_retention[0] == '\0')
+        config_reset(self, CONFIG_auto_compaction_retention);
+    if (self->warning_unary_ns == 0)
+        config_reset(self, CONFIG_warning_unary_ns);
+    if (self->max_concurrent_streams == 0)
+        config_reset(self, CONFIG_max_concurrent_streams);
+    if (self->from_file && self->self_signed_validity_years == 0)
+        config_reset(self, CONFIG_self_signed_validity_years);
+    if (self->snapshot_count > UINT32_MAX)
+        self->snapshot_count = UINT32_MAX;
+    if (self->snapshot_catchup_entries > UINT32_MAX)
+        self->snapshot_catchup_entries = UINT32_MAX;
+    if (self->max_learners > UINT32_MAX)
+        self->max_learners = UINT32_MAX;
+}
+
+/* etcd 3.4 and 3.5 take the empty flag for no restriction, and templates rely on that. */
+static void notice_empty_names(struct config *self, enum config_setting which)
+{
+    if (self->is_set[which] && !self->from_file && config_is_default(self, which))
+        config_notice(self, "an empty list of allowed names allows every name", "flag",
+                      settings[which].flag);
+}
+
 static void add_defaults(struct config *self)
 {
+    advertise_default_hosts(self);
+    tidy_origins(self);
+    replace_special_values(self);
+    notice_empty_names(self, CONFIG_client_allowed_cn);
+    notice_empty_names(self, CONFIG_client_allowed_hostname);
+    notice_empty_names(self, CONFIG_peer_allowed_cn);
+    notice_empty_names(self, CONFIG_peer_allowed_hostname);
     if (self->data_dir[0] == '\0')
         self->data_dir = arena_printf(&self->arena, "%s.etcd", self->name);
     if (self->initial_cluster[0] == '\0') {
@@ -227,7 +304,7 @@ static err verify_discovery(const struct config *self, const char **ret_reason)
     if (endpoints != (self->discovery_token[0] != '\0'))
         return refuse(ret_reason, "both --discovery-token and --discovery-endpoints must be set");
     for (size_t i = 0; i < self->discovery_endpoints.count; i++)
-        if (!self->discovery_endpoints.items[i][0])
+        if (space_trim(bytes_str(self->discovery_endpoints.items[i])).len == 0)
             return refuse(ret_reason, "--discovery-endpoints must not contain empty endpoints");
     return OK;
 }
@@ -255,7 +332,8 @@ err config_verify(struct config *self, const char **ret_reason)
     TRY(verify_urls(self, ret_reason));
     TRY(verify_published_texts(self, ret_reason));
     TRY(verify_choices(self, ret_reason));
-    if (self->is_set[CONFIG_listen_client_urls] && !self->is_set[CONFIG_advertise_client_urls])
+    if (!self->from_file && self->is_set[CONFIG_listen_client_urls] &&
+        !self->is_set[CONFIG_advertise_client_urls])
         return refuse(ret_reason,
                       "--advertise-client-urls is required when --listen-client-urls "
                       "is set explicitly");
@@ -266,6 +344,8 @@ err config_verify(struct config *self, const char **ret_reason)
         return refuse(ret_reason, "--cluster-version-max must be 3.0 to 3.7");
     if (self->max_request_bytes == 0 || self->max_request_bytes > 64 << 20)
         return refuse(ret_reason, "--max-request-bytes must be between 1 and 67108864");
+    if (self->max_learners < 0)
+        return refuse(ret_reason, "--max-learners must not be negative");
     if (self->client_threads < -1 || self->client_threads > 8)
         return refuse(ret_reason, "--client-threads must be between 0 and 8, or -1");
     add_defaults(self);

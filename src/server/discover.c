@@ -210,6 +210,12 @@ static err discover_by_service(struct config *config, struct arena *arena, const
 err discover_cluster(const struct config *config, struct arena *arena,
                      const struct config **ret_config, const char **ret_reason)
 {
+    if (config->needs_v2_discovery) {
+        *ret_reason =
+            "--discovery, the discovery of etcd 2, is gone; use --initial-cluster, or "
+            "--discovery-endpoints with --discovery-token";
+        return ERR_USAGE;
+    }
     if (config->discovery_srv[0] || config->discovery_endpoints.count) {
         struct config *copy = ARENA_NEW(arena, struct config);
         *copy = *config;

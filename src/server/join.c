@@ -265,7 +265,7 @@ static err check_members(const struct join *self, const struct membership *membe
         *ret_reason = "incompatible with current running cluster";
         return ERR_MISMATCH;
     }
-    if (members->count - membership_voter_count(members) > self->config->max_learners) {
+    if (members->count - membership_voter_count(members) > (size_t)self->config->max_learners) {
         *ret_reason = "membership: too many learner members in cluster";
         return ERR_MISMATCH;
     }

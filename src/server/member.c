@@ -425,8 +425,7 @@ static err check_corruption(struct member_run *self, const char **ret_reason)
 {
     const struct config *config = self->config;
     char id[ID_TEXT_MAX];
-    if (self->life->boot.is_new ||
-        !(config->feature_gates.on[GATE_InitialCorruptCheck] || config->old_initial_corrupt_check))
+    if (self->life->boot.is_new || !config->feature_gates.on[GATE_InitialCorruptCheck])
         return OK;
     *ret_reason = arena_printf(&self->reasons, "%s found data inconsistency with peers",
                                id_text(self->life->boot.member_id, id));

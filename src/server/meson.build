@@ -8,6 +8,7 @@ server_src = files(
   'config_file.c',
   'config_guards.c',
   'config_log.c',
+  'config_old.c',
   'config_text.c',
   'config_verify.c',
   'core.c',

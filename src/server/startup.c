@@ -228,7 +228,7 @@ static err find_log(struct boot *self, const struct startup_config *config, cons
 static err check_learners(struct boot *self, const struct config *config, const char **ret_reason)
 {
     const struct membership *members = state_members(self->store.state);
-    if (members->count - membership_voter_count(members) <= config->max_learners)
+    if (members->count - membership_voter_count(members) <= (size_t)config->max_learners)
         return OK;
     *ret_reason =
         arena_printf(&self->arena,

@@ -47,13 +47,14 @@ static void test_forms_of_flags(void **state)
 {
     struct attempt at;
     load(&at,
-         ARGS("--name=a", "-data-dir", "/d", "--pre-vote=false", "--heartbeat-interval", "0x32",
-              "-force", "ignored", "--initial-election-tick-advance"),
+         ARGS("--name=a", "-data-dir", "/d", "--pre-vote=false", "--heartbeat-interval", "0x3_2",
+              "-force", "ignored", "-v", "--enable-pprof", "--initial-election-tick-advance"),
          no_environment);
     assert_int_equal(at.outcome, CONFIG_GO);
     assert_string_equal(at.config.name, "a");
     assert_string_equal(at.config.data_dir, "/d");
     assert_false(at.config.pre_vote);
+    assert_true(at.config.enable_pprof);
     assert_int_equal(at.config.heartbeat_interval_ms, 50);
     config_done(&at.config);
 }
@@ -253,6 +254,78 @@ static const char *load_text(struct attempt *at, const char *text)
     return at->outcome == CONFIG_GO ? "" : at->reason;
 }
 
+static bool has_notice(const struct config *config, const char *words, const char *value)
+{
+    for (unsigned i = 0; i < config->notice_count; i++)
+        if (strstr(config->notices[i].msg, words) && strstr(config->notices[i].value, value))
+            return true;
+    return false;
+}
+
+static void older_settings_are_taken_or_named(void **state)
+{
+    struct attempt at;
+    load(&at,
+         ARGS("--debug", "--proxy", "off", "--logger=capnslog", "--discovery-fallback=proxy",
+              "--experimental-enable-lease-checkpoint", "--experimental-initial-corrupt-check",
+              "--feature-gates=InitialCorruptCheck=false", "--proxy-dial-timeout=1000",
+              "--experimental-watch-progress-notify-interval", "5s",
+              "--experimental-max-learners=2"),
+         ARGS("ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION=true", "ETCD_MAX_LEARNERS=3",
+              "ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST=1", "ETCD_LOG_OUTPUT=stdout"));
+    assert_string_equal(at.reason, "");
+    assert_int_equal(at.config.log.level, LOG_DEBUG);
+    assert_string_equal(at.config.log.names[0], "stdout");
+    assert_int_equal(at.config.watch_progress_ns, 5000000000);
+    assert_int_equal(at.config.max_learners, 3);
+    assert_true(at.config.peer_skip_san && at.config.feature_gates.on[GATE_LeaseCheckpointPersist]);
+    assert_false(at.config.feature_gates.on[GATE_InitialCorruptCheck]);
+    assert_true(has_notice(&at.config, "overruled by --max-learners", "experimental-max-learners"));
+    assert_true(has_notice(&at.config, "has no effect", "proxy-dial-timeout"));
+    config_done(&at.config);
+    load(&at, ARGS("--name=a"), ARGS("ETCD_PROXY=http://proxy:3128"));
+    assert_true(at.outcome == CONFIG_GO && has_notice(&at.config, "has no effect", "proxy:3128"));
+    config_done(&at.config);
+    assert_non_null(strstr(load_text(&at, "proxy: 'on'"), "use `etcd gateway start`"));
+    config_done(&at.config);
+    assert_non_null(strstr(load_text(&at, "experimental-enable-v2v3: /v2"), "--enable-v2"));
+    config_done(&at.config);
+    assert_string_equal(load_text(&at,
+                                  "proxy: 'off'\ndiscovery:\ndebug: false\nlog-output: [stderr]\n"
+                                  "auto-compaction-mode: ''\n"),
+                        "");
+    assert_string_equal(at.config.log.names[0], "stderr");
+    config_done(&at.config);
+}
+
+static void doubled_slashes_are_no_remark(void **state)
+{
+    struct attempt at;
+    load(&at, (char *const[]){NULL},
+         ARGS("ETCD_LISTEN_METRICS_URLS=unix:///run/a,UNIX:/run//b%20c", "ETCD_DATA_DIR=var//etcd",
+              "ETCD_INITIAL_CLUSTER_TOKEN=q1Zr//8kQx"));
+    assert_string_equal(at.reason, "");
+    assert_string_equal(at.config.listen_metrics_urls.items[0].host, "/run/a");
+    assert_string_equal(at.config.listen_metrics_urls.items[1].host, "/run//b c");
+    assert_string_equal(at.config.initial_cluster_token, "q1Zr//8kQx");
+    config_done(&at.config);
+}
+
+static void empty_texts_in_a_file_keep_the_defaults(void **state)
+{
+    struct attempt at;
+    assert_string_equal(load_text(&at,
+                                  "listen-client-urls: http://127.0.0.1:1\nlisten-peer-urls: ''\n"
+                                  "initial-cluster-state: ''\nauto-compaction-retention: ''\n"
+                                  "host-whitelist: ''\n"),
+                        "");
+    assert_string_equal(at.config.advertise_client_urls.items[0].text, "http://localhost:2379");
+    assert_string_equal(at.config.listen_peer_urls.items[0].text, "http://localhost:2380");
+    assert_string_equal(at.config.auto_compaction_retention, "0");
+    assert_string_equal(at.config.host_whitelist.items[0], "*");
+    config_done(&at.config);
+}
+
 static void test_guards_under_other_names(void **state)
 {
     struct attempt at;
@@ -355,7 +428,7 @@ static void test_file_json_and_bad(void **state)
         {"name: \"unterminated\n", CONFIG_REFUSED},
         {"listen-peer-urls: gopher://x", CONFIG_PLAIN},
         {"pre-vote: perhaps", CONFIG_REFUSED},
-        {"a: {b: {c: {d: {e: {f: {g: {h: {i: {j: 1}}}}}}}}}}", CONFIG_REFUSED},
+        {"a: {b: {c: {d: {e: {f: {g: {h: {i: {j: 1}}}}}}}}}", CONFIG_GO},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         char path[] = "/tmp/coracle-config-XXXXXX";
@@ -548,6 +621,9 @@ int main(void)
         cmocka_unit_test(test_flag_and_variable_clash),
         cmocka_unit_test(test_cluster_mismatches),
         cmocka_unit_test(test_file),
+        cmocka_unit_test(older_settings_are_taken_or_named),
+        cmocka_unit_test(doubled_slashes_are_no_remark),
+        cmocka_unit_test(empty_texts_in_a_file_keep_the_defaults),
         cmocka_unit_test(test_guards_under_other_names),
         cmocka_unit_test(test_guards_are_not_ignored),
         cmocka_unit_test(test_file_json_and_bad),
