@@ -163,6 +163,7 @@ RECIPES = {
     "walread-3.7": go_program("etcd37", "walread", ordinary=True),
     "canonical-3.7": go_program("etcd37", "canonical", ordinary=True),
     "handshakes-3.7": go_program("etcd37", "handshakes", ordinary=True),
+    "settings-3.7": go_program("etcd37", "settings", ordinary=True),
     "go-client": go_program("client37", "client", ordinary=True),
     "go-gauntlet": go_program("client37", "gauntlet", ordinary=True),
     "node": Recipe(build_node, ".", contents("node/*"), True),

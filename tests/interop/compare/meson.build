@@ -3,6 +3,7 @@ wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [storage_dep])
 canonical_tool = executable('canonical_tool', 'canonical_tool.c', dependencies: [state_dep])
 certificates_tool = executable('certificates_tool', 'certificates_tool.c',
   dependencies: [tls_dep, credentials_dep])
+settings_tool = executable('settings_tool', 'settings_tool.c', dependencies: [server_dep])
 process_tests += [
   ['compare-certificates', 'ordinary', [files('certificates_test.py'), certificates_tool, '--chains', '100',
     '--files', '80']],
@@ -11,6 +12,11 @@ process_tests += [
   ['compare-wal', 'ordinary', [files('wal_test.py'), wal_tool]],
   ['compare-canonical-3.7', 'ordinary', [files('canonical_test.py'), canonical_tool, '3.7']],
   ['compare-canonical-3.6', 'long-versions', [files('canonical_test.py'), canonical_tool, '3.6']],
+  ['compare-settings', 'ordinary', [files('settings_test.py'), settings_tool]],
+  ['compare-settings-long', 'long-seeds', [files('settings_test.py'), settings_tool, '--seed', '2', '--count', '20000']],
+  ['compare-starts', 'ordinary', [files('starts_test.py'), etcd_exe, etcdctl_exe]],
+  ['compare-starts-long', 'long-versions', [files('starts_test.py'), etcd_exe, etcdctl_exe, '--seed', '2', '--starts',
+    '200', '--endpoints', '200', '--older', '3.5.1', '3.5', '3.6', '3.7']],
   ['compare-ctl', 'long-clients', [files('ctl_test.py'), etcdctl_exe, files('../../integration/ctl/compare_test.py')]],
   ['compare-ctl-streams', 'long-clients', [files('ctl_test.py'), etcdctl_exe,
     files('../../integration/ctl/streams_test.py')]],
