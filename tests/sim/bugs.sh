@@ -20,6 +20,7 @@ esac
 case $1 in
 restored_* | origins_*) kind=--restores ;;
 forces_again) kind="--profile forced" ;;
+held_without_end | named_term_ignored | repeated_without_promise) kind="--profile handover" ;;
 checkpoint_in_a_cleaning) kind="--profile clean" ;;
 checkpoint_ahead_of_removals) kind="--profile leases" ;;
 *) kind= ;;

@@ -35,7 +35,7 @@ class Callers:
         self.over = threading.Event()
         self.kills = collections.Counter()  # by member
         self.served = collections.Counter()  # writes, by member
-        self.failures = collections.Counter()  # at survivors, by error
+        self.failures = collections.Counter()  # at survivors, by member and error
         self.acknowledged = {}  # the revision of each (key, value)
         self.declined = set()
         self.newest_revision = 0
@@ -52,7 +52,7 @@ class Callers:
         is_members_word = error and error[1].startswith(("etcdserver", "context"))  # and no broken connection
         if is_members_word and self.kills[member] == kills:
             with self.lock:
-                self.failures[error] += 1
+                self.failures[member.name, error[1]] += 1
         return answer, error
 
     def saw(self, revision):
