@@ -13,11 +13,12 @@ import sys
 
 from harness.client import Client, b64, error_of, post, rpc, try_post, wait_leader
 from harness.cluster import Cluster, http_get
-from harness.raw import Side, field
+from harness.raw import Side, field, number_of
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
 
 DECLINED = "there is no connection available"
+NOT_SERVING = 2
 
 
 @contextlib.contextmanager
@@ -80,6 +81,7 @@ def declines_what_needs_a_quorum(etcd):
             for status, answer in (v2(alone, "PUT", "k", "value=v"), v2(alone, "PUT", "k", "value=v&ttl=60"),
                                    v2(alone, "GET", "k?quorum=true")):
                 assert (status, answer["cause"]) == (500, DECLINED), (status, answer)
+            assert number_of(side.must("/grpc.health.v1.Health/Check"), 1) == NOT_SERVING
 
             assert client.get(b"k", serializable=True).kvs[0].value == b"v"
             assert client.status().leader == 0
@@ -109,10 +111,12 @@ def sends_nothing_for_callers_that_gave_up(etcd):
             late = client.kv.Put.future(rpc.PutRequest(key=b"deadline"), timeout=0.5)
             canceled = client.kv.Put.future(rpc.PutRequest(key=b"canceled"))
             closed = leaving.kv.Put.future(rpc.PutRequest(key=b"closed"))
-            with http_put(alone, "http deadline", "Grpc-Timeout: 500m\r\n") as timed, http_put(alone, "http closed"):
+            with http_put(alone, "http closed") as left, http_put(alone, "http", "Grpc-Timeout: 500m\r\n") as timed:
                 assert b" 504 " in timed.recv(4096)
                 late.exception()
                 wait_for(lambda: puts_counted(alone, "started") >= 4, "the puts have arrived")
+                left.shutdown(socket.SHUT_WR)  # all that the member sees of a close
+                assert b" 499 " in left.recv(4096)
             canceled.cancel()
             leaving.channel.close()
             closed.exception()
