@@ -1,3 +1,9 @@
+/* Linearizable reads without an entry in the log (Ongaro's thesis, section 6.4):
+ *
+ * 1. The leader waits until it has committed an entry of its term.
+ * 2. It notes its commit index as the read's index.
+ * 3. A quorum confirms that it still led after the read began.
+ * 4. The caller serves the read once that index is applied. */
 #include "base/bug.h"
 #include "raft/raft_internal.h"
 
@@ -15,11 +21,14 @@ static void answer(struct raft *self, uint64_t from, uint64_t index, struct byte
                                           .entry_count = 1});
 }
 
+/* Step 1. A new leader holds all committed entries, but does not know yet which ones they are. */
 bool raft_may_answer_reads(const struct raft *self)
 {
     return self->committed_in_term || BUG(read_before_term_commit);
 }
 
+/* Step 3. Reads are numbered, and an answer to a heartbeat confirms all up to the number that the
+ * heartbeat carried. The leader itself confirms all. */
 void raft_answer_confirmed_reads(struct raft *self)
 {
     if (!raft_may_answer_reads(self))
@@ -82,6 +91,8 @@ err raft_recv_read_index(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+/* After the term's first commit. The reads that waited for it get the new commit index, because the
+ * one at their arrival may have been too low. */
 void raft_release_reads(struct raft *self)
 {
     if (self->reads.count == 0)
@@ -90,6 +101,7 @@ void raft_release_reads(struct raft *self)
     start_round(self);
 }
 
+/* A follower asks the leader for the index, and then serves the read itself (thesis 6.4). */
 err raft_forward_read_index(struct raft *self, const struct raft_message *m)
 {
     if (m->entry_count != 1)

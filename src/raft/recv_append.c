@@ -1,7 +1,11 @@
+/* A follower's side of replication: AppendEntries of the Raft paper (figure 2, section 5.3).
+ * Messages of past terms do not get here. R1 to R4 are the invariants in raft.h. */
 #include "raft/raft_internal.h"
 
 #include <inttypes.h>
 
+/* Accepts the sender as this term's leader, and restarts the election timer (paper 5.2). A second
+ * leader of the term would break R1, and is refused. */
 err raft_follow(struct raft *self, const struct raft_message *m)
 {
     if (self->role != RAFT_FOLLOWER) {
@@ -37,6 +41,7 @@ static void reject_append(struct raft *self, const struct raft_message *m)
                                           .log_term = hint_term});
 }
 
+/* True if the answer would only repeat what this leader has been told already. */
 static bool may_wait(const struct raft *self, const struct raft_message *m, uint64_t last)
 {
     const struct raft_acknowledged *acked = &self->acked;
@@ -44,6 +49,8 @@ static bool may_wait(const struct raft *self, const struct raft_message *m, uint
            acked->term == self->term && last <= acked->index;
 }
 
+/* The answer leaves only when the entries are durable, because the leader counts it towards a
+ * commit (thesis 3.8). */
 static void accept_append(struct raft *self, const struct raft_message *m, uint64_t last)
 {
     if (may_wait(self, m, last)) {
@@ -75,6 +82,9 @@ err raft_recv_append(struct raft *self, const struct raft_message *m)
         return OK;
     }
     uint64_t last;
+    /* The consistency check that keeps R3: our log must hold the entry before the new ones. Entries
+     * that conflict are replaced. The commit index rises no further than the last new entry,
+     * because ours after it may differ from the leader's (figure 2, steps 2 to 5). */
     err e = raft_log_try_append(&self->log, m->index, m->log_term, m->entries, m->entry_count,
                                 m->commit, &last);
     if (err_is(e, ERR_NOT_FOUND)) {
@@ -92,6 +102,8 @@ err raft_recv_append(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+/* A heartbeat has no consistency check, so the leader limits its commit index to what we have
+ * acknowledged. The answer returns the context, which confirms reads (thesis 6.4). */
 err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
 {
     if (m->commit > raft_log_last_index(&self->log)) {

@@ -1,3 +1,6 @@
+/* The leader's side of replication (Raft paper, sections 5.3 and 5.4): what it sends to each
+ * member, what it learns from the answers, and when it commits. progress.h has a member's states.
+ * R1 to R4 are the invariants in raft.h. */
 #include "base/bug.h"
 #include "raft/raft_internal.h"
 
@@ -60,6 +63,8 @@ err raft_renew_peer(struct raft *self, uint64_t id)
     return e;
 }
 
+/* Holds back entries until a snapshot is ahead of the member's log, so that the member installs it
+ * like any other (raft_renew_peer). */
 static bool send_renewal(struct raft *self, struct raft_progress *peer)
 {
     if (!raft_tracker_quorum_lately(&self->tracker, peer->id)) { /* it is needed for commits */
@@ -72,6 +77,9 @@ static bool send_renewal(struct raft *self, struct raft_progress *peer)
     return send_snapshot(self, peer);
 }
 
+/* Sends the entries from peer->next on, with index and term of the one before for the consistency
+ * check (paper 5.3). If the log has released them, a snapshot goes instead (paper 7). Returns false
+ * if nothing was sent. */
 bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool even_empty)
 {
     if (raft_progress_paused(peer) || (peer->no_room && raft_quorum_has_room(self, false)))
@@ -159,6 +167,8 @@ void raft_flush_appends(struct raft *self)
     }
 }
 
+/* Heartbeats keep followers from campaigning (paper 5.2). If reads wait, they carry the number of
+ * the newest one (thesis 6.4). */
 void raft_broadcast_heartbeat(struct raft *self)
 {
     uint8_t raw[8];
@@ -187,6 +197,9 @@ void raft_broadcast_heartbeat(struct raft *self)
     }
 }
 
+/* Commits up to the highest index that a quorum has stored, but only if that entry is of our term.
+ * An older entry could still be replaced although a quorum has it, which would break R4
+ * (paper 5.4.2, figure 8). */
 bool raft_try_commit(struct raft *self)
 {
     uint64_t index = raft_tracker_committed(&self->tracker);
@@ -210,6 +223,8 @@ err raft_recv_beat(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+/* Once in each election timeout. A leader that has not heard a quorum steps down, so that its
+ * clients look for another (thesis 6.2). */
 err raft_recv_check_quorum(struct raft *self, const struct raft_message *m)
 {
     (void)m;
@@ -229,6 +244,7 @@ err raft_recv_check_quorum(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+/* The consistency check failed. Goes back and probes, until the two logs agree (paper 5.3). */
 static err append_rejected(struct raft *self, struct raft_progress *peer,
                            const struct raft_message *m)
 {
@@ -252,6 +268,9 @@ static err append_rejected(struct raft *self, struct raft_progress *peer,
     return OK;
 }
 
+/* The member's log equals ours up to index. Appends are pipelined from here on (thesis 10.2.2), and
+ * the commit index may rise. The leader's own durable entries are reported here too
+ * (thesis 10.2.1). */
 static void append_accepted(struct raft *self, struct raft_progress *peer, uint64_t index)
 {
     switch (peer->state) {
@@ -284,6 +303,7 @@ static void append_accepted(struct raft *self, struct raft_progress *peer, uint6
     else
         while (raft_send_append_to(self, peer, false))
             continue;
+    /* The successor must have our whole log before it campaigns (thesis 3.10). */
     if (self->transferee == peer->id && peer->match == raft_log_last_index(&self->log)) {
         raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " tells %" PRIx64 ", now up to date, to lead",
                    self->config.id, peer->id);
@@ -321,6 +341,7 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
     /* Each heartbeat answer unblocks a probe or a full ring; an empty append is enough for that. */
     if (peer->match < raft_log_last_index(&self->log) || peer->state == RAFT_PROBE)
         send_append(self, peer, true);
+    /* The member was still in our term after the reads up to this number began (thesis 6.4). */
     if (m->context.len == 8) {
         uint64_t position = bytes_get_le64(m->context.data);
         bool known = position <= raft_read_only_position(&self->reads);
@@ -332,6 +353,8 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+/* The transport's report on a snapshot. It does not raise match: only the member's own answer
+ * proves what it has stored. */
 err raft_recv_snapshot_status(struct raft *self, const struct raft_message *m)
 {
     struct raft_progress *peer = raft_tracker_get(&self->tracker, m->from);

@@ -1,3 +1,14 @@
+/* Cleaning: replaces a run of sealed segments by one without their dead records. mvcc/cleaning.h
+ * says which records may go. Each call of store_clean_work does one slice of a step:
+ *
+ *     IDLE        picks the run
+ *     SAVE_DEAD   makes the dead bits of older segments durable
+ *     COPY        copies the live records into a .tmp file, then names and publishes the result
+ *     CARRY       waits until no reader has the inputs, gives the result the dead bits that were set
+ *                 meanwhile, and lets the inputs go
+ *
+ * The rename is the only step that changes which segments a start uses. Before it, a start removes
+ * the unfinished files. After it, the result's higher generation hides the inputs. */
 #include "base/bug.h"
 #include "base/check.h"
 #include "storage/store_internal.h"
@@ -38,6 +49,7 @@ static uint64_t bucket_floor(const struct storage_store *self)
     return self->bucket_floor > self->floor ? self->bucket_floor : self->floor;
 }
 
+/* Removes an unfinished result. The inputs stay as they are. */
 static void output_discard(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -67,6 +79,7 @@ static void ahead_close(struct storage_store *self)
     clean->ahead.bytes = NULL;
 }
 
+/* Ends cleaning until it is due again, and answers a request to defragment. */
 static void stop(struct storage_store *self)
 {
     ahead_close(self);
@@ -90,6 +103,7 @@ static void no_room(struct storage_store *self)
     self->clean.borrows = true;
 }
 
+/* Picks the run that frees most. Returns false if there was nothing to do. */
 static bool start(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -306,6 +320,7 @@ static void blocked(struct storage_store *self)
     clean->blocked = true;
 }
 
+/* One slice of the copy. Damaged input stops cleaning; lack of space makes it begin again. */
 static void copy(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -358,6 +373,8 @@ void store_clean_inputs_free(struct storage_store *self)
     (void)store_files_reclaim(self);
 }
 
+/* The sweep may have marked records in the inputs after they were copied. Those bits are final only
+ * when the core has released all inputs. */
 static bool carry(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
