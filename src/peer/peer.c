@@ -291,6 +291,7 @@ void peers_deliver_reports(struct peers *self)
         struct peer *peer = LIST_ENTRY(node, struct peer, node);
         report(peer, &peer->report_version, PEER_VERSION);
         report(peer, &peer->report_active, peer->active ? PEER_ACTIVE : PEER_INACTIVE);
+        report(peer, &peer->report_gone, PEER_GONE);
         report(peer, &peer->report_unreachable, PEER_UNREACHABLE);
         report(peer, &peer->report_snapshot_failed, PEER_SNAPSHOT_FAILED);
         report(peer, &peer->report_unreadable, PEER_STATE_UNREADABLE);

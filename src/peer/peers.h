@@ -135,6 +135,8 @@ struct peers_handler {
      * pass are in use. */
     void (*report)(void *ctx, uint64_t peer, enum replica_peer_event event,
                    struct cluster_version version);
+    /* As replica_peer_probed. May be NULL. */
+    void (*probed)(void *ctx, uint64_t peer, uint64_t round_trip_ns);
     /* As replica_auth_report. May be NULL. */
     void (*auth_report)(void *ctx, uint64_t peer, const struct auth_report *report);
     /* A member asks about a lease (keep alive or time to live): peers_lease_reply answers. */
@@ -213,6 +215,9 @@ void peers_set_members(struct peers *self, const struct membership *members);
 /* Encodes and writes what a pass sends; the messages are borrowed during the call. What a socket
  * does not take now stays queued within the bounds. */
 void peers_send(struct peers *self, const struct raft_message *messages, size_t count);
+
+/* Probes every peer now, except those that have yet to answer the last probe. */
+void peers_probe(struct peers *self);
 
 /* Sends a MsgSnap and what follows it. A few at once, one a member: its end, or that it cannot
  * begin, is reported as PEER_SNAPSHOT_SENT or _FAILED. Takes the body over in every case. */

@@ -55,9 +55,11 @@ struct stream_in {
     struct buf answer; /* the text of a refusal */
     struct io_timer timer;
     bool open;
-    uint64_t theirs; /* cluster id that it answered with */
-    uint64_t since_ms;
+    uint64_t theirs;   /* cluster id that it answered with */
+    uint64_t since_ms; /* when it was last opened; 0: never at the present URLs */
     unsigned failures;
+    unsigned quick_dials; /* that are left since an open stream ended */
+    size_t open_url_at;   /* of that stream */
 };
 
 /* A stream that we write: the answer to its GET. */
@@ -131,13 +133,14 @@ struct peer {
     struct poster posters[POSTERS];
     struct probe probe;
     bool active;
+    bool is_gone;             /* has been reported so since a stream was last open */
     uint64_t active_since_ms; /* of the last change; 0: never */
     struct cluster_version version;
     struct snapshot_out *snapshot; /* that is sent to it; NULL: none */
     /* Reports that wait for the input stage. */
     bool report_snapshot_sent;
     bool report_unreachable, report_snapshot_failed, report_active, report_version;
-    bool report_unreadable;
+    bool report_unreadable, report_gone;
     /* Said, until it is over. */
     bool unreachable_said, cluster_said, version_said, removed_said, refused_said;
     struct peer_metrics *metrics; /* NULL: a remote */

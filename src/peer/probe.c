@@ -74,6 +74,8 @@ static void clock_answered(struct probe *self)
     }
     self->round_trip_ns = took_ns;
     self->difference_ns = theirs_ns - (int64_t)(self->begin_wall_ns + took_ns / 2);
+    if (peer->peers->handler.probed && !self->is_foreign)
+        peer->peers->handler.probed(peer->peers->ctx, peer->id, took_ns);
     metric_observe_ns(&peer->metrics->round_trip, took_ns);
     metric_set(&peer->metrics->clock_offset, self->difference_ns);
     uint64_t now_ms = io_loop_now_ms(peer->peers->loop);
@@ -192,6 +194,12 @@ void probe_kick(struct probe *self)
 {
     if (!self->conn)
         run(self);
+}
+
+void peers_probe(struct peers *self)
+{
+    LIST_FOREACH (node, &self->peers)
+        run(&LIST_ENTRY(node, struct peer, node)->probe);
 }
 
 void probe_init(struct probe *self, struct peer *peer)

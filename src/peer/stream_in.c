@@ -5,7 +5,10 @@
  *        └──────────────────────────┴──────────┴──────────────┘ cut, timeout, malformed
  *
  * In WAITING, `conn` is NULL. The first redial comes after 100 ms, and the delay doubles up to 500
- * ms. A peer that asks for our streams is evidently alive, and is dialled at once. */
+ * ms. A peer that asks for our streams is evidently alive, and is dialled at once.
+ *
+ * If an open stream ends, a few quick redials come first, to learn whether the peer's process has
+ * ended. One would not do: a process that ends may close its listener after its connections. */
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
@@ -14,6 +17,7 @@
 
 #define REDIAL_MS         100
 #define REDIAL_MS_MAX     500
+#define QUICK_DIALS       6u /* after 0, 1, 3, … 31 ms */
 #define REFUSAL_BYTES_MAX 1024
 #define STREAM_PATH_BYTES 64
 
@@ -24,6 +28,13 @@ static void wait_to_dial(struct stream_in *self)
     struct peers *peers = self->peer->peers;
     if (peers->shut_down)
         return;
+    if (self->quick_dials) {
+        io_loop_timer_after(peers->loop, &self->timer,
+                            (1u << (QUICK_DIALS - self->quick_dials)) - 1);
+        self->quick_dials--;
+        return;
+    }
+    self->failures++;
     uint64_t delay_ms = REDIAL_MS;
     for (unsigned i = 2; i < self->failures && delay_ms < REDIAL_MS_MAX; i++)
         delay_ms *= 2;
@@ -46,10 +57,12 @@ static void go_down(struct stream_in *self, err why)
                                                         .since_ms = self->since_ms,
                                                         .error = why});
         peer_update_active(peer, PEER_RECEIVING, why);
+        /* A peer that ends every stream at once must not keep us dialling without a pause. */
+        bool lasted = io_loop_now_ms(peer->peers->loop) >= self->since_ms + REDIAL_MS;
+        self->quick_dials = lasted ? QUICK_DIALS : 0;
     } else {
         peer_url_failed(peer, self->url_at);
     }
-    self->failures++;
     wait_to_dial(self);
 }
 
@@ -107,6 +120,8 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
                                                            .message = on_message,
                                                            .ctx = self});
     self->open = true;
+    self->open_url_at = self->url_at;
+    peer->is_gone = peer->report_gone = false;
     self->failures = 0;
     self->since_ms = io_loop_now_ms(peer->peers->loop);
     peers_notice(peer->peers, &(struct peer_notice){.kind = PEER_NOTICE_STREAM_UP,
@@ -154,12 +169,28 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
     go_down(self, err_ok(result) ? ERR_CLOSED : result);
 }
 
+/* Only the URL that carried the stream counts, because another may never have worked. The other
+ * stream must have ended too, or the messages that it still holds would arrive after the report. */
+static void note_refusal(struct stream_in *self)
+{
+    struct peer *peer = self->peer;
+    if (!self->since_ms || self->url_at != self->open_url_at)
+        return;
+    self->quick_dials = 0;
+    if (peer->is_gone || peer->in[PEER_WAY_MESSAGE].open || peer->in[PEER_WAY_APPEND].open)
+        return;
+    peer->is_gone = peer->report_gone = true;
+    peers_reports_later(peer->peers);
+}
+
 static void on_closed(void *ctx, struct peer_conn *conn, err why)
 {
     struct stream_in *self = ctx;
     if (self->conn != conn)
         return;
     self->conn = NULL;
+    if (err_is(why, ERR_REFUSED))
+        note_refusal(self);
     peer_failed(self->peer, peer_way_text(self->way), why);
     go_down(self, why);
 }
@@ -205,6 +236,7 @@ void stream_in_stop(struct stream_in *self)
     io_loop_timer_stop(self->peer->peers->loop, &self->timer);
     peer_conn_close(TAKE(self->conn));
     self->open = false;
+    self->since_ms = 0; /* a new URL may refuse until the peer restarts with it */
 }
 
 void stream_in_done(struct stream_in *self)

@@ -12,6 +12,7 @@
  *       their answers          reject_hint   and the term of that entry
  *     MsgHeartbeatResp         reject        the sender's disk is full
  *     MsgHeartbeatResp         index         1: the sender should not be handed the leadership
+ *     MsgHeartbeatResp         log_term      microseconds in which the sender reaches a quorum
  *     MsgHeartbeat(Resp)       reject_hint   must stay 0: an earlier release takes it as a pause
  *                                            between heartbeats, or as consent to one */
 #pragma once
@@ -87,4 +88,14 @@ static inline bool raft_heartbeat_answer_unfit(const struct raft_message *m)
 static inline void raft_heartbeat_answer_set_unfit(struct raft_message *m, bool unfit)
 {
     m->index = unfit;
+}
+
+static inline uint64_t raft_heartbeat_answer_quorum_us(const struct raft_message *m)
+{
+    return m->log_term;
+}
+
+static inline void raft_heartbeat_answer_set_quorum_us(struct raft_message *m, uint64_t quorum_us)
+{
+    m->log_term = quorum_us;
 }

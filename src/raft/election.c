@@ -139,6 +139,26 @@ err raft_recv_hup(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+void raft_withdraw(struct raft *self)
+{
+    if (self->role != RAFT_PRE_CANDIDATE)
+        return;
+    /* Becoming a pre-candidate has changed nothing else, so the election timer runs on. */
+    self->role = RAFT_FOLLOWER;
+    raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " withdraws its pre-vote at term %" PRIu64,
+               self->config.id, self->term);
+}
+
+int raft_compare_log(const struct raft *self, const struct raft_message *request)
+{
+    if (!raft_log_is_up_to_date(&self->log, request->index, request->log_term))
+        return 1;
+    return request->index == raft_log_last_index(&self->log) &&
+                   request->log_term == raft_log_last_term(&self->log)
+               ? 0
+               : -1;
+}
+
 bool raft_vote_is_disruptive(const struct raft *self, const struct raft_message *m)
 {
     if (m->type != RAFT_MSG_VOTE && m->type != RAFT_MSG_PRE_VOTE)

@@ -154,6 +154,11 @@ void raft_free(struct raft *self);
 void raft_tick(struct raft *self);
 /* Starts an election now, if this member may campaign. */
 void raft_campaign(struct raft *self);
+/* A pre-candidate becomes a follower again, so that answers to its pre-vote start no election. */
+void raft_withdraw(struct raft *self);
+/* Compares our log with that of a member that asks for a vote or pre-vote. Positive if ours is
+ * more up to date, 0 if both end alike. */
+int raft_compare_log(const struct raft *self, const struct raft_message *request);
 
 /* A message from another member, whose identity the caller has proved to be message->from.
  * Fails: ERR_MISMATCH  not for us, not from a member, or not what Raft allows: refused, nothing

@@ -17,6 +17,8 @@ void appends_send(struct replica *self, const struct raft_message *message)
     struct raft_message *out = &self->sends.items[self->sends.count++];
     *out = *message;
     forwarded_announce(self, out);
+    if (message->type == RAFT_MSG_HEARTBEAT_RESP)
+        raft_heartbeat_answer_set_quorum_us(out, links_offer_us(self));
 }
 
 static struct append *append_new(struct replica *self, const struct raft_entry *entries,

@@ -1,11 +1,55 @@
 /* Elections that begin sooner than raft's random timer would begin them.
+ *
+ * A follower misses its leader if the leader's port refuses a connection, or if the leader has been
+ * silent for an election timeout. The follower then forgets the leader, so that it grants votes.
+ * The voters campaign in the order of their ids, and repeat that for about an election timeout.
+ * Raft's own timer runs all the while, and takes over afterwards.
+ *
+ *     FOLLOWING ── refused, or silent ──> HASTE ── time is up ──> IDLE
+ *         ▲                                 │                       │
+ *         └──────── a leader is heard ──────┴───────────────────────┘
+ *
+ * 1. A campaign always begins with a pre-vote, which members that hear the leader ignore. So one
+ *    member behind a rejecting firewall cannot depose a healthy leader. Without pre-votes there is
+ *    no haste.
+ * 2. Only a refusal shortens the election timeout. A broken or silent connection does not, because
+ *    load and loss cause those too.
+ * 3. Silence is measured in ticks as well as in time. A member that stood still itself has not been
+ *    listening.
+ * 4. A member that grants a pre-vote lets that candidate go first. Of two pre-candidates, the one
+ *    with the shorter log or else the higher id withdraws, so that they do not split the vote.
+ * 5. Raft is safe whenever a member campaigns or forgets its leader. Reads and leases do not rely
+ *    on followers staying loyal for any time: see rule 4 in leases.c.
+ *
  * A part of struct replica; private to this folder. */
 #pragma once
 
 #include "replica/replica.h"
 
 struct campaign {
+    enum { CAMPAIGN_IDLE, CAMPAIGN_FOLLOWING, CAMPAIGN_HASTE } state;
     bool first_hastened;
+    uint64_t leader, leader_term;  /* that was heard last, */
+    uint64_t heard_ms, heard_tick; /* and when */
+    uint64_t begin_ms;             /* of the haste */
+    uint64_t next_ms;              /* of this member's next pre-vote */
+    uint64_t term;                 /* raft's, when next_ms was chosen */
 };
 
+/* Tells the operator why leadership is about to move. The line begins with this member's id. */
+void campaign_say(const struct replica *self, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Raft has taken this message. */
+void campaign_heard(struct replica *self, const struct raft_message *message);
+/* The member's port has refused a connection. */
+void campaign_peer_gone(struct replica *self, uint64_t id);
 void campaign_run(struct replica *self);
+/* When the next pass is due; UINT64_MAX: no sooner than the next tick. */
+uint64_t campaign_deadline_ms(const struct replica *self);
+/* True if this member follows a leader that it has heard within the last few heartbeats. */
+bool campaign_hears_leader(const struct replica *self);
+/* True if this member is a voter, and nothing speaks against its leading. */
+bool campaign_is_fit(const struct replica *self);
+/* How many connected voters have a lower id than this member, not counting the two that are named.
+ */
+unsigned campaign_rank(const struct replica *self, uint64_t except, uint64_t nor);

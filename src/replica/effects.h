@@ -157,6 +157,7 @@ struct replica_effects {
     uint64_t long_entry_begin_ms;
     bool view_changed;
     bool members_changed; /* peers are to be dialled or dropped */
+    bool probe_peers;     /* all of them, now → replica_peer_probed */
     bool more;            /* call again without sleeping */
     bool stopped;         /* replica_stop has done what it could */
     /* A received snapshot has replaced the log: make a new replica from the staged store on its

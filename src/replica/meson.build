@@ -13,6 +13,7 @@ replica_src = files(
   'forwarded.c',
   'handover.c',
   'leases.c',
+  'links.c',
   'log_cache.c',
   'members.c',
   'peer_health.c',

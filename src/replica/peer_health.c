@@ -1,3 +1,4 @@
+#include "base/bug.h"
 #include "replica/replica_internal.h"
 
 struct replica_peer *peer_health_find(struct replica *self, uint64_t id)
@@ -65,6 +66,12 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         p->active_since_ms = 0;
         p->version_is_fresh = false;
         raft_report_unreachable(self->raft, id); /* appends are lost; it is no heir now */
+        p->link = (struct link){0};
+        if (BUG(silence_counts_as_gone))
+            campaign_peer_gone(self, id);
+        break;
+    case PEER_GONE:
+        campaign_peer_gone(self, id);
         break;
     case PEER_UNREACHABLE:
         raft_report_unreachable(self->raft, id);

@@ -2,6 +2,7 @@
  * A part of struct replica; private to this folder. */
 #pragma once
 
+#include "replica/links.h"
 #include "replica/replica.h"
 
 struct replica_peer {
@@ -9,6 +10,7 @@ struct replica_peer {
     uint64_t active_since_ms; /* 0: not connected */
     struct cluster_version version;
     bool version_is_fresh; /* told since the last lost connection and the last downgrade */
+    struct link link;
 };
 
 struct peer_health {

@@ -62,6 +62,8 @@ static void take_config(struct replica *self, const struct replica_config *confi
         config->version_max.major ? config->version_max : config->server_version;
     self->settings.heartbeat_ms = config->heartbeat_ms;
     self->settings.election_ticks = config->election_ticks;
+    self->settings.pre_vote = config->pre_vote;
+    self->settings.fast_failover = config->fast_failover;
     self->settings.apply_ops_max = config->apply_ops_max ? config->apply_ops_max : 512;
     self->settings.sweep_rows = SWEEP_ROWS;
     self->settings.revoke_has_priority = config->revoke_has_priority;
@@ -215,7 +217,7 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
     if (message->type == RAFT_MSG_APP && self->snapshots.staging &&
         message->index > raft_last_index(self->raft))
         return true;
-    if (message->type == RAFT_MSG_SNAP ||
+    if (message->type == RAFT_MSG_SNAP || links_refuse(self, message) ||
         (message->type == RAFT_MSG_PROP && has_joint_change(message)))
         return true;
     if (message->type == RAFT_MSG_PROP) {
@@ -226,6 +228,8 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
     if (err_ok(e)) { /* refused: as if it had been lost */
         forwarded_heard(self, message);
         decline_heard(self, message);
+        campaign_heard(self, message);
+        links_heard(self, message);
     }
     return message->type != RAFT_MSG_HEARTBEAT || !err_is(e, ERR_CORRUPT);
 }
@@ -304,6 +308,7 @@ static void pass_tick(struct replica *self)
     raft_tick(self->raft);
     disk_health_tick(self);
     handover_tick(self);
+    links_tick(self);
     cluster_tick(self);
     compactor_tick(self);
     auth_peers_tick(self);
@@ -396,6 +401,9 @@ static uint64_t pass_deadline(const struct replica *self)
     uint64_t leases = leases_deadline_ms(self);
     if (leases < deadline)
         deadline = leases;
+    uint64_t campaign = campaign_deadline_ms(self);
+    if (campaign < deadline)
+        deadline = campaign;
     uint64_t stop = stop_deadline_ms(self);
     if (stop < deadline)
         deadline = stop;

@@ -90,6 +90,7 @@ struct replica_config {
     unsigned heartbeat_ms;
     unsigned election_ticks;
     bool pre_vote;
+    bool fast_failover;          /* hasten elections, and move leadership away from bad links */
     unsigned snapshot_entries;   /* a snapshot record after so many; 0: 10,000 */
     unsigned kept_entries;       /* and so many before it stay readable; 0: 5,000 */
     bool strict_reconfig;        /* --strict-reconfig-check */
@@ -253,6 +254,7 @@ void replica_log_full(struct replica *self, bool full, uint64_t now_ms);
 enum replica_peer_event {
     PEER_ACTIVE, /* a connection carries its messages */
     PEER_INACTIVE,
+    PEER_GONE,        /* its streams have ended, and its port refuses a new connection */
     PEER_UNREACHABLE, /* a message was dropped */
     PEER_SNAPSHOT_SENT,
     PEER_SNAPSHOT_FAILED,
@@ -261,6 +263,9 @@ enum replica_peer_event {
 };
 void replica_peer_report(struct replica *self, uint64_t peer, enum replica_peer_event event,
                          struct cluster_version version, uint64_t now_ms);
+/* The peer has answered a probe: a periodic one, or one that effects.probe_peers asked for. */
+void replica_peer_probed(struct replica *self, uint64_t id, uint64_t round_trip_us,
+                         uint64_t now_ms);
 
 /* Hands leadership over and stands for no election any more, but goes on serving. */
 void replica_resign(struct replica *self, uint64_t now_ms);

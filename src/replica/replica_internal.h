@@ -19,6 +19,7 @@
 #include "replica/forwarded.h"
 #include "replica/handover.h"
 #include "replica/leases.h"
+#include "replica/links.h"
 #include "replica/log_cache.h"
 #include "replica/members.h"
 #include "replica/peer_health.h"
@@ -43,6 +44,7 @@ struct replica_settings {
     struct cluster_version version_max;
     unsigned heartbeat_ms;
     unsigned election_ticks;
+    bool pre_vote, fast_failover;
     unsigned apply_ops_max;
     unsigned sweep_rows; /* in one slice of what a compaction leaves */
     unsigned backlog_max;
@@ -106,12 +108,18 @@ struct replica {
     struct peer_health peers;
     struct disk_health disk;
     struct campaign campaign;
+    struct links links;
     struct handover handover;
     struct stop stop;
     struct promotions promotions;
     struct leases leases;
     struct compactor compactor;
 };
+
+static inline uint64_t heartbeats_ms(const struct replica *self, unsigned count)
+{
+    return (uint64_t)self->settings.heartbeat_ms * count;
+}
 
 static inline uint64_t election_ms(const struct replica *self)
 {

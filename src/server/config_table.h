@@ -115,6 +115,8 @@ X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,
 X(BOOL, pre_vote, "pre-vote", "true", NULL, LIVE, "start an election only if a majority would vote")
 X(BOOL, decline_without_leader, "decline-without-leader", "true", NULL, LIVE,
   "send clients on to other members after three election timeouts without a leader")
+X(BOOL, fast_failover, "fast-failover", "true", NULL, LIVE,
+  "replace a dead leader at once, and move leadership away from cut or slow links")
 X(STR, auto_compaction_retention, "auto-compaction-retention", "0", NULL, LIVE,
   "history to keep, as hours, a duration or revisions; 0 turns automatic compaction off")
 X(STR, auto_compaction_mode, "auto-compaction-mode", "periodic", NULL, LIVE, "periodic or revision")

@@ -282,6 +282,8 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
         config->send(config->ctx, effects->sends, effects->send_count);
     if (effects->members_changed) /* after sending, so that a removed member gets the news */
         config->members_changed(config->ctx);
+    if (effects->probe_peers)
+        config->probe_peers(config->ctx);
     for (size_t i = 0; i < effects->append_count; i++)
         submit(self, effects->appends[i]);
     for (size_t i = 0; i < effects->snapshot_count; i++)

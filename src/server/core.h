@@ -44,6 +44,8 @@ struct core_config {
     void (*installed)(void *ctx);
     /* The membership changed: peers are to be dialled or dropped. */
     void (*members_changed)(void *ctx);
+    /* As effects.probe_peers. */
+    void (*probe_peers)(void *ctx);
     /* Forward questions to the leader, and answer the questions of other members. replies are
      * borrowed for the call. */
     void (*ask_leader)(void *ctx, const struct replica_lease_forward *asks, size_t count);

@@ -30,7 +30,8 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 static void raft_trace(void *ctx, enum raft_trace_level said, const char *line)
 {
     (void)ctx;
-    bool news = strstr(line, " became ") || strstr(line, " is starting a new election");
+    bool news = said == RAFT_TRACE_WARN || strstr(line, " became ") ||
+                strstr(line, " is starting a new election");
     enum log_level level = said == RAFT_TRACE_ERROR ? LOG_ERROR : news ? LOG_INFO : LOG_DEBUG;
     if (log_enabled(level))
         log_line(level, "raft", __FILE__, __LINE__, line, NULL, 0);
@@ -42,6 +43,12 @@ static void core_send(void *ctx, const struct raft_message *messages, size_t cou
 {
     struct life *self = ctx;
     peers_send(self->bridge.peers, messages, count);
+}
+
+static void core_probe_peers(void *ctx)
+{
+    struct life *self = ctx;
+    peers_probe(self->bridge.peers);
 }
 
 static void core_ask_leader(void *ctx, const struct replica_lease_forward *asks, size_t count)
@@ -260,6 +267,7 @@ void life_start(struct life *self, struct front_inbox *const *fronts)
                                      .send = core_send,
                                      .send_snapshot = core_send_snapshot,
                                      .installed = core_installed,
+                                     .probe_peers = core_probe_peers,
                                      .ask_leader = core_ask_leader,
                                      .ask_promotion = core_ask_promotion,
                                      .promoted = core_promoted,

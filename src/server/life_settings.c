@@ -36,6 +36,7 @@ static struct replica_config replica_of(const struct config *config, struct aren
         .heartbeat_ms = (unsigned)config->heartbeat_interval_ms,
         .election_ticks = (unsigned)(config->election_timeout_ms / config->heartbeat_interval_ms),
         .pre_vote = config->pre_vote,
+        .fast_failover = config->fast_failover,
         .strict_reconfig = config->strict_reconfig_check,
         .decline_without_leader = config->decline_without_leader,
         .snapshot_entries = (unsigned)config->snapshot_count,

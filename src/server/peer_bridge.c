@@ -37,6 +37,12 @@ static void report(void *ctx, uint64_t peer, enum replica_peer_event event,
     replica_peer_report(self->replica, peer, event, version, now_ms(self));
 }
 
+static void probed(void *ctx, uint64_t peer, uint64_t round_trip_ns)
+{
+    struct peer_bridge *self = ctx;
+    replica_peer_probed(self->replica, peer, round_trip_ns / 1000, now_ms(self));
+}
+
 static void auth_report(void *ctx, uint64_t peer, const struct auth_report *what)
 {
     struct peer_bridge *self = ctx;
@@ -168,6 +174,7 @@ void peer_bridge_disconnect(struct peer_bridge *self)
 
 static const struct peers_handler handler = {.step = step,
                                              .report = report,
+                                             .probed = probed,
                                              .auth_report = auth_report,
                                              .lease_asked = lease_asked,
                                              .lease_answered = lease_answered,

@@ -93,6 +93,11 @@ static void core_stopped(void *ctx)
     self->life->stopped = true;
 }
 
+static void core_probe_peers(void *ctx)
+{
+    network_probe(ctx);
+}
+
 static void core_ask_leader(void *ctx, const struct replica_lease_forward *asks, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -191,6 +196,7 @@ static err make_replica(struct node *self, struct life *life)
         .election_ticks = sim->plan.election_ticks,
         .pre_vote = self->flags.pre_vote,
         .decline_without_leader = self->flags.declines,
+        .fast_failover = self->flags.fast_failover,
         .snapshot_entries = self->flags.snapshot_entries,
         .kept_entries = self->flags.kept_entries,
         .release_log = sim->plan.release_log,
@@ -265,6 +271,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .send = core_send,
                                .send_snapshot = core_send_snapshot,
                                .installed = core_installed,
+                               .probe_peers = core_probe_peers,
                                .ask_leader = core_ask_leader,
                                .ask_promotion = core_ask_promotion,
                                .promoted = core_promoted,

@@ -45,6 +45,7 @@ static void post(struct sim *sim, unsigned from, unsigned to, struct raft_blob *
                               .blob = raft_blob_ref(blob),
                               .bytes = bytes};
     uint64_t delay_us = 50 + sim->plan.delay_us + sim_below(sim, sim->plan.jitter_us + 1);
+    delay_us += failover_delay_us(sim, from, to);
     if (sim_chance(sim, sim->plan.reorder_permille)) {
         /* A few come when everybody has long gone on. */
         delay_us += sim_below(sim, sim_chance(sim, 100) ? 4 * SECOND : 300 * MS);
@@ -59,6 +60,7 @@ static void send_one(struct node *from, const struct raft_message *message)
     struct sim *sim = from->sim;
     if (!sim->restores)
         oracle_send(sim->oracle, from, message);
+    failover_send(from, message);
     struct node *to = network_member(sim, message->to);
     if (!to || (!member_reaches(from, to->id) && from->heard[to->at] != to->id))
         return;
@@ -135,6 +137,7 @@ void network_deliver(struct sim *sim, const struct event *event)
         for (size_t i = 0; i < message.entry_count; i++)
             ((struct raft_entry *)(uintptr_t)message.entries)[i].blob = packet->blob;
         member_step(to, &message);
+        failover_stepped(to, &message);
         arena_done(&arena);
     } else {
         sim->counts->message_cut++;
@@ -171,6 +174,8 @@ void network_links(struct sim *sim)
                 continue;
             sim->linked[a][b] = up;
             member_report(from, to->id, up);
+            if (!up)
+                failover_link_down(from, to);
         }
     }
 }
@@ -179,6 +184,7 @@ void network_links(struct sim *sim)
  */
 
 struct question {
+    uint64_t probe_us; /* when a probe was sent; 0: this is none */
     bool is_promotion;
     unsigned from, to;
     uint64_t life; /* of who is answered */
@@ -196,6 +202,7 @@ static void post_question(struct sim *sim, const struct question *what)
     CHECK(question);
     *question = *what;
     uint64_t delay_us = 100 + sim->plan.delay_us + sim_below(sim, sim->plan.jitter_us + 1);
+    delay_us += failover_delay_us(sim, what->from, what->to);
     if (sim_chance(sim, sim->plan.loss_permille)) { /* sent again by what lies below */
         delay_us += 200 * MS;
         sim->counts->message_delayed++;
@@ -229,6 +236,30 @@ void network_ask_promotion(struct node *from, const struct replica_promote_forwa
         post_question(from->sim, &question);
 }
 
+void network_probe(struct node *from)
+{
+    struct sim *sim = from->sim;
+    for (unsigned to = 0; to < sim->slots; to++)
+        if (sim->linked[from->at][to])
+            post_question(sim, &(struct question){.probe_us = sim->now_us,
+                                                  .from = from->at,
+                                                  .to = to,
+                                                  .life = from->life_number});
+}
+
+static void deliver_probe(struct sim *sim, const struct question *probe)
+{
+    struct node *to = sim->members[probe->to];
+    if (!probe->is_answer)
+        post_question(sim, &(struct question){.probe_us = probe->probe_us,
+                                              .from = probe->to,
+                                              .to = probe->from,
+                                              .life = probe->life,
+                                              .is_answer = true});
+    else if (to->life_number == probe->life)
+        failover_probed(to, sim->members[probe->from], sim->now_us - probe->probe_us);
+}
+
 void network_answer(struct node *from, const struct served_ask *served, err error,
                     const struct replica_lease_answer *answer)
 {
@@ -258,7 +289,10 @@ void network_deliver_ask(struct sim *sim, const struct event *event)
     struct question *question = event->what;
     struct node *to = sim->members[question->to];
     bool arrives = to->state == MEMBER_UP && !sim->cut[question->from][question->to];
-    if (arrives && question->is_answer) {
+    if (question->probe_us) {
+        if (arrives)
+            deliver_probe(sim, question);
+    } else if (arrives && question->is_answer) {
         answered(to, question, question->error);
     } else if (arrives && question->is_promotion) {
         member_serve_promotion(to, question->from, question->life, question->ask,

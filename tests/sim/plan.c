@@ -45,6 +45,9 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
     unsigned older_one_in = sim->plan.profile == PROFILE_handover ? 2 : 5;
     ret_flags->is_older = ret_flags->checkpoint_bytes % older_one_in == 0;
     ret_flags->mass_keys = ret_flags->kept_entries % 3; /* a new draw would change the kept seeds */
+    ret_flags->fast_failover = ret_flags->snapshot_entries % 8 != 0;
+    if (sim->plan.profile == PROFILE_links)
+        ret_flags->pre_vote = ret_flags->fast_failover = true;
     if (sim->plan.change_permille)
         ret_flags->pre_vote = true; /* as plan_more() says */
     if (sim->plan.profile == PROFILE_churn || sim->plan.profile == PROFILE_leases) {
@@ -343,6 +346,7 @@ static void nemesis_profile(struct sim *sim, struct sim_plan *plan)
     case PROFILE_clean:
         profile_clean(sim, plan);
         break;
+    case PROFILE_links:  /* failover_plan */
     case PROFILE_forced: /* forced_plan */
     case PROFILE_any:
     case PROFILE_COUNT:

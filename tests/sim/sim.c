@@ -185,8 +185,11 @@ static void start(struct sim *sim)
         crash_plan(sim);
     if (sim->plan.profile == PROFILE_forced)
         forced_plan(sim);
+    if (sim->plan.profile == PROFILE_links)
+        failover_plan(sim);
     if (sim->options.restores)
         restores_plan(sim);
+    sim->failover = failover_new(sim);
     sim->oracle = oracle_new(sim);
     sim->model = model_new(sim);
     sim->auth = model_auth_new(sim);
@@ -268,6 +271,7 @@ static void happen(struct sim *sim, const struct event *event)
         break;
     case EVENT_LINKS:
         network_links(sim);
+        failover_step(sim);
         sim_at(sim, sim->now_us + LINKS_US, EVENT_LINKS, 0, 0, NULL);
         break;
     case EVENT_CALM:
@@ -297,6 +301,7 @@ static void finish(struct sim *sim)
     oracle_free(sim->oracle);
     model_auth_free(sim->auth);
     model_free(sim->model);
+    free(sim->failover);
     free(sim->heap);
 }
 

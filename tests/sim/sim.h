@@ -9,6 +9,7 @@
  *     shrink.c    which of the faults a failure needs
  *     member.c    one member: boot, stages, passes, its ends
  *     network.c   messages between members
+ *     failover.c  refused connections, probes, single bad links; when members may campaign
  *     snapshot.c  states on their way to members that lack what the log no longer has
  *     client.c    clients and what they may see; client_*.c: one kind of request each
  *     change.c    members that are added, promoted, replaced, removed
@@ -26,7 +27,8 @@
  *   process     killed or without power at any file call and between any two events; several at
  *               once, all at once; stopped (SIGSTOP) for longer than an election; started again
  *               with other flags, sizes and bounds
- *   links       in some runs slower than every timer of the members except the election's
+ *   links       in some runs slower than every timer of the members except the election's; one is cut;
+ *               those of one member are slow; a connection is refused, also by a member that runs
  *   passes      end early, after any number of steps; idle work goes in small slices that take long
  *   disk        see disk.h; a write or sync fails; write-back fails between two syncs; no room;
  *               slow; one sync stalls for longer than an election; a bit flips or a sector lands
@@ -77,6 +79,10 @@
     X(cut_in_halves)      \
     X(cut_flapping)       \
     X(cut_at_random)      \
+    X(cut_one_link)       \
+    X(slow_links)         \
+    X(refused)            \
+    X(refused_falsely)    \
     X(leader_chased)      \
     X(kill)               \
     X(kill_in_call)       \
@@ -122,6 +128,7 @@
     X(boots_refused)   \
     X(joins_refused)   \
     X(elections)       \
+    X(asked_to_lead)   \
     X(entries)         \
     X(writes_answered) \
     X(writes_failed)   \
@@ -201,6 +208,7 @@ struct event {
 
 struct sim;
 struct changes;
+struct failover;
 struct restores;
 struct quorum;
 struct roster;
@@ -287,6 +295,7 @@ struct sim_crash {
     X(far)      /* members are so far apart that an answer takes longer than each timer */      \
     X(handover) /* leaders are cut off while they hand over, with others' requests */           \
     X(clean)    /* compactions, checkpoints and ends come within long cleanings */              \
+    X(links)    /* only if asked for: see failover.c */                                         \
     X(forced)   /* only if asked for: see forced.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,
@@ -306,7 +315,7 @@ struct sim_options {
 
 /* What an operator sets, and may set otherwise at the next start. */
 struct sim_flags {
-    bool pre_vote;
+    bool pre_vote, fast_failover;
     bool declines; /* without a leader */
     bool is_older; /* as a leader it does not announce that it takes bound proposals */
     unsigned snapshot_entries, kept_entries;
@@ -387,6 +396,7 @@ struct sim {
     struct node *forced;      /* the last member of a lost majority; NULL: none */
     uint64_t forced_index;    /* the entry that has left it alone; 0: none yet */
     struct stream *streams;
+    struct failover *failover;
     struct changes *changes;   /* NULL: members stay */
     struct restores *restores; /* NULL without --restores */
     unsigned slots;            /* places that may be taken */
@@ -624,12 +634,27 @@ void network_answer(struct node *from, const struct served_ask *served, err erro
                     const struct replica_lease_answer *answer);
 void network_deliver_ask(struct sim *sim, const struct event *event);
 void network_links(struct sim *sim);
+void network_probe(struct node *from);
 /* Who leads is asked to judge a promotion. */
 void network_ask_promotion(struct node *from, const struct replica_promote_forward *ask);
 /* As the peers do for a request from a member of this origin. `to` is up. */
 bool network_refuses(const struct node *to, struct origin origin);
 /* NULL: there is none of this id. */
 struct node *network_member(struct sim *sim, uint64_t id);
+
+/* ---- failover -------------------------------------------------------------------------------- */
+
+struct failover *failover_new(struct sim *sim); /* one allocation */
+void failover_plan(struct sim *sim);
+/* After network_links. */
+void failover_step(struct sim *sim);
+/* What a message between these two takes longer than others. */
+uint64_t failover_delay_us(const struct sim *sim, unsigned from, unsigned to);
+/* A member has noticed that its connection to another is down. */
+void failover_link_down(struct node *member, const struct node *peer);
+void failover_probed(struct node *member, const struct node *peer, uint64_t round_trip_us);
+void failover_stepped(struct node *member, const struct raft_message *message);
+void failover_send(struct node *member, const struct raft_message *message);
 
 /* ---- snapshots ------------------------------------------------------------------------------- */
 

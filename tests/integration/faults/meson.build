@@ -36,3 +36,24 @@ process_tests += [
   ['faults-disks-ext4', 'ordinary', [files('disks_test.py'), etcd_exe, '--only', 'ext4'], {'fronts': 0}],
   ['faults-disks', 'long-faults', [files('disks_test.py'), etcd_exe]],
 ]
+
+failover = [files('failover_test.py'), etcd_exe, etcdutl_exe]
+leader_links = [files('leader_links_test.py'), etcd_exe, fault_switch, bench_exe]
+process_tests += [
+  ['faults-failover', 'ordinary', failover],
+  ['faults-leader-links', 'ordinary', [leader_links, '--only', 'one_link_is_cut']],
+  ['faults-leader-stays-loaded', 'long-faults', [leader_links, '--only', 'full_load_on_a_starved_machine', '--seconds',
+    '300'], {'build': 'plain', 'alone': true}],
+  ['faults-leader-stays-lossy', 'long-faults', [leader_links, '--only', 'jitter_and_loss', '--seconds', '300']],
+]
+foreach members : ['3', '5', '7']
+  process_tests += [
+    ['faults-failover-of-' + members, 'long-kills', [failover, '--only', 'leaders_die', '--members', members]],
+    ['faults-leader-links-of-' + members, 'long-faults', [leader_links, '--only', 'one_link_is_cut', '--only',
+      'the_leader_is_far', '--members', members]],
+  ]
+endforeach
+foreach other : ['etcd-3.7', 'coracle-8ee299e']
+  process_tests += [['faults-leader-links-beside-' + other, 'long-versions', [leader_links, '--only', 'one_link_is_cut',
+    '--beside', other]]]
+endforeach

@@ -128,6 +128,25 @@ static void test_one_direction(void **state)
     pair_free(pair);
 }
 
+static void test_gone(void **state)
+{
+    struct pair *pair = pair_up(NULL);
+    /* A port that accepts and hangs up may belong to a proxy in front of a healthy member. */
+    relay_cut(pair->to_b, true);
+    NET_WAIT(&net,
+             node_noticed(&pair->a, PEER_NOTICE_UNREACHABLE) && pair->a.reports[PEER_INACTIVE]);
+    relay_cut(pair->to_b, false);
+    NET_WAIT(&net, node_streams_up(&pair->a, B));
+    assert_int_equal(pair->a.reports[PEER_GONE], 0);
+
+    struct relay *closing = pair->to_b;
+    pair->to_b = net_relay_new(&net, &pair->b); /* at another port, which A does not know */
+    net_relay_free(closing);
+    NET_WAIT(&net, pair->a.reports[PEER_GONE] == 1);
+    assert_int_equal(pair->b.reports[PEER_GONE], 0);
+    pair_free(pair);
+}
+
 static void test_nobody_there(void **state)
 {
     struct pair *pair = pair_up(NULL);
@@ -508,6 +527,7 @@ int main(void)
         cmocka_unit_test(test_streams),
         cmocka_unit_test(test_many_messages),
         cmocka_unit_test(test_one_direction),
+        cmocka_unit_test(test_gone),
         cmocka_unit_test(test_nobody_there),
         cmocka_unit_test(test_full),
         cmocka_unit_test(test_silence),

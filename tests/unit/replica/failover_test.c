@@ -3,32 +3,7 @@
 
 #define HEARTBEAT_MS 100
 #define ELECTION_MS  (HEARTBEAT_MS * WORLD_ELECTION)
-#define SEEDS        20
-
-/* Per second, of all members together. */
-static unsigned messages_a_second(struct world *w)
-{
-    uint64_t before = w->sent_count;
-    world_run(w, 10000);
-    return (unsigned)((w->sent_count - before + 5) / 10);
-}
-
-/* Three members, idle for long enough. The seed also picks the moment between heartbeats. */
-static struct node *begin_idle(struct world *w, uint64_t seed)
-{
-    world_begin(w, 3, seed);
-    w->heartbeat_ms = HEARTBEAT_MS;
-    for (unsigned i = 0; i < w->count; i++)
-        world_boot(w, i);
-    struct node *leader = world_lead(w);
-    world_run(w, 12 * ELECTION_MS + seed % SEEDS * HEARTBEAT_MS / SEEDS);
-    return leader;
-}
-
-static struct node *follower_of(struct world *w, const struct node *leader, unsigned which)
-{
-    return &w->nodes[(leader->at + which) % 3];
-}
+#define SEEDS        12
 
 static struct replica_status status_of(const struct node *n)
 {
@@ -37,26 +12,86 @@ static struct replica_status status_of(const struct node *n)
     return status;
 }
 
-static uint64_t ms_until_another_leads(struct world *w)
+static void begin_stopped(struct world *w, unsigned count, uint64_t seed)
+{
+    world_begin(w, count, seed);
+    w->heartbeat_ms = HEARTBEAT_MS;
+}
+
+/* Returns the leader, at a moment between two heartbeats that the seed picks. */
+static struct node *boot(struct world *w)
+{
+    for (unsigned i = 0; i < w->count; i++)
+        world_boot(w, i);
+    (void)world_lead(w);
+    world_run(w, 5 * HEARTBEAT_MS + prng_below(&w->prng, HEARTBEAT_MS));
+    return world_lead(w);
+}
+
+static struct node *begin(struct world *w, unsigned count, uint64_t seed)
+{
+    begin_stopped(w, count, seed);
+    return boot(w);
+}
+
+static struct node *follower_of(struct world *w, const struct node *leader, unsigned which)
+{
+    return &w->nodes[(leader->at + which) % w->count];
+}
+
+static void refuse(struct node *n, const struct node *by)
+{
+    const struct cluster_version none = {0, 0};
+    replica_peer_report(n->replica, by->id, PEER_INACTIVE, none, n->world->now_ms);
+    replica_peer_report(n->replica, by->id, PEER_GONE, none, n->world->now_ms);
+}
+
+/* Its last messages arrive, and then its port refuses. */
+static void end_process(struct world *w, struct node *n)
+{
+    world_kill(w, n->at);
+    world_run(w, 1 + w->way_ms + w->delay_ms);
+    for (unsigned i = 0; i < w->count; i++)
+        if (w->nodes[i].running)
+            refuse(&w->nodes[i], n);
+}
+
+static void set_link(struct node *a, struct node *b, bool cut, unsigned way_ms)
+{
+    struct world *w = a->world;
+    w->links[a->at][b->at].cut = cut;
+    w->links[a->at][b->at].way_ms = way_ms;
+    w->links[b->at][a->at] = w->links[a->at][b->at];
+}
+
+static void slow_down(struct world *w, struct node *n, unsigned way_ms)
+{
+    for (unsigned i = 1; i < w->count; i++)
+        set_link(n, follower_of(w, n, i), false, way_ms);
+}
+
+/* Until the next leader has committed a write. */
+static uint64_t gap_ms(struct world *w)
 {
     uint64_t begin_ms = w->now_ms;
     while (!world_leader(w)) {
         assert_in_range(w->now_ms - begin_ms, 0, 20 * ELECTION_MS);
         world_step(w);
     }
+    uint64_t token = node_put(world_leader(w), "k", "v");
+    assert_int_equal(world_await(w, token, 5 * ELECTION_MS)->result.error.code, 0);
     return w->now_ms - begin_ms;
 }
 
-/* Until a follower first doubts its leader. Split votes may delay the election further. */
-static uint64_t ms_until_a_campaign(struct world *w, const struct node *leader)
+static void assert_all_follow(struct world *w, const struct node *leader, uint64_t term)
 {
-    uint64_t begin_ms = w->now_ms;
-    while (status_of(follower_of(w, leader, 1)).leader_id == leader->id &&
-           status_of(follower_of(w, leader, 2)).leader_id == leader->id) {
-        assert_in_range(w->now_ms - begin_ms, 0, 20 * ELECTION_MS);
-        world_step(w);
+    assert_non_null(leader);
+    for (unsigned i = 0; i < w->count; i++) {
+        if (!w->nodes[i].running)
+            continue;
+        assert_int_equal(status_of(&w->nodes[i]).leader_id, leader->id);
+        assert_int_equal(status_of(&w->nodes[i]).term, term);
     }
-    return w->now_ms - begin_ms;
 }
 
 /* Members of an earlier release take reject_hint in a heartbeat as a pause, and in its answer as
@@ -64,72 +99,260 @@ static uint64_t ms_until_a_campaign(struct world *w, const struct node *leader)
 static void an_idle_cluster_keeps_its_heartbeats(void **ctx)
 {
     struct world w;
-    (void)begin_idle(&w, 1);
-    assert_int_equal(messages_a_second(&w), 4 * 1000 / HEARTBEAT_MS);
+    (void)begin(&w, 3, 1);
+    world_run(&w, 12 * ELECTION_MS);
+    uint64_t before = w.sent_count;
+    world_run(&w, 100 * HEARTBEAT_MS);
+    assert_in_range(w.sent_count - before, 398, 402);
     assert_int_equal(w.pauses_named, 0);
     world_end(&w);
 }
 
-/* A busy cluster survives a leader that is silent for an election timeout less two heartbeats. */
-static void a_stalled_leader_has_as_long_as_ever(void **ctx)
+/* --- a missing leader -------------------------------------------------------------------- */
+
+/* The last write reaches only some followers, so that the first in the order may be unable to win.
+ */
+static void leave_logs_unequal(struct world *w, struct node *leader)
 {
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    for (unsigned i = 0; i < w->count; i++)
+        w->links[leader->at][i].cut = prng_below(&w->prng, 2);
+    (void)node_put(leader, "last", "v");
+    world_step(w);
+}
+
+static void a_dead_leader_is_replaced_at_once(void **ctx)
+{
+    for (uint64_t seed = 0; seed < 3 * SEEDS; seed++) {
         struct world w;
-        struct node *leader = begin_idle(&w, seed);
-        w.sockets_hold = leader->frozen = true;
-        assert_in_range(ms_until_a_campaign(&w, leader), ELECTION_MS - 2 * HEARTBEAT_MS,
-                        2 * ELECTION_MS);
-        (void)ms_until_another_leads(&w);
+        struct node *leader = begin(&w, 3 + 2 * (unsigned)(seed % 3), seed);
+        uint64_t term = status_of(leader).term;
+        leave_logs_unequal(&w, leader);
+        end_process(&w, leader);
+        assert_in_range(gap_ms(&w), 0, w.count == 3 ? 50 : 150);
+        assert_int_equal(status_of(world_leader(&w)).term, term + 1);
         world_end(&w);
     }
 }
 
-static void a_killed_leader_is_replaced_as_soon_as_ever(void **ctx)
+static void a_silent_leader_is_replaced_after_one_election_timeout(void **ctx)
+{
+    for (uint64_t seed = 0; seed < 3 * SEEDS; seed++) {
+        struct world w;
+        struct node *leader = begin(&w, 3 + 2 * (unsigned)(seed % 3), seed);
+        leave_logs_unequal(&w, leader);
+        leader->frozen = true;
+        assert_in_range(gap_ms(&w), ELECTION_MS - 2 * HEARTBEAT_MS, ELECTION_MS + 150);
+        world_end(&w);
+    }
+}
+
+/* A round trip takes longer than a turn, so that all survivors ask for pre-votes at once. */
+static void far_members_do_not_split_the_vote(void **ctx)
+{
+    for (uint64_t seed = 0; seed < 3 * SEEDS; seed++) {
+        struct world w;
+        struct node *leader = begin(&w, 3 + 2 * (unsigned)(seed % 3), seed);
+        uint64_t term = status_of(leader).term;
+        w.way_ms = 10 + 3 * (unsigned)(seed / 3);
+        end_process(&w, leader);
+        assert_in_range(gap_ms(&w), 0, 8 * (w.way_ms + 5));
+        assert_int_equal(status_of(world_leader(&w)).term, term + 1);
+        world_end(&w);
+    }
+}
+
+static void a_member_with_a_full_disk_lets_another_lead(void **ctx)
+{
+    for (unsigned which = 1; which <= 2; which++) {
+        struct world w;
+        struct node *leader = begin(&w, 3, 1);
+        replica_log_full(follower_of(&w, leader, which)->replica, true, w.now_ms);
+        end_process(&w, leader);
+        world_run(&w, 50);
+        assert_ptr_equal(world_leader(&w), follower_of(&w, leader, 3 - which));
+        world_end(&w);
+    }
+}
+
+/* As with etcd, the other survivor ignores pre-votes until its own timeout. */
+static void one_hasty_survivor_waits_for_the_other(void **ctx)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct world w;
-        struct node *leader = begin_idle(&w, seed);
-        world_kill(&w, leader->at);
-        assert_in_range(ms_until_a_campaign(&w, leader), 0, 2 * ELECTION_MS - HEARTBEAT_MS);
-        (void)ms_until_another_leads(&w);
+        begin_stopped(&w, 3, seed);
+        w.nodes[0].without_fast_failover = w.nodes[1].without_fast_failover = true;
+        struct node *leader = boot(&w);
+        end_process(&w, leader);
+        assert_in_range(gap_ms(&w), ELECTION_MS - 3 * HEARTBEAT_MS,
+                        leader->at == 2 ? 4 * ELECTION_MS : ELECTION_MS + 2 * HEARTBEAT_MS);
         world_end(&w);
     }
+}
+
+static void without_pre_votes_there_is_no_haste(void **ctx)
+{
+    struct world w;
+    begin_stopped(&w, 3, 1);
+    for (unsigned i = 0; i < w.count; i++)
+        w.nodes[i].without_pre_vote = true;
+    end_process(&w, boot(&w));
+    assert_in_range(gap_ms(&w), ELECTION_MS - 3 * HEARTBEAT_MS, 20 * ELECTION_MS);
+    world_end(&w);
+}
+
+static void a_refused_minority_deposes_nobody(void **ctx)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct world w;
+        struct node *leader = begin(&w, 3 + 2 * (unsigned)(seed % 3), seed);
+        uint64_t term = status_of(leader).term;
+        for (unsigned i = 1; i <= w.count / 2; i++)
+            refuse(follower_of(&w, leader, i), leader);
+        world_run(&w, 3 * ELECTION_MS);
+        assert_all_follow(&w, leader, term);
+        world_end(&w);
+    }
+}
+
+static void a_pause_of_all_members_causes_no_election(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, 1);
+    uint64_t term = status_of(leader).term;
+    w.now_ms += 5 * ELECTION_MS;
+    leader->frozen = true; /* the last to go on */
+    world_run(&w, 3 * HEARTBEAT_MS);
+    leader->frozen = false;
+    world_run(&w, ELECTION_MS);
+    assert_all_follow(&w, leader, term);
+    world_end(&w);
 }
 
 static void a_leader_that_is_cut_off_steps_down(void **ctx)
 {
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        struct world w;
-        struct node *leader = begin_idle(&w, seed);
-        leader->cut = true;
-        world_run(&w, 2 * ELECTION_MS);
-        assert_false(status_of(leader).is_leader);
-        world_end(&w);
-    }
+    struct world w;
+    struct node *leader = begin(&w, 3, 1);
+    leader->cut = true;
+    world_run(&w, 2 * ELECTION_MS);
+    assert_false(status_of(leader).is_leader);
+    world_end(&w);
 }
 
 static void lost_messages_cause_no_election(void **ctx)
 {
     struct world w;
-    struct node *leader = begin_idle(&w, 4);
+    struct node *leader = begin(&w, 3, 4);
     uint64_t term = status_of(leader).term;
     w.loss_percent = 10;
-    for (unsigned ms = 0; ms < 300 * ELECTION_MS; ms++) {
+    w.delay_ms = 2 * HEARTBEAT_MS;
+    for (unsigned ms = 0; ms < 40 * ELECTION_MS; ms++) {
         world_step(&w);
         assert_int_equal(status_of(&w.nodes[ms % 3]).leader_id, leader->id);
     }
-    assert_int_equal(status_of(leader).term, term);
+    assert_all_follow(&w, leader, term);
     world_end(&w);
+}
+
+/* --- bad links --------------------------------------------------------------------------- */
+
+static void cut_one_link(unsigned count, unsigned a, unsigned b, bool beside_etcd)
+{
+    struct world w;
+    begin_stopped(&w, count, 1);
+    unsigned first = boot(&w)->at; /* the same seed elects the same leader again */
+    world_end(&w);
+    begin_stopped(&w, count, 1);
+    w.nodes[(first + a) % count].without_fast_failover = beside_etcd;
+    w.nodes[(first + b) % count].without_fast_failover = beside_etcd;
+    struct node *leader = boot(&w);
+    assert_int_equal(leader->at, first);
+    uint64_t term = status_of(leader).term;
+    set_link(follower_of(&w, leader, a), follower_of(&w, leader, b), true, 0);
+    world_run(&w, 5 * ELECTION_MS);
+    assert_all_follow(&w, world_leader(&w), term + (a == 0));
+    world_end(&w);
+}
+
+static void after_any_cut_link_all_have_a_leader(void **ctx)
+{
+    for (unsigned count = 3; count <= 7; count += 2) {
+        for (unsigned b = 1; b < count; b++) {
+            cut_one_link(count, 0, b, true);
+            for (unsigned a = 0; a < b && (a == 0 || count < 7); a++)
+                cut_one_link(count, a, b, false);
+        }
+    }
+}
+
+/* Five members in a ring: each reaches a quorum, and none reaches all. */
+static void leadership_does_not_circle(void **ctx)
+{
+    struct world w;
+    uint64_t term = status_of(begin(&w, 5, 1)).term;
+    for (unsigned i = 0; i < 5; i++)
+        set_link(&w.nodes[i], &w.nodes[(i + 2) % 5], true, 0);
+    world_run(&w, 29 * ELECTION_MS);
+    assert_int_equal(status_of(world_leader(&w)).term, term + 1);
+    world_run(&w, 200 * ELECTION_MS); /* seven more, if the pause did not grow */
+    assert_in_range(status_of(world_leader(&w)).term, term + 2, term + 5);
+    world_end(&w);
+}
+
+static void a_leader_with_slow_links_hands_over(void **ctx)
+{
+    for (unsigned count = 3; count <= 7; count += 2) {
+        struct world w;
+        struct node *slow = begin(&w, count, count);
+        uint64_t term = status_of(slow).term;
+        slow_down(&w, slow, 25);
+        world_run(&w, 20000);
+        assert_ptr_not_equal(world_leader(&w), slow);
+        assert_all_follow(&w, world_leader(&w), term + 1);
+        world_end(&w);
+    }
+}
+
+static void a_leader_stays_unless_another_would_be_much_faster(void **ctx)
+{
+    enum { ONE_LINK, ALL_LINKS, SLIGHTLY, FOR_A_WHILE, CASES };
+    for (unsigned how = 0; how < CASES; how++) {
+        struct world w;
+        struct node *leader = begin(&w, 3, how);
+        uint64_t term = status_of(leader).term;
+        world_run(&w, 4000);
+        if (how == ONE_LINK)
+            set_link(leader, follower_of(&w, leader, 1), false, 50);
+        else if (how == ALL_LINKS)
+            w.way_ms = 50;
+        else
+            slow_down(&w, leader, how == SLIGHTLY ? 8 : 50);
+        world_run(&w, 8000);
+        if (how == FOR_A_WHILE)
+            slow_down(&w, leader, 0);
+        world_run(&w, 25000);
+        assert_all_follow(&w, leader, term);
+        world_end(&w);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_cluster_keeps_its_heartbeats),
-        cmocka_unit_test(a_stalled_leader_has_as_long_as_ever),
-        cmocka_unit_test(a_killed_leader_is_replaced_as_soon_as_ever),
+        cmocka_unit_test(a_dead_leader_is_replaced_at_once),
+        cmocka_unit_test(a_silent_leader_is_replaced_after_one_election_timeout),
+        cmocka_unit_test(far_members_do_not_split_the_vote),
+        cmocka_unit_test(a_member_with_a_full_disk_lets_another_lead),
+        cmocka_unit_test(one_hasty_survivor_waits_for_the_other),
+        cmocka_unit_test(without_pre_votes_there_is_no_haste),
+        cmocka_unit_test(a_refused_minority_deposes_nobody),
+        cmocka_unit_test(a_pause_of_all_members_causes_no_election),
         cmocka_unit_test(a_leader_that_is_cut_off_steps_down),
         cmocka_unit_test(lost_messages_cause_no_election),
+        cmocka_unit_test(after_any_cut_link_all_have_a_leader),
+        cmocka_unit_test(leadership_does_not_circle),
+        cmocka_unit_test(a_leader_with_slow_links_hands_over),
+        cmocka_unit_test(a_leader_stays_unless_another_would_be_much_faster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -150,7 +150,8 @@ err world_try(struct world *w, unsigned at)
         .server_version = {3, 7},
         .heartbeat_ms = w->heartbeat_ms ? w->heartbeat_ms : WORLD_TICK_MS,
         .election_ticks = WORLD_ELECTION,
-        .pre_vote = true,
+        .pre_vote = !n->without_pre_vote,
+        .fast_failover = !n->without_fast_failover,
         .strict_reconfig = !w->lenient,
         .decline_without_leader = w->declines,
         .snapshot_entries = w->snapshot_entries,
@@ -332,11 +333,13 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     /* Whether a state arrives is told later: the sender must not hear of it within its pass. */
     bool lost = from->cut || (to && to->cut) || prng_below(&w->prng, 100) < w->loss_percent;
     lost |= to && !node_knows(from, to->id); /* nobody connects to who it was not told of */
+    lost |= to && w->links[from->at][to->at].cut;
     if (!to || (lost && !state))
         return;
     struct packet *p = calloc(1, sizeof(*p));
     p->state = state;
     p->due_ms = w->now_ms + 1 + w->way_ms + (w->delay_ms ? prng_below(&w->prng, w->delay_ms) : 0);
+    p->due_ms += w->links[from->at][to->at].way_ms;
     p->message = raft_message_copy(m);
     if (m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_HEARTBEAT_RESP)
         w->pauses_named += m->reject_hint != 0;
@@ -501,6 +504,7 @@ static void node_pass(struct node *n)
             w->promoted = e->promoted[e->promoted_count - 1];
         w->promoted_count += (unsigned)e->promoted_count;
         n->stopped = e->stopped;
+        n->probes |= e->probe_peers;
         if (e->installed) {
             take_replies(n, e->replies);
             n->reborn = true;
@@ -516,14 +520,32 @@ static void node_pass(struct node *n)
     }
 }
 
+/* The answers come at once, and name the time that they would have taken. */
+static void node_probe(struct node *n)
+{
+    struct world *w = n->world;
+    n->probes = false;
+    for (unsigned i = 0; i < w->count; i++) {
+        const struct node *o = &w->nodes[i];
+        if (o == n || !o->running || o->frozen || o->cut || n->cut || w->links[n->at][i].cut ||
+            w->links[i][n->at].cut)
+            continue;
+        uint64_t ms = 2 * w->way_ms + w->links[n->at][i].way_ms + w->links[i][n->at].way_ms;
+        replica_peer_probed(n->replica, o->id, 1000 * (ms + 1), w->now_ms);
+    }
+}
+
 void world_step(struct world *w)
 {
     w->now_ms++;
     world_deliver(w);
     for (unsigned i = 0; i < w->count; i++) {
         struct node *n = &w->nodes[i];
-        if (n->running && !n->frozen)
+        if (n->running && !n->frozen) {
             node_pass(n);
+            if (n->probes || w->now_ms % 4000 == 500 * i)
+                node_probe(n);
+        }
         if (n->reborn) {
             n->reborn = false;
             n->installs++;

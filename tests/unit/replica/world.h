@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-#define WORLD_NODES_MAX 5
+#define WORLD_NODES_MAX 7
 #define WORLD_TICK_MS   10
 #define WORLD_ELECTION  10
 #define WORLD_HASHES    65536
@@ -66,6 +66,8 @@ struct node {
     bool frozen;   /* gets no time (SIGSTOP) */
     bool is_older; /* as a leader it does not announce that it takes bound proposals */
     struct replica_withdrawal last_proposal;
+    bool without_fast_failover, without_pre_vote; /* from its next start */
+    bool probes;                                  /* at the end of this step */
     struct disk disk;
     struct disk_job *jobs;
     struct disk_job **jobs_end;
@@ -126,6 +128,10 @@ struct world {
     struct packet *packets;
     uint64_t sent_count;   /* of messages, lost ones included */
     uint64_t pauses_named; /* heartbeats and their answers with a reject_hint */
+    struct {
+        bool cut;
+        unsigned way_ms;                       /* besides the world's */
+    } links[WORLD_NODES_MAX][WORLD_NODES_MAX]; /* from, to */
     unsigned loss_percent;
     unsigned snapshot_loss_percent;
     unsigned heartbeat_ms; /* 0: WORLD_TICK_MS */

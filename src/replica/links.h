@@ -1,0 +1,50 @@
+/* Leadership moves away from bad links.
+ *
+ * A cut link. A voter that cannot hear the leader keeps asking for pre-votes. A follower that hears
+ * the leader, and gets such requests an election timeout apart, probes its peers. If that voter and
+ * a quorum answer, the follower asks the leader to hand over to it. Followers do so in the order of
+ * their ids. The leader and the voter may be members of etcd.
+ *
+ * A slow leader. Each member knows from its probes how long it takes to reach a quorum, and
+ * followers tell that in their answers to heartbeats. A leader that takes much longer than one of
+ * them probes at every tick. If even its best time over ten seconds is much longer, it hands over.
+ * Jitter, loss and load lengthen many round trips, but not all of them.
+ *
+ * Every member that takes part in such a handover starts or grants no other for a pause, which
+ * doubles each time. Otherwise leadership would circle where no member reaches all others.
+ *
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+/* Of one peer. A time of 0 means never. */
+struct link {
+    uint64_t answered_ms, round_trip_us; /* its last answer to a probe */
+    uint64_t told_ms, quorum_us;         /* what it last said of its own time to a quorum */
+    uint64_t first_pre_vote_ms, last_pre_vote_ms; /* while this member heard the leader */
+};
+
+struct links {
+    uint64_t term;      /* in which the following was seen */
+    uint64_t quorum_us; /* as of the last tick; 0: not known */
+
+    uint64_t stranded; /* a voter that does not hear the leader; RAFT_NONE: none */
+    uint64_t stranded_ms;
+
+    struct slowness {
+        uint64_t since_ms; /* 0: this member does not seem to be a slow leader */
+        uint64_t best_us;  /* the lowest quorum_us since then */
+        uint64_t ticks, congested_ticks;
+    } slow;
+
+    uint64_t pause_ms, pause_end_ms;
+};
+
+/* True for a request to lead that comes during this member's pause. It must be dropped. */
+bool links_refuse(const struct replica *self, const struct raft_message *message);
+/* Raft has taken this message. */
+void links_heard(struct replica *self, const struct raft_message *message);
+void links_tick(struct replica *self);
+/* What this member tells its leader: its time to a quorum, or 0 if it should not lead. */
+uint64_t links_offer_us(const struct replica *self);
