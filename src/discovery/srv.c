@@ -1,5 +1,7 @@
 #include "discovery/srv.h"
 
+/* c-ares 1.28 deprecates calls whose successors the 1.18 of Debian 12 lacks. */
+#define CARES_NO_DEPRECATED
 #include <ares.h>
 #include <arpa/nameser.h>
 #include <poll.h>
