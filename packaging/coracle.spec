@@ -2,7 +2,7 @@
 # One package serves CentOS 7 and its successors, so it uses nothing that rpm 4.11 lacks, and no
 # macro of a distribution.
 
-%global _binary_payload w6.xzdio
+%global _binary_payload w2.xzdio
 %global _binary_filedigest_algorithm 8
 # The files are stripped and compressed already.
 %global debug_package %{nil}
