@@ -27,9 +27,13 @@ printf '%s:x:%s:\n' root 0 nonroot 65532 nobody 65534 >"$rootfs/etc/group"
 echo 'hosts: files dns' >"$rootfs/etc/nsswitch.conf"
 cp packaging/container/Containerfile "$dest/image/Dockerfile"
 
-name=localhost/coracle:$version
+# kubeadm demands an image that is named etcd.
+tag=$(scripts/image-tag.sh "$build/src/cmd/etcd")
+name=localhost/coracle/etcd:$tag
+release_name=localhost/coracle:${tag#*-coracle.}
+latest_name=localhost/coracle:latest
 if ! command -v buildah >/dev/null; then
-    echo "buildah is not installed; run: docker build -t $name $dest/image"
+    echo "buildah is not installed; run: docker build -t $name -t $release_name -t $latest_name $dest/image"
     exit
 fi
 builder() {
@@ -39,5 +43,10 @@ archive=$dest/coracle-$version-image.tar
 rm -f "$archive"
 # OCI's own manifest format has no field for HEALTHCHECK. OCI runtimes read Docker's format too.
 builder build --quiet --pull-never --isolation chroot --format docker --timestamp 0 -t "$name" "$dest/image"
-builder push --quiet "$name" "docker-archive:$archive:$name"
+builder push --quiet "$name" "docker-archive:$work/image.tar:$name"
+# buildah writes only one name into an archive.
+mkdir "$work/image"
+tar -xf "$work/image.tar" -C "$work/image"
+sed -i "s|\"$name\"|&,\"$release_name\",\"$latest_name\"|" "$work/image/manifest.json"
+(cd "$work/image" && tar -c --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -- *) >"$archive"
 echo "$archive"

@@ -1,6 +1,6 @@
 # Three members on one host, for development. There is no TLS, so the ports are on loopback only.
 x-member: &member
-  image: localhost/coracle:0.1.0
+  image: localhost/coracle:latest
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -87,7 +87,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: coracle}
       containers:
         - name: etcd
-          image: localhost/coracle:0.1.0
+          image: localhost/coracle:latest
           envFrom:
             - configMapRef: {name: etcd}
           env:

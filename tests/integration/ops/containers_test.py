@@ -72,7 +72,9 @@ class Image:
         self.root.mkdir()
         run("tar", "-xf", next(work.glob("*-image.tar")), "-C", work)
         (manifest,) = json.loads((work / "manifest.json").read_text())
-        (self.name,) = manifest["RepoTags"]
+        for_kubeadm, versioned, self.name = manifest["RepoTags"]
+        version = re.fullmatch(r"localhost/coracle/etcd:3\.7\.\d+-coracle((\.[0-9a-z]+)+)", for_kubeadm)[1][1:]
+        assert versioned == "localhost/coracle:" + version
         self.config = json.loads((work / manifest["Config"]).read_text())["config"]
         for layer in manifest["Layers"]:
             run("tar", "-xf", work / layer, "-C", self.root)
