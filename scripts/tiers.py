@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parent.parent
 
 # Shards that consist of tests with the suite `long-SHARD`.
 TEST_SHARDS = ("bugs", "seeds", "crashes", "faults", "kills", "threads", "large", "clients", "versions",
-               "packages", "manual")
+               "packages", "kubernetes", "manual")
 # The others repeat the ordinary run's tests or gates with another tool.
 SHARDS = TEST_SHARDS + ("fuzz", "tidy", "coverage")
 TIERS = frozenset(["quick", "ordinary"] + ["long-" + shard for shard in TEST_SHARDS])
