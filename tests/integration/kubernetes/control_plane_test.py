@@ -176,10 +176,9 @@ def restart_in_turn(plane):
 def replace_a_member(plane):
     node = plane.members[2]
     old = node.status()["header"]["member_id"]
-    node.may_exit(0)
     done = node.kubeadm("reset", "phase", "remove-etcd-member", "-v=2")
     assert "Updated etcd member list" in done.stderr, done  # it only warns of a failure
-    node.wait_exit(0)
+    node.wait_exit(0, 1)  # 1 if kubeadm deletes the directory before the member has closed its store
     assert not (node.dir / "member").exists(), "kubeadm has emptied the directory"
     node.join()
     assert node.status()["header"]["member_id"] != old
