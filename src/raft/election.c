@@ -1,3 +1,5 @@
+/* Elections (Raft paper, sections 5.2 and 5.4.1), with the pre-vote of Ongaro's thesis (section
+ * 9.6). R1 to R4 are the invariants in raft.h. */
 #include "base/bug.h"
 #include "raft/raft_internal.h"
 
@@ -65,6 +67,8 @@ static void hear_commit(struct raft *self, const struct raft_message *m)
         raft_become_follower(self, self->term, RAFT_NONE);
 }
 
+/* Asks all voters, and names our last entry so that they can compare logs. A pre-vote asks about
+ * the next term without entering it, so a member that cannot win disturbs nobody (thesis 9.6). */
 static void campaign(struct raft *self, enum raft_campaign kind)
 {
     enum raft_message_type type = RAFT_MSG_VOTE;
@@ -104,6 +108,9 @@ static void campaign(struct raft *self, enum raft_campaign kind)
     }
 }
 
+/* Campaigns, if this member may. It must know the voters: a configuration takes effect when it is
+ * applied, and a majority of one that is two changes old need not overlap the present one
+ * (thesis 4.1). */
 void raft_hup(struct raft *self, enum raft_campaign kind)
 {
     if (self->role == RAFT_LEADER) {
@@ -159,6 +166,8 @@ int raft_compare_log(const struct raft *self, const struct raft_message *request
                : -1;
 }
 
+/* A member that has heard a leader within the election timeout ignores candidates (thesis 4.2.3),
+ * except one that the leader has asked to take over (thesis 3.10). */
 bool raft_vote_is_disruptive(const struct raft *self, const struct raft_message *m)
 {
     if (m->type != RAFT_MSG_VOTE && m->type != RAFT_MSG_PRE_VOTE)
@@ -168,6 +177,9 @@ bool raft_vote_is_disruptive(const struct raft *self, const struct raft_message 
     return in_lease && !bytes_equal(m->context, CAMPAIGN_TRANSFER);
 }
 
+/* RequestVote of figure 2. One vote in a term keeps R1. Voting only for a log that is at least as
+ * up to date as ours keeps R4 (paper 5.4.1). The answer leaves once the vote is durable
+ * (thesis 3.8). */
 err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
@@ -210,6 +222,8 @@ static bool own_vote_is_in(const struct raft *self)
     return !own || own->ballot == RAFT_BALLOT_YES || BUG(leads_before_durable);
 }
 
+/* Counts the answer. A won pre-vote begins the election. The winner of that sends an empty entry at
+ * once, which announces it and lets it commit in its term (paper 5.2 and 8). */
 err raft_recv_vote_answer(struct raft *self, const struct raft_message *m)
 {
     enum raft_role role = self->role;
