@@ -9,6 +9,8 @@ import sys
 
 from ledger import PAGES, ROOT, blocks, mismatches
 
+INTERNALS = sorted(ROOT.glob("docs/internals/*.md"))
+
 
 def prose(page):
     return re.sub(r"```.*?```", "", page.read_text(), flags=re.S)
@@ -20,7 +22,7 @@ def anchors(page):
 
 
 def links():
-    for page in PAGES:
+    for page in PAGES + INTERNALS:
         for path, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", prose(page)):
             target = page.parent / (path or page.name)
             if not target.exists() or (anchor and anchor not in anchors(target)):
@@ -28,8 +30,19 @@ def links():
         for path in re.findall(r"(?:^|`)((?:src|tests|scripts|packaging|bench)/[\w/-]+\.\w+)", page.read_text(), re.M):
             if not (ROOT / path).exists():
                 yield "%s: there is no file %s" % (page.name, path)
-        if page != PAGES[0] and "(%s)" % page.relative_to(ROOT) not in prose(PAGES[0]):
+        if page in PAGES[1:] and "(%s)" % page.relative_to(ROOT) not in prose(PAGES[0]):
             yield "README.md has no link to " + page.name
+
+
+def internals():
+    """These pages have an index of their own, and name source files from src/."""
+    index = ROOT / "docs/internals/README.md"
+    for page in INTERNALS:
+        if page != index and "(%s)" % page.name not in prose(index):
+            yield "internals/README.md has no link to " + page.name
+        for path in re.findall(r"\b\w+/\w+\.[ch]\b", page.read_text()):
+            if not (ROOT / "src" / path).exists():
+                yield "internals/%s: there is no file src/%s" % (page.name, path)
 
 
 def settings(etcd):
@@ -58,4 +71,5 @@ def translation():
 
 
 if __name__ == "__main__":
-    sys.exit("\n".join([*links(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(), *mismatches()]) or 0)
+    sys.exit("\n".join([*links(), *internals(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(),
+                        *mismatches()]) or 0)
