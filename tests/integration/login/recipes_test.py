@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the commands of "Users and roles" in docs/security.md, and tries what each user may then do.
+"""Adds the users of docs/production.md and docs/security.md, and tries what each user may then do.
 
     recipes_test.py ETCD ETCDCTL ETCDUTL
 """
@@ -9,11 +9,13 @@ import tempfile
 
 from harness.cluster import Cluster
 from harness.programs import run
-from integration.manual.ledger import own_commands
+from integration.manual.ledger import blocks
 
 from common import CHEAP_PASSWORDS, Etcdctl, equal
 
 KUBERNETES = "kube-apiserver-etcd-client"
+RECIPES = [("production.md", "Add users"), ("security.md", "Teams by prefix"), ("security.md", "A read-only user"),
+           ("security.md", "Kubernetes")]
 DENIED = "Error: etcdserver: permission denied"
 
 
@@ -49,8 +51,10 @@ def main():
             url = "https://" + cluster.members[0].secure_client
             variables = dict(PATH=os.path.dirname(etcdctl) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=url,
                              ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s", ROOT_PASSWORD="r",
-                             ANN_PASSWORD="a", VIEWER_PASSWORD="v", **certificate("app"))
-            run("sh", "-euc", "".join(own_commands()), environment=variables, timeout_s=600)
+                             ANN_PASSWORD="a", VIEWER_PASSWORD="v", **certificate("root"))
+            script = "".join(commands for place in RECIPES for commands, _ in blocks(*place))
+            run("sh", "-euc", script, environment=variables, timeout_s=600)
+            run(etcdctl, "snapshot", "save", "backup.db", environment=variables | certificate("backup"))
             run(etcdutl, "snapshot", "status", "backup.db")
             try_users(Etcdctl(etcdctl, url))
             try_certificates_at_v2(etcdctl, url)

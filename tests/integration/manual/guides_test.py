@@ -1,43 +1,90 @@
-"""Sets up docs/cluster.md, and runs the examples of the other pages on its hosts.
+"""Sets up docs/production.md, and runs the examples of the other operating pages on its hosts.
 
     guides_test.py BUILD
 """
-import contextlib
 import os
 import shutil
 import sys
 import tempfile
 
 from harness.packages import make_deb
-from harness.programs import need
+from harness.programs import need, run
 
-from ledger import blocks, check_all_ran, ran
-from reader import copy, enter, installed
+from ledger import blocks, check_all_ran
+from reader import copy, enter, installed, serving
 
-CONF = "/etc/etcd/etcd.conf"
+AS_APP = "ETCDCTL_CERT=pki/app.crt ETCDCTL_KEY=pki/app.key etcdctl "
+CURL = "curl -s --cacert pki/ca.crt --cert pki/%s.crt --key pki/%s.key "
 
 
-def members(reader):
-    add, promote = blocks("members.md", "Add a member")
-    printed = [line for line in reader.run(add)[0].splitlines(True) if line.startswith("ETCD_")]
-    assert len(printed) == 4, printed
-    (configure, _), = blocks("cluster.md", "Configure and start")
-    enter(reader.hosts["etcd4"], configure.replace("\nEND\n", "\n%sEND\n" % "".join(printed)))
-    reader.run(promote)
+def at(host):
+    return "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl " % host.address
+
+
+def looking(reader):
+    for page in "etcdctl.md", "leases.md", "troubleshooting.md", "status-page.md":
+        reader.follow(page)
+    enter(reader.admin, CURL % ("app", "app") + "-f https://192.168.0.11:2379/status/data")
+    reader.follow("monitoring.md", "Health checks")
+    reader.follow("upkeep.md", "Defragmentation")
+
+
+def users(reader):
+    enter(reader.admin, "ANN_PASSWORD=a VIEWER_PASSWORD=v")
+    reader.follow("security.md", "Teams by prefix", "A read-only user", "Kubernetes", "A certificate without a name")
+    reader.follow("json-api.md")
+    enter(reader.admin, "etcdctl get /app/greeting --print-value-only", "hello\n")
+    enter(reader.admin, CURL % ("root", "root") + "$API/kv/range -d {}", "CommonName of client …\n")
+    enter(reader.admin, "curl -s $TLS -H 'Authorization: ended.1' $API/kv/range -d '{\"key\":\"YQ==\"}' -o /dev/null "
+          "-w %{http_code}", "401")
+
+
+def proxies(reader):
+    (gateway, _), (grpc_proxy, _) = blocks("proxies.md")
+    with serving(reader.admin, gateway):
+        enter(reader.admin, "ETCDCTL_ENDPOINTS=https://127.0.0.1:23790 etcdctl put a b", "OK\n", repeat=True)
+    with serving(reader.admin, grpc_proxy):
+        enter(reader.admin, "ETCDCTL_ENDPOINTS=http://127.0.0.1:23790 etcdctl --user root:$ROOT_PASSWORD put a b",
+              "OK\n", repeat=True)
+
+
+def inside_a_member(reader):
+    host = reader.members[0]
+    host.sh("cp /etc/etcd/etcd.conf /root")
+    enter(reader.admin, "PATH=$PATH:" + os.path.dirname(shutil.which("go")))
+    enable, profile, trace = blocks("profiles-and-traces.md")
+    reader.run(enable)
+    assert "Type: cpu" in reader.run(profile)[0]
+    reader.run(trace)
+    reader.follow("logs.md", "Rotation")
+    reader.follow("json-api.md", "Log in")
+    reader.follow("logs.md", "Changing the level of a running member")
+    enter(host, "grep 'set log level' /var/log/etcd/etcd.log", repeat=True)
+    host.sh("cp /root/etcd.conf /etc/etcd; systemctl restart etcd")
+
+
+def add_and_remove(reader):
+    host = reader.hosts["etcd4"]
+    pack, add, start, promote = blocks("members.md", "Add a member")
+    reader.run(pack)
+    copy(reader.admin, "/root/etcd4.tar", host)
+    reader.run(blocks("production.md", "Hand them out")[1], [host])
+    reader.follow("production.md", "Configure", hosts=[host])
+    for block in add, start, promote:
+        reader.run(block)
+    enter(reader.admin, at(host) + "get /app/config --print-value-only", "blue\n", repeat=True)
     reader.follow("members.md", "Remove a member")
-    enter(reader.hosts["etcd4"], "systemctl show etcd -p ActiveState --value", "inactive\n", repeat=True)
+    enter(host, "systemctl show etcd -p ActiveState --value", "inactive\n", repeat=True)
 
 
 def backups(reader):
-    first, *others = reader.members
     reader.follow("backup.md", "Nightly backups", "Save one snapshot", "Inspect a snapshot")
-    enter(first, "etcdctl put /message later")
-    for host in others:
-        host.sh("mkdir -p /backups")
-        copy(first, "/backups/etcd.db", host)
-    reader.follow("backup.md", "Restore", "The v2 tool's backup")
+    enter(reader.admin, "etcdctl put /app/config later")
     for host in reader.members:
-        enter(host, "etcdctl get /message", "/message\nHello\n", repeat=True)
+        copy(reader.admin, "/root/etcd.db", host, "/backups/etcd.db")
+    reader.follow("backup.md", "Restore")
+    for host in reader.members:
+        enter(reader.admin, at(host) + "get /app/config --print-value-only", "blue\n", repeat=True)
 
 
 def upgrade(reader, build):
@@ -55,69 +102,61 @@ def upgrade(reader, build):
             assert host.main_pid() != before
 
 
+def certificates(reader):
+    """A restart after each step makes the members shake hands again."""
+    renew, revoke, *replace = blocks("security.md", "Changing certificates")
+    for block in renew, revoke:
+        reader.run(block)
+        reader.hand_out_certificates()
+    enter(reader.admin, "! " + CURL % ("app", "app") + "https://192.168.0.11:2379/version", repeat=True)
+    for block, host in zip(replace, reader.members, strict=True):
+        reader.run(block)
+        reader.hand_out_certificates()
+        host.sh("systemctl restart etcd")
+        reader.follow("production.md", "Check")
+    enter(reader.admin, AS_APP + "get /app/config --print-value-only", "blue\n")
+    enter(reader.admin, "! curl --cacert pki/ca.crt --cert pki.old/nameless.crt --key pki.old/nameless.key "
+          "https://192.168.0.11:2379/version")
+
+
+def new_address(reader):
+    host = reader.hosts["etcd3"]
+    stop, update, start, check = blocks("members.md", "Change a member's IP address")
+    reader.run(stop)
+    reader.run(update)
+    reader.hand_out_certificates()
+    host.sh("ip addr flush dev eth0; ip addr add 192.168.0.23/24 dev eth0")
+    reader.run(start)
+    reader.run(check)
+    host.sh("systemctl start etcd-backup")
+
+
+def downgrade(reader):
+    reader.follow("mixed-clusters.md", "Down to 3.6 and up again")
+    enter(reader.admin, CURL % ("root", "root") + "https://192.168.0.11:2379/version", '…"etcdcluster":"3.6.0"…',
+          repeat=True)
+
+
 def quota(reader):
     host = reader.members[0]
-    host.sh("echo ETCD_QUOTA_BACKEND_BYTES=5000000 >>%s; systemctl restart etcd" % CONF)
-    enter(host, "head -c 1000000 /dev/zero | etcdctl put large 2>&1 | grep 'space exceeded'", repeat=True)
-    enter(host, "etcdctl alarm list | grep NOSPACE", repeat=True)
+    host.sh("echo ETCD_QUOTA_BACKEND_BYTES=5000000 >>/etc/etcd/etcd.conf; systemctl restart etcd")
+    enter(reader.admin, "head -c 1000000 /dev/zero | %s put large 2>&1 | grep 'space exceeded'" % at(host), repeat=True)
+    enter(reader.admin, "etcdctl alarm list | grep NOSPACE", repeat=True)
     reader.follow("upkeep.md", "Quota")
-    enter(host, "etcdctl put large small", "OK\n")
-
-
-@contextlib.contextmanager
-def serving(host, commands):
-    """Commands that do not return run as a service, in an empty folder."""
-    host.write("/root/example", "cd $(mktemp -d)\n" + commands)
-    host.sh("systemd-run --collect --unit example bash -e /root/example")
-    yield
-    ran(commands)
-    host.sh("systemctl stop example")
-
-
-def servers(host):
-    """The spare host takes the addresses of these examples, and etcd1 is their discovery service."""
-    host.sh("ip addr add 10.0.0.1 dev lo; echo 192.168.0.11 service.example.com >>/etc/hosts")
-    with serving(host, blocks("logs.md", "Rotation")[0][0]):
-        enter(host, "grep 'ready to serve' /var/log/etcd/etcd.log", repeat=True)
-    with serving(host, "export ETCD_ENABLE_PPROF=true\n" + blocks("profiles-and-traces.md", "Traces")[0][0]):
-        enter(host, "etcdctl put a b", repeat=True)
-        enter(host, "PATH=$PATH:" + os.path.dirname(shutil.which("go")))
-        shown = enter(host, *blocks("profiles-and-traces.md", "Profiles")[0])
-        assert "Type: cpu" in shown and "goroutine profile" in shown, shown
-    (size, _), (start, _) = blocks("discovery.md", "Through another cluster")
-    enter(host, "TOKEN=example\n" + size, "OK\n")
-    host.sh("ip addr add 10.0.0.2 dev lo; ip addr add 10.0.0.3 dev lo")
-    three = "".join(start.replace("name a", "name " + name).replace("10.0.0.1", "10.0.0.%d" % number).strip() + " &\n"
-                    for number, name in enumerate("abc", 1))
-    for proxy, _ in blocks("proxies.md"):
-        with serving(host, "TOKEN=example\n" + three + proxy):
-            enter(host, "etcdctl --endpoints 127.0.0.1:23790 put a b", "OK\n", repeat=True)
-
-
-def lost_password(reader):
-    enter(reader.members[0], "etcdctl user add root:forgotten; etcdctl auth enable")
-    reader.follow("drills.md", "If the cluster has no client certificates")
-    for host in reader.members:
-        enter(host, "etcdctl --user root:$ROOT_PASSWORD user list", "root\n", repeat=True)
+    enter(reader.admin, "etcdctl put large small", "OK\n")
 
 
 def main(build):
-    need("go")
-    with installed(build, etcd4="192.168.0.14") as reader:
+    need("go", "openssl")
+    run("go", "tool", "-n", "pprof", timeout_s=1200)  # Go builds it once, into a cache that the hosts then find
+    with installed(build, admin="192.168.0.10", etcd4="192.168.0.14") as reader:
         reader.hosts["etcd3"].sh("mount -t tmpfs -o mode=700,uid=etcd disk /var/lib/etcd; mkdir /var/lib/etcd/lost+found")
-        for page in "cluster.md", "etcdctl.md", "leases.md", "v2.md", "troubleshooting.md":
-            reader.follow(page)
-        reader.follow("monitoring.md", "Health checks")
-        reader.follow("upkeep.md", "Defragmentation")
-        reader.follow("logs.md", "Changing the level of a running member")
-        members(reader)
-        servers(reader.hosts["etcd4"])
-        backups(reader)
+        reader.set_up_production()
+        for step in looking, users, proxies, inside_a_member, add_and_remove, backups:
+            step(reader)
         upgrade(reader, build)
-        reader.follow("mixed-clusters.md", "Down to 3.6 and up again")
-        enter(reader.members[0], "curl -s 127.0.0.1:2379/version", '…"etcdcluster":"3.6.0"…', repeat=True)
-        quota(reader)
-        lost_password(reader)
+        for step in certificates, downgrade, new_address, quota:
+            step(reader)
 
 
 if __name__ == "__main__":

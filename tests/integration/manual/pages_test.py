@@ -61,10 +61,17 @@ def symptoms(programs):
             yield "troubleshooting.md: no program says `%s`" % message
 
 
+def tests_named():
+    for page in ROOT.glob("docs/*.md"):
+        if page.name != "testing.md":
+            for name in re.findall(r"\btests/\S+|\w+_test\.\w+", page.read_text()):
+                yield "%s is for users; describe %s in testing.md" % (page.name, name)
+
+
 def translation():
     """The Chinese guide has only commands and outputs of the English pages."""
     english = {(re.sub(r"^# on .*\n| +# .*", "", commands), output)
-               for page in ("install.md", "centos.md", "cluster.md", "v2.md", "backup.md")
+               for page in ("install.md", "centos.md", "cluster.md", "v2.md")
                for commands, output in blocks(page)}
     for commands, _ in set(blocks("cluster.zh.md")) - english:
         yield "cluster.zh.md: no English page has this block:\n" + commands
@@ -72,4 +79,4 @@ def translation():
 
 if __name__ == "__main__":
     sys.exit("\n".join([*links(), *internals(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(),
-                        *mismatches()]) or 0)
+                        *tests_named(), *mismatches()]) or 0)

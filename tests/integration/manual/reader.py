@@ -41,6 +41,16 @@ def copy(source, path, target, new_path=None):
     shutil.copy(source.outside(path), target.outside(new_path or path))
 
 
+@contextlib.contextmanager
+def serving(host, commands):
+    """Runs commands that do not return as a service, with the variables of the host's shell."""
+    host.write("/root/example", "cd /root; . ./.variables\n" + commands)
+    host.sh("systemd-run --collect --unit example bash -e /root/example")
+    yield
+    ran(commands)
+    host.sh("systemctl stop example")
+
+
 def new_host(network, name, address):
     host = network.host(name, address)
     host.may_exit(1)  # the drills make members fail, and each block checks its own outcome
@@ -54,6 +64,7 @@ class Reader:
     def __init__(self, hosts):
         self.hosts = hosts
         self.members = [hosts[name] for name in MEMBERS]
+        self.admin = hosts.get("admin")
 
     def run(self, block, hosts=None):
         commands, output = block
@@ -73,7 +84,7 @@ class Reader:
         pack, unpack = blocks("production.md", "Hand them out")
         self.run(pack)
         for host in self.members:
-            copy(self.hosts["admin"], "/root/%s.tar" % host.name, host)
+            copy(self.admin, "/root/%s.tar" % host.name, host)
         self.run(unpack)
 
     def set_up_production(self):
