@@ -10,46 +10,49 @@
 /* member */
 X(STR, name, "name", "default", NULL, LIVE, "member name")
 X(STR, data_dir, "data-dir", "", NULL, LIVE, "data directory; empty means NAME.etcd")
-X(STR, wal_dir, "wal-dir", "", NULL, LIVE, "directory of the write-ahead log, if apart")
+X(STR, wal_dir, "wal-dir", "", NULL, LIVE,
+  "directory of the write-ahead log, if outside the data directory")
 X(BOOL, snap_db_placeholder, "snap-db-placeholder", "false", NULL, LIVE,
   "keep a file without data at member/snap/db, for start scripts that test for it")
 X(UINT, snapshot_count, "snapshot-count", "10000", NULL, LIVE, "applied entries between snapshots")
-X(UINT, heartbeat_interval_ms, "heartbeat-interval", "100", NULL, LIVE, "heartbeat in ms")
+X(UINT, heartbeat_interval_ms, "heartbeat-interval", "100", NULL, LIVE,
+  "time between the leader's heartbeats, in ms")
 X(UINT, election_timeout_ms, "election-timeout", "1000", NULL, LIVE,
   "election timeout in ms; from 5 heartbeats to 50000")
 X(BOOL, initial_election_tick_advance, "initial-election-tick-advance", "true", NULL, LIVE,
-  "first election comes sooner after a start")
+  "shorten the wait for the first election after a start")
 X(URLS, listen_peer_urls, "listen-peer-urls", "http://localhost:2380", NULL, LIVE,
   "URLs to listen on for members; each host is an IP address or localhost")
 X(URLS, listen_client_urls, "listen-client-urls", "http://localhost:2379", NULL, LIVE,
   "URLs to listen on for clients; needs advertise-client-urls")
 X(URLS, listen_client_http_urls, "listen-client-http-urls", "", NULL, LIVE,
-  "where to listen for clients, HTTP only")
+  "URLs to listen on for HTTP clients; listen-client-urls then serve only gRPC")
 X(URLS, listen_metrics_urls, "listen-metrics-urls", "", NULL, LIVE,
-  "where else to serve metrics and health")
+  "additional URLs that serve only metrics and health")
 X(UINT, max_snapshots, "max-snapshots", "5", NULL, INERT, "snapshot files kept")
 X(UINT, max_wals, "max-wals", "5", NULL, INERT, "log files kept")
 X(INT, quota_backend_bytes, "quota-backend-bytes", "0", NULL, LIVE,
-  "most bytes in use in the store; 0 is 2 GiB, negative is no limit")
+  "maximum size of the data in use, in bytes; 0 is 2 GiB, negative is no limit")
 X(STR, freelist_type, "backend-bbolt-freelist-type", "", NULL, INERT,
   "freelist of etcd's store file")
 X(DURATION, backend_batch_interval_ns, "backend-batch-interval", "0s", NULL, INERT,
   "longest time before the store commits")
 X(INT, backend_batch_limit, "backend-batch-limit", "0", NULL, INERT,
   "operations before the store commits")
-X(UINT, max_txn_ops, "max-txn-ops", "128", NULL, LIVE, "most operations in a transaction")
+X(UINT, max_txn_ops, "max-txn-ops", "128", NULL, LIVE,
+  "maximum number of operations in a transaction")
 X(UINT, max_request_bytes, "max-request-bytes", "1572864", NULL, LIVE,
   "largest client request in bytes; at most 64 MiB")
 X(INT, client_threads, "client-threads", "-1", NULL, LIVE,
   "threads that serve clients, from 0 to 8; -1 follows the processors")
 X(UINT, max_concurrent_streams, "max-concurrent-streams", "4294967295", NULL, LIVE,
-  "most open calls on one client connection")
+  "maximum number of open calls on one client connection")
 X(DURATION, keepalive_min_ns, "grpc-keepalive-min-time", "5s", NULL, LIVE,
   "shortest time allowed between a client's pings")
 X(DURATION, keepalive_interval_ns, "grpc-keepalive-interval", "2h0m0s", NULL, LIVE,
   "time between the server's pings; 0 is off")
 X(DURATION, keepalive_timeout_ns, "grpc-keepalive-timeout", "20s", NULL, LIVE,
-  "wait for the answer to a ping")
+  "timeout for the answer to a ping")
 X(BOOL, socket_reuse_port, "socket-reuse-port", "false", "socket-options.reuse-port", LIVE,
   "SO_REUSEPORT on listeners")
 X(BOOL, socket_reuse_address, "socket-reuse-address", "false", "socket-options.reuse-address", LIVE,
@@ -58,7 +61,7 @@ X(DURATION, raft_read_timeout_ns, "raft-read-timeout", "5s", "-", LIVE,
   "read timeout of member connections; at least 5s")
 X(DURATION, raft_write_timeout_ns, "raft-write-timeout", "5s", "-", LIVE,
   "write timeout of member connections; at least 5s")
-X(INT, max_learners, "max-learners", "1", NULL, LIVE, "learners allowed")
+X(INT, max_learners, "max-learners", "1", NULL, LIVE, "maximum number of learners")
 X(UINT, snapshot_catchup_entries, "snapshot-catchup-entries", "5000", NULL, LIVE,
   "log entries kept for slow members")
 X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in memory")
@@ -70,7 +73,7 @@ X(STR, initial_cluster, "initial-cluster", "", NULL, LIVE, "NAME=URL list of the
 X(STR, initial_cluster_state, "initial-cluster-state", "new", NULL, LIVE,
   "new to found a cluster, existing to join one")
 X(STR, initial_cluster_token, "initial-cluster-token", "etcd-cluster", NULL, LIVE,
-  "keeps clusters with the same URLs apart; equal on all members")
+  "distinguishes clusters with the same URLs; must be equal on all members")
 X(URLS, advertise_client_urls, "advertise-client-urls", "http://localhost:2379", NULL, LIVE,
   "URLs at which clients reach this member")
 X(STR, discovery_srv, "discovery-srv", "", NULL, LIVE,
@@ -94,7 +97,7 @@ X(DURATION, discovery_keepalive_timeout_ns, "discovery-keepalive-timeout", "6s",
   "time limit for the discovery service to answer a ping")
 X(BOOL, discovery_insecure_transport, "discovery-insecure-transport", "true",
   "discovery-config.client.secure.insecure-transport", LIVE,
-  "false: discovery endpoints without a scheme use TLS")
+  "if false, discovery endpoints without a scheme use TLS")
 X(BOOL, discovery_skip_verify, "discovery-insecure-skip-tls-verify", "false",
   "discovery-config.client.secure.insecure-skip-tls-verify", LIVE,
   "accept any certificate of the discovery service")
@@ -103,7 +106,7 @@ X(STR, discovery_cert, "discovery-cert", "", "discovery-config.client.secure.cer
 X(STR, discovery_key, "discovery-key", "", "discovery-config.client.secure.key", LIVE,
   "private key of discovery-cert")
 X(STR, discovery_cacert, "discovery-cacert", "", "discovery-config.client.secure.cacert", LIVE,
-  "authorities that vouch for the discovery service")
+  "CA file to verify the discovery service")
 X(STR, discovery_user, "discovery-user", "", "discovery-config.client.auth.username", LIVE,
   "user at the discovery service")
 X(STR, discovery_password, "discovery-password", "", "discovery-config.client.auth.password", LIVE,
@@ -111,7 +114,7 @@ X(STR, discovery_password, "discovery-password", "", "discovery-config.client.au
 X(STR, discovery_fallback, "discovery-fallback", "exit", "-", INERT,
   "what follows a failed discovery: exit")
 X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,
-  "refuse changes of members that cost the quorum")
+  "refuse membership changes that would lose the quorum")
 X(BOOL, pre_vote, "pre-vote", "true", NULL, LIVE, "start an election only if a majority would vote")
 X(BOOL, decline_without_leader, "decline-without-leader", "true", NULL, LIVE,
   "send clients on to other members after three election timeouts without a leader")
@@ -138,7 +141,7 @@ X(STR, client_key_file, "client-key-file", "", "client-transport-security.client
 X(BOOL, client_cert_auth, "client-cert-auth", "false", "client-transport-security.client-cert-auth",
   LIVE, "clients must show a certificate")
 X(STR, client_crl_file, "client-crl-file", "", "ClientTLSInfo.CRLFile", LIVE,
-  "revoked client certificates")
+  "revocation list (CRL) for clients' certificates")
 X(STRS, client_allowed_hostname, "client-cert-allowed-hostname", "",
   "client-transport-security.allowed-hostname", LIVE, "host names allowed in client certificates")
 X(STRS, client_allowed_cn, "client-cert-allowed-cn", "", "client-transport-security.allowed-cn",
@@ -147,7 +150,7 @@ X(BOOL, metrics_skip_san, "metrics-skip-client-san-verification", "false",
   "client-transport-security.skip-client-san-verification", LIVE,
   "on https metrics URLs, do not compare a client's certificate with its address")
 X(STR, trusted_ca_file, "trusted-ca-file", "", "client-transport-security.trusted-ca-file", LIVE,
-  "CA of the clients")
+  "CA file to verify clients' certificates")
 X(BOOL, auto_tls, "auto-tls", "false", "client-transport-security.auto-tls", LIVE,
   "use a self-signed certificate on the client port")
 X(STR, peer_cert_file, "peer-cert-file", "", "peer-transport-security.cert-file", LIVE,
@@ -162,7 +165,7 @@ X(STR, peer_client_key_file, "peer-client-key-file", "", "peer-transport-securit
 X(BOOL, peer_client_cert_auth, "peer-client-cert-auth", "false",
   "peer-transport-security.client-cert-auth", LIVE, "members must show a certificate")
 X(STR, peer_trusted_ca_file, "peer-trusted-ca-file", "", "peer-transport-security.trusted-ca-file",
-  LIVE, "CA of the members")
+  LIVE, "CA file to verify members' certificates")
 X(STRS, peer_allowed_cn, "peer-cert-allowed-cn", "", "peer-transport-security.allowed-cn", LIVE,
   "names allowed in members' certificates")
 X(STRS, peer_allowed_hostname, "peer-cert-allowed-hostname", "",
@@ -175,7 +178,7 @@ X(BOOL, peer_auto_tls, "peer-auto-tls", "false", "peer-transport-security.auto-t
 X(UINT, self_signed_validity_years, "self-signed-cert-validity", "1", NULL, LIVE,
   "years that self-signed certificates last")
 X(STR, peer_crl_file, "peer-crl-file", "", "PeerTLSInfo.CRLFile", LIVE,
-  "revoked members' certificates")
+  "revocation list (CRL) for members' certificates")
 X(STRS, cipher_suites, "cipher-suites", "", NULL, LIVE, "TLS cipher suites")
 X(STRS, cors, "cors", "*", NULL, LIVE, "origins allowed to use the JSON gateway")
 X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted on plain HTTP")
@@ -185,21 +188,23 @@ X(STR, auth_token, "auth-token", "simple", NULL, LIVE,
   "kind of login token: simple, jwt with options, or empty")
 X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes, from 4 to 31")
 X(STR, audit_log, "audit-log", "", NULL, LIVE,
-  "file that records refused and changing calls; `log`: the process's log")
-X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE, "life of simple tokens in s")
+  "file that records changes and refused calls; `log` means the member's log")
+X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE,
+  "seconds after its last use until a simple token expires")
 
 /* logs, metrics and traces */
-X(BOOL, enable_pprof, "enable-pprof", "false", NULL, LIVE, "runtime profiles over HTTP")
-X(STR, metrics, "metrics", "basic", NULL, LIVE, "basic or extensive")
+X(BOOL, enable_pprof, "enable-pprof", "false", NULL, LIVE,
+  "serve CPU and memory profiles at /debug/pprof/")
+X(STR, metrics, "metrics", "basic", NULL, LIVE, "detail of the metrics: basic or extensive")
 X(BOOL, distributed_tracing, "enable-distributed-tracing", "false", NULL, LIVE,
-  "OpenTelemetry traces")
+  "send OpenTelemetry traces")
 X(STR, tracing_address, "distributed-tracing-address", "localhost:4317", NULL, LIVE,
-  "where traces go")
+  "address of the OpenTelemetry collector")
 X(STR, tracing_service, "distributed-tracing-service-name", "etcd", NULL, LIVE,
   "service name in traces")
-X(STR, tracing_instance, "distributed-tracing-instance-id", "", NULL, LIVE, "instance in traces")
+X(STR, tracing_instance, "distributed-tracing-instance-id", "", NULL, LIVE, "instance ID in traces")
 X(INT, tracing_rate, "distributed-tracing-sampling-rate", "0", NULL, LIVE,
-  "traces sampled of a million")
+  "number of calls to trace out of a million")
 X(STR, logger, "logger", "zap", NULL, LIVE, "kind of logger; zap")
 X(STRS, log_outputs, "log-outputs", "default", NULL, LIVE,
   "default, stdout, stderr, systemd/journal or file paths")
@@ -208,21 +213,23 @@ X(STR, log_format, "log-format", "json", NULL, LIVE, "json or console")
 X(BOOL, log_rotation, "enable-log-rotation", "false", NULL, LIVE, "rotate the log file")
 X(STR, log_rotation_json, "log-rotation-config-json",
   "{\"maxsize\": 100, \"maxage\": 0, \"maxbackups\": 0, \"localtime\": false, \"compress\": false}",
-  NULL, LIVE, "how to rotate it")
+  NULL, LIVE, "settings of the log rotation, as JSON")
 X(DURATION, warning_apply_ns, "warning-apply-duration", "100ms", NULL, LIVE,
-  "an apply that takes longer is logged")
+  "warn if applying a request takes longer")
 X(DURATION, warning_unary_ns, "warning-unary-request-duration", "300ms", NULL, LIVE,
-  "a call that takes longer is logged")
+  "warn if a call takes longer")
 
 /* other settings */
 X(STR, config_file, "config-file", "", "-", LIVE,
   "YAML or JSON file; other flags and the environment are then ignored")
 X(BOOL, version, "version", "false", "-", LIVE, "print the version and exit")
 X(BOOL, force_new_cluster, "force-new-cluster", "false", NULL, LIVE, "restart as a cluster of one")
-X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LIVE, "never sync; loses data")
+X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LIVE,
+  "never sync to disk; a crash of the host can lose acknowledged writes")
 X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JSON gateway")
 X(DURATION, corrupt_check_ns, "corrupt-check-time", "0s", NULL, LIVE,
-  "how often to compare members; 0 is off; not set, every 10 minutes from cluster version 3.6 on")
+  "how often to compare the members' data; 0 is off; if not set, every 10 minutes from cluster "
+  "version 3.6 on")
 X(DURATION, compact_hash_check_ns, "compact-hash-check-time", "1m0s", NULL, LIVE,
   "how often to compare hashes of compactions")
 X(INT, compaction_batch_limit, "compaction-batch-limit", "0", NULL, INERT,

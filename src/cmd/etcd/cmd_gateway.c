@@ -16,7 +16,7 @@ struct options {
 
 static const struct flag flags[] = {
     STRING_FLAG(struct options, trusted_ca_file, "trusted-ca-file", "",
-                "authorities that vouch for the targets of SRV records"),
+                "CA file to verify the targets of SRV records"),
     DURATION_FLAG(struct options, retry_delay_ns, "retry-delay", "1m0s",
                   "how often an endpoint that has failed is tried again"),
     {0},

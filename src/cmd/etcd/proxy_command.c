@@ -10,7 +10,8 @@
 
 #define O struct proxy_options
 static const struct flag common_flags[] = {
-    STRING_FLAG(O, listen_addr, "listen-addr", "127.0.0.1:23790", "where clients connect"),
+    STRING_FLAG(O, listen_addr, "listen-addr", "127.0.0.1:23790",
+                "address to listen on for clients"),
     {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", offsetof(O, endpoints),
      "client addresses of the members"},
     STRING_FLAG(O, discovery_srv, "discovery-srv", "",

@@ -10,7 +10,7 @@
 const struct flag check_datascale_flags[] = {
     STRING_FLAG(O, load, "load", "s",
                 "how many keys: s (10000), m (100000), l (1000000) or xl (3000000)"),
-    STRING_FLAG(O, prefix, "prefix", "/etcdctl-check-datascale/", "where the keys are put"),
+    STRING_FLAG(O, prefix, "prefix", "/etcdctl-check-datascale/", "prefix of the test keys"),
     BOOL_FLAG(O, auto_compact, "auto-compact", "compact the store afterwards"),
     BOOL_FLAG(O, auto_defrag, "auto-defrag", "defragment the endpoints afterwards"),
     {0},

@@ -5,8 +5,8 @@
 #define O struct check_options
 const struct flag check_perf_flags[] = {
     STRING_FLAG(O, load, "load", "s",
-                "how much: s (150 writes/s), m (1000), l (8000) or xl (15000)"),
-    STRING_FLAG(O, prefix, "prefix", "/etcdctl-check-perf/", "where the keys are put"),
+                "size of the load: s (150 writes/s), m (1000), l (8000) or xl (15000)"),
+    STRING_FLAG(O, prefix, "prefix", "/etcdctl-check-perf/", "prefix of the test keys"),
     BOOL_FLAG(O, auto_compact, "auto-compact", "compact the store afterwards"),
     BOOL_FLAG(O, auto_defrag, "auto-defrag", "defragment the endpoints afterwards"),
     {0},

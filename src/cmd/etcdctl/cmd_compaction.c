@@ -5,7 +5,7 @@
 
 const struct flag compaction_flags[] = {
     BOOL_FLAG(struct compaction_options, physical, "physical",
-              "answer only when the old revisions are gone from the store"),
+              "wait until the old revisions are removed from the store"),
     {0},
 };
 

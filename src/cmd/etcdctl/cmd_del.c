@@ -6,10 +6,10 @@
 
 #define O struct del_options
 const struct flag del_flags[] = {
-    BOOL_FLAG(O, prefix, "prefix", "all keys that begin with the key"),
-    BOOL_FLAG(O, prev_kv, "prev-kv", "answer with what was deleted"),
-    BOOL_FLAG(O, from_key, "from-key", "all keys from the key on"),
-    BOOL_FLAG(O, range, "range", "a range is meant: do not wait before it is deleted"),
+    BOOL_FLAG(O, prefix, "prefix", "select all keys that begin with the given key"),
+    BOOL_FLAG(O, prev_kv, "prev-kv", "also print the deleted keys and values"),
+    BOOL_FLAG(O, from_key, "from-key", "select the given key and all keys that sort after it"),
+    BOOL_FLAG(O, range, "range", "delete a range without the warning and its delay"),
     {0},
 };
 #undef O

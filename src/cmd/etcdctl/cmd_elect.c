@@ -4,7 +4,7 @@
 
 const struct flag elect_flags[] = {
     {"listen", 'l', FLAG_BOOL, "false", offsetof(struct elect_options, listen),
-     "tell who leads, and who does next"},
+     "only observe the election, and print each leader"},
     {0},
 };
 

@@ -5,7 +5,8 @@
 #include <inttypes.h>
 
 const struct flag endpoint_hashkv_flags[] = {
-    INT_FLAG(struct endpoint_options, revision, "rev", "0", "as of that revision; 0: the newest"),
+    INT_FLAG(struct endpoint_options, revision, "rev", "0",
+             "hash up to this revision; 0 means the newest"),
     {0},
 };
 

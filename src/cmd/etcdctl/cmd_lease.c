@@ -11,11 +11,12 @@
 #include <inttypes.h>
 
 const struct flag lease_time_flags[] = {
-    BOOL_FLAG(struct lease_time_options, keys, "keys", "with the keys that are attached to it"),
+    BOOL_FLAG(struct lease_time_options, keys, "keys",
+              "also list the keys that are attached to the lease"),
     {0},
 };
 const struct flag lease_keep_flags[] = {
-    BOOL_FLAG(struct lease_keep_options, once, "once", "renew it once, and end"),
+    BOOL_FLAG(struct lease_keep_options, once, "once", "renew the lease once, and exit"),
     {0},
 };
 

@@ -8,7 +8,7 @@
 
 const struct flag lock_flags[] = {
     INT_FLAG(struct lock_options, ttl, "ttl", "10",
-             "seconds after which the lock is free where its holder has died"),
+             "seconds until the lock is released if its holder dies"),
     {0},
 };
 

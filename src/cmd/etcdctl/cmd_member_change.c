@@ -11,13 +11,14 @@
 
 const struct flag member_add_flags[] = {
     STRING_FLAG(struct member_change_options, peer_urls, "peer-urls", "",
-                "the new member's peer URLs, a comma list"),
-    BOOL_FLAG(struct member_change_options, learner, "learner", "it joins as a learner"),
+                "the new member's peer URLs, separated by commas"),
+    BOOL_FLAG(struct member_change_options, learner, "learner",
+              "add the member as a learner, which does not vote"),
     {0},
 };
 const struct flag member_update_flags[] = {
     STRING_FLAG(struct member_change_options, peer_urls, "peer-urls", "",
-                "the member's peer URLs, a comma list"),
+                "the member's new peer URLs, separated by commas"),
     {0},
 };
 

@@ -7,7 +7,7 @@
 
 const struct flag member_list_flags[] = {
     STRING_FLAG(struct member_list_options, consistency, "consistency", "l",
-                "l: linearizable, s: serializable"),
+                "consistency of the read: l (linearizable) or s (serializable)"),
     {0},
 };
 

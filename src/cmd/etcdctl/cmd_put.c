@@ -7,7 +7,7 @@
 #define O struct put_options
 const struct flag put_flags[] = {
     STRING_FLAG(O, lease, "lease", "0", "lease to attach the key to, in hexadecimal"),
-    BOOL_FLAG(O, prev_kv, "prev-kv", "answer with what was there before"),
+    BOOL_FLAG(O, prev_kv, "prev-kv", "also print the previous value"),
     BOOL_FLAG(O, ignore_value, "ignore-value", "keep the key's value"),
     BOOL_FLAG(O, ignore_lease, "ignore-lease", "keep the key's lease"),
     {0},

@@ -23,19 +23,19 @@
 
 #define O struct restore_command_options
 const struct flag restore_flags[] = {
-    STRING_FLAG(O, backup_dir, "backup-dir", "",
-                "the backup: a snapshot, or a folder of snapshots"),
-    STRING_FLAG(O, data_dir, "data-dir", "", "where to make the data directory"),
-    STRING_FLAG(O, wal_dir, "wal-dir", "", "where to make the write-ahead log, if apart"),
+    STRING_FLAG(O, backup_dir, "backup-dir", "", "snapshot to restore, or a folder of snapshots"),
+    STRING_FLAG(O, data_dir, "data-dir", "", "data directory to create"),
+    STRING_FLAG(O, wal_dir, "wal-dir", "",
+                "directory for the write-ahead log, if outside the data directory"),
     STRING_FLAG(O, name, "name", "", "this member's name"),
     STRING_FLAG(O, initial_cluster, "initial-cluster", "", "members of the cluster: NAME=URL,..."),
     STRING_FLAG(O, token, "initial-cluster-token", "",
-                "what tells this cluster from others of the same members"),
+                "token that distinguishes this cluster from others with the same members"),
     STRING_FLAG(O, advertise_peer_urls, "initial-advertise-peer-urls", "",
-                "this member's peer URLs, a comma list"),
+                "this member's peer URLs, separated by commas"),
     STRING_FLAG(O, settings, "config", SETTINGS_FILE, "settings file of the service"),
     BOOL_FLAG(O, skip_hash_check, "skip-hash-check",
-              "pass over the file's sha256 (for a db that was copied from a data directory)"),
+              "do not check the SHA-256; needed for a db file copied from a data directory"),
     {0},
 };
 #undef O

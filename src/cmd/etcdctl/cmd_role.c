@@ -7,8 +7,10 @@
 #include <strings.h>
 
 const struct flag role_permission_flags[] = {
-    BOOL_FLAG(struct role_permission_options, prefix, "prefix", "all keys that begin with the key"),
-    BOOL_FLAG(struct role_permission_options, from_key, "from-key", "all keys from the key on"),
+    BOOL_FLAG(struct role_permission_options, prefix, "prefix",
+              "select all keys that begin with the given key"),
+    BOOL_FLAG(struct role_permission_options, from_key, "from-key",
+              "select the given key and all keys that sort after it"),
     {0},
 };
 

@@ -5,19 +5,20 @@
 
 const struct flag user_add_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_add_options, interactive),
-     "prompt for the password; else it is the first word on stdin"},
-    STRING_FLAG(struct user_add_options, password, "new-user-password", "", "the password"),
+     "prompt for the password; if false, read the first word on stdin"},
+    STRING_FLAG(struct user_add_options, password, "new-user-password", "",
+                "password of the new user"),
     BOOL_FLAG(struct user_add_options, no_password, "no-password",
-              "a user without password, who signs in by certificate alone"),
+              "create a user who can log in only by certificate"),
     {0},
 };
 const struct flag user_get_flags[] = {
-    BOOL_FLAG(struct user_get_options, detail, "detail", "with what each of the roles may do"),
+    BOOL_FLAG(struct user_get_options, detail, "detail", "also show the permissions of each role"),
     {0},
 };
 const struct flag user_passwd_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_passwd_options, interactive),
-     "prompt for the password; else it is the first word on stdin"},
+     "prompt for the password; if false, read the first word on stdin"},
     {0},
 };
 

@@ -1,5 +1,4 @@
-/* Every command that etcdctl 3.7 knows: those with a function behind them, and the names of those
- * that are still to come, so that shortened names mean what they mean there. */
+/* The commands of etcdctl, and their help texts. */
 #include "etcdctl/auth.h"
 #include "etcdctl/cluster.h"
 #include "etcdctl/concurrency.h"
@@ -14,30 +13,28 @@
 static const struct command member_commands[] = {
     {.name = "add",
      .use = "member add <memberName> [options] [flags]",
-     .brief = "Adds a member, and prints the settings it starts with",
-     .more = "The cluster knows the member from then on; start it afterwards. Add one at a time, "
-             "and wait\n"
-             "until it is started.",
+     .brief = "Adds a member, and prints the settings to start it with",
+     .more = "Start the member after you have added it. Wait until it runs before you add another.",
      .flags = member_add_flags,
      .options_bytes = sizeof(struct member_change_options),
      .run = command_run_member_add},
     {.name = "list",
      .use = "member list [flags]",
      .brief = "Lists the cluster's members",
-     .more = "Columns of the simple form: ID, status, name, peer URLs, client URLs, whether it is "
-             "a learner.",
+     .more =
+         "The columns are: ID, status, name, peer URLs, client URLs, and whether it is a learner.",
      .flags = member_list_flags,
      .options_bytes = sizeof(struct member_list_options),
      .run = command_run_member_list},
     {.name = "promote",
      .use = "member promote <memberID> [flags]",
-     .brief = "Makes a learner a voter",
-     .more = "Refused until the learner has nearly caught up with the leader.",
+     .brief = "Promotes a learner to a voting member",
+     .more = "The command fails until the learner has nearly caught up with the leader.",
      .run = command_run_member_promote},
     {.name = "remove",
      .use = "member remove <memberID> [flags]",
      .brief = "Removes a member",
-     .more = "It stops by itself, and its data directory is of no more use.",
+     .more = "The member stops by itself. Its data directory cannot be used again.",
      .run = command_run_member_remove},
     {.name = "update",
      .use = "member update <memberID> [options] [flags]",
@@ -50,8 +47,8 @@ static const struct command member_commands[] = {
 static const struct command alarm_commands[] = {
     {.name = "disarm",
      .use = "alarm disarm [flags]",
-     .brief = "Ends all alarms",
-     .more = "An alarm whose cause is still there comes back.",
+     .brief = "Clears all alarms",
+     .more = "An alarm is raised again if its cause remains.",
      .run = command_run_alarm_disarm},
     {.name = "list",
      .use = "alarm list [flags]",
@@ -62,7 +59,7 @@ static const struct command alarm_commands[] = {
 static const struct command downgrade_commands[] = {
     {.name = "cancel",
      .use = "downgrade cancel [flags]",
-     .brief = "Ends a downgrade that was enabled",
+     .brief = "Cancels a downgrade",
      .run = command_run_downgrade_cancel},
     {.name = "enable",
      .use = "downgrade enable <TARGET_VERSION> [flags]",
@@ -71,20 +68,20 @@ static const struct command downgrade_commands[] = {
      .run = command_run_downgrade_enable},
     {.name = "validate",
      .use = "downgrade validate <TARGET_VERSION> [flags]",
-     .brief = "Says whether the cluster could go to that version",
+     .brief = "Checks whether the cluster can be downgraded to a version",
      .run = command_run_downgrade_validate},
 };
 
 static const struct command lease_commands[] = {
     {.name = "grant",
      .use = "lease grant <ttl> [flags]",
-     .brief = "Creates a lease of that many seconds",
+     .brief = "Creates a lease with a time to live (TTL) in seconds",
      .run = command_run_lease_grant},
     {.name = "keep-alive",
      .use = "lease keep-alive [options] <leaseID> [flags]",
-     .brief = "Keeps a lease alive until it is lost",
-     .more =
-         "It is renewed each third of its time to live. The command ends when the lease is gone.",
+     .brief = "Keeps renewing a lease",
+     .more = "The lease is renewed after each third of its TTL. The command ends when the lease is "
+             "gone.",
      .flags = lease_keep_flags,
      .options_bytes = sizeof(struct lease_keep_options),
      .run = command_run_lease_keep},
@@ -94,11 +91,11 @@ static const struct command lease_commands[] = {
      .run = command_run_lease_list},
     {.name = "revoke",
      .use = "lease revoke <leaseID> [flags]",
-     .brief = "Ends a lease and deletes its keys",
+     .brief = "Revokes a lease and deletes its keys",
      .run = command_run_lease_revoke},
     {.name = "timetolive",
      .use = "lease timetolive <leaseID> [options] [flags]",
-     .brief = "Says how long a lease still lives",
+     .brief = "Prints the remaining time of a lease",
      .flags = lease_time_flags,
      .options_bytes = sizeof(struct lease_time_options),
      .run = command_run_lease_time},
@@ -107,25 +104,26 @@ static const struct command lease_commands[] = {
 static const struct command auth_commands[] = {
     {.name = "check",
      .use = "auth check <user name> get|put|del <key> [endkey] [flags]",
-     .brief = "Says whether a user may do something, and through which roles",
-     .more = "The exit code is 0 only if the user may. The roles are judged as if authentication "
-             "were on. A watch needs the same permission as get.",
+     .brief = "Checks whether a user may access a key, and names the roles that allow it",
+     .more = "The exit code is 0 only if access is allowed. The check assumes that authentication "
+             "is enabled.\n"
+             "A watch needs the same permission as get.",
      .flags = role_permission_flags,
      .options_bytes = sizeof(struct role_permission_options),
      .run = command_run_auth_check},
     {.name = "disable",
      .use = "auth disable [flags]",
-     .brief = "Lets everyone do everything again",
+     .brief = "Disables authentication, so that any client may do anything",
      .run = command_run_auth_disable},
     {.name = "enable",
      .use = "auth enable [flags]",
-     .brief = "Asks of all requests who sends them",
-     .more =
-         "There must be a user root. The role root is made and given to it where it is missing.",
+     .brief = "Enables authentication",
+     .more = "Add the user root first. If that user lacks the role root, the command creates and "
+             "grants it.",
      .run = command_run_auth_enable},
     {.name = "status",
      .use = "auth status [flags]",
-     .brief = "Says whether authentication is on",
+     .brief = "Prints whether authentication is enabled",
      .run = command_run_auth_status},
 };
 
@@ -133,9 +131,9 @@ static const struct command user_commands[] = {
     {.name = "add",
      .use = "user add <user name or user:password> [options] [flags]",
      .brief = "Adds a user",
-     .more = "A password on the command line is seen in the list of processes and in the shell's "
-             "history;\n"
-             "without one it is asked for.",
+     .more = "The command prompts for the password if you give none. A password on the command "
+             "line is visible\n"
+             "in the process list and in the shell's history.",
      .flags = user_add_flags,
      .options_bytes = sizeof(struct user_add_options),
      .run = command_run_user_add},
@@ -151,7 +149,7 @@ static const struct command user_commands[] = {
      .run = command_run_user_get},
     {.name = "grant-role",
      .use = "user grant-role <user name> <role name> [flags]",
-     .brief = "Gives a role to a user",
+     .brief = "Grants a role to a user",
      .run = command_run_user_grant_role},
     {.name = "list",
      .use = "user list [flags]",
@@ -165,7 +163,7 @@ static const struct command user_commands[] = {
      .run = command_run_user_passwd},
     {.name = "revoke-role",
      .use = "user revoke-role <user name> <role name> [flags]",
-     .brief = "Takes a role from a user",
+     .brief = "Revokes a role from a user",
      .run = command_run_user_revoke_role},
 };
 
@@ -180,13 +178,13 @@ static const struct command role_commands[] = {
      .run = command_run_role_delete},
     {.name = "get",
      .use = "role get <role name> [flags]",
-     .brief = "Shows what a role may do",
+     .brief = "Shows the permissions of a role",
      .run = command_run_role_get},
     {.name = "grant-permission",
      .use = "role grant-permission [options] <role name> <permission type> <key> [endkey] [flags]",
      .brief = "Lets a role read or write keys",
-     .more = "The permission type is read, write or readwrite; the keys are one, or those in [key, "
-             "endkey).",
+     .more = "The permission type is read, write or readwrite. It covers one key, or the range "
+             "[key, endkey).",
      .flags = role_permission_flags,
      .options_bytes = sizeof(struct role_permission_options),
      .run = command_run_role_grant},
@@ -196,7 +194,7 @@ static const struct command role_commands[] = {
      .run = command_run_role_list},
     {.name = "revoke-permission",
      .use = "role revoke-permission <role name> <key> [endkey] [flags]",
-     .brief = "Takes a permission from a role",
+     .brief = "Revokes a permission from a role",
      .flags = role_permission_flags,
      .options_bytes = sizeof(struct role_permission_options),
      .run = command_run_role_revoke},
@@ -205,18 +203,18 @@ static const struct command role_commands[] = {
 static const struct command check_commands[] = {
     {.name = "datascale",
      .use = "check datascale [options] [flags]",
-     .brief = "Says how much memory a number of keys takes",
-     .more = "Puts keys of 1 KiB, asks the first endpoint's metrics before and after, and deletes "
-             "the keys.",
+     .brief = "Measures how much memory a member needs for a number of keys",
+     .more = "Writes keys of 1 KiB, reads the first endpoint's metrics before and after, and "
+             "deletes the keys.",
      .flags = check_datascale_flags,
      .options_bytes = sizeof(struct check_options),
      .run = command_run_check_datascale},
     {.name = "perf",
      .use = "check perf [options] [flags]",
-     .brief = "Says whether the cluster takes a load for 60 seconds",
-     .more = "Passes where the writes keep up, none takes over 500 ms, and their times deviate by "
-             "less than\n"
-             "100 ms. The keys are deleted afterwards.",
+     .brief = "Checks whether the cluster sustains a write load for 60 seconds",
+     .more = "The check passes if the writes keep up, none takes over 500 ms, and their standard "
+             "deviation is\n"
+             "below 100 ms. The keys are deleted afterwards.",
      .flags = check_perf_flags,
      .options_bytes = sizeof(struct check_options),
      .run = command_run_check_perf},
@@ -225,18 +223,18 @@ static const struct command check_commands[] = {
 static const struct command endpoint_commands[] = {
     {.name = "hashkv",
      .use = "endpoint hashkv [flags]",
-     .brief = "Prints each endpoint's hash of its key-values",
+     .brief = "Prints each endpoint's hash of its keys and values",
      .flags = endpoint_hashkv_flags,
      .options_bytes = sizeof(struct endpoint_options),
      .run = command_run_endpoint_hashkv},
     {.name = "health",
      .use = "endpoint health [flags]",
-     .brief = "Checks whether each endpoint serves linearizable reads, and its alarms",
+     .brief = "Checks that each endpoint serves linearizable reads and has no alarm",
      .options_bytes = sizeof(struct endpoint_options),
      .run = command_run_endpoint_health},
     {.name = "status",
      .use = "endpoint status [flags]",
-     .brief = "Prints version, sizes, leader and raft position of each endpoint",
+     .brief = "Prints each endpoint's version, database size, leader and Raft index",
      .options_bytes = sizeof(struct endpoint_options),
      .run = command_run_endpoint_status},
 };
@@ -244,21 +242,20 @@ static const struct command endpoint_commands[] = {
 static const struct command snapshot_commands[] = {
     {.name = "save",
      .use = "snapshot save <filename> [flags]",
-     .brief = "Saves the data of one endpoint's member in a file",
-     .more =
-         "The file gets its name only when all of it has come, its sha256 is right and it is on "
-         "the disk.",
+     .brief = "Saves a snapshot of one member to a file",
+     .more = "Give exactly one endpoint. The file appears only when it is complete, verified and "
+             "on disk.",
      .run = command_run_snapshot_save},
     {.name = "restore",
      .use = "snapshot restore <filename> [options] [flags]",
-     .brief = "Makes a new member's data directory from such a file (as etcdutl does)",
+     .brief = "Creates a data directory from a snapshot, as etcdutl does",
      .flags = snapshot_restore_flags,
      .options_bytes = sizeof(struct snapshot_restore_options),
      .run = command_run_snapshot_restore,
      .offline = true},
     {.name = "status",
      .use = "snapshot status <filename> [flags]",
-     .brief = "Prints hash, revision, keys and size of such a file (as etcdutl does)",
+     .brief = "Prints a snapshot's hash, revision, number of keys and size, as etcdutl does",
      .run = command_run_snapshot_status,
      .offline = true},
 };
@@ -289,9 +286,10 @@ static const struct command commands[] = {
      .run = command_run_del},
     {.name = "txn",
      .use = "txn [options] [flags]",
-     .brief = "Compares, then does one of two lists of requests, as one change",
-     .more = "Reads compares, requests on success and requests on failure from stdin, each block "
-             "ended by an\nempty line:\n\n"
+     .brief = "Runs a transaction: checks conditions, then runs one of two lists of requests",
+     .more = "Reads three blocks from stdin: the conditions, the requests to run if all hold, and "
+             "the requests\n"
+             "to run otherwise. An empty line ends each block:\n\n"
              "  mod(\"key1\") > \"0\"\n\n"
              "  put key1 \"overwritten\"\n\n"
              "  put key1 \"created\"\n"
@@ -302,29 +300,29 @@ static const struct command commands[] = {
      .run = command_run_txn},
     {.name = "compaction",
      .use = "compaction [options] <revision> [flags]",
-     .brief = "Forgets the history before a revision",
+     .brief = "Discards the history before a revision",
      .group = GROUP_KV,
      .flags = compaction_flags,
      .options_bytes = sizeof(struct compaction_options),
      .run = command_run_compaction},
     {.name = "alarm",
      .use = "alarm [command]",
-     .brief = "The alarms of the members",
+     .brief = "Lists and clears alarms",
      .group = GROUP_CLUSTER,
      .children = alarm_commands,
      .child_count = COUNT(alarm_commands)},
     {.name = "defrag",
      .use = "defrag [flags]",
-     .brief = "Gives back the space that deleted data took",
-     .more = "Asks each endpoint in turn. A member of etcd does not serve while it is at it; ours "
-             "does.",
+     .brief = "Frees the disk space of compacted data",
+     .more = "Defragments each endpoint in turn. Coracle keeps serving meanwhile; a member of etcd "
+             "does not.",
      .group = GROUP_CLUSTER,
      .flags = defrag_flags,
      .options_bytes = sizeof(struct endpoint_options),
      .run = command_run_defrag},
     {.name = "endpoint",
      .use = "endpoint [command]",
-     .brief = "Asks each endpoint by itself: health, status, hashkv",
+     .brief = "Shows the health, status or hash of each endpoint",
      .group = GROUP_CLUSTER,
      .flags = endpoint_flags,
      .options_bytes = sizeof(struct endpoint_options),
@@ -338,12 +336,11 @@ static const struct command commands[] = {
      .run = command_run_move_leader},
     {.name = "watch",
      .use = "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...] [flags]",
-     .brief = "Tells the changes of keys as they happen",
-     .more = "The command behind \"--\" is run for each event, with ETCD_WATCH_REVISION, "
+     .brief = "Prints changes of keys as they happen",
+     .more = "A command after \"--\" runs for each event, with ETCD_WATCH_REVISION, "
              "ETCD_WATCH_EVENT_TYPE,\n"
-             "ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment, the last three quoted.\n"
-             "ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END stand for the arguments where there "
-             "are none.",
+             "ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment. The last three are quoted.\n"
+             "Without arguments, ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END name the keys.",
      .group = GROUP_KV,
      .flags = watch_flags,
      .options_bytes = sizeof(struct watch_options),
@@ -356,32 +353,31 @@ static const struct command commands[] = {
      .offline = true},
     {.name = "lease",
      .use = "lease [command]",
-     .brief = "Leases: keys attached to one go with it",
+     .brief = "Manages leases, which delete their keys when they expire",
      .group = GROUP_KV,
      .children = lease_commands,
      .child_count = COUNT(lease_commands)},
     {.name = "member",
      .use = "member [command]",
-     .brief = "The cluster's members",
+     .brief = "Lists, adds, changes and removes members",
      .group = GROUP_CLUSTER,
      .children = member_commands,
      .child_count = COUNT(member_commands)},
     {.name = "snapshot",
      .use = "snapshot [command]",
-     .brief = "Saves the cluster's data in a file, looks into such a file, restores from it",
+     .brief = "Saves, inspects and restores snapshots",
      .group = GROUP_CLUSTER,
      .children = snapshot_commands,
      .child_count = COUNT(snapshot_commands)},
     {.name = "restore",
      .use = "restore --backup-dir PATH [options] [flags]",
-     .brief = "Puts this host's member back from a backup",
-     .more = "The backup is a snapshot, or a folder: then the snapshot with the newest data is "
-             "taken, and none\n"
-             "if that is not clear. What no flag says comes from the ETCD_ variables, else from "
-             "the service's\n"
-             "settings file. Run it on each host of the cluster with the same snapshot, with the "
-             "service\n"
-             "stopped and an empty data directory.",
+     .brief = "Restores this host's member from a backup",
+     .more = "Stop the service and empty the data directory. Then run this on each host with the "
+             "same snapshot.\n"
+             "If PATH is a folder, the command takes the snapshot with the newest data, and fails "
+             "if the choice\n"
+             "is not clear. Settings come from the flags, then the ETCD_ variables, then the "
+             "service's file.",
      .group = GROUP_CLUSTER,
      .flags = restore_flags,
      .options_bytes = sizeof(struct restore_command_options),
@@ -389,30 +385,30 @@ static const struct command commands[] = {
      .offline = true},
     {.name = "make-mirror",
      .use = "make-mirror [options] <destination> [flags]",
-     .brief = "Copies keys, and goes on with each change, to another cluster",
-     .more = "The destination is one endpoint or a comma list. Prints every 30 seconds how many "
-             "keys were\n"
-             "written.",
+     .brief = "Copies keys to another cluster, and keeps copying their changes",
+     .more = "The destination is one endpoint, or several separated by commas. Every 30 seconds "
+             "the command\n"
+             "prints how many keys it has written.",
      .group = GROUP_UTILITY,
      .flags = mirror_flags,
      .options_bytes = sizeof(struct mirror_options),
      .run = command_run_mirror},
     {.name = "lock",
      .use = "lock <lockname> [exec-command arg1 arg2 ...] [flags]",
-     .brief = "Holds a lock",
+     .brief = "Acquires a lock, and holds it or runs a command under it",
      .more =
-         "Waits for the lock and prints its key; holds it until it is interrupted. A command is "
-         "run under the\n"
-         "lock instead, with ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment; its exit code is\n"
-         "etcdctl's. A command with options needs \"--\" before it.",
+         "Waits for the lock, prints its key, and holds it until interrupted. If you give a "
+         "command, etcdctl\n"
+         "runs it under the lock and exits with its exit code. The command gets ETCD_LOCK_KEY and\n"
+         "ETCD_LOCK_REV in its environment. Put \"--\" before a command that has options.",
      .group = GROUP_CONCURRENCY,
      .flags = lock_flags,
      .options_bytes = sizeof(struct lock_options),
      .run = command_run_lock},
     {.name = "elect",
      .use = "elect <election-name> [proposal] [flags]",
-     .brief = "Takes part in an election, or tells who leads",
-     .more = "Waits until the proposal wins and prints its key; leads until it is interrupted.",
+     .brief = "Takes part in an election, or prints its leader",
+     .more = "Waits until the proposal wins, prints its key, and stays leader until interrupted.",
      .group = GROUP_CONCURRENCY,
      .flags = elect_flags,
      .options_bytes = sizeof(struct elect_options),
@@ -425,25 +421,25 @@ static const struct command commands[] = {
      .child_count = COUNT(auth_commands)},
     {.name = "user",
      .use = "user [command]",
-     .brief = "Users and their roles",
+     .brief = "Manages users",
      .group = GROUP_AUTH,
      .children = user_commands,
      .child_count = COUNT(user_commands)},
     {.name = "role",
      .use = "role [command]",
-     .brief = "Roles and their permissions",
+     .brief = "Manages roles and their permissions",
      .group = GROUP_AUTH,
      .children = role_commands,
      .child_count = COUNT(role_commands)},
     {.name = "check",
      .use = "check [command]",
-     .brief = "Tests what a cluster can take",
+     .brief = "Measures the speed and memory use of a cluster",
      .group = GROUP_UTILITY,
      .children = check_commands,
      .child_count = COUNT(check_commands)},
     {.name = "completion",
      .use = "completion [bash|zsh|fish|powershell] [flags]",
-     .brief = "Prints a script by which the shell completes etcdctl's commands",
+     .brief = "Prints a shell completion script",
      .group = GROUP_UTILITY,
      .run = command_run_completion,
      .offline = true},
@@ -455,7 +451,7 @@ static const struct command commands[] = {
      .child_count = COUNT(downgrade_commands)},
     {.name = "help",
      .use = "help [command] [flags]",
-     .brief = "Helps with any command",
+     .brief = "Prints the help of a command",
      .group = GROUP_UTILITY,
      .run = command_run_help,
      .offline = true},
@@ -488,7 +484,7 @@ static void explain_v2_command(const char *name)
 const struct command root_command = {
     .name = "etcdctl",
     .use = "[command]",
-    .brief = "A command line client of an etcd cluster.",
+    .brief = "A command line client for etcd.",
     .flags = ctl_flags,
     .children = commands,
     .child_count = COUNT(commands),

@@ -6,7 +6,7 @@
 
 const struct flag endpoint_flags[] = {
     BOOL_FLAG(struct endpoint_options, cluster, "cluster",
-              "ask every endpoint that the cluster's members advertise"),
+              "use all endpoints from the member list"),
     {0},
 };
 

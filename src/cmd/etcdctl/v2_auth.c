@@ -158,7 +158,8 @@ struct roles_options {
 };
 
 static const struct flag roles_flags[] = {
-    {"roles", 0, FLAG_STRINGS, "", offsetof(struct roles_options, roles), "roles, a comma list"},
+    {"roles", 0, FLAG_STRINGS, "", offsetof(struct roles_options, roles),
+     "roles, separated by commas"},
     {0},
 };
 
@@ -253,9 +254,9 @@ struct path_options {
 
 static const struct flag path_flags[] = {
     STRING_FLAG(struct path_options, path, "path", "", "a key, or a prefix followed by *"),
-    BOOL_FLAG(struct path_options, read, "read", "the permission to read"),
-    BOOL_FLAG(struct path_options, write, "write", "the permission to write"),
-    BOOL_FLAG(struct path_options, both, "readwrite", "both permissions"),
+    BOOL_FLAG(struct path_options, read, "read", "permission to read"),
+    BOOL_FLAG(struct path_options, write, "write", "permission to write"),
+    BOOL_FLAG(struct path_options, both, "readwrite", "permission to read and write"),
     BOOL_FLAG(struct path_options, both, "rw", "short for --readwrite"),
     {0},
 };

@@ -8,10 +8,12 @@
 #define O struct v2_backup_options
 const struct flag v2_backup_flags[] = {
     STRING_FLAG(O, data_dir, "data-dir", "", "the data directory; its server must not run"),
-    STRING_FLAG(O, wal_dir, "wal-dir", "", "its write-ahead log, if apart"),
-    STRING_FLAG(O, backup_dir, "backup-dir", "", "where to make the backup"),
-    STRING_FLAG(O, backup_wal_dir, "backup-wal-dir", "", "and its write-ahead log, if apart"),
-    BOOL_FLAG(O, with_v3, "with-v3", "accepted: both APIs' keys are in one store"),
+    STRING_FLAG(O, wal_dir, "wal-dir", "",
+                "directory of the write-ahead log, if outside the data directory"),
+    STRING_FLAG(O, backup_dir, "backup-dir", "", "directory to create for the backup"),
+    STRING_FLAG(O, backup_wal_dir, "backup-wal-dir", "",
+                "directory for the backup's write-ahead log, if outside --backup-dir"),
+    BOOL_FLAG(O, with_v3, "with-v3", "has no effect; the backup always has the keys of both APIs"),
     {0},
 };
 #undef O

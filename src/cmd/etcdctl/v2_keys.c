@@ -12,42 +12,46 @@
 
 #define O struct v2_read_options
 const struct flag v2_get_flags[] = {
-    BOOL_FLAG(O, sort, "sort", "in the order of keys"),
-    {"quorum", 'q', FLAG_BOOL, "false", offsetof(O, quorum), "as a quorum of members knows it"},
+    BOOL_FLAG(O, sort, "sort", "sort the result by key"),
+    {"quorum", 'q', FLAG_BOOL, "false", offsetof(O, quorum),
+     "confirm the read with a quorum of members"},
     {0},
 };
 const struct flag v2_ls_flags[] = {
-    BOOL_FLAG(O, sort, "sort", "in the order of keys"),
-    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive), "with all that is below"},
-    BOOL_FLAG(O, slash, "p", "'/' behind the names of directories"),
-    {"quorum", 'q', FLAG_BOOL, "false", offsetof(O, quorum), "as a quorum of members knows it"},
+    BOOL_FLAG(O, sort, "sort", "sort the result by key"),
+    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive),
+     "include all keys below the directory"},
+    BOOL_FLAG(O, slash, "p", "append '/' to the names of directories"),
+    {"quorum", 'q', FLAG_BOOL, "false", offsetof(O, quorum),
+     "confirm the read with a quorum of members"},
     {0},
 };
 #undef O
 #define O struct v2_write_options
 const struct flag v2_ttl_flags[] = {
-    INT_FLAG(O, ttl, "ttl", "0", "seconds to live; 0: for ever"),
+    INT_FLAG(O, ttl, "ttl", "0", "time to live in seconds; 0 means no limit"),
     {0},
 };
 const struct flag v2_mk_flags[] = {
-    BOOL_FLAG(O, in_order, "in-order", "a key below the directory, in the order of creation"),
-    INT_FLAG(O, ttl, "ttl", "0", "seconds to live; 0: for ever"),
+    BOOL_FLAG(O, in_order, "in-order", "create a key with an increasing name in the directory"),
+    INT_FLAG(O, ttl, "ttl", "0", "time to live in seconds; 0 means no limit"),
     {0},
 };
 const struct flag v2_set_flags[] = {
-    INT_FLAG(O, ttl, "ttl", "0", "seconds to live; 0: for ever"),
-    STRING_FLAG(O, swap_with_value, "swap-with-value", "", "only where that is the value"),
+    INT_FLAG(O, ttl, "ttl", "0", "time to live in seconds; 0 means no limit"),
+    STRING_FLAG(O, swap_with_value, "swap-with-value", "", "only if the key has this value"),
     INT_FLAG(O, swap_with_index, "swap-with-index", "0",
-             "only where it was modified at that index"),
+             "only if the key was last changed at this index"),
     {0},
 };
 #undef O
 #define O struct v2_rm_options
 const struct flag v2_rm_flags[] = {
-    BOOL_FLAG(O, dir, "dir", "an empty directory too"),
-    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive), "with all that is below"},
-    STRING_FLAG(O, with_value, "with-value", "", "only where that is the value"),
-    INT_FLAG(O, with_index, "with-index", "0", "only where it was modified at that index"),
+    BOOL_FLAG(O, dir, "dir", "also remove an empty directory"),
+    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive),
+     "include all keys below the directory"},
+    STRING_FLAG(O, with_value, "with-value", "", "only if the key has this value"),
+    INT_FLAG(O, with_index, "with-index", "0", "only if the key was last changed at this index"),
     {0},
 };
 #undef O

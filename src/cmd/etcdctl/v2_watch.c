@@ -14,14 +14,18 @@
 
 #define O struct v2_watch_options
 const struct flag v2_watch_flags[] = {
-    {"forever", 'f', FLAG_BOOL, "false", offsetof(O, forever), "all changes, until Ctrl-C"},
-    INT_FLAG(O, after_index, "after-index", "0", "those behind that index; 0: from now on"),
-    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive), "of all that is below too"},
+    {"forever", 'f', FLAG_BOOL, "false", offsetof(O, forever), "keep watching until Ctrl-C"},
+    INT_FLAG(O, after_index, "after-index", "0",
+             "watch changes after this index; 0 means from now on"),
+    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive),
+     "also watch all keys below the directory"},
     {0},
 };
 const struct flag v2_exec_watch_flags[] = {
-    INT_FLAG(O, after_index, "after-index", "0", "those behind that index; 0: from now on"),
-    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive), "of all that is below too"},
+    INT_FLAG(O, after_index, "after-index", "0",
+             "watch changes after this index; 0 means from now on"),
+    {"recursive", 'r', FLAG_BOOL, "false", offsetof(O, recursive),
+     "also watch all keys below the directory"},
     {0},
 };
 #undef O

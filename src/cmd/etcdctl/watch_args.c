@@ -8,12 +8,12 @@
 #define O struct watch_options
 const struct flag watch_flags[] = {
     {"interactive", 'i', FLAG_BOOL, "false", offsetof(O, interactive),
-     "read \"watch ...\" and \"progress\" from stdin, a line each"},
-    BOOL_FLAG(O, prefix, "prefix", "all keys that begin with the key"),
-    INT_FLAG(O, revision, "rev", "0", "from that revision on; 0: from now on"),
-    BOOL_FLAG(O, prev_kv, "prev-kv", "with what the key held before"),
+     "read the commands \"watch ...\" and \"progress\" from stdin, one per line"},
+    BOOL_FLAG(O, prefix, "prefix", "select all keys that begin with the given key"),
+    INT_FLAG(O, revision, "rev", "0", "start at this revision; 0 means from now on"),
+    BOOL_FLAG(O, prev_kv, "prev-kv", "also print the previous value"),
     BOOL_FLAG(O, progress_notify, "progress-notify",
-              "let the server say now and then how far it has told everything"),
+              "ask the server for periodic progress notifications"),
     {0},
 };
 #undef O

@@ -18,12 +18,11 @@
 #define NAME_BYTES_MAX 64 /* of a common name: RFC 5280, appendix A.1 */
 #define PEER_SUFFIX    "-peer"
 
-#define O struct cert_options
-#define DAYS_FLAG \
-    INT_FLAG(O, days, "days", "825", "days of validity; authorities get 3650 at least")
+#define O         struct cert_options
+#define DAYS_FLAG INT_FLAG(O, days, "days", "825", "days of validity; CAs get at least 3650")
 const struct flag cert_create_flags[] = {
     {"clients", 0, FLAG_STRINGS, "", offsetof(O, clients),
-     "names of clients, a comma list; with authentication these are user names"},
+     "names of clients, separated by commas; with authentication, these are user names"},
     DAYS_FLAG,
     {0},
 };

@@ -14,7 +14,7 @@
 
 const struct flag cert_show_flags[] = {
     INT_FLAG(struct cert_options, days, "days", "0",
-             "fail if a certificate ends within so many days"),
+             "fail if a certificate expires within this number of days"),
     {0},
 };
 

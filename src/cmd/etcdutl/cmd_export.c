@@ -7,12 +7,14 @@ static const struct cluster_version oldest = {3, 4};
 #define O struct data_dir_options
 const struct flag export_flags[] = {
     STRING_FLAG(O, data_dir, "data-dir", "", "the member's data directory (required)"),
-    STRING_FLAG(O, wal_dir, "wal-dir", "", "its write-ahead log, if apart"),
-    BOOL_FLAG(O, remove_store, "remove-store", "remove this server's own store afterwards"),
+    STRING_FLAG(O, wal_dir, "wal-dir", "",
+                "directory of the write-ahead log, if outside the data directory"),
+    BOOL_FLAG(O, remove_store, "remove-store", "remove Coracle's store afterwards"),
     STRING_FLAG(O, target, "target-version", "",
-                "X.Y: the etcd that is to start; lowers the cluster version if necessary"),
-    BOOL_FLAG(O, whole_cluster, "whole-cluster",
-              "all members are stopped, and each is exported with this --target-version"),
+                "version X.Y of the etcd that will start; lowers the cluster version if necessary"),
+    BOOL_FLAG(
+        O, whole_cluster, "whole-cluster",
+        "confirm that all members are stopped, and each is exported with this --target-version"),
     {0},
 };
 #undef O

@@ -6,7 +6,8 @@
 #include <inttypes.h>
 
 const struct flag hashkv_flags[] = {
-    INT_FLAG(struct hashkv_options, revision, "rev", "0", "up to this revision; 0: the last one"),
+    INT_FLAG(struct hashkv_options, revision, "rev", "0",
+             "hash up to this revision; 0 means the newest"),
     {0},
 };
 

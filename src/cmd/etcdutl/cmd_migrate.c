@@ -13,10 +13,10 @@ static const struct cluster_version first_stored = {3, 6};
 #define O struct migrate_options
 const struct flag migrate_flags[] = {
     STRING_FLAG(O, data_dir, "data-dir", "", "the member's data directory (required)"),
-    STRING_FLAG(O, target, "target-version", "", "X.Y: what is to read the data (required)"),
+    STRING_FLAG(O, target, "target-version", "",
+                "version X.Y of the etcd that will read the data (required)"),
     BOOL_FLAG(O, force, "force",
-              "towards an older version: the log is not looked at, and may hold "
-              "entries that it cannot read"),
+              "allow an older version, although the log may hold entries that it cannot read"),
     {0},
 };
 #undef O
