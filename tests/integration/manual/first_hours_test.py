@@ -130,7 +130,8 @@ def containers(reader):
     host = reader.hosts["builder"]
     enter(host, *blocks("containers.md", "Build the image")[0])
     enter(host, *blocks("containers.md", "Kubernetes")[0])
-    enter(host, "apt install -y python3-yaml; python3 tests/integration/ops/containers_test.py build-static")
+    enter(host, "apt install -y python3-yaml\n"
+                "PYTHONPATH=tests python3 tests/integration/ops/containers_test.py build-static")
 
 
 def main():
