@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/pause.h"
-#include "io/socket.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -44,8 +43,7 @@ struct io_loop {
     atomic_int state;
     atomic_bool stopping;
     struct io_timer limit; /* of io_loop_run_once */
-    struct list parting;   /* socket.c */
-    unsigned parting_count;
+    struct io_partings partings;
 };
 
 static void pass(uv_check_t *check);
@@ -107,7 +105,7 @@ err io_loop_new(struct io_loop **ret_loop)
     self->timer.data = self;
     CHECK(uv_check_start(&self->check, pass) == 0);
     list_init(&self->stages);
-    list_init(&self->parting);
+    list_init(&self->partings.list);
     mailbox_init(&self->tasks, io_loop_wake_fn, self);
     io_timer_init(&self->limit, on_nothing, NULL);
     atomic_init(&self->state, AWAKE);
@@ -125,7 +123,8 @@ void io_loop_free(struct io_loop *self)
     if (!self)
         return;
     CHECK(list_empty(&self->stages));
-    io_socket_parting_end(self);
+    LIST_FOREACH_SAFE (node, after, &self->partings.list)
+        self->partings.end(node);
     uv_close((uv_handle_t *)&self->check, NULL);
     uv_close((uv_handle_t *)&self->idle, NULL);
     uv_close((uv_handle_t *)&self->timer, NULL);
@@ -372,12 +371,7 @@ struct uv_loop_s *io_loop_uv(struct io_loop *self)
     return &self->uv;
 }
 
-struct list *io_loop_parting(struct io_loop *self)
+struct io_partings *io_loop_partings(struct io_loop *self)
 {
-    return &self->parting;
-}
-
-unsigned *io_loop_parting_count(struct io_loop *self)
-{
-    return &self->parting_count;
+    return &self->partings;
 }

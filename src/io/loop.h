@@ -94,7 +94,12 @@ MUST err io_loop_signal_add(struct io_loop *self, int number, void (*fn)(void *c
                             void *ctx);
 
 struct uv_loop_s;
-/* For io's own files. Sockets that only wait for their peer's end lie in the list. */
+/* Sockets that only wait for their peer's end. They have no owner but the loop. */
+struct io_partings {
+    struct list list;
+    unsigned count;
+    void (*end)(struct list *node); /* takes one off the list and frees it */
+};
+/* For io's own files. */
 struct uv_loop_s *io_loop_uv(struct io_loop *self);
-struct list *io_loop_parting(struct io_loop *self);
-unsigned *io_loop_parting_count(struct io_loop *self);
+struct io_partings *io_loop_partings(struct io_loop *self);

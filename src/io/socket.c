@@ -381,11 +381,12 @@ void io_socket_shutdown(struct io_socket *self)
 
 /* ---- parting ------------------------------------------------------------------------------ */
 
-static void part_end(struct parting *parting)
+static void part_end(struct list *node)
 {
+    struct parting *parting = LIST_ENTRY(node, struct parting, node);
     io_loop_timer_stop(parting->loop, &parting->timer);
     list_remove(&parting->node);
-    (*io_loop_parting_count(parting->loop))--;
+    io_loop_partings(parting->loop)->count--;
     parting->poll->parting = NULL;
     poll_close(parting->poll);
     (void)close(parting->fd);
@@ -399,14 +400,14 @@ static void part_read(struct parting *parting)
     ssize_t n = recv(parting->fd, dropped, sizeof(dropped), MSG_TRUNC);
     parting->heard |= n > 0;
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
-        part_end(parting);
+        part_end(&parting->node);
 }
 
 static void on_parting_timer(void *ctx)
 {
     struct parting *parting = ctx;
     if (!parting->heard || io_loop_now_ms(parting->loop) >= parting->until_ms) {
-        part_end(parting);
+        part_end(&parting->node);
         return;
     }
     parting->heard = false;
@@ -420,7 +421,7 @@ void io_socket_part(struct io_socket *self)
     struct io_poll *poll = self->poll;
     struct io_loop *loop = self->loop;
     transport_finish(self);
-    if (self->broken || *io_loop_parting_count(loop) >= PARTING_MAX ||
+    if (self->broken || io_loop_partings(loop)->count >= PARTING_MAX ||
         shutdown(self->fd, SHUT_WR) || uv_poll_start(&poll->handle, UV_READABLE, on_poll)) {
         io_socket_close(self);
         return;
@@ -430,16 +431,12 @@ void io_socket_part(struct io_socket *self)
     *parting = (struct parting){.poll = poll, .loop = loop, .fd = self->fd};
     let_go(self);
     parting->until_ms = io_loop_now_ms(loop) + PARTING_MS;
-    list_push(io_loop_parting(loop), &parting->node);
-    (*io_loop_parting_count(loop))++;
+    struct io_partings *all = io_loop_partings(loop);
+    list_push(&all->list, &parting->node);
+    all->count++;
+    all->end = part_end;
     io_timer_init(&parting->timer, on_parting_timer, parting);
     io_loop_timer_after(loop, &parting->timer, PARTING_IDLE_MS);
-}
-
-void io_socket_parting_end(struct io_loop *loop)
-{
-    LIST_FOREACH_SAFE (node, after, io_loop_parting(loop))
-        part_end(LIST_ENTRY(node, struct parting, node));
 }
 
 static err name_of(int r, struct io_address *address, struct io_address *ret_address)

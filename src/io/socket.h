@@ -89,8 +89,6 @@ void io_socket_close(struct io_socket *self);
  * input sends a reset, which can destroy the last answer at a peer that still sends (RFC 9112,
  * 9.6). */
 void io_socket_part(struct io_socket *self);
-/* For io_loop_free: ends those that are left. */
-void io_socket_parting_end(struct io_loop *loop);
 /* Which of IO_READY_READ and IO_READY_WRITE shall mark the socket. */
 void io_socket_want(struct io_socket *self, unsigned want);
 /* The next of a list of ready ones, taken off it; NULL if none is. */

@@ -17,6 +17,7 @@ mvcc_src = files(
   'index_slab.c',
   'index_tree.c',
   'index_tree_edit.c',
+  'key_value.c',
   'range.c',
   'range_sort.c',
   'record.c',
@@ -31,11 +32,11 @@ mvcc_src = files(
   'store_compact.c',
   'store_import.c',
   'store_open.c',
+  'store_peek.c',
   'store_txn.c',
   'tail.c',
   'tombstones.c',
   'view.c',
-  'view_kv.c',
   'view_pin.c',
   'watch.c',
   'watch_chunk.c',
@@ -44,6 +45,7 @@ mvcc_src = files(
   'watch_match.c',
   'watch_table.c',
   'watch_walk.c',
+  'watcher.c',
 )
 if mvcc_src.length() > 0
   mvcc_lib = static_library('mvcc', mvcc_src, dependencies: mvcc_deps + [mvcc_inc])

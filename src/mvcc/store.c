@@ -46,57 +46,6 @@ void mvcc_store_free(struct mvcc_store *self)
 
 /* ── Reading on the core ────────────────────────────────────────────────────────────────────── */
 
-int64_t mvcc_store_revision(const struct mvcc_store *self)
-{
-    return self->revision;
-}
-
-int64_t mvcc_store_compact_revision(const struct mvcc_store *self)
-{
-    return self->compact_revision;
-}
-
-uint64_t mvcc_store_seq(const struct mvcc_store *self)
-{
-    return self->seq;
-}
-
-void mvcc_store_prefetch(const struct mvcc_store *self, const struct bytes *keys, unsigned count)
-{
-    mvcc_root_prefetch(mvcc_index_root(self->index), keys, count);
-}
-
-bool mvcc_store_find(const struct mvcc_store *self, struct bytes key, struct mvcc_head *ret_head)
-{
-    struct mvcc_head head;
-    if (!mvcc_index_find(self->index, key, &head) || !mvcc_head_is_live(&head))
-        return false;
-    *ret_head = head;
-    return true;
-}
-
-static void store_fill_view(const struct mvcc_store *self, struct mvcc_view *view)
-{
-    *view = (struct mvcc_view){
-        .root = mvcc_index_root(self->index),
-        .buckets = mvcc_buckets_root(self->buckets),
-        .log = self->log,
-        .seq = self->seq,
-        .compact_seq = self->compact_seq,
-        .swept_seq = mvcc_store_swept_seq(self),
-        .is_open = self->open,
-        .revision = mvcc_txn_revision(self),
-        .compact_revision = self->compact_revision,
-        .hash_count = self->hash_count,
-    };
-    memcpy(view->hashes, self->hashes, sizeof(view->hashes));
-}
-
-void mvcc_store_peek(const struct mvcc_store *self, struct mvcc_view *ret_view)
-{
-    store_fill_view(self, ret_view);
-}
-
 /* ── Publishing ─────────────────────────────────────────────────────────────────────────────── */
 
 const struct mvcc_view *mvcc_store_publish(struct mvcc_store *self)
@@ -108,7 +57,7 @@ const struct mvcc_view *mvcc_store_publish(struct mvcc_store *self)
         mvcc_index_release(self->index, tail_first(self->tail));
     mvcc_index_publish(self->index);
     mvcc_buckets_publish(self->buckets);
-    store_fill_view(self, view);
+    mvcc_store_peek(self, view);
     PAUSE_HERE("view publish");
     struct mvcc_view *before = atomic_exchange(&self->view, view);
     if (before) {

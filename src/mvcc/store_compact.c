@@ -380,11 +380,6 @@ uint64_t mvcc_store_floor(const struct mvcc_store *self)
     return self->floor;
 }
 
-uint64_t mvcc_store_swept_seq(const struct mvcc_store *self)
-{
-    return self->mark_first ? self->mark_first - 1 : 0;
-}
-
 uint64_t mvcc_store_marked_seq(const struct mvcc_store *self)
 {
     uint64_t swept = mvcc_store_swept_seq(self);

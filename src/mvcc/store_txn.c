@@ -25,11 +25,6 @@ int64_t mvcc_txn_end(struct mvcc_store *self)
     return self->revision;
 }
 
-int64_t mvcc_txn_revision(const struct mvcc_store *self)
-{
-    return self->revision + (self->txn_changes > 0);
-}
-
 /* Room in the tail for the record that store_append takes next. */
 static uint8_t *store_blob(struct mvcc_store *self, size_t bytes)
 {

@@ -8,7 +8,7 @@
 #include "base/pause.h"
 #include "mvcc/index_head.h"
 #include "mvcc/index_tree.h"
-#include "mvcc/view.h"
+#include "mvcc/key_value.h"
 
 #include <stdlib.h>
 

@@ -16,6 +16,7 @@
 #pragma once
 
 #include "mvcc/index.h"
+#include "mvcc/key_value.h"
 #include "mvcc/revlog.h"
 
 /* Hashes that compactions left behind (hash.h); newest last. */
@@ -111,18 +112,3 @@ void mvcc_bucket_cursor_key(const struct mvcc_bucket_cursor *self, uint8_t *out)
 struct bytes mvcc_bucket_cursor_value(const struct mvcc_bucket_cursor *self);
 /* Of the entry's last change. */
 uint64_t mvcc_bucket_cursor_seq(const struct mvcc_bucket_cursor *self);
-
-/* The fields of a stored KeyValue; key and value are lent out of the blob. */
-struct mvcc_kv {
-    struct bytes key;
-    struct bytes value;
-    int64_t create;
-    int64_t mod;
-    int64_t version;
-    int64_t lease;
-};
-/* Fails: ERR_CORRUPT if the bytes are no mvccpb.KeyValue. */
-MUST err mvcc_kv_decode(struct bytes blob, struct mvcc_kv *ret_kv);
-/* Canonical bytes: fields ascending, zero ones left out. */
-size_t mvcc_kv_bytes(const struct mvcc_kv *self);
-void mvcc_kv_encode(const struct mvcc_kv *self, uint8_t *out);

@@ -6,203 +6,6 @@
 /* Walks get at least one in this many steps of a run. */
 #define WALK_SHARE 4
 
-/* ── Numbers ────────────────────────────────────────────────────────────────────────────────── */
-
-void watch_numbers_push(struct watch_numbers *self, uint32_t number)
-{
-    if (self->first + self->count == self->cap) {
-        self->cap = self->cap ? self->cap * 2 : 16;
-        self->items = realloc(self->items, self->cap * sizeof(self->items[0]));
-        CHECK(self->items);
-    }
-    self->items[self->first + self->count++] = number;
-}
-
-uint32_t watch_numbers_pop(struct watch_numbers *self)
-{
-    CHECK(self->count > 0);
-    uint32_t number = self->items[self->first++];
-    if (--self->count == 0) {
-        watch_numbers_done(self);
-    } else if (self->first > self->count) {
-        memcpy(self->items, self->items + self->first, self->count * sizeof(self->items[0]));
-        self->first = 0;
-    }
-    return number;
-}
-
-void watch_numbers_done(struct watch_numbers *self)
-{
-    free(self->items);
-    *self = (struct watch_numbers){0};
-}
-
-/* ── A stream's watchers by id ──────────────────────────────────────────────────────────────── */
-
-static uint64_t id_hash(const struct watch_hub *hub, int64_t id)
-{
-    uint8_t bytes[8];
-    bytes_put_le64(bytes, (uint64_t)id);
-    return watch_hash(hub->ranges.seed, bytes_of(bytes, 8));
-}
-
-static uint64_t watcher_hash(const void *ctx, uint32_t number)
-{
-    return id_hash(ctx, watcher_at(ctx, number)->id);
-}
-
-static bool watcher_is(const void *ctx, uint32_t number, const void *wanted)
-{
-    return watcher_at(ctx, number)->id == *(const int64_t *)wanted;
-}
-
-static uint32_t find_watcher(const struct watch_hub *hub, const struct watch_stream *self,
-                             int64_t id)
-{
-    return watch_table_find(&self->table, id_hash(hub, id), watcher_is, hub, &id);
-}
-
-/* ── Watchers ───────────────────────────────────────────────────────────────────────────────── */
-
-static uint32_t *list_head(struct watch_hub *hub, const struct watcher *watcher)
-{
-    enum watch_list list = watcher->place == WATCHER_LIVE ? WATCH_LIST_LIVE : WATCH_LIST_WALKED;
-    return &watch_ranges_at(&hub->ranges, watcher->range)->watchers[list];
-}
-
-/* Appends, so that watchers are served in the order in which they have waited. */
-static void list_link(struct watch_hub *hub, uint32_t number)
-{
-    struct watcher *watcher = watcher_at(hub, number);
-    uint32_t *head = list_head(hub, watcher);
-    watcher->next = 0;
-    if (!*head) {
-        *head = watcher->prev = number;
-        return;
-    }
-    struct watcher *first = watcher_at(hub, *head);
-    watcher->prev = first->prev;
-    watcher_at(hub, first->prev)->next = number;
-    first->prev = number;
-}
-
-static void list_unlink(struct watch_hub *hub, uint32_t number)
-{
-    struct watcher *watcher = watcher_at(hub, number);
-    struct watch_chunk *chunks[] = {&hub->live, &hub->walks.chunk};
-    for (unsigned i = 0; i < 2; i++)
-        if (chunks[i]->at_watcher == number)
-            chunks[i]->at_watcher = watcher->next;
-    uint32_t *head = list_head(hub, watcher);
-    watcher_at(hub, watcher->next ? watcher->next : *head)->prev = watcher->prev;
-    if (*head == number)
-        *head = watcher->next;
-    else
-        watcher_at(hub, watcher->prev)->next = watcher->next;
-}
-
-static bool is_listed(unsigned place)
-{
-    return place == WATCHER_LIVE || place >= WATCHER_WALKED;
-}
-
-static struct watch_stream *stream_of(const struct watch_hub *hub, const struct watcher *watcher)
-{
-    return hub->streams[watcher->stream];
-}
-
-static void watcher_free(struct watch_hub *hub, uint32_t number)
-{
-    struct watcher *watcher = watcher_at(hub, number);
-    struct watch_stream *stream = stream_of(hub, watcher);
-    watch_table_remove(&stream->table, number, watcher_hash, hub);
-    watch_ranges_unref(&hub->ranges, watcher->range);
-    hub->watcher_count--;
-    hub->before_count -= (watcher->flags & WATCH_PREV_KV) != 0;
-    watch_slab_free(&hub->watchers, number);
-}
-
-static void count_walked(struct watch_hub *hub, unsigned place, int by)
-{
-    if (place < WATCHER_WALKED)
-        return;
-    struct watch_walk *walk = watch_walk_at(hub, place);
-    walk->count += (uint32_t)by;
-    hub->walks.count += (uint64_t)(int64_t)by;
-    if (walk->count == 0)
-        watch_numbers_done(&walk->members);
-}
-
-void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
-{
-    struct watcher *watcher = watcher_at(hub, number);
-    unsigned before = watcher->place;
-    struct watch_stream *stream = stream_of(hub, watcher);
-    if (is_listed(before))
-        list_unlink(hub, number);
-    count_walked(hub, place, 1);
-    count_walked(hub, before, -1);
-    hub->live_count -= before == WATCHER_LIVE;
-    hub->live_count += place == WATCHER_LIVE;
-    stream->behind -= before != WATCHER_FREE && before != WATCHER_LIVE;
-    stream->behind += place != WATCHER_FREE && place != WATCHER_LIVE;
-    if (stream->behind == 0)
-        list_remove(&stream->kept_node);
-    watcher->place = place & 31;
-    if (is_listed(place))
-        list_link(hub, number);
-    if (place == WATCHER_FREE)
-        watcher_free(hub, number);
-}
-
-static void set_least(struct watcher *watcher, int64_t least)
-{
-    if (least > WATCH_REVISION_MAX)
-        least = WATCH_REVISION_MAX;
-    watcher->least = (uint64_t)least & (uint64_t)WATCH_REVISION_MAX;
-}
-
-void watcher_note_told(struct watcher *watcher, int64_t revision)
-{
-    watcher->told = true;
-    watcher->ordered = false;
-    if (!BUG(watch_event_twice))
-        set_least(watcher, revision + 1);
-}
-
-static void stream_wait(struct watch_hub *hub, struct watch_stream *self, uint32_t number)
-{
-    watch_numbers_push(watcher_at(hub, number)->has_turn ? &self->unserved : &self->waiting,
-                       number);
-    list_remove(&self->ready_node);
-    if (!self->blocked && !self->dead)
-        list_push(&hub->ready, &self->ready_node);
-}
-
-void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least)
-{
-    struct watcher *watcher = watcher_at(hub, number);
-    struct watch_stream *stream = stream_of(hub, watcher);
-    bool was_live = watcher->place == WATCHER_LIVE;
-    set_least(watcher, least + BUG(watch_starved_loses));
-    watcher_set(hub, number, WATCHER_WAITING);
-    if (was_live)
-        watch_hub_keep_for(hub, stream);
-    stream_wait(hub, stream, number);
-}
-
-void watcher_compacted(struct watch_hub *hub, uint32_t number, int64_t compact_revision)
-{
-    const struct watcher *watcher = watcher_at(hub, number);
-    struct watch_stream *stream = stream_of(hub, watcher);
-    if (stream->dead || hub->ops->compacted(stream->owner, watcher->id, compact_revision)) {
-        watcher_set(hub, number, WATCHER_FREE);
-    } else {
-        stream->blocked = true;
-        stream_wait(hub, stream, number);
-    }
-}
-
 /* ── Streams ────────────────────────────────────────────────────────────────────────────────── */
 
 struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner)
@@ -321,7 +124,7 @@ static err check_spec(const struct watch_hub *hub, const struct watch_stream *st
         return ERR_COMPACTED;
     if (span->kind == MVCC_SPAN_RANGE && bytes_compare(span->key, span->end) >= 0)
         return ERR_WATCH_EMPTY_RANGE;
-    if (spec->id && find_watcher(hub, stream, spec->id))
+    if (spec->id && watch_stream_find(hub, stream, spec->id))
         return ERR_WATCH_DUPLICATE_ID;
     if (hub->watcher_count >= WATCHERS_MAX || span->key.len > MVCC_KEY_BYTES_MAX ||
         (span->kind == MVCC_SPAN_RANGE && span->end.len > MVCC_KEY_BYTES_MAX))
@@ -333,7 +136,7 @@ static int64_t choose_id(const struct watch_hub *hub, struct watch_stream *strea
 {
     if (wanted)
         return wanted;
-    while (find_watcher(hub, stream, stream->next_id))
+    while (watch_stream_find(hub, stream, stream->next_id))
         stream->next_id++;
     return stream->next_id++;
 }
@@ -354,10 +157,10 @@ err watch_create(struct watch_hub *hub, struct watch_stream *stream, const struc
     watcher->flags = spec->flags & WATCH_FLAGS_ALL;
     watcher->range = watch_ranges_get(&hub->ranges, &span);
     watcher->ordered = spec->start_revision > view->revision;
-    set_least(watcher, spec->start_revision ? spec->start_revision : view->revision + 1);
+    watcher_set_least(watcher, spec->start_revision ? spec->start_revision : view->revision + 1);
     if (BUG(watch_back_in_time) && watcher->ordered)
-        set_least(watcher, view->revision + 1);
-    watch_table_add(&stream->table, number, watcher_hash, hub);
+        watcher_set_least(watcher, view->revision + 1);
+    watch_stream_add(hub, stream, number);
     hub->watcher_count++;
     hub->before_count += (spec->flags & WATCH_PREV_KV) != 0;
     if (watcher->ordered && spec->start_revision > stream->future)
@@ -366,7 +169,7 @@ err watch_create(struct watch_hub *hub, struct watch_stream *stream, const struc
         watcher_set(hub, number, WATCHER_LIVE);
     } else {
         watcher_set(hub, number, WATCHER_WAITING);
-        stream_wait(hub, stream, number);
+        watch_stream_wait(hub, stream, number);
     }
     if (!needed)
         watch_hub_hold(hub, view, UINT64_MAX); /* until the next run says what time it is */
@@ -376,7 +179,7 @@ err watch_create(struct watch_hub *hub, struct watch_stream *stream, const struc
 
 bool watch_cancel(struct watch_hub *hub, struct watch_stream *stream, int64_t id)
 {
-    uint32_t number = find_watcher(hub, stream, id);
+    uint32_t number = watch_stream_find(hub, stream, id);
     if (!number)
         return false;
     watcher_set(hub, number, WATCHER_FREE);
@@ -615,13 +418,13 @@ static void place_anew(struct watch_hub *self, uint32_t number, int64_t revision
     if (watcher->place == WATCHER_WAITING)
         return;
     if (watcher->place == WATCHER_LIVE && (int64_t)watcher->least <= self->delivered)
-        set_least(watcher, self->delivered + 1);
+        watcher_set_least(watcher, self->delivered + 1);
     if ((int64_t)watcher->least > revision) {
         watcher_set(self, number, WATCHER_LIVE);
     } else {
         watcher->ordered = false;
         watcher_set(self, number, WATCHER_WAITING);
-        stream_wait(self, stream_of(self, watcher), number);
+        watch_stream_wait(self, watcher_stream(self, watcher), number);
     }
 }
 

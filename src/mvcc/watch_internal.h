@@ -186,8 +186,6 @@ struct watch_walks {
 /* A step. *ret_more: there may be another with this view. */
 MUST err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
                          bool *ret_more);
-/* No walk needs the history up to this seq any more. UINT64_MAX if there is no walk. */
-uint64_t watch_walks_needed(const struct watch_walks *self);
 
 /* ── What is kept ───────────────────────────────────────────────────────────────────────────── */
 
@@ -250,6 +248,14 @@ static inline struct watch_walk *watch_walk_at(struct watch_hub *self, unsigned 
     return &self->walks.all[place - WATCHER_WALKED];
 }
 
+/* The number of the stream's watcher with this id; 0 if it has none. */
+uint32_t watch_stream_find(const struct watch_hub *hub, const struct watch_stream *self,
+                           int64_t id);
+void watch_stream_add(struct watch_hub *hub, struct watch_stream *self, uint32_t number);
+/* Queues a watcher of the stream until the stream has room. */
+void watch_stream_wait(struct watch_hub *hub, struct watch_stream *self, uint32_t number);
+struct watch_stream *watcher_stream(const struct watch_hub *hub, const struct watcher *watcher);
+void watcher_set_least(struct watcher *watcher, int64_t least);
 /* Moves a watcher; FREE takes it out of its stream too. */
 void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place);
 /* The watcher has had everything up to this revision. */

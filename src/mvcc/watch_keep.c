@@ -13,9 +13,19 @@
 
 /* ── The pin ────────────────────────────────────────────────────────────────────────────────── */
 
+/* No walk needs the history up to this seq any more. UINT64_MAX if there is no walk. */
+static uint64_t walks_needed(const struct watch_walks *self)
+{
+    uint64_t needed = UINT64_MAX;
+    for (unsigned i = 0; i < WATCH_WALKS && self->count; i++)
+        if (self->all[i].count && self->all[i].seq - 1 < needed)
+            needed = self->all[i].seq - 1;
+    return needed;
+}
+
 uint64_t watch_hub_needed(const struct watch_hub *self)
 {
-    uint64_t seq = watch_walks_needed(&self->walks);
+    uint64_t seq = walks_needed(&self->walks);
     if ((self->live_count || !watch_chunk_is_empty(&self->live)) && self->delivered_seq < seq)
         seq = self->delivered_seq;
     if (!list_empty(&self->kept)) {

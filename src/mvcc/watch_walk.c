@@ -34,15 +34,6 @@ static unsigned place_of(const struct watch_walks *self, const struct watch_walk
     return WATCHER_WALKED + (unsigned)(walk - self->all);
 }
 
-uint64_t watch_walks_needed(const struct watch_walks *self)
-{
-    uint64_t needed = UINT64_MAX;
-    for (unsigned i = 0; i < WATCH_WALKS && self->count; i++)
-        if (self->all[i].count && self->all[i].seq - 1 < needed)
-            needed = self->all[i].seq - 1;
-    return needed;
-}
-
 /* ── Joining ────────────────────────────────────────────────────────────────────────────────── */
 
 static struct watch_walk *free_walk(struct watch_walks *self)

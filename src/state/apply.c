@@ -112,51 +112,6 @@ static void drop_moved_v2_nodes(struct state *self, const Etcdserverpb__TxnReque
 
 /* --- one operation each ------------------------------------------------------------------ */
 
-bool state_is_over_quota(const struct state *self, int64_t cost)
-{
-    return self->quota_bytes > 0 && self->in_use_bytes + cost >= self->quota_bytes;
-}
-
-err state_check_alarms(const struct state *self, int64_t cost)
-{
-    if (state_alarm_is_raised(self, ALARM_CORRUPT))
-        return ERR_CORRUPT_CLUSTER;
-    if (cost > 0 && state_alarm_is_raised(self, ALARM_NOSPACE))
-        return ERR_NO_SPACE;
-    if (BUG(alarm_not_replicated) && cost > 0 && self->in_use_bytes > 30000)
-        return ERR_NO_SPACE;
-    return OK;
-}
-
-err state_check_caller(struct state *self, enum auth_rule rule, const ProtobufCMessage *message)
-{
-    if (!self->auth.enabled || (BUG(auth_check_left_out) && rule == AUTH_RULE_DELETE))
-        return OK;
-    const Etcdserverpb__RequestHeader *header = self->request->header;
-    struct auth_caller caller = {0};
-    if (header) {
-        caller.name = wire_string_bytes(&self->arena, header->username);
-        caller.revision = header->auth_revision;
-    }
-    struct auth_view view = BUG(auth_old_view) ? self->auth.published : state_auth_now(self);
-    return auth_decide(&view, &caller, rule, message);
-}
-
-err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,
-                      const ProtobufCMessage *message)
-{
-    TRY(state_check_alarms(self, cost));
-    return state_check_caller(self, rule, message);
-}
-
-void state_finish(struct state *self, int64_t revision)
-{
-    self->result.revision = revision;
-    self->result.op.revision = revision;
-    if (self->over_quota)
-        self->result.error = ERR_NO_SPACE;
-}
-
 static err apply_put(struct state *self, const Etcdserverpb__PutRequest *request)
 {
     struct mvcc_put put = {
@@ -341,11 +296,6 @@ static err run_request(struct state *self, unsigned *budget, bool *ret_done)
     else /* or a range, a downgrade test, nothing that this version knows: no effect */
         return state_apply_auth(self, budget, ret_done);
     return OK;
-}
-
-bool state_is_busy(const struct state *self)
-{
-    return self->in_progress && self->started && !BUG(half_entry_published);
 }
 
 bool state_is_long(const struct state *self)

@@ -28,14 +28,6 @@ static void store_lease(struct state *self, const struct lease *lease)
 
 /* --- attachments ------------------------------------------------------------------------- */
 
-void state_lease_moved(struct lease_table *leases, struct bytes key,
-                       const struct mvcc_change *change, int64_t lease)
-{
-    if (BUG(lease_attach_lost) && change->before.lease && lease)
-        return;
-    lease_table_move(leases, key, change->before.lease, lease);
-}
-
 /* --- grant ------------------------------------------------------------------------------- */
 
 static err check_grant(const struct state *self, const Etcdserverpb__LeaseGrantRequest *request)

@@ -74,7 +74,7 @@ static inline struct bytes bytes_pb(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
-/* --- state.c: the membership in the store's buckets --- ---------------------------------- */
+/* --- the membership in the store's buckets (members_store.c) ------------------------------- */
 
 void state_set_members(struct state *self, struct membership *next);
 void state_set_attributes(struct state *self, uint64_t id, const char *name,
@@ -83,8 +83,10 @@ void state_set_version(struct state *self, struct bytes text);
 void state_set_downgrade(struct state *self, bool enabled, const char *target);
 MUST err state_load_members(struct state *self);
 
-/* --- what every operation asks and says (apply.c) ----------------------------------------- */
+/* --- what every operation asks and says (entry.c) ----------------------------------------- */
 
+/* Users and roles with all changes so far, published or not. */
+struct auth_view state_auth_now(const struct state *self);
 /* The check before any write: fails if an alarm forbids it, CORRUPT first. */
 MUST err state_check_alarms(const struct state *self, int64_t cost);
 /* Judges the author of the entry in progress. Fails: as auth_decide. */
@@ -118,8 +120,6 @@ MUST err state_load_leases(struct state *self);
 MUST err state_load_auth(struct state *self);
 /* Applies the entry in progress if it is a request of the Auth service. Fails: ERR_CORRUPT. */
 MUST err state_apply_auth(struct state *self, unsigned *budget, bool *ret_done);
-/* Users and roles with all changes so far, published or not. */
-struct auth_view state_auth_now(const struct state *self);
 
 /* --- alarms ------------------------------------------------------------------------------ */
 

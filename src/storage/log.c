@@ -69,14 +69,6 @@ void storage_log_register_metrics(void)
     metric_register(&snapshot_sync_seconds);
 }
 
-void log_fatal(struct storage_log *self, const char *what, const char *name, err e)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s%s%s", self->dir_path, name ? "/" : "", name ? name : "");
-    self->config.fatal(self->config.fatal_ctx, what, path, e);
-    abort();
-}
-
 void log_fatal_open(struct storage_log *self, const char *what, err e)
 {
     char name[WAL_NAME_BYTES];

@@ -5,8 +5,17 @@
 #include "base/check.h"
 #include "io/bulk.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+void log_fatal(struct storage_log *self, const char *what, const char *name, err e)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s%s%s", self->dir_path, name ? "/" : "", name ? name : "");
+    self->config.fatal(self->config.fatal_ctx, what, path, e);
+    abort();
+}
 
 void log_held_add(struct storage_log *self, struct wal_name name, int file)
 {

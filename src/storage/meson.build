@@ -12,7 +12,9 @@ storage_src = files(
   'store_dirs.c',
   'store_file.c',
   'store_mark.c',
+  'store_metrics.c',
   'store_open.c',
+  'store_reply.c',
   'store_write.c',
 )
 if storage_src.length() > 0

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/metrics.h"
 #include "io/background.h"
 #include "storage/store_internal.h"
 
@@ -22,61 +21,6 @@
 /* Writers wait for the core's and the log's threads, but for this one only if the tail is full. On
  * two cores it should yield to them. */
 #define STORE_NICE 5
-
-static struct metric commit_seconds = {
-    .name = "etcd_disk_backend_commit_duration_seconds",
-    .help = "The latency distributions of commit called by backend.",
-    .kind = METRIC_HISTOGRAM,
-    .bucket_start = 0.001,
-    .bucket_factor = 2,
-    .bucket_count = 14,
-};
-
-static struct metric write_seconds = {
-    .name = "etcd_debugging_disk_backend_commit_write_duration_seconds",
-    .help = "Time that handing changes to the disk took, without making and sealing files.",
-    .kind = METRIC_HISTOGRAM,
-    .bucket_start = 0.001,
-    .bucket_factor = 2,
-    .bucket_count = 14};
-
-void store_note_write(uint64_t took_ns)
-{
-    metric_observe_ns(&write_seconds, took_ns);
-}
-
-void storage_store_register_metrics(void)
-{
-    metric_register(&commit_seconds);
-    metric_register(&write_seconds);
-}
-
-void store_fatal(struct storage_store *self, const char *what, const char *file, err e)
-{
-    char path[PATH_MAX];
-    if (strcmp(file, self->dir_name) == 0)
-        (void)snprintf(path, sizeof(path), "%s", file);
-    else
-        (void)snprintf(path, sizeof(path), "%s/%s", self->dir_name, file);
-    self->config.fatal(self->config.fatal_ctx, what, path, e);
-    abort();
-}
-
-uint64_t store_now_ns(const struct storage_store *self)
-{
-    return self->config.now_ns ? self->config.now_ns(self->config.now_ctx) : clock_mono_ns();
-}
-
-void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from)
-{
-    uint8_t *copy = malloc(from->conf_state.len + 1);
-    CHECK(copy != NULL);
-    if (from->conf_state.len)
-        memcpy(copy, from->conf_state.data, from->conf_state.len);
-    free((void *)(uintptr_t)frame->conf_state.data);
-    *frame = *from;
-    frame->conf_state.data = copy;
-}
 
 /* ── The core's side ────────────────────────────────────────────────────────────────────────── */
 
@@ -139,48 +83,6 @@ void storage_store_settle(struct storage_store *self, struct storage_store_reply
 }
 
 /* ── The store's side ───────────────────────────────────────────────────────────────────────── */
-
-struct store_reply *store_reply(struct storage_store *self)
-{
-    if (!self->reply) {
-        self->reply = calloc(1, sizeof(*self->reply));
-        CHECK(self->reply != NULL);
-    }
-    return self->reply;
-}
-
-static void list_replace(struct storage_store *self, uint64_t first, uint64_t last,
-                         struct segment *segment)
-{
-    unsigned begin = 0, end;
-    while (begin < self->segment_count && self->segments[begin]->name.first < first)
-        begin++;
-    for (end = begin; end < self->segment_count && self->segments[end]->name.last <= last;)
-        end++;
-    if (self->segment_count + 1 > self->segment_capacity) {
-        self->segment_capacity = self->segment_capacity ? self->segment_capacity * 2 : 64;
-        self->segments = realloc(self->segments, self->segment_capacity * sizeof(struct segment *));
-        CHECK(self->segments != NULL);
-    }
-    memmove(&self->segments[begin + 1], &self->segments[end],
-            (self->segment_count - end) * sizeof(struct segment *));
-    self->segments[begin] = segment;
-    self->segment_count = self->segment_count - (end - begin) + 1;
-}
-
-void store_publish(struct storage_store *self, uint64_t first, uint64_t last,
-                   struct segment *segment)
-{
-    struct store_reply *reply = store_reply(self);
-    if (reply->install_count == reply->install_capacity) {
-        reply->install_capacity = reply->install_capacity ? reply->install_capacity * 2 : 4;
-        reply->installs =
-            realloc(reply->installs, reply->install_capacity * sizeof(reply->installs[0]));
-        CHECK(reply->installs != NULL);
-    }
-    reply->installs[reply->install_count++] = (struct store_install){first, last, segment};
-    list_replace(self, first, last, segment);
-}
 
 static void want_frame(struct storage_store *self, const struct mvcc_frame *frame)
 {
@@ -248,7 +150,7 @@ bool storage_store_begin(struct storage_store *self)
                  self->disk_full != full_before;
     if (moved) {
         store_reply(self);
-        metric_observe_ns(&commit_seconds, store_now_ns(self) - from_ns);
+        store_note_commit(store_now_ns(self) - from_ns);
     }
     return any || room || moved;
 }

@@ -346,21 +346,6 @@ static void copy(struct storage_store *self)
     }
 }
 
-bool store_clean_released(struct storage_store *self, const struct segment *segment)
-{
-    struct store_clean *clean = &self->clean;
-    if (clean->step != CLEAN_CARRY)
-        return false;
-    for (unsigned i = 0; i < clean->run.count; i++) {
-        if (clean->run.inputs[i] != segment)
-            continue;
-        clean->came[i] = true;
-        clean->came_count++;
-        return true;
-    }
-    return false;
-}
-
 void store_clean_inputs_free(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;

@@ -165,6 +165,23 @@ static void files_unlink(struct storage_store *self, const struct segment *segme
     }
 }
 
+/* A segment came back from the core. True: it is an input of the cleaning on its way, which frees
+ * it when its dead bits are carried over. */
+static bool cleaning_takes(struct storage_store *self, const struct segment *segment)
+{
+    struct store_clean *clean = &self->clean;
+    if (clean->step != CLEAN_CARRY)
+        return false;
+    for (unsigned i = 0; i < clean->run.count; i++) {
+        if (clean->run.inputs[i] != segment)
+            continue;
+        clean->came[i] = true;
+        clean->came_count++;
+        return true;
+    }
+    return false;
+}
+
 bool store_files_reclaim(struct storage_store *self)
 {
     struct mailbox_node *node = mailbox_take(&self->released);
@@ -172,7 +189,7 @@ bool store_files_reclaim(struct storage_store *self)
     while (node) {
         struct store_files *files = LIST_ENTRY(node, struct store_files, node);
         node = node->next;
-        if (store_clean_released(self, files->segment))
+        if (cleaning_takes(self, files->segment))
             continue;
         struct segment *segment = files->segment;
         store_unmap(self, segment->map);

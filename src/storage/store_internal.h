@@ -181,16 +181,18 @@ struct storage_store {
 /* Of a store, with its files. Nothing if there is none. */
 MUST err store_dir_remove(const struct io_fs *fs, int parent, const char *name);
 
-/* store.c */
+/* store_metrics.c */
+void store_note_commit(uint64_t took_ns);
+void store_note_write(uint64_t took_ns);
+
+/* store_reply.c */
 __attribute__((noreturn)) void store_fatal(struct storage_store *self, const char *what,
                                            const char *file, err e);
 uint64_t store_now_ns(const struct storage_store *self);
-void store_note_write(uint64_t took_ns);
 struct store_reply *store_reply(struct storage_store *self);
 /* Replaces what lies in [first, last] of our own list and of the table, when the reply arrives. */
 void store_publish(struct storage_store *self, uint64_t first, uint64_t last,
                    struct segment *segment);
-void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from);
 static inline struct store_files *store_files_of(const struct segment *segment)
 {
     return segment->release_ctx;
@@ -239,6 +241,7 @@ bool store_preload(struct storage_store *self);
 uint64_t store_nonce(struct storage_store *self);
 
 /* store_write.c */
+void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from);
 /* Writes at most STORE_BEGIN_BYTES of what is wanted. False: the disk is full, try later. */
 bool store_write(struct storage_store *self);
 bool store_wants_write(const struct storage_store *self);
@@ -273,8 +276,5 @@ bool store_clean_work(struct storage_store *self);
 bool store_clean_lags(const struct storage_store *self);
 /* Drops a result that is not published yet. */
 void store_clean_abandon(struct storage_store *self);
-/* A segment came back from the core. True: it is an input of the cleaning on its way, which frees
- * it when its dead bits are carried over. */
-bool store_clean_released(struct storage_store *self, const struct segment *segment);
 /* Lets the inputs that came back go, carried over or not. */
 void store_clean_inputs_free(struct storage_store *self);

@@ -11,6 +11,17 @@
 /* Once the spares are used up, segments are this part of their size, to leave room for cleaning. */
 #define LAST_ROOM_PART 4
 
+void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from)
+{
+    uint8_t *copy = malloc(from->conf_state.len + 1);
+    CHECK(copy != NULL);
+    if (from->conf_state.len)
+        memcpy(copy, from->conf_state.data, from->conf_state.len);
+    free((void *)(uintptr_t)frame->conf_state.data);
+    *frame = *from;
+    frame->conf_state.data = copy;
+}
+
 static uint64_t whole_blocks(uint64_t bytes)
 {
     return (bytes + 4095) & ~UINT64_C(4095);

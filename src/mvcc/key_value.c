@@ -1,8 +1,9 @@
 /* Hand-written coding of mvccpb.KeyValue (proto/mvccpb.proto), which is encoded for every put and
  * decoded for every old revision. */
+#include "mvcc/key_value.h"
+
 #include "base/check.h"
 #include "base/varint.h"
-#include "mvcc/view.h"
 
 enum kv_field { KV_KEY = 1, KV_CREATE, KV_MOD, KV_VERSION, KV_VALUE, KV_LEASE };
 enum kv_wire { KV_VARINT = 0, KV_FIXED64 = 1, KV_LENGTH = 2, KV_FIXED32 = 5 };
