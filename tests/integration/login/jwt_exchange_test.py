@@ -2,7 +2,7 @@
 """For each family of signatures, etcd 3.7 accepts our tokens and we accept etcd's. The key files
 come in the forms that openssl writes.
 
-    jwt_exchange_test.py ETCD
+    jwt_exchange_test.py ETCD SCHEMA
 """
 import os
 import subprocess
@@ -13,7 +13,7 @@ from harness import foreign
 from harness.cluster import Cluster
 from harness.verdict import leave
 
-from calls import Gateway
+from calls import Gateway, load_schema
 from common import CHEAP_PASSWORDS
 
 KEY_COMMANDS = [
@@ -30,6 +30,7 @@ USER = 'zoë <"z">'
 
 
 def main():
+    load_schema(sys.argv[2])
     programs = [os.path.abspath(sys.argv[1]), foreign.etcd("3.7")]
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)

@@ -8,7 +8,7 @@ process_tests += [
     '--requests=100000']],
   ['login-ctl', 'ordinary', [files('ctl_test.py'), etcdctl_exe, etcd_exe], {'fronts': 1}],
   ['login-ctl-etcd', 'long-clients', [files('ctl_test.py'), etcdctl_exe]],
-  ['login-jwt-exchange', 'long-clients', [files('jwt_exchange_test.py'), etcd_exe]],
+  ['login-jwt-exchange', 'long-clients', [files('jwt_exchange_test.py'), etcd_exe, proto_descriptor_set]],
   ['login-v2-users', 'ordinary', [files('v2_users_test.py'), etcdctl_exe, etcd_exe], {'fronts': 2}],
   ['login-v2-users-etcd', 'long-clients', [files('v2_users_test.py'), etcdctl_exe]],
 ]
