@@ -235,12 +235,13 @@ void barriers_release(struct replica *self)
     struct read_group **at = &self->barriers.groups;
     while (*at) {
         struct read_group *group = *at;
-        if (group->index > self->published.index) {
+        bool waits = group->index > self->published.index;
+        if (waits && !disk_declines_read(self, group->index)) {
             at = &group->next;
             continue;
         }
         *at = group->next;
-        barriers_answer(self, &group->waiting, OK);
+        barriers_answer(self, &group->waiting, waits ? ERR_DECLINED : OK);
         group_free(group);
     }
     self->barriers.groups_end = at;

@@ -37,8 +37,8 @@ void decline_tick(struct replica *self)
 
 void decline_run(struct replica *self)
 {
-    if (decline_is_due(self))
-        proposals_decline_unsent(self);
-    if (decline_is_due(self) || disk_declines_reads(self))
-        barriers_decline(self);
+    if (!decline_is_due(self))
+        return;
+    proposals_decline_unsent(self);
+    barriers_decline(self);
 }

@@ -77,9 +77,10 @@ bool disk_stands_back(const struct replica *self)
     return follows(self) && (is_left_out(self) || self->disk.stood_back || self->disk.catches_up);
 }
 
-bool disk_declines_reads(const struct replica *self)
+bool disk_declines_read(const struct replica *self, uint64_t index)
 {
-    return follows(self) && self->settings.decline_without_leader && self->disk.stalled;
+    return follows(self) && self->settings.decline_without_leader && self->disk.stalled &&
+           index > self->log.last;
 }
 
 /* On a full disk the tail may never empty, and a compaction must still get through. */

@@ -1,7 +1,8 @@
 /* Trouble with disks: this member's log or store stalls or is full, and the alarms for full disks.
  *
  *     trouble                       election timeouts   this member
- *     the log does not answer       1                   hands over, declines reads, holds writes
+ *     the log does not answer       1                   hands over, holds writes, and declines
+ *                                                       the reads that would wait for the log
  *                                   3                   stands back
  *     the store does not answer     3                   hands over
  *       and the tail is half full   3                   stands back
@@ -33,8 +34,9 @@ void disk_health_run(struct replica *self);
 bool disk_is_full(const struct replica *self);
 /* True if the others go on without this member. */
 bool disk_stands_back(const struct replica *self);
-/* True if a linearizable read would wait for this member's disk, and another member's would not. */
-bool disk_declines_reads(const struct replica *self);
+/* True if a read with this read index would wait for this member's disk. A quorum has stored that
+ * entry, so the read need not wait elsewhere. */
+bool disk_declines_read(const struct replica *self, uint64_t index);
 /* True if new writes should wait before raft gets them. There they can still be declined, and no
  * read waits for them. */
 bool disk_holds_writes(const struct replica *self);

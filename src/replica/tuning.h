@@ -7,6 +7,7 @@
 enum {
     REQUEST_TIMEOUT_MS = 5000, /* and two election timeouts */
     READ_RETRY_MS = 500,
+    WINDOW_WAIT_MS = 2000, /* leaves most of a client's usual 5 s */
     DECLINE_AFTER_ELECTIONS = 3,
     STOP_MS = 500,
     STOP_HEARTBEATS = 3,     /* on slow links: time for the last entries and MsgTimeoutNow */

@@ -2,14 +2,14 @@
 
 /* Lost writes must not keep the window shut until they time out. So it forgets what it holds in
  * each new term, and once in an election timeout. */
-bool window_is_open(struct replica *self)
+bool window_admits(struct replica *self, uint64_t since_ms)
 {
     struct window *window = &self->window;
     uint64_t term = raft_term(self->raft);
     if (window->term != term || self->now_ms >= window->since_ms + election_ms(self))
         *window =
             (struct window){.number = window->number + 1, .term = term, .since_ms = self->now_ms};
-    return window->bytes < WINDOW_BYTES;
+    return window->bytes < WINDOW_BYTES || self->now_ms >= since_ms + WINDOW_WAIT_MS;
 }
 
 uint64_t window_take(struct replica *self, size_t bytes)

@@ -112,6 +112,22 @@ static void if_all_disks_hang_the_leader_keeps_its_calls(void **ctx)
     world_end(&w);
 }
 
+/* As when members share a disk. Nothing is committed meanwhile, so no read has to wait. */
+static void a_short_stall_of_all_disks_costs_no_read(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 7, 0);
+    for (unsigned i = 0; i < w.count; i++)
+        w.nodes[i].hold_log = true;
+    (void)node_put(leader, "a", "1");
+    world_run(&w, 2 * ELECTION_MS);
+    for (unsigned i = 0; i < w.count; i++) {
+        assert_true(view_of(&w.nodes[i])->log_stalled);
+        assert_int_equal(outcome(&w, node_read(&w.nodes[i])), 0);
+    }
+    world_end(&w);
+}
+
 static void no_write_is_lost_in_the_moment_when_a_disk_fills(void **ctx)
 {
     for (unsigned seed = 0; seed < 20; seed++) {
@@ -175,15 +191,35 @@ static void large_writes_wait_where_no_read_waits_for_them(void **ctx)
     world_end(&w);
 }
 
+/* One window for each two round trips would take longer than a write may. */
+static void the_window_lets_no_write_time_out_on_long_links(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 8);
+    w.heartbeat_ms = 100;
+    w.way_ms = 100;
+    for (unsigned i = 0; i < w.count; i++)
+        world_boot(&w, i);
+    struct node *follower = after(world_lead(&w), 1);
+    uint64_t tokens[32];
+    for (unsigned i = 0; i < 32; i++)
+        tokens[i] = put_bytes(follower, 1 << 20);
+    for (unsigned i = 0; i < 32; i++)
+        assert_int_equal(world_await(&w, tokens[i], 10000)->result.error.code, 0);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
         cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
+        cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),
         cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
         cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
         cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
+        cmocka_unit_test(the_window_lets_no_write_time_out_on_long_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
