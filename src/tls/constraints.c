@@ -22,7 +22,8 @@ static struct bytes parent_of(struct bytes name)
     return bytes_skip(name, dot ? (size_t)(dot - name.data) : name.len);
 }
 
-bool tls_domain_is_valid(struct bytes name)
+/* Printable ASCII without empty labels. The empty name is valid. */
+static bool domain_is_valid(struct bytes name)
 {
     for (size_t i = 0; i < name.len; i++) {
         uint8_t c = name.data[i];
@@ -33,17 +34,29 @@ bool tls_domain_is_valid(struct bytes name)
     return true;
 }
 
-bool tls_uri_host(struct bytes uri, struct bytes *ret_host)
+/* Empty if the URI has no host. */
+static struct bytes host_and_port_of(struct bytes uri)
 {
     const uint8_t *colon = uri.len ? memchr(uri.data, ':', uri.len) : NULL;
     struct bytes host = bytes_skip(uri, colon ? (size_t)(colon - uri.data) : uri.len);
     if (!bytes_has_prefix(host, BYTES_LIT("://")))
-        return false;
+        return BYTES_LIT("");
     host = bytes_skip(host, 3);
     size_t len = 0;
     while (len < host.len && !strchr("/?#", host.data[len]))
         len++;
-    host = after_last(bytes_of(host.data, len), '@');
+    return after_last(bytes_of(host.data, len), '@');
+}
+
+bool tls_uri_is_valid(struct bytes uri)
+{
+    return domain_is_valid(host_and_port_of(uri));
+}
+
+/* False: the URI has no host. */
+static bool host_of(struct bytes uri, struct bytes *ret_host)
+{
+    struct bytes host = host_and_port_of(uri);
     size_t port_len = after_last(host, ':').len;
     if (port_len < host.len && host.data[host.len - 1] != ']')
         host.len -= port_len + 1;
@@ -67,9 +80,9 @@ static bool domain_of(int type, struct bytes name, struct bytes *ret_domain)
     struct bytes domain = type == GEN_EMAIL ? after_last(name, '@') : name;
     if (type == GEN_EMAIL && domain.len + 1 >= name.len)
         return false;
-    if (type == GEN_URI && (!tls_uri_host(name, &domain) || is_ip_address(domain)))
+    if (type == GEN_URI && (!host_of(name, &domain) || is_ip_address(domain)))
         return false;
-    if (!tls_domain_is_valid(domain))
+    if (!domain_is_valid(domain))
         return false;
     *ret_domain = domain;
     return true;
@@ -108,7 +121,7 @@ static enum tls_constraints_kinds kind_of(const GENERAL_NAME *subtree)
     else if (is_mailbox(subtree->type, base))
         is_sound = domain_of(GEN_EMAIL, base, &unused);
     else
-        is_sound = tls_domain_is_valid(bytes_skip(base, base.len > 1 && base.data[0] == '.')) &&
+        is_sound = domain_is_valid(bytes_skip(base, base.len > 1 && base.data[0] == '.')) &&
                    !(subtree->type == GEN_URI && base.len > 0 && is_ip_address(base));
     if (!is_sound)
         return TLS_CONSTRAINTS_MALFORMED;

@@ -26,7 +26,5 @@ enum tls_constraints_kinds tls_constraints_kinds(const X509 *cert);
 MUST err tls_constraints_check(const X509 *authority, const X509 *cert,
                                struct tls_reason *ret_reason);
 
-/* Printable ASCII without empty labels. The empty name is valid. */
-bool tls_domain_is_valid(struct bytes name);
-/* Without user and port. False: the URI has no host. */
-bool tls_uri_host(struct bytes uri, struct bytes *ret_host);
+/* Go's parser judges host and port as one domain: "a.b.:80" is valid, and "a.b." is not. */
+bool tls_uri_is_valid(struct bytes uri);

@@ -61,13 +61,12 @@ static bool name_is_sound(const X509_NAME *name)
 
 static bool alternative_name_is_sound(const GENERAL_NAME *name)
 {
-    struct bytes text, host;
+    struct bytes text;
     if (!tls_general_name_bytes(name, &text))
         return true;
     if (name->type == GEN_IPADD)
         return text.len == 4 || text.len == 16;
-    return is_ascii(text) &&
-           (name->type != GEN_URI || !tls_uri_host(text, &host) || tls_domain_is_valid(host));
+    return is_ascii(text) && (name->type != GEN_URI || tls_uri_is_valid(text));
 }
 
 /* *ret_known: how many are of a kind that Go reads. */
@@ -115,11 +114,11 @@ static const char *check_curve(const X509 *cert)
                : "failed to unmarshal elliptic curve point: it is compressed";
 }
 
-/* The upper bounds also limit what a stranger's signatures cost to check. */
+/* The upper bound also limits what a stranger's signatures cost to check. */
 static const char *check_rsa(const EVP_PKEY *key)
 {
-    if (EVP_PKEY_get_bits(key) < RSA_BITS_MIN || EVP_PKEY_get_bits(key) > RSA_BITS_MAX)
-        return "RSA keys must have 1024 to 8192 bits";
+    if (EVP_PKEY_get_bits(key) < RSA_BITS_MIN)
+        return "RSA keys must have at least 1024 bits";
     BIGNUM *exponent = NULL;
     bool is_small = EVP_PKEY_get_bn_param(key, OSSL_PKEY_PARAM_RSA_E, &exponent) &&
                     BN_num_bits(exponent) <= RSA_EXPONENT_BITS_MAX;
@@ -199,6 +198,14 @@ const char *tls_form_check_syntax(const X509 *cert)
     if (tls_constraints_kinds(cert) == TLS_CONSTRAINTS_MALFORMED)
         return "invalid NameConstraints extension";
     return key_algorithm(cert) == NID_X9_62_id_ecPublicKey ? check_curve(cert) : NULL;
+}
+
+const char *tls_form_check_shown(const X509 *cert)
+{
+    const EVP_PKEY *key = X509_get0_pubkey(cert);
+    if (key && key_algorithm(cert) == NID_rsaEncryption && EVP_PKEY_get_bits(key) > RSA_BITS_MAX)
+        return "certificate containing RSA key larger than 8192 bits";
+    return tls_form_check_syntax(cert);
 }
 
 const char *tls_form_check_usable(const X509 *cert)

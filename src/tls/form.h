@@ -9,7 +9,9 @@
 
 /* What Go's parser refuses. One such certificate fails a handshake, even if no path needs it. */
 const char *tls_form_check_syntax(const X509 *cert);
-/* The same, and what keeps a certificate out of every path: its key, or a critical extension. */
+/* The same, and a key that is too costly to take from a stranger. A trusted one may be larger. */
+const char *tls_form_check_shown(const X509 *cert);
+/* The syntax, and what keeps a certificate out of every path: its key, or a critical extension. */
 const char *tls_form_check_usable(const X509 *cert);
 /* The algorithm with which its issuer has signed it. */
 const char *tls_form_check_signature(const X509 *cert);

@@ -34,6 +34,17 @@ static bool constrains_only_hosts(const STACK_OF(X509) * path)
     return true;
 }
 
+/* Policies cannot fail any other path. OpenSSL's check of them would, for a malformed notice or
+ * link in a policy, which Go does not read. */
+static bool depends_on_policies(const STACK_OF(X509) * path)
+{
+    for (int i = 0; i < sk_X509_num(path); i++)
+        if (X509_get_ext_by_NID(sk_X509_value(path, i), NID_policy_constraints, -1) >= 0 ||
+            X509_get_ext_by_NID(sk_X509_value(path, i), NID_policy_mappings, -1) >= 0)
+            return true;
+    return false;
+}
+
 /* The complaints of OpenSSL about paths that are valid for Go. */
 static bool is_excused(const STACK_OF(X509) * path, int code, int depth)
 {
@@ -99,7 +110,8 @@ static int check_with_openssl(STACK_OF(X509) * path, struct tls_reason *ret_reas
     X509_STORE_CTX_set0_trusted_stack(attempt, none);
     X509_STORE_CTX_set_verify_cb(attempt, on_step);
     X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(attempt);
-    CHECK(X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_POLICY_CHECK));
+    unsigned long policies = depends_on_policies(path) ? X509_V_FLAG_POLICY_CHECK : 0;
+    CHECK(X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_PARTIAL_CHAIN | policies));
     CHECK(X509_VERIFY_PARAM_add0_policy(rules, OBJ_nid2obj(NID_any_policy)));
     X509_VERIFY_PARAM_set_auth_level(rules, 1);
     /* Else a common name with a dot counts as a host under name constraints. */
@@ -298,7 +310,9 @@ static int check_shown(const STACK_OF(X509) * shown, struct tls_reason *ret_reas
     struct tls_reason dates;
     for (int i = 0; i < sk_X509_num(shown); i++) {
         const X509 *cert = sk_X509_value(shown, i);
-        const char *fault = i == 0 ? tls_form_check_usable(cert) : tls_form_check_syntax(cert);
+        const char *fault = tls_form_check_shown(cert);
+        if (!fault && i == 0)
+            fault = tls_form_check_usable(cert);
         if (fault)
             return refuse(cert, fault, ret_reason);
     }

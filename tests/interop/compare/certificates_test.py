@@ -211,6 +211,30 @@ def known_differences(judges):
             fail("%s: %s" % (what, lines))
 
 
+def rare_chains(judges):
+    """What the generator does not make."""
+    def leaf(issuer, *extensions):
+        return h.Certificate(LEAF.subject, LEAF.key, issuer, 13, list(extensions))
+
+    def with_uri(uri):
+        return leaf(ROOT, (h.NAMES, False, h.seq(h.general_name("uri:" + uri))))
+
+    huge = h.Certificate(h.name("huge"), h.HugeKey(), STRANGER, 14, AUTHORITY)
+    link = h.seq(h.oid("1.3.6.1.5.5.7.2.1"), h.tlv(h.PRINTABLE, b"http://etcd.test/"))  # should be IA5
+    policy = (h.POLICIES, False, h.seq(h.seq(h.oid(h.POLICY_A), h.seq(link))))
+    strict = h.Certificate(MIDDLE.subject, MIDDLE.key, ROOT, 15, [*AUTHORITY, (h.EXPLICIT, True, h.seq(h.integer(0, 0x80)))])
+    for what, verdict, case in (
+            ("a huge key that is trusted", "accepted", {"shown": [leaf(huge)], "ca": bundle(huge)}),
+            ("a huge key that is shown", "refused", {"shown": [LEAF, MIDDLE, huge]}),
+            ("a malformed link in a policy", "accepted", {"shown": [leaf(ROOT, policy)]}),
+            ("a required policy is missing", "refused", {"shown": [LEAF, strict]}),
+            ("a URI with a dot before its port", "accepted", {"shown": [with_uri("https://etcd.test.:2379")]}),
+            ("a URI with a dot at its end", "refused", {"shown": [with_uri("https://etcd.test.")]})):
+        lines = judges.ask("serve", **case)
+        if [line.split()[0] for line in lines] != [verdict, verdict]:
+            fail("%s: %s" % (what, lines))
+
+
 def bounded_search(judges):
     """Each of these has signed all the others, so there are more paths than could ever be tried."""
     keys = [h.key("p256", 200 + i) for i in range(7)]
@@ -229,6 +253,7 @@ def main():
     args = parser.parse_args()
     judges = Judges(args.tool)
     known_differences(judges)
+    rare_chains(judges)
     bounded_search(judges)
     for number in range(args.chains):
         compare_chain(judges, "%d/%d" % (args.seed, number))

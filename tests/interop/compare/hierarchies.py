@@ -99,6 +99,21 @@ class Key:
 key = functools.cache(Key)
 
 
+class HugeKey:
+    """RSA of 8,676 bits. It is made of two Mersenne primes, because a search for primes takes a minute."""
+    P, Q = 2 ** 4253 - 1, 2 ** 4423 - 1
+    public = seq(seq(oid("1.2.840.113549.1.1.1"), NULL), tlv(3, b"\0", seq(integer(P * Q), integer(65537))))
+
+    def signed(self, content, digest, salt):
+        algorithm, size = seq(oid("1.2.840.113549.1.1.11"), NULL), ((self.P * self.Q).bit_length() + 7) // 8
+        body = content(algorithm)
+        info = seq(seq(oid("2.16.840.1.101.3.4.2.1"), NULL), tlv(4, hashlib.sha256(body).digest()))
+        padded = int.from_bytes(b"\1" + (b"\0" + info).rjust(size - 2, b"\xff"), "big")
+        by_p, by_q = (pow(padded, pow(65537, -1, prime - 1), prime) for prime in (self.P, self.Q))
+        signature = by_q + (by_p - by_q) * pow(self.Q, -1, self.P) % self.P * self.Q
+        return seq(body, algorithm, tlv(3, b"\0", signature.to_bytes(size, "big")))
+
+
 def moment(days):
     return tlv(23, (datetime.datetime.utcnow() + datetime.timedelta(days=days)).strftime("%y%m%d%H%M%SZ").encode())
 
