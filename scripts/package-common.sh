@@ -1,9 +1,8 @@
-# Sourced by the package scripts, in the project's root. Sets $version (scripts/version.sh), $release
-# (the version without its count of commits), $arch, $cross (the prefix of binutils) and $work (a
-# temporary folder). CORACLE_ARCH=arm64 selects the cross build.
+# Sourced by the package scripts, in the project's root. Sets $version (scripts/version.sh), $arch,
+# $cross (the prefix of binutils) and $work (a temporary folder). CORACLE_ARCH=arm64 selects the
+# cross build.
 umask 022
 version=$(scripts/version.sh)
-release=${version%%+*}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

@@ -15,9 +15,8 @@ command -v buildah >/dev/null || fail "the image needs buildah: apt install buil
 made=$work/made
 mkdir "$made"
 
-# Without git, the file VERSION must hold the whole version.
 git archive --prefix="coracle-$version/" HEAD | tar -x -C "$work"
-echo "$version" >"$work/coracle-$version/VERSION"
+echo "$version" >"$work/coracle-$version/.archive-version" # for scripts/version.sh
 tar -C "$work" --owner=0 --group=0 --mode=go-w --sort=name --mtime="@$(git log -1 --format=%ct)" \
     -czf "$made/coracle-$version-source.tar.gz" "coracle-$version"
 

@@ -1,19 +1,19 @@
 #!/bin/sh
-# Prints the version of these sources. The commit that changes the file VERSION is that release:
-# 0.2.0. Twelve commits later it is 0.2.0+12.g1a2b3c4, which dpkg and rpm sort between 0.2.0 and
-# 0.2.1. A shallow clone cannot count, and says 0 commits. Without git the file alone counts.
+# Prints the version of these sources. A commit that changes the file VERSION, and nothing else, is
+# that release: 1.2.0. Twelve commits later it is 1.2.0+12.g1a2b3c4, which dpkg and rpm sort between
+# 1.2.0 and 1.2.1. A shallow clone, and a copy without git, cannot count and say 0 commits.
 set -eu
 cd "$(dirname "$0")/.."
 release=$(cat VERSION)
 if [ ! -e .git ] || ! head=$(git rev-parse --verify HEAD 2>/dev/null); then
-    echo "$release"
+    cat .archive-version 2>/dev/null || echo "$release+0" # scripts/release.sh writes that file
     exit
 fi
 raised=$(git rev-list -1 HEAD -- VERSION)
 # Where a clone is cut off, every file seems to have changed.
 if [ -z "$raised" ] || ! git rev-parse --quiet --verify "$raised^" >/dev/null; then
     commits=0
-elif [ "$raised" = "$head" ]; then
+elif [ "$raised" = "$head" ] && [ "$(git diff-tree -r --name-only HEAD^ HEAD)" = VERSION ]; then
     echo "$release"
     exit
 else

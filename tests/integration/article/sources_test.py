@@ -42,8 +42,12 @@ def versions_order_packages(work):
         assert run("rpm", "--eval", "%%{lua:print(rpm.vercmp('%s', '%s'))}" % (earlier, later)).stdout == "-1\n"
     git("clone", "--depth=1", clone.as_uri(), work / "shallow")
     assert version(work / "shallow") == "0.10.0+0.g" + head, "a shallow clone does not pass for the release"
+    (clone / "other").touch()
+    assert commit("0.11.0").startswith("0.11.0+0.g"), "a commit with other work is no release"
     shutil.rmtree(clone / ".git")
-    assert version() == "0.10.0"
+    assert version() == "0.11.0+0", "nor is a copy of any commit"
+    (clone / ".archive-version").write_text("0.11.0\n")
+    assert version() == "0.11.0"
 
 
 def a_strange_system_is_told_what_to_install(work):
