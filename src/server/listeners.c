@@ -1,6 +1,7 @@
 #include "server/listeners.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "io/resources.h"
 
 #include <limits.h>
@@ -112,24 +113,50 @@ static void on_rejected(void *ctx, const struct io_address *from, const char *se
     tls_monitor_rejected(self->monitor, from, server_name, why, reason);
 }
 
-static err add_url(struct listeners *self, const struct url *url, const struct url_list *urls,
-                   const struct listen_how *how)
+static err find_or_bind(struct listeners *self, const struct io_address *address,
+                        const struct listen_how *how, struct listener **ret_listener)
 {
-    struct io_listener_config config = {
-        .flags = IO_LISTEN_LATER | (how->reuse_port ? (unsigned)IO_LISTEN_REUSE_PORT : 0U),
-        .stage_order = how->stage_order,
-        .fds_below = how->fds_below,
-        .accepted = on_connection};
-    TRY(address_of(url, urls, &config.address));
-    struct listener *listener = find(self, &config.address);
+    struct listener *listener = find(self, address);
     if (!listener) {
         if (self->count == LISTENERS_MAX)
             return ERR_LIMIT;
-        config.ctx = listener = &self->items[self->count];
+        listener = &self->items[self->count];
+        const struct io_listener_config config = {
+            .address = *address,
+            .flags = IO_LISTEN_LATER | (how->reuse_port ? (unsigned)IO_LISTEN_REUSE_PORT : 0U),
+            .stage_order = how->stage_order,
+            .fds_below = how->fds_below,
+            .accepted = on_connection,
+            .ctx = listener};
         *listener = (struct listener){.how = *how};
         TRY(io_listener_new(how->loop, &config, &listener->socket));
         self->count++;
     }
+    *ret_listener = listener;
+    return OK;
+}
+
+/* A URL that does not name IPv6 does without it if another program, such as a relay, has the port
+ * there. */
+static err listener_of(struct listeners *self, const struct url *url, const struct url_list *urls,
+                       const struct listen_how *how, struct listener **ret_listener)
+{
+    struct io_address address;
+    TRY(address_of(url, urls, &address));
+    err e = find_or_bind(self, &address, how, ret_listener);
+    if (!err_is(e, ERR_EXISTS) || address.storage.ss_family != AF_INET6 || strchr(url->host, ':'))
+        return e;
+    TRY(io_address_parse("0.0.0.0", url->port, &address));
+    TRY(find_or_bind(self, &address, how, ret_listener));
+    LOGW("listening on IPv4 alone, because the port is in use on IPv6", LOG_STR("url", url->text));
+    return OK;
+}
+
+static err add_url(struct listeners *self, const struct url *url, const struct url_list *urls,
+                   const struct listen_how *how)
+{
+    struct listener *listener = NULL;
+    TRY(listener_of(self, url, urls, how, &listener));
     bool *serves = url_is_secure(url) ? &listener->secure : &listener->plain;
     /* An http URL for metrics must not open the clients' https port to plain text. */
     if (listener->how.accepted != how->accepted && !*serves)

@@ -4,6 +4,7 @@ Wildcard addresses serve IPv4 and IPv6, in members and proxies. A cluster with T
 """
 import json
 import os
+import socket
 import sys
 
 from harness import own_network
@@ -46,6 +47,17 @@ def wildcards_serve_both_families():
                 assert http_get("http://%s:2380/version" % host)[0] == 200
             ctl(":2379", "user", "add", "u:secret")
             member.wait_for_log("UserAdd", '"127.0.0.1:')  # and not ::ffff:127.0.0.1
+
+
+def ipv4_is_served_where_the_ipv6_port_is_taken():
+    with Cluster(ETCD, 0) as cluster, socket.create_server(("::", 2379), family=socket.AF_INET6):
+        advertise = "--advertise-client-urls=http://127.0.0.1:2379"
+        member = started(cluster, "a", advertise, "--listen-client-urls=http://[::]:2379")
+        member.wait_exit(1)
+        assert "address already in use" in member.log_text()
+        member = started(cluster, "b", advertise, "--listen-client-urls=http://0.0.0.0:2379")
+        member.wait_for_log("listening on IPv4 alone")
+        wait_healthy(member, "127.0.0.1:2379")
 
 
 def proxies_serve_both_families():
@@ -116,5 +128,6 @@ if __name__ == "__main__":
     ETCD, ETCDCTL = os.path.abspath(ETCD), os.path.abspath(ETCDCTL)
     own_network.enter("fd00::1 one.test\nfd00::2 two.test")
     own_network.add_default_route("10.0.0.7")
-    run_cases([wildcards_serve_both_families, proxies_serve_both_families, the_default_route_is_advertised,
-               the_old_discovery_matters_only_without_data, a_cluster_on_ipv6_alone], only=sys.argv[3:])
+    run_cases([wildcards_serve_both_families, ipv4_is_served_where_the_ipv6_port_is_taken, proxies_serve_both_families,
+               the_default_route_is_advertised, the_old_discovery_matters_only_without_data,
+               a_cluster_on_ipv6_alone], only=sys.argv[3:])
