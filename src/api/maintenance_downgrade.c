@@ -140,7 +140,9 @@ static void validated(struct request *request, const struct replica_reply *reply
 static void canceled(struct request *request, const struct replica_reply *reply)
 {
     bool under_way = front_view(request->front)->members->downgrade_to.major != 0;
-    if (err_ok(reply->result.error) && under_way)
+    if (reply->result.error.code)
+        request_fail(request, reply->result.error);
+    else if (under_way)
         propose(request, false, (struct cluster_version){0, 0});
     else
         answer(request);

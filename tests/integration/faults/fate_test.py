@@ -7,6 +7,7 @@ later whose caller has given up.
 import contextlib
 import http.client
 import json
+import os
 import signal
 import socket
 import sys
@@ -19,18 +20,20 @@ from harness.waiting import PATIENCE_S, wait_for
 
 DECLINED = "there is no connection available"
 NOT_SERVING = 2
+CANCEL = 2
 
 
 @contextlib.contextmanager
-def left_alone(cluster):
+def left_alone(cluster, has_noticed=True):
     """A former follower, while the other members stand still."""
     leader = wait_leader(cluster.members)
     alone = next(m for m in cluster.members if m is not leader)
     others = [m for m in cluster.members if m is not alone]
     for member in others:
         member.signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, member.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
     try:
-        wait_for(lambda: alone.metric("etcd_server_has_leader") == 0, "no leader")
+        wait_for(lambda: not has_noticed or alone.metric("etcd_server_has_leader") == 0, "no leader")
         yield alone
     finally:
         for member in others:
@@ -89,6 +92,15 @@ def declines_what_needs_a_quorum(etcd):
         assert revision_once_all_is_sent(alone) == before + 1
 
 
+def reports_no_downgrade_as_canceled(etcd):
+    with Cluster(etcd, 3) as cluster:
+        for member in cluster.members:
+            wait_for(lambda m=member: try_post(m, "maintenance/downgrade", {"action": CANCEL})[0] == 200, "a version")
+        with left_alone(cluster, has_noticed=False) as alone:
+            answer = try_post(alone, "maintenance/downgrade", {"action": CANCEL})
+            assert answer == (503, {"code": 14, "message": DECLINED}), answer
+
+
 def http_put(member, key, headers=""):
     """A connection on which a put has been sent."""
     host, port = member.client.split(":")
@@ -138,5 +150,6 @@ def serves_a_client_that_shuts_down_its_sending_side(etcd):
 
 
 run_cases([declines_what_needs_a_quorum, sends_nothing_for_callers_that_gave_up, waits_like_etcd_if_told_to,
-           serves_a_client_that_shuts_down_its_sending_side], sys.argv[1], only=sys.argv[2:], at_once=4)
+           serves_a_client_that_shuts_down_its_sending_side, reports_no_downgrade_as_canceled],
+          sys.argv[1], only=sys.argv[2:], at_once=5)
 leave()
