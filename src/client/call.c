@@ -252,7 +252,7 @@ void call_move_if_better(struct client_call *self)
     const struct endpoint_conn *conn = &client->conns[self->endpoint];
     bool stream = self->request.opened != NULL;
     if (self->moving || self->request.endpoint != CLIENT_ANY_ENDPOINT || !self->read ||
-        (self->answered && !stream))
+        self->request.stays || (self->answered && !stream))
         return;
     for (unsigned i = 0; i < client->conn_count && !self->moving; i++)
         self->moving = endpoint_conn_usable(&client->conns[i]) &&

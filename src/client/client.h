@@ -123,6 +123,7 @@ struct client_request {
     uint64_t delay_ms;               /* goes to no server before so long */
     int endpoint;                    /* its index, or CLIENT_ANY_ENDPOINT */
     bool read;                       /* this very message changes nothing (a txn of reads) */
+    bool stays;                      /* it does not move on from a sick member, even if `read` */
     bool has_leader;                 /* refuse at a member that sees no leader */
     struct arena *arena;             /* response and texts live there, results' too */
     /* Server streams: each message, in order. Once one has come nothing is repeated. */

@@ -2,8 +2,11 @@
  * transaction.
  *
  * What is written twice changes nothing, as long as nothing else comes in between; so writes are
- * repeated over the destination's members as reads are. The watch is paused while an answer's
- * events are being written: there is never more than one answer in memory. */
+ * repeated over the destination's members as reads are. But a write does not leave a sick member
+ * before it has ended there, or that member could apply it after later ones.
+ *
+ * The watch is paused while an answer's events are being written: there is never more than one
+ * answer in memory. */
 #include "client/watch.h"
 
 #include "base/check.h"
@@ -71,6 +74,7 @@ static int call(struct mirror *self, struct ctl *whom, const struct client_metho
         .timeout_ms = CLIENT_NO_TIMEOUT,
         .endpoint = CLIENT_ANY_ENDPOINT,
         .read = true, /* harmless to repeat, see above */
+        .stays = !method->read,
         .arena = &self->arena,
     };
     struct client_result result = client_call_wait(whom->client, &request);

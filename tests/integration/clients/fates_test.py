@@ -6,20 +6,24 @@
 import concurrent.futures
 import contextlib
 import http.server
+import subprocess
 import sys
 import threading
 
 from harness.client import grpc
 from harness.cluster import Cluster, free_ports
+from harness.programs import clean_environment
 from harness.proxies import Proxy, ctl
 from harness.raw import PUT, Side, field
 from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
 
 from library import NO_EFFECT, OK, OPEN, TIMEOUT, UNAVAILABLE, Library
 
 DECLINED = ("UNAVAILABLE", "there is no connection available")
 TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
 PUT_K = field(1, b"k")
+SERVING, NOT_SERVING = 1, 2
 
 
 class Servers(grpc.GenericRpcHandler):
@@ -54,6 +58,30 @@ class Servers(grpc.GenericRpcHandler):
         self.server.stop(None)
 
 
+class SickOnPut(Servers):
+    """The endpoint that gets the first Put keeps it, and fails its health checks from then on."""
+
+    def __init__(self):
+        super().__init__()
+        self.sick, self.failed_checks, self.released = None, 0, threading.Event()
+
+    def service(self, details):
+        is_check = details.method == "/grpc.health.v1.Health/Check"
+        return grpc.unary_unary_rpc_method_handler(self.check) if is_check else super().service(details)
+
+    def check(self, request, context):
+        is_sick = context.peer() == self.sick
+        self.failed_checks += is_sick
+        return field(1, NOT_SERVING if is_sick else SERVING)
+
+    def put(self, request, context):
+        self.puts += 1
+        if not self.sick:
+            self.sick = context.peer()
+            self.released.wait(PATIENCE_S)
+        return b""
+
+
 def etcdctl(etcd, shell):
     with Servers() as servers:
         def put():
@@ -65,6 +93,20 @@ def etcdctl(etcd, shell):
         assert servers.puts == 2 and OPEN in said and said.endswith("Error: %s\n" % TIMED_OUT[1]), said
     said = ctl(etcd, "--endpoints", servers.endpoints, "--command-timeout=100ms", "put", "k", "v").stderr
     assert NO_EFFECT in said and said.endswith("Error: context deadline exceeded\n"), said
+
+
+def mirror(etcd, shell):
+    """A sick member could apply a write after later ones, and the copy would keep an old value."""
+    with Cluster(etcd) as source, SickOnPut() as servers:
+        Side(source.members[0].client).must(PUT, PUT_K)
+        command = [etcd + "ctl", "--endpoints", source.members[0].client, "make-mirror", servers.endpoints]
+        with subprocess.Popen(command, env=clean_environment()) as process:
+            try:
+                wait_for(lambda: servers.failed_checks >= 4 or servers.puts > 1, "the member is known to be sick")
+            finally:
+                process.kill()
+                servers.released.set()
+        assert servers.puts == 1
 
 
 def library(etcd, shell):
@@ -122,4 +164,4 @@ def v2_tool(etcd, shell):
 
 
 if __name__ == "__main__":
-    leave(run_cases([etcdctl, library, proxy, v2_tool], *sys.argv[1:3], only=sys.argv[3:]))
+    leave(run_cases([etcdctl, mirror, library, proxy, v2_tool], *sys.argv[1:3], only=sys.argv[3:]))
