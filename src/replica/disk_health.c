@@ -56,12 +56,16 @@ static bool is_overdue(const struct replica *self, uint64_t since_ms, unsigned e
     return self->now_ms > since_ms + elections * election_ms(self);
 }
 
-/* A store that hangs hurts nobody while the tail has room. */
+bool disk_store_hangs(const struct replica *self)
+{
+    return self->disk.store_stalled && tail_is_half_full(self->tail);
+}
+
 static bool hangs(const struct replica *self)
 {
     const struct append *oldest = self->appends.first;
     return (oldest && is_overdue(self, oldest->issued_ms, DECLINE_AFTER_ELECTIONS)) ||
-           (self->disk.store_stalled && tail_is_half_full(self->tail));
+           disk_store_hangs(self);
 }
 
 /* The leader sends no entries to a full member, unless it has raised the alarm. */

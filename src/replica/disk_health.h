@@ -4,8 +4,8 @@
  *     the log does not answer       1                   hands over, holds writes, and declines
  *                                                       the reads that would wait for the log
  *                                   3                   stands back
- *     the store does not answer     3                   hands over
- *       and the tail is half full   3                   stands back
+ *     the store does not answer     3                   is not chosen as an heir
+ *       and the tail is half full   3                   hands over, stands back
  *     the disk is full              0                   hands over, stands back
  *
  * To stand back is to decline writes and reads until the disk works and the member has caught up.
@@ -32,6 +32,9 @@ void disk_health_tick(struct replica *self);
 void disk_health_run(struct replica *self);
 /* Log or store find no room for another file. */
 bool disk_is_full(const struct replica *self);
+/* True if writes wait for a stalled store. While the tail has room the stall hurts nobody, and on a
+ * busy machine it is common, because the store's thread yields to all others. */
+bool disk_store_hangs(const struct replica *self);
 /* True if the others go on without this member. */
 bool disk_stands_back(const struct replica *self);
 /* True if a read with this read index would wait for this member's disk. A quorum has stored that

@@ -5,7 +5,7 @@
 void handover_tick(struct replica *self)
 {
     uint64_t limit = election_ms(self);
-    bool is_unfit = self->disk.stalled || self->disk.store_stalled || self->disk.unreadable;
+    bool is_unfit = self->disk.stalled || disk_store_hangs(self) || self->disk.unreadable;
     if (!(is_unfit || disk_is_full(self)) || !self->leading)
         return;
     if (self->handover.for_disk_ms &&

@@ -111,9 +111,9 @@ def hang(cluster, args, sick, leads, text):
                                    timeout=3 * PATIENCE_S)
         assert next(watch).created
         sick.fault.set(stall=WRITE | SYNC)
-        wait_for(lambda: leader_of(cluster.members) not in (None, sick), "another member leads")
         if "store" in text:  # it serves on until its memory for changes runs short
             write_until(other, lambda: text in readiness(sick), "it is not ready")
+        wait_for(lambda: leader_of(cluster.members) not in (None, sick), "another member leads")
         wait_for(lambda: error_of(client.put, b"key", timeout=0.3) == DECLINED, "it declines writes")
         caller.counts_from = time.time()
         assert error_of(client.get, b"key") == DECLINED

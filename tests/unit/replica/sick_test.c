@@ -82,7 +82,7 @@ static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
     sick->hold_store = true;
     assert_int_equal(outcome(&w, node_put(sick, "a", "1")), 0);
     world_run(&w, 6 * ELECTION_MS);
-    assert_ptr_not_equal(world_lead(&w), sick);
+    assert_ptr_equal(world_lead(&w), sick);
     assert_true(view_of(sick)->disk_stalled);
     unsigned served = 0;
     int code;
@@ -90,6 +90,7 @@ static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
         served++;
     assert_int_equal(code, ERR_DECLINED_);
     assert_true(served > 10);
+    assert_ptr_not_equal(world_lead(&w), sick);
     sick->hold_store = false;
     world_run(&w, 2 * ELECTION_MS);
     assert_int_equal(outcome(&w, put_bytes(sick, 1000)), 0);
