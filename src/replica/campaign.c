@@ -118,8 +118,10 @@ static void begin_haste(struct replica *self, const char *reason)
 
 void campaign_peer_gone(struct replica *self, uint64_t id)
 {
-    if (may_hasten(self) && id == self->campaign.leader)
-        begin_haste(self, "its port refuses connections");
+    if (!may_hasten(self) || id != self->campaign.leader)
+        return;
+    leases_leader_refused(self);
+    begin_haste(self, "its port refuses connections");
 }
 
 /* Rule 3. UINT64_MAX until enough ticks have passed; the last one may come a little after that

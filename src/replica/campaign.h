@@ -18,8 +18,8 @@
  *    listening.
  * 4. A member that grants a pre-vote lets that candidate go first. Of two pre-candidates, the one
  *    with the shorter log or else the higher id withdraws, so that they do not split the vote.
- * 5. Raft is safe whenever a member campaigns or forgets its leader. Reads and leases do not rely
- *    on followers staying loyal for any time: see rule 4 in leases.c.
+ * 5. Raft is safe whenever a member campaigns or forgets its leader. Reads do not rely on
+ *    followers staying loyal for any time. For leases, see rule 4 in leases.c.
  *
  * A part of struct replica; private to this folder. */
 #pragma once

@@ -18,7 +18,7 @@
  *    confirmed it. No other leader existed when it asked, and the next leader adds as much to every
  *    lease. Without this rule a leader that gets late answers, or loses its quorum just after a
  *    check, could go on for twice that time, and a lease would end earlier than its client was
- *    told.
+ *    told. A leader that runs etcd does go on for so long: see leases_leader_refused.
  * 5. An expired lease cannot be kept alive. Such a keepalive waits until the lease is gone.
  * 6. Revokes are paced, but each grant earns one more while leases are due. Otherwise many clients
  *    could grant leases faster than they end. */
@@ -171,6 +171,14 @@ static void revokes_free(struct replica *self)
     }
 }
 
+/* It may be alive behind a firewall. If it runs etcd, it renews leases for up to two election
+ * timeouts, and relies on the election to take the first of them. */
+void leases_leader_refused(struct replica *self)
+{
+    if (self->forwarded.announced_term != raft_term(self->raft))
+        self->leases.led_ms_min = self->now_ms + election_ms(self);
+}
+
 static void watch_leadership(struct replica *self)
 {
     bool leads = self->leading && raft_role(self->raft) == RAFT_LEADER && knows_all_before(self);
@@ -178,7 +186,8 @@ static void watch_leadership(struct replica *self)
     if (term == self->leases.term || (BUG(lease_revoke_forwarded) && !leads))
         return;
     self->leases.term = term;
-    self->leases.led_ms = self->now_ms;
+    self->leases.led_ms =
+        self->now_ms > self->leases.led_ms_min ? self->now_ms : self->leases.led_ms_min;
     self->leases.scan_from = 0;
     self->leases.scanned = term == 0;
     self->leases.queue_count = 0;

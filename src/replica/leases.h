@@ -10,7 +10,8 @@
 struct leases {
     /* Deadlines. */
     uint64_t term;   /* in which this member leads and has applied an entry; 0: none */
-    uint64_t led_ms; /* since when */
+    uint64_t led_ms; /* since when, but not before led_ms_min */
+    uint64_t led_ms_min;
     uint64_t scan_from;
     bool scanned;         /* every lease has a deadline in this term */
     struct lease **queue; /* a heap by scheduled_ms, then id */
@@ -65,5 +66,7 @@ uint64_t leases_deadline_ms(const struct replica *self);
  * clients can keep one up for ever. */
 bool leases_may_propose(const struct replica *self);
 void leases_fail_all(struct replica *self, err error);
+/* The leader's port has refused, so its successor may be elected at once. */
+void leases_leader_refused(struct replica *self);
 /* Asks forwarded questions again, because the old leader may never answer. */
 void leases_leader_changed(struct replica *self);

@@ -103,8 +103,9 @@ static void watch_stranded(struct replica *self)
     self->effects.probe_peers = true;
     bool reaches = answered_since(self, links->stranded, links->stranded_ms) &&
                    quorum_round_trip_us(self, links->stranded_ms);
+    /* The leader takes no writes while it waits for a successor to catch up. */
     if (self->now_ms < turn_ms || !(reaches || BUG(link_handover_unprobed)) ||
-        !campaign_hears_leader(self) || !campaign_is_fit(self))
+        !campaign_hears_leader(self) || !campaign_is_fit(self) || barriers_is_behind(self))
         return;
     campaign_say(self, "asks to lead: %" PRIx64 " does not hear the leader %" PRIx64,
                  links->stranded, leader);

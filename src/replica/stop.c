@@ -53,5 +53,6 @@ void stop_run(struct replica *self)
 
 uint64_t stop_deadline_ms(const struct replica *self)
 {
-    return self->stop.handed_ms ? self->stop.handed_ms + STOP_LINGER_MS : UINT64_MAX;
+    uint64_t end_ms = self->stop.handed_ms + STOP_LINGER_MS;
+    return self->stop.handed_ms && self->now_ms < end_ms ? end_ms : UINT64_MAX;
 }

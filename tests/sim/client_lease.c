@@ -84,8 +84,8 @@ void lease_answered(struct clients *self, struct node *member, struct op *op,
     if (!lease || reply->lease.ttl_s <= 0)
         return; /* a leader that nobody follows any more may not know it */
     int64_t length_s = op->keeps ? reply->lease.ttl_s : reply->lease.granted_s;
-    /* A new leader adds an election to what is left. */
-    int64_t most_s = lease->ttl_s + 1 + (int64_t)(sim_election_us(sim) / SECOND);
+    /* A new leader adds an election to what is left, and up to two after a leader like etcd. */
+    int64_t most_s = lease->ttl_s + 1 + (int64_t)(2 * sim_election_us(sim) / SECOND);
     if (length_s != lease->ttl_s || reply->lease.ttl_s > most_s)
         sim_fail(sim, "m%u says of lease %lld: %lld s of %lld, must be of %lld", member->at,
                  (long long)lease->id, (long long)reply->lease.ttl_s, (long long)length_s,

@@ -200,6 +200,39 @@ static void without_pre_votes_there_is_no_haste(void **ctx)
     world_end(&w);
 }
 
+/* Behind a firewall, etcd renews leases until it steps down, up to two election timeouts later. */
+static void leases_outlast_the_renewals_of_a_refusing_etcd(void **ctx)
+{
+    for (unsigned is_etcd = 0; is_etcd <= 1; is_etcd++) {
+        struct world w;
+        begin_stopped(&w, 3, 1);
+        for (unsigned i = 0; i < w.count; i++)
+            w.nodes[i].is_older = is_etcd;
+        struct node *leader = boot(&w);
+        assert_int_equal(world_await(&w, node_grant(leader, 5, 2), 500)->result.error.code, 0);
+        end_process(&w, leader);
+        uint64_t promised_ms = w.now_ms + (1 + is_etcd) * ELECTION_MS + 2000;
+        assert_in_range(gap_ms(&w), 0, 50);
+        while (replica_view_get(world_leader(&w)->replica)->lease_count) {
+            assert_in_range(w.now_ms, 0, promised_ms + 2 * HEARTBEAT_MS);
+            world_step(&w);
+        }
+        assert_in_range(w.now_ms, promised_ms, UINT64_MAX);
+        world_end(&w);
+    }
+}
+
+static void a_leader_that_has_stopped_does_not_spin(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, 1);
+    replica_stop(leader->replica, w.now_ms);
+    world_run(&w, ELECTION_MS);
+    assert_true(leader->stopped);
+    assert_true(replica_pass(leader->replica, w.now_ms)->deadline_ms > w.now_ms);
+    world_end(&w);
+}
+
 static void a_refused_minority_deposes_nobody(void **ctx)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -284,6 +317,32 @@ static void after_any_cut_link_all_have_a_leader(void **ctx)
     }
 }
 
+/* It has the lowest id, and so the first turn. Its snapshot never arrives. */
+static void a_member_that_catches_up_lets_another_mend_a_cut_link(void **ctx)
+{
+    struct world w;
+    begin_stopped(&w, 5, 1);
+    w.snapshot_entries = 30;
+    w.kept_entries = 10;
+    w.snapshot_loss_percent = 100;
+    struct node *leader = boot(&w), *behind = follower_of(&w, leader, 1);
+    for (unsigned i = 2; i < w.count; i++)
+        if (follower_of(&w, leader, i)->id < behind->id)
+            behind = follower_of(&w, leader, i);
+    world_kill(&w, behind->at);
+    world_run(&w, 3 * ELECTION_MS);
+    while (leader->disk.released <= behind->disk.entry_count)
+        assert_int_equal(world_await(&w, node_put(leader, "k", "v"), 500)->result.error.code, 0);
+    world_boot(&w, behind->at);
+    world_run(&w, ELECTION_MS);
+    uint64_t term = status_of(leader).term;
+    set_link(leader, follower_of(&w, leader, follower_of(&w, leader, 1) == behind ? 2 : 1), true,
+             0);
+    world_run(&w, 5 * ELECTION_MS);
+    assert_all_follow(&w, world_leader(&w), term + 1);
+    world_end(&w);
+}
+
 /* Five members in a ring: each reaches a quorum, and none reaches all. */
 static void leadership_does_not_circle(void **ctx)
 {
@@ -345,11 +404,14 @@ int main(void)
         cmocka_unit_test(a_member_with_a_full_disk_lets_another_lead),
         cmocka_unit_test(one_hasty_survivor_waits_for_the_other),
         cmocka_unit_test(without_pre_votes_there_is_no_haste),
+        cmocka_unit_test(leases_outlast_the_renewals_of_a_refusing_etcd),
+        cmocka_unit_test(a_leader_that_has_stopped_does_not_spin),
         cmocka_unit_test(a_refused_minority_deposes_nobody),
         cmocka_unit_test(a_pause_of_all_members_causes_no_election),
         cmocka_unit_test(a_leader_that_is_cut_off_steps_down),
         cmocka_unit_test(lost_messages_cause_no_election),
         cmocka_unit_test(after_any_cut_link_all_have_a_leader),
+        cmocka_unit_test(a_member_that_catches_up_lets_another_mend_a_cut_link),
         cmocka_unit_test(leadership_does_not_circle),
         cmocka_unit_test(a_leader_with_slow_links_hands_over),
         cmocka_unit_test(a_leader_stays_unless_another_would_be_much_faster),
