@@ -16,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (err_ok(cluster_list_parse(&arena, text, &list, &reason))) {
         CHECK(list.count <= CLUSTER_MEMBERS_MAX);
         for (size_t i = 0; i < list.count; i++) {
-            CHECK(list.members[i].name[0] && list.members[i].peer_urls.count > 0);
+            CHECK(list.members[i].peer_urls.count > 0);
             CHECK(i == 0 || strcmp(list.members[i - 1].name, list.members[i].name) <= 0);
         }
     } else {

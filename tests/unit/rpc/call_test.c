@@ -228,12 +228,12 @@ static void test_deadline(void **state)
     rpc_pool_tick(pair.server_pool, pair.now_ms);
     pair_run(&pair);
     assert_false(reply.closed);
-    /* The server alone sees it pass: RST CANCEL, no trailers. */
+    /* The server alone sees it pass: RST CANCEL, no trailers. The client knows why. */
     pair.now_ms += 1;
     rpc_pool_tick(pair.server_pool, pair.now_ms);
     pair_run(&pair);
     assert_true(reply.closed);
-    assert_int_equal(reply.status, GRPC_CANCELLED);
+    assert_int_equal(reply.status, GRPC_DEADLINE_EXCEEDED);
     assert_int_equal(pair.cancelled, 1);
     assert_int_equal(pair.cancel_why, RPC_CANCEL_DEADLINE);
     assert_int_equal(pair.closed, 1);
