@@ -20,7 +20,7 @@ static int output_close(int code)
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
-    struct ctl ctl = {0};
+    static struct ctl ctl; /* outlives main if a lookup, which cannot be cancelled, still runs */
     const struct strings args = {(const char *const *)argv + (argc > 0),
                                  (unsigned)(argc > 0 ? argc - 1 : 0)};
     const char *api = getenv("ETCDCTL_API");
