@@ -261,8 +261,10 @@ void barriers_decline(struct replica *self)
 {
     fail_those(self, &self->barriers.collecting, is_clients, ERR_DECLINED);
     if (self->barriers.round_flies) {
+        size_t before = self->barriers.flying.count;
         fail_those(self, &self->barriers.flying, is_clients, ERR_DECLINED);
         self->barriers.round_flies = self->barriers.flying.count > 0;
+        self->barriers.reads_slow += self->barriers.flying.count < before;
     }
     for (struct read_group *group = self->barriers.groups; group; group = group->next)
         fail_those(self, &group->waiting, is_clients, ERR_DECLINED);
