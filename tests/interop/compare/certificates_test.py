@@ -44,9 +44,10 @@ def bundle(*certs):
 
 
 class Judges:
-    def __init__(self, tool):
+    def __init__(self, tool, **environment):
         def start(*command):
-            return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, errors="replace")
+            return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, errors="replace",
+                                    env=os.environ | environment)
         self.theirs = start(foreign.program("handshakes-3.7"))
         self.ours = start(tool, self.theirs.stdout.readline().strip())
         self.counts = collections.Counter()
@@ -86,9 +87,11 @@ def parsed_by_go(judges, certs):
     return [cert for cert in certs if len(certs) > 1 and parsed_by_go(judges, [cert])]
 
 
-def compare_chain(judges, seed):
+def compare_chain(judges, policy_judges, seed):
     random = Random(seed)
     made = h.Hierarchy(random)
+    if made.has_policies:
+        judges = policy_judges
     trusted = bundle(*parsed_by_go(judges, made.trusted) or [STRANGER])
     story = "%s %s" % (seed, sorted(made.traits))
     for role in ("serve", "dial"):
@@ -252,14 +255,18 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
     judges = Judges(args.tool)
+    # OpenSSL loses 42 bytes for a certificate that has policyConstraints and no policies.
+    policy_judges = Judges(args.tool, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0")
     known_differences(judges)
-    rare_chains(judges)
+    rare_chains(policy_judges)
     bounded_search(judges)
     for number in range(args.chains):
-        compare_chain(judges, "%d/%d" % (args.seed, number))
+        compare_chain(judges, policy_judges, "%d/%d" % (args.seed, number))
     for number in range(args.files):
         compare_files(judges, "%d/%d" % (args.seed, number))
     judges.end()
+    policy_judges.end()
+    judges.counts += policy_judges.counts
     print(dict(judges.counts))
     # A generator whose cases all end alike would show nothing.
     assert min(judges.counts["chain", "accepted"], judges.counts["chain", "refused"]) >= args.chains // 4
