@@ -10,7 +10,7 @@ static void on_begin(void *ctx, struct rpc_call *call)
     struct server_conn *conn = ctx;
     struct server *self = conn->server;
     struct bytes version = rpc_call_metadata(call, RPC_METADATA_CLIENT_API_VERSION);
-    if (version.len < sizeof(self->api_version))
+    if (version.len > 0 && version.len < sizeof(self->api_version))
         memcpy(self->api_version, version.data, version.len);
 }
 
