@@ -239,7 +239,7 @@ def main(etcd, pods, version=None):
     plane = ControlPlane(os.path.abspath(etcd), kubernetes)
     if version:
         plane.their_version = version
-        plane.their_settings = {"imageRepository": "localhost/etcd", "imageTag": version + ".0-0"}
+        plane.their_settings = {"imageRepository": "localhost/etcd", "imageTag": version + ".4-0"}
         plane.images[image_of(plane.their_settings)] = {"etcd": theirs}
         steps = [move_to_coracle, kill_the_leader, move_back, restart_with_the_export_left_in_place]
     else:

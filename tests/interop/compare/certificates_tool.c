@@ -55,7 +55,7 @@ static void judge_handshake(char **fields, int fd)
     }
     struct tls_engine engine;
     char message[64];
-    size_t len;
+    size_t len = 0;
     tls_engine_init(&engine, context, strcmp(fields[ROLE], "dial") ? NULL : fields[HOST], false);
     if (err_ok(converse(&engine, fd, message, sizeof(message), &len)))
         printf("accepted %.*s\n", (int)len, message);
