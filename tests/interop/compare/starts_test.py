@@ -64,7 +64,8 @@ def is_comparable(spelling):
     if ("name" not in text or "default" in text) and re.search(r"advertise.peer|listen.peer.*0\.0\.0\.0", text):
         return False
     # A member logs nothing of its start at a higher level, and may wait long for its first election.
-    return not (spelling.differences or UNFIT.search(text) or re.search("log.level|election", text))
+    # etcd never gets ready if its own first request exceeds a small limit.
+    return not (spelling.differences or UNFIT.search(text) or re.search("log.level|election|request.bytes", text))
 
 
 def compare_starts(etcd, coracle, rng, count):
