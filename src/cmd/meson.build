@@ -98,6 +98,14 @@ etcdutl_exe = executable('etcdutl', files(
   'etcdutl/main.c',
 ), dependencies: etcdutl_deps, include_directories: include_directories('.'), install: true)
 
+backup_deps = [etcdctl_dep]
+backup_exe = executable('etcd-backup', files(
+  'backup/cmd_version.c',
+  'backup/commands.c',
+  'backup/follow_metrics.c',
+  'backup/main.c',
+), dependencies: backup_deps, include_directories: include_directories('.'), install: false)
+
 etcd_deps = [cli_dep, proxy_dep, server_dep]
 etcd_exe = executable('etcd', files(
   'etcd/allocator.c',

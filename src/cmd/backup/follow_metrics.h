@@ -1,0 +1,16 @@
+/* What `etcd-backup follow --metrics-addr HOST:PORT` serves at /metrics. Thread: any. */
+#pragma once
+
+#include "base/metrics.h"
+
+struct follow_metrics {
+    struct metric age, revision, base_time, written_bytes, gaps, timelines;
+    struct metric cluster_errors, target_errors;
+};
+
+extern struct follow_metrics follow_metrics;
+
+/* Registers them. The age counts from now until follow_metrics_set_current is called. */
+void follow_metrics_begin(void);
+/* The archive holds every change that the cluster had made by this monotonic time. */
+void follow_metrics_set_current(uint64_t mono_ms);
