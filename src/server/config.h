@@ -111,6 +111,14 @@ static inline int64_t config_corrupt_check_ns(const struct config *self)
     return config_corrupt_check_is_set(self) ? self->corrupt_check_ns
                                              : CONFIG_CORRUPT_CHECK_DEFAULT_NS;
 }
+/* --auto-repair. Each level includes the one before. */
+enum auto_repair { AUTO_REPAIR_OFF, AUTO_REPAIR_STORE, AUTO_REPAIR_ALL };
+static inline enum auto_repair config_auto_repair(const struct config *self)
+{
+    if (strcmp(self->auto_repair, "all") == 0)
+        return AUTO_REPAIR_ALL;
+    return strcmp(self->auto_repair, "store") == 0 ? AUTO_REPAIR_STORE : AUTO_REPAIR_OFF;
+}
 /* The shortest time that a lease is given: one and a half election timeouts, in whole seconds. */
 static inline int64_t config_lease_ttl_min_s(const struct config *self)
 {

@@ -230,6 +230,9 @@ X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JS
 X(DURATION, corrupt_check_ns, "corrupt-check-time", "0s", NULL, LIVE,
   "how often to compare the members' data; 0 is off; if not set, every 10 minutes from cluster "
   "version 3.6 on")
+X(STR, auto_repair, "auto-repair", "store", NULL, LIVE,
+  "off; store: fetch a new store if this one is damaged; all: also rejoin under a new ID if the "
+  "log is lost or damaged")
 X(DURATION, compact_hash_check_ns, "compact-hash-check-time", "1m0s", NULL, LIVE,
   "how often to compare hashes of compactions")
 X(INT, compaction_batch_limit, "compaction-batch-limit", "0", NULL, INERT,

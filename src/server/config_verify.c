@@ -121,6 +121,8 @@ static err verify_choices(struct config *self, const char **ret_reason)
             ret_reason,
             arena_printf(&self->arena, "--compact-hash-check-time must be >0 (set to %s)", text));
     }
+    if (config_auto_repair(self) == AUTO_REPAIR_OFF && strcmp(self->auto_repair, "off") != 0)
+        return refuse(ret_reason, "--auto-repair must be off, store or all");
     if (strcmp(self->discovery_fallback, "exit") != 0)
         return refuse(ret_reason, "--discovery-fallback must be exit");
     const struct tls_settings tls = {.cipher_suites = self->cipher_suites.items,

@@ -42,6 +42,7 @@ server_src = files(
   'placeholder.c',
   'plain_passwords.c',
   'remedy.c',
+  'repair_record.c',
   'restored.c',
   'services.c',
   'service_checks.c',

@@ -1,0 +1,20 @@
+/* When this member last repaired itself, and where the damaged files are kept.
+ *
+ * A member repairs itself at most once an hour, or a dying disk would make it fetch the cluster's
+ * data without end. The record is the file DATA/last-repair. It lies outside DATA/member, because a
+ * repair may move that folder. It has one line: SECONDS-SINCE-1970 PATH-OF-THE-EVIDENCE
+ * Thread: any.  Owns: nothing. */
+#pragma once
+
+#include "io/file.h"
+
+#define REPAIR_RECORD_NAME "last-repair"
+#define REPAIR_PAUSE_S     3600
+
+/* Seconds until the next repair may begin; 0: now. now_s is the wall clock's. A record that is
+ * missing, damaged or more than the pause ahead of the clock delays nothing. */
+uint64_t repair_record_wait_s(const struct io_fs *fs, const char *data_dir, uint64_t now_s);
+/* Durably replaces the record. Call it before the step that moves the damaged files to `evidence`.
+ * Fails: errors of files. */
+MUST err repair_record_write(const struct io_fs *fs, const char *data_dir, uint64_t now_s,
+                             const char *evidence);
