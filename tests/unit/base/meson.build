@@ -7,6 +7,7 @@ foreach name, suites : {
     'metrics': ['unit'],
     'threads': ['unit', 'threads'],
     'log': ['unit', 'threads'],
+    'chronicle': ['unit', 'threads'],
   }
   test('base-' + name, executable('base_' + name + '_test', name + '_test.c',
     dependencies: [base_dep, cmocka_dep]), suite: suites, timeout: 60)
