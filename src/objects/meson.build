@@ -1,0 +1,5 @@
+objects_inc = declare_dependency(compile_args: '-I' + inc_root / 'objects')
+objects_deps = [io_dep]
+objects_src = files('common.c', 'folder.c', 'objects.c')
+objects_lib = static_library('objects', objects_src, dependencies: objects_deps + [objects_inc])
+objects_dep = declare_dependency(link_with: objects_lib, dependencies: objects_deps + [objects_inc])

@@ -1,0 +1,133 @@
+#include "base/check.h"
+#include "objects/objects_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DEFAULT_PATIENCE_MS 30000
+
+struct objects *objects_new(const char *place, const struct objects_settings *settings)
+{
+    struct objects *self = calloc(1, sizeof *self);
+    CHECK(self);
+    size_t len = strlen(place);
+    while (len > 1 && place[len - 1] == '/' && place[len - 2] != ':')
+        len--;
+    self->place = strndup(place, len);
+    CHECK(self->place);
+    self->settings = *settings;
+    if (!self->settings.patience_ms)
+        self->settings.patience_ms = DEFAULT_PATIENCE_MS;
+    /* A mistyped URL must not become a folder on the disk that the backup is meant to outlive. */
+    if (!strstr(place, ":/"))
+        self->kind = &objects_kind_folder;
+    return self;
+}
+
+void objects_free(struct objects *self)
+{
+    if (!self)
+        return;
+    if (self->state)
+        self->kind->close(self);
+    free(self->place);
+    free(self);
+}
+
+err objects_open(struct objects *self)
+{
+    if (!self->kind || !*self->place)
+        return objects_fail(self, ERR_USAGE, "use", "", "expected a folder or s3://BUCKET/PATH");
+    return self->state ? OK : self->kind->open(self);
+}
+
+const char *objects_failure(const struct objects *self)
+{
+    return self->failure;
+}
+
+const char *objects_place(const struct objects *self)
+{
+    return self->place;
+}
+
+static err begin_call(struct objects *self, const char *verb, const char *name)
+{
+    CHECK(self->state);
+    if (!objects_name_is_valid(name))
+        return objects_fail(self, ERR_SYNTAX, verb, name, "no object can have this name");
+    return OK;
+}
+
+err objects_upload_new(struct objects *objects, const char *name,
+                       struct objects_upload **ret_upload)
+{
+    TRY(begin_call(objects, "write", name));
+    AUTO(objects_upload_freep) struct objects_upload *self = calloc(1, objects->kind->upload_bytes);
+    CHECK(self);
+    self->objects = objects;
+    snprintf(self->name, sizeof self->name, "%s", name);
+    TRY(objects->kind->upload_begin(self));
+    *ret_upload = TAKE(self);
+    return OK;
+}
+
+err objects_upload_write(struct objects_upload *self, struct bytes piece)
+{
+    return piece.len ? self->objects->kind->upload_write(self, piece) : OK;
+}
+
+err objects_upload_finish(struct objects_upload *self)
+{
+    return self->objects->kind->upload_finish(self);
+}
+
+void objects_upload_free(struct objects_upload *self)
+{
+    if (self)
+        self->objects->kind->upload_done(self);
+    free(self);
+}
+
+err objects_put(struct objects *self, const char *name, struct bytes content)
+{
+    AUTO(objects_upload_freep) struct objects_upload *upload = NULL;
+    TRY(objects_upload_new(self, name, &upload));
+    TRY(objects_upload_write(upload, content));
+    return objects_upload_finish(upload);
+}
+
+err objects_get(struct objects *self, const char *name, err (*take)(void *ctx, struct bytes piece),
+                void *ctx)
+{
+    TRY(begin_call(self, "read", name));
+    return self->kind->get(self, name, take, ctx);
+}
+
+static err append(void *ctx, struct bytes piece)
+{
+    return buf_append(ctx, piece);
+}
+
+err objects_get_all(struct objects *self, const char *name, struct buf *content)
+{
+    err result = objects_get(self, name, append, content);
+    if (err_is(result, ERR_LIMIT))
+        return objects_fail(self, result, "read", name, "it is larger than expected");
+    return result;
+}
+
+err objects_list(struct objects *self, const char *folder, const char *after,
+                 err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx)
+{
+    CHECK(self->state);
+    if (*folder)
+        TRY(begin_call(self, "list", folder));
+    return self->kind->list(self, folder, after, visit, ctx);
+}
+
+err objects_delete(struct objects *self, const char *name)
+{
+    TRY(begin_call(self, "delete", name));
+    return self->kind->delete (self, name);
+}

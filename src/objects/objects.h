@@ -1,0 +1,93 @@
+/* Objects, which are named runs of bytes, in a folder or in S3-compatible storage.
+ *
+ *  1. An object appears whole or not at all, and is durable when its put has returned OK.
+ *  2. An object never changes. Of two puts under one name, one gets ERR_EXISTS.
+ *  3. After any other error of a put, the object may exist or not.
+ *  4. Memory does not grow with the size of an object.
+ *
+ * A name has parts that '/' separates, and at most OBJECTS_NAME_BYTES_MAX bytes. No part is empty
+ * or begins with a dot, and no byte is a control character. Other names give ERR_SYNTAX. Folders
+ * appear and vanish with the objects in them.
+ *
+ * Errors: ERR_NOT_FOUND (only if that object is missing), ERR_EXISTS, ERR_ACCESS, ERR_DISK_FULL,
+ * ERR_READ_ONLY, ERR_UNREACHABLE (also if the folder or bucket is missing), ERR_CANCELED, else
+ * ERR_IO. objects_failure describes the error and names the object.
+ * Thread: one at a time, so each thread needs a handle of its own. Every call blocks. */
+#pragma once
+
+#include "base/buf.h"
+
+#include <stdatomic.h>
+
+#define OBJECTS_NAME_BYTES_MAX 255
+
+struct objects;
+struct objects_upload;
+
+struct objects_settings {
+    /* Makes the folder if it is missing, and removes what killed puts left there a day ago. */
+    bool for_writing;
+    /* A request to S3 is repeated for so long, while its failure may pass. 0: 30 seconds. */
+    uint64_t patience_ms;
+    /* If another thread or a signal handler sets it, a call to S3 ends within about a second with
+     * ERR_CANCELED. May be NULL. */
+    const atomic_bool *stop;
+};
+
+struct objects_entry {
+    const char *name; /* the last part only; lives until the visit returns */
+    bool is_folder;
+    uint64_t size_bytes; /* 0 for a folder */
+    int64_t modified_s;  /* since 1970, by the storage's clock; 0 for a folder */
+};
+
+/* `place` is a path, or s3://BUCKET[/PATH]. S3's endpoint, credentials and encryption come from
+ * the environment (docs/s3.md). Touches nothing before objects_open. */
+struct objects *objects_new(const char *place, const struct objects_settings *settings);
+void objects_free(struct objects *self);
+/* Comes before all calls below, and may be repeated after a failure. It sends no request to S3.
+ * Fails also: ERR_USAGE if the place or a setting is wrong. */
+MUST err objects_open(struct objects *self);
+/* The last failure as one printable line, such as "cannot write /backups/a: Permission denied". */
+const char *objects_failure(const struct objects *self);
+/* The place without a slash at its end, for messages. */
+const char *objects_place(const struct objects *self);
+
+MUST err objects_put(struct objects *self, const char *name, struct bytes content);
+
+/* A put in pieces. The handle may serve other calls meanwhile. An upload to S3 holds up to 8 MiB.
+ * After an error, only objects_upload_free is allowed. ERR_EXISTS comes from the finish. */
+MUST err objects_upload_new(struct objects *objects, const char *name,
+                            struct objects_upload **ret_upload);
+MUST err objects_upload_write(struct objects_upload *self, struct bytes piece);
+MUST err objects_upload_finish(struct objects_upload *self);
+/* Discards the upload unless it has finished. Takes NULL. */
+void objects_upload_free(struct objects_upload *self);
+
+/* Passes each byte to `take` once, in order, also if a connection breaks on the way. An error from
+ * `take` ends the call and is its result. `take` must not use this handle. */
+MUST err objects_get(struct objects *self, const char *name,
+                     err (*take)(void *ctx, struct bytes piece), void *ctx);
+/* Appends the object to `content`. Fails also: ERR_LIMIT, at the buffer's limit. */
+MUST err objects_get_all(struct objects *self, const char *name, struct buf *content);
+
+/* Visits what lies directly in a folder ("" is the top), in the byte order of the names; a folder
+ * sorts as if '/' ended its name. Begins behind the name `after`, which may be "". A folder that
+ * does not exist is empty. Names that no object may have are left out.
+ * An error from `visit` ends the call and is its result. `visit` may use this handle. */
+MUST err objects_list(struct objects *self, const char *folder, const char *after,
+                      err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
+
+/* Deleting a missing object is no error. */
+MUST err objects_delete(struct objects *self, const char *name);
+
+/* For AUTO. */
+static inline void objects_freep(struct objects **self)
+{
+    objects_free(*self);
+}
+
+static inline void objects_upload_freep(struct objects_upload **self)
+{
+    objects_upload_free(*self);
+}

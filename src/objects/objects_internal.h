@@ -1,0 +1,41 @@
+/* What a kind of storage provides. objects.c has checked every name that a kind receives. */
+#pragma once
+
+#include "objects/objects.h"
+
+struct objects {
+    const struct objects_kind *kind;
+    struct objects_settings settings;
+    char *place;
+    void *state; /* the kind's; NULL until `open` has succeeded */
+    char failure[1024];
+};
+
+/* A kind's own upload begins with this. */
+struct objects_upload {
+    struct objects *objects;
+    char name[OBJECTS_NAME_BYTES_MAX + 1];
+};
+
+struct objects_kind {
+    size_t upload_bytes;
+    err (*open)(struct objects *self);
+    void (*close)(struct objects *self);
+    err (*upload_begin)(struct objects_upload *upload);
+    err (*upload_write)(struct objects_upload *upload, struct bytes piece);
+    err (*upload_finish)(struct objects_upload *upload);
+    /* Follows every upload_begin, also one that failed. Keeps the text of the last failure. */
+    void (*upload_done)(struct objects_upload *upload);
+    err (*get)(struct objects *self, const char *name, err (*take)(void *ctx, struct bytes piece),
+               void *ctx);
+    err (*list)(struct objects *self, const char *folder, const char *after,
+                err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
+    err (*delete)(struct objects *self, const char *name);
+};
+
+extern const struct objects_kind objects_kind_folder;
+
+bool objects_name_is_valid(const char *name);
+/* Records "cannot VERB PLACE/NAME: REASON" and returns `error`. The name may be "". */
+MUST err objects_fail(struct objects *self, err error, const char *verb, const char *name,
+                      const char *reason, ...) __attribute__((format(printf, 5, 6)));
