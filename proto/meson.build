@@ -46,6 +46,17 @@ proto_descriptor_list = custom_target('proto-descriptor-list',
     sub("ProtobufC", "", $3); sub("Descriptor", "", $3); sub(";", "", $4); print $3 "(" $4 ")" }''',
     '@INPUT@'])
 
+# Coracle's own service, which is no part of etcd's schema.
+coracle_proto = custom_target('coracle-proto',
+  input: 'coraclepb.proto',
+  output: ['coraclepb.pb-c.h', 'coraclepb.pb-c.c'],
+  command: [protoc_c, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+coracle_proto_dep = declare_dependency(
+  link_with: static_library('coracle_proto', coracle_proto, dependencies: proto_dep,
+    c_args: ['-w']),
+  sources: coracle_proto[0],
+  dependencies: proto_dep)
+
 # The formats of profiles and traces, which are no part of etcd's schema.
 observe_proto = custom_target('observe-proto',
   input: ['otlp.proto', 'pprof.proto'],

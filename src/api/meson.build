@@ -1,5 +1,5 @@
 api_inc = declare_dependency(compile_args: '-I' + inc_root / 'api')
-api_deps = [front_dep]
+api_deps = [front_dep, coracle_proto_dep]
 api_src = files(
   'auth.c',
   'auth_change.c',
@@ -10,6 +10,7 @@ api_src = files(
   'election.c',
   'health.c',
   'info_pages.c',
+  'inspect.c',
   'kv.c',
   'kv_check.c',
   'kv_damage.c',

@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "base/seed.h"
 #include "client/client_internal.h"
+#include "coraclepb.pb-c.h"
 #include "etcdserverpb.pb-c.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 client_inc = declare_dependency(compile_args: '-I' + inc_root / 'client')
-client_deps = [rpc_dep, io_dep, tls_dep, wire_dep]
+client_deps = [rpc_dep, io_dep, tls_dep, wire_dep, coracle_proto_dep]
 client_src = files('call.c', 'client.c', 'endpoint.c', 'health.c', 'hub.c', 'keepalive.c', 'known_errors.c', 'endpoint_conn.c',
   'page.c', 'relay.c', 'tunnel.c', 'watch.c', 'login.c')
 if client_src.length() > 0

@@ -18,6 +18,7 @@ void member_services_register(const struct config *config)
     services_register(&lock_service);
     services_register(&election_service);
     services_register(&health_service);
+    services_register(&inspect_service);
     services_register(&info_pages_service);
     services_register(&status_page_service);
     services_register(&watch_hub_service);
