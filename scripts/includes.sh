@@ -18,7 +18,7 @@ programs=""
 for folder in $order; do
     if [ "$folder" = cmd ]; then
         # Each program is a folder of its own, and sees what it names itself.
-        programs=$(cd src/cmd && find . -mindepth 1 -maxdepth 1 -type d | sed 's/^..//' | sort)
+        programs=$(sed -n 's/^\([a-z0-9_]*\)_deps *=.*/\1/p' src/cmd/meson.build)
         for program in $programs; do
             named "$program" src/cmd/meson.build
         done

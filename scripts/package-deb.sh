@@ -16,7 +16,7 @@ version=${3:-$version}
 depends=$(deb_depends "$tree"/usr/bin/*)
 
 flags=$(sed -n 's/^#\?ETCD\(_[A-Z0-9_]*\)=.*/-\1/p' "$tree/etc/etcd/etcd.conf" | tr 'A-Z_\n' 'a-z\- ')
-flags=$flags$(sed -n 's/^[A-Z]*("\([^"]*\)".*/--\1/p' src/server/config_old_table.h | tr '\n' ' ')
+flags=$flags$(sed -n 's/^[A-Z]*("\([^"]*\)".*/--\1/p' src/config/config_old_table.h | tr '\n' ' ')
 script() { # name, folder
     sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' -e "s/#FLAGS#/$flags--config-file/" \
         "packaging/deb/$1" >"$2/$1"

@@ -2,6 +2,7 @@ subdir('harness')
 debian_python = find_program('/usr/bin/python3') # it has the client libraries
 harness_path = {'PYTHONPATH': meson.current_source_dir()}
 
+subdir('doubles')
 subdir('unit')
 subdir('transcripts')
 subdir('sim')

@@ -2,8 +2,8 @@
 #include "api/services.h"
 
 #include "base/log.h"
+#include "conns/profile_page.h"
 #include "front/pages.h"
-#include "front/profile_page.h"
 #include "wire/json.h"
 
 #include <json-c/json.h>

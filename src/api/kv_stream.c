@@ -5,7 +5,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
-#include "front/cold.h"
+#include "front/cold_values.h"
 #include "mvcc/range.h"
 #include "state/op_metrics.h"
 

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "etcdserverpb.pb-c.h"
-#include "front/cold.h"
+#include "front/cold_values.h"
 #include "mvcc/hash_job.h"
 
 static struct metric hash_seconds = {.name = "etcd_mvcc_hash_duration_seconds",

@@ -1,5 +1,5 @@
 api_inc = declare_dependency(compile_args: '-I' + inc_root / 'api')
-api_deps = [front_dep, coracle_proto_dep]
+api_deps = [front_dep, watch_dep, coracle_proto_dep]
 api_src = files(
   'auth.c',
   'auth_change.c',

@@ -5,7 +5,7 @@
  * Thread: one at a time.  Owns: copies of short keys. */
 #pragma once
 
-#include "mvcc/span.h"
+#include "index/span.h"
 
 #define PAGE_COUNTS_MAX      64  /* lists that are remembered; the oldest goes */
 #define PAGE_COUNT_BYTES_MAX 512 /* of a key, and of a range's end */

@@ -1,7 +1,7 @@
 /* The Watch service: clients' streams, at gRPC and at the gateway, and what a front needs to
  * serve them.
  *
- *     WatchRequest ─> watch_serve ─> hub (mvcc/watch.h) ─ deliveries ─> WatchResponse
+ *     WatchRequest ─> watch_serve ─> hub (watch/watch.h) ─ deliveries ─> WatchResponse
  *
  * A stream holds at most the bytes that a call may have unsent (256 KiB) and one response more;
  * then its watchers wait in the hub without any. Requests of a stream that does not take its

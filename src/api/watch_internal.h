@@ -11,7 +11,7 @@
 #include "base/metrics.h"
 #include "base/prng.h"
 #include "front/call_metrics.h"
-#include "mvcc/watch.h"
+#include "watch/watch.h"
 
 /* The first field of anything that owns a stream of the hub. */
 struct watch_owner {

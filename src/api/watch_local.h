@@ -9,7 +9,7 @@
 #pragma once
 
 #include "front/service.h"
-#include "mvcc/watch.h"
+#include "watch/watch.h"
 
 struct watch_local;
 

@@ -8,9 +8,38 @@ cli_dep = declare_dependency(dependencies: cli_deps, link_with: static_library('
   files('cli/flags.c', 'cli/flags_print.c', 'cli/text.c'), version_src,
   dependencies: cli_deps))
 
+# What the tools share: the tree of commands, the flags of a connection, tables and prompts.
+tool_deps = [cli_dep, client_dep, discovery_dep]
+tool_dep = declare_dependency(dependencies: tool_deps, link_with: static_library('tool', files(
+  'tool/command.c',
+  'tool/command_completion.c',
+  'tool/ctl.c',
+  'tool/exec.c',
+  'tool/progress.c',
+  'tool/prompt.c',
+  'tool/srv_endpoints.c',
+  'tool/table.c',
+), dependencies: tool_deps))
+
+# etcdctl with ETCDCTL_API=2.
+ctl_v2_deps = [tool_dep, offline_dep, jsonc_dep]
+ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_library('ctl_v2', files(
+  'ctl_v2/v2.c',
+  'ctl_v2/v2_auth.c',
+  'ctl_v2/v2_backup.c',
+  'ctl_v2/v2_commands.c',
+  'ctl_v2/v2_event.c',
+  'ctl_v2/v2_flags.c',
+  'ctl_v2/v2_health.c',
+  'ctl_v2/v2_http.c',
+  'ctl_v2/v2_keys.c',
+  'ctl_v2/v2_member.c',
+  'ctl_v2/v2_watch.c',
+), dependencies: ctl_v2_deps))
+
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')
-etcdctl_deps = [cli_dep, client_dep, offline_dep, jsonc_dep, m_dep]
+etcdctl_deps = [tool_dep, ctl_v2_dep, offline_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
@@ -43,41 +72,22 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_user.c',
   'etcdctl/cmd_version.c',
   'etcdctl/cmd_watch.c',
-  'etcdctl/command.c',
-  'etcdctl/command_completion.c',
   'etcdctl/commands.c',
   'etcdctl/complete_values.c',
-  'etcdctl/ctl.c',
   'etcdctl/endpoint.c',
-  'etcdctl/exec.c',
   'etcdctl/load.c',
   'etcdctl/member_json.c',
   'etcdctl/password.c',
   'etcdctl/print.c',
   'etcdctl/print_kv.c',
   'etcdctl/print_watch.c',
-  'etcdctl/progress.c',
-  'etcdctl/prompt.c',
   'etcdctl/restoring.c',
   'etcdctl/session.c',
   'etcdctl/snapshot_digest.c',
   'etcdctl/snapshot_folder.c',
   'etcdctl/snapshot_lineage.c',
   'etcdctl/snapshot_output.c',
-  'etcdctl/srv_endpoints.c',
-  'etcdctl/table.c',
   'etcdctl/txn_text.c',
-  'etcdctl/v2.c',
-  'etcdctl/v2_auth.c',
-  'etcdctl/v2_backup.c',
-  'etcdctl/v2_commands.c',
-  'etcdctl/v2_event.c',
-  'etcdctl/v2_flags.c',
-  'etcdctl/v2_health.c',
-  'etcdctl/v2_http.c',
-  'etcdctl/v2_keys.c',
-  'etcdctl/v2_member.c',
-  'etcdctl/v2_watch.c',
   'etcdctl/watch_args.c',
 ), dependencies: etcdctl_deps, include_directories: etcdctl_inc)
 etcdctl_dep = declare_dependency(link_with: etcdctl_lib, dependencies: etcdctl_deps,

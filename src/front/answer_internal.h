@@ -2,7 +2,7 @@
 #pragma once
 
 #include "front/answer.h"
-#include "front/cold.h"
+#include "front/cold_values.h"
 #include "front/front_internal.h"
 
 /* Keys looked at in one slice. */

@@ -3,7 +3,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
-#include "front/bounds.h"
+#include "conns/bounds.h"
 #include "mvcc/store.h"
 
 /* Items that a walk keeps from measuring to sending. */

@@ -2,7 +2,7 @@
  * Thread: the front's. */
 #pragma once
 
-#include "front/client_conns.h"
+#include "conns/client_conns.h"
 #include "front/front.h"
 #include "front/to_core.h"
 #include "mvcc/range.h"

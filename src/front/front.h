@@ -15,13 +15,13 @@
  * Thread: the loop's; any thread may post to the inbox. Owns: connections, requests. */
 #pragma once
 
-#include "front/bounds.h"
+#include "conns/bounds.h"
 #include "front/core_queue.h"
 #include "front/identity.h"
 #include "io/address.h"
 #include "io/worker.h"
-#include "mvcc/revlog.h"
 #include "observe/span.h"
+#include "revlog/revlog.h"
 
 /* Requests are read before the core's stage (30), so that on a shared loop one pass takes a request
  * to the log, to the leader or to its answer. */
@@ -74,7 +74,7 @@ struct front_config {
     /* A snapshot's first bytes are about to be sent; version of the storage, "" where unknown. */
     void (*snapshot)(uint64_t bytes, const char *version);
     struct io_workers *workers; /* for what reads long */
-    struct io_workers *readers; /* for cold values (cold.h) */
+    struct io_workers *readers; /* for cold values (cold_values.h) */
     int64_t quota_bytes;        /* shown by Status */
     uint64_t watch_progress_ms; /* between two timed progress reports */
     uint64_t seed;              /* of hashes over what clients choose; secret */

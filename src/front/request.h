@@ -4,9 +4,9 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "conns/large_messages.h"
 #include "etcdserverpb.pb-c.h"
 #include "front/access.h"
-#include "front/large_messages.h"
 #include "observe/span.h"
 #include "replica/effects.h"
 #include "replica/view.h"

@@ -16,7 +16,7 @@
  * Thread: one at a time.  Owns: its arrays, 2 bytes a member and 32 a block. */
 #pragma once
 
-#include "mvcc/revlog.h"
+#include "revlog/revlog.h"
 
 #define HASH_BLOCK_MEMBERS_MAX 64
 /* So that no block takes long to fold. */

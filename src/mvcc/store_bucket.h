@@ -4,8 +4,8 @@
  * Thread: the core; a published root, any thread under a guard. */
 #pragma once
 
-#include "mvcc/index.h"
-#include "mvcc/record.h"
+#include "index/index.h"
+#include "revlog/record.h"
 
 struct mvcc_buckets;
 

@@ -1,8 +1,8 @@
 /* Writes the store's contents into a checkpoint (checkpoint.h), and loads them from one. */
 #pragma once
 
-#include "mvcc/checkpoint.h"
 #include "mvcc/store.h"
+#include "revlog/checkpoint.h"
 
 /* Where the store thread takes a checkpoint's contents from. Owns its place between two slices;
  * the store outlives it.

@@ -1,8 +1,8 @@
 /* The store's insides, for store*.c alone. */
 #pragma once
 
+#include "index/index.h"
 #include "mvcc/hash.h"
-#include "mvcc/index.h"
 #include "mvcc/store.h"
 #include "mvcc/store_bucket.h"
 

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "mvcc/store.h"
 #include "mvcc/store_internal.h"
-#include "mvcc/tombstones.h"
+#include "revlog/tombstones.h"
 
 /* Readers of the revision log count their slices in rows, but the row of an unwritten tombstone
  * costs a copy of its key. A store with more bytes of long keys therefore makes no mass deletions.

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/crc.h"
-#include "mvcc/index_head.h"
-#include "mvcc/index_tree.h"
+#include "index/index_head.h"
+#include "index/index_tree.h"
 #include "mvcc/store_bucket.h"
 
 /* Checking a blob of this size costs about as much as finding its key in the index. */

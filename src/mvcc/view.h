@@ -15,9 +15,9 @@
  * Errors everywhere: ERR_CORRUPT of stored bytes, with the place in *fault (may be NULL). */
 #pragma once
 
-#include "mvcc/index.h"
-#include "mvcc/key_value.h"
-#include "mvcc/revlog.h"
+#include "index/index.h"
+#include "revlog/key_value.h"
+#include "revlog/revlog.h"
 
 /* Hashes that compactions left behind (hash.h); newest last. */
 #define MVCC_COMPACT_HASHES_MAX 10

@@ -5,15 +5,15 @@
 
 #include "base/check.h"
 #include "base/seed.h"
+#include "datadir/log_replay.h"
+#include "datadir/startup.h"
 #include "offline/files.h"
-#include "server/log_replay.h"
-#include "server/startup.h"
+#include "raft/codec.h"
 #include "state/members_v2.h"
 #include "state/request.h"
 #include "state/snapshot.h"
 #include "state/v2_tree.h"
 #include "v2/move.h"
-#include "wal/raft_codec.h"
 #include "wal/snap_file.h"
 #include "wire/splice.h"
 
@@ -89,7 +89,7 @@ static err catch_up(struct exporting *self)
            (votes_alone(boot) ? start->last_index : start->hard_state.commit)) {
         uint64_t index = ++start->applied_index;
         TRY(log_replay_entry(boot->log, index, LOG_REPLAY_ALL, boot->store.state));
-        TRY(storage_log_term(boot->log, index, &start->applied_term));
+        TRY(wal_log_term(boot->log, index, &start->applied_term));
         start->conf = conf_state_of_members(state_members(boot->store.state));
     }
     return OK;
@@ -117,7 +117,7 @@ static err check_uncommitted(struct exporting *self)
     for (uint64_t index = start->applied_index + 1; index <= start->last_index; index++) {
         struct raft_entry entry;
         size_t count;
-        TRY(storage_log_entries(self->boot.log, index, index + 1, 0, 1, &entry, &count));
+        TRY(wal_log_entries(self->boot.log, index, index + 1, 0, 1, &entry, &count));
         bool is_unfit = concerns_versions_or_v2(entry.data);
         raft_entries_unref(&entry, count);
         if (is_unfit) {
@@ -294,7 +294,7 @@ static err write_record(struct exporting *self)
     if (self->boot.log_recovery.snapshot.index == start->applied_index)
         return OK;
     TRY(raft_codec_conf_state_encode(&start->conf, &conf));
-    struct storage_log_batch *batch = storage_log_batch_new(0);
+    struct wal_log_batch *batch = wal_log_batch_new(0);
     batch->id = 1;
     batch->term = start->hard_state.term;
     batch->must_sync = batch->has_state = batch->has_snapshot = true;
@@ -303,7 +303,7 @@ static err write_record(struct exporting *self)
         batch->state.commit = start->applied_index;
     batch->snapshot = (struct wal_snapshot){
         .index = start->applied_index, .term = start->applied_term, .conf_state = buf_bytes(&conf)};
-    storage_log_write_now(self->boot.log, batch, &self->log_completions);
+    wal_log_write_now(self->boot.log, batch, &self->log_completions);
     return OK;
 }
 

@@ -3,7 +3,7 @@
  * as it is. The member stays the same one: its ids, members and log go on.
  *
  * Our store stays beside it. Whichever server runs next, its data is the newer: ours takes an
- * etcd's over at a start (server/import.h).
+ * etcd's over at a start (datadir/import.h).
  * If the export differs from our store (a lower cluster version, nodes of the v2 API in etcd's
  * form), our store is set aside, so that both servers go on from the export.
  *

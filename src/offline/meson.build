@@ -1,5 +1,12 @@
 offline_inc = declare_dependency(compile_args: '-I' + inc_root / 'offline')
-offline_deps = [server_dep]
-offline_src = files('export.c', 'files.c', 'owner.c', 'restore.c', 'rewrite.c', 'snapshot_file.c')
+offline_deps = [datadir_dep, v2_dep]
+offline_src = files(
+  'export.c',
+  'files.c',
+  'owner.c',
+  'restore.c',
+  'rewrite.c',
+  'snapshot_file.c',
+)
 offline_lib = static_library('offline', offline_src, dependencies: offline_deps + [offline_inc])
 offline_dep = declare_dependency(link_with: offline_lib, dependencies: offline_deps + [offline_inc])

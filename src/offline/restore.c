@@ -3,11 +3,11 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/seed.h"
+#include "datadir/placeholder.h"
+#include "datadir/restored.h"
 #include "offline/export.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
-#include "server/placeholder.h"
-#include "server/restored.h"
 #include "state/ids.h"
 
 #include <errno.h>
@@ -30,7 +30,7 @@ struct restoring {
     bool made_data;                /* DATA was not there before */
     struct snapshot_file file;
     struct restored restored;
-    struct storage_log_config log;
+    struct wal_log_config log;
 };
 
 static err refuse(struct restoring *self, err e, const char *what)
@@ -93,18 +93,18 @@ static struct bytes mark_text(struct restoring *self, uint64_t log_id)
 /* Whether the directory holds no log yet, or the one with this id as a restore has made it. */
 static bool wal_is_unused(struct restoring *self, uint64_t log_id)
 {
-    struct storage_log *log;
-    struct storage_log_recovery found;
+    struct wal_log *log;
+    struct wal_log_recovery found;
     struct wal_fault fault;
     struct log_metadata metadata;
-    struct storage_log_bootstrap made = restored_log(&self->restored);
-    if (storage_log_open(&self->log, &log, &found, &fault).code)
-        return storage_log_is_unused(&self->log, &made);
-    made = (struct storage_log_bootstrap){
+    struct wal_log_bootstrap made = restored_log(&self->restored);
+    if (wal_log_open(&self->log, &log, &found, &fault).code)
+        return wal_log_is_unused(&self->log, &made);
+    made = (struct wal_log_bootstrap){
         .metadata = found.metadata, .state = found.state, .snapshot = &found.snapshot};
     bool is_unused = err_ok(log_metadata_decode(found.metadata, &metadata)) &&
-                     metadata.log_id == log_id && storage_log_is_unused(&self->log, &made);
-    storage_log_free(log);
+                     metadata.log_id == log_id && wal_log_is_unused(&self->log, &made);
+    wal_log_free(log);
     return is_unused;
 }
 
@@ -280,8 +280,8 @@ static err make_store(struct restoring *self)
 
 static err make_log(struct restoring *self)
 {
-    const struct storage_log_bootstrap bootstrap = restored_log(&self->restored);
-    err e = storage_log_create(&self->log, &bootstrap);
+    const struct wal_log_bootstrap bootstrap = restored_log(&self->restored);
+    err e = wal_log_create(&self->log, &bootstrap);
     return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", self->wal)) : OK;
 }
 
@@ -341,8 +341,8 @@ static err restore(struct restoring *self)
     self->wal =
         inside ? arena_printf(self->arena, "%s/%s", self->unfinished, inside) : options->wal_dir;
     self->wal_mark = arena_printf(self->arena, "%s/wal-dir", self->unfinished);
-    self->log = (struct storage_log_config){
-        .fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
+    self->log =
+        (struct wal_log_config){.fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
     TRY(restored_init(&self->restored, &self->founding, options->bump_revision, seed_new(),
                       self->arena));
     TRY(check_empty(self, self->data, "data-dir", "member.restoring"));

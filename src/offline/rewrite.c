@@ -4,7 +4,7 @@
 #include "bolt/writer.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
-#include "storage/store.h"
+#include "storage/storage.h"
 
 #include <fcntl.h>
 #include <sys/file.h>

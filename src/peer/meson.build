@@ -5,9 +5,5 @@ peer_src = files('answers.c', 'auth_report.c', 'blob.c', 'fetch.c', 'fitness.c',
   'peers.c', 'pipeline.c', 'probe.c', 'questions.c', 'refusals.c', 'response.c', 'send.c',
   'serve.c', 'served.c', 'snapshot_head.c', 'snapshot_in.c', 'snapshot_out.c', 'stream_decode.c',
   'stream_encode.c', 'stream_in.c', 'stream_out.c')
-if peer_src.length() > 0
-  peer_lib = static_library('peer', peer_src, dependencies: peer_deps + [peer_inc])
-  peer_dep = declare_dependency(link_with: peer_lib, dependencies: peer_deps + [peer_inc])
-else
-  peer_dep = declare_dependency(dependencies: peer_deps + [peer_inc])
-endif
+peer_lib = static_library('peer', peer_src, dependencies: peer_deps + [peer_inc])
+peer_dep = declare_dependency(link_with: peer_lib, dependencies: peer_deps + [peer_inc])

@@ -10,7 +10,7 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <stdlib.h>
 

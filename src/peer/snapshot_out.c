@@ -14,7 +14,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <stdlib.h>
 

@@ -13,7 +13,7 @@
 #include "peer/blob.h"
 #include "peer/stream.h"
 #include "peer/stream_frame.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "peer/stream.h"
 #include "peer/stream_frame.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 const char *peer_way_text(enum peer_way way)
 {

@@ -1,6 +1,6 @@
 /* `etcd grpc-proxy`: serves etcd's gRPC services by calling the members of a cluster.
  *
- *     client connections (front/client_conns.h)
+ *     client connections (conns/client_conns.h)
  *         ├─ Watch            watch_stream.c ─ feed.h ─┐
  *         ├─ LeaseKeepAlive   renewals.c ──────────────┤
  *         ├─ other calls      forward.c ─ cache.h ─────┼─ client/relay.h ─ members

@@ -1,6 +1,6 @@
 proxy_inc = declare_dependency(compile_args: '-I' + inc_root / 'proxy')
-proxy_deps = [client_dep, front_dep]
-proxy_lib = static_library('proxy', files(
+proxy_deps = [client_dep, conns_dep]
+proxy_src = files(
   'backlog.c',
   'cache.c',
   'caller.c',
@@ -24,5 +24,6 @@ proxy_lib = static_library('proxy', files(
   'tcp_dial.c',
   'tcp_gateway.c',
   'watch_stream.c',
-), dependencies: proxy_deps + [proxy_inc])
+)
+proxy_lib = static_library('proxy', proxy_src, dependencies: proxy_deps + [proxy_inc])
 proxy_dep = declare_dependency(link_with: proxy_lib, dependencies: proxy_deps + [proxy_inc])

@@ -1,7 +1,7 @@
 #include "proxy/payload.h"
 
 #include "base/check.h"
-#include "front/client_conn.h"
+#include "conns/client_conn.h"
 #include "proxy/proxy_bounds.h"
 
 #include <stdlib.h>

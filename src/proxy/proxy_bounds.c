@@ -1,7 +1,7 @@
 #include "proxy/proxy_bounds.h"
 
 #include "client/relay.h"
-#include "front/bounds.h"
+#include "conns/bounds.h"
 
 #define MIB ((size_t)1 << 20)
 

@@ -1,7 +1,7 @@
 /* What the parts of the gRPC proxy share.  Thread: the loop's. */
 #pragma once
 
-#include "front/client_conns.h"
+#include "conns/client_conns.h"
 #include "proxy/caller.h"
 #include "proxy/grpc_proxy.h"
 

@@ -1,5 +1,5 @@
 /* The stable half of the log, as raft reads it. Whoever drives raft implements it: in memory
- * (raft/memory_storage.h), or with old entries read by place from the log's files.
+ * (as in tests), or with old entries read by place from the log's files.
  * first_index .. last_index are held; the term of first_index - 1 is known too (the point where
  * the log was cut, or a snapshot). Errors are the storage's own where none is named here.
  * Thread: the core's. */

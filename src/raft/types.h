@@ -1,5 +1,5 @@
 /* Raft's data: entries, hard state, membership, messages. Names, numbers and fields are those of
- * etcd's raftpb; wal/raft_codec.h encodes them.
+ * etcd's raftpb; raft/codec.h encodes them.
  *
  * Memory. An entry's data lies in a blob: an immutable buffer with a reference count that only the
  * core's thread touches. At zero its `release` is called, which may post the buffer back to the

@@ -15,17 +15,14 @@ replica_src = files(
   'leases.c',
   'links.c',
   'log_cache.c',
-  'members.c',
+  'member_changes.c',
   'peer_health.c',
   'proposals.c',
   'publish.c',
   'replica.c',
   'snapshots.c',
-  'stop.c', 'window.c',
+  'stop.c',
+  'window.c',
 )
-if replica_src.length() > 0
-  replica_lib = static_library('replica', replica_src, dependencies: replica_deps + [replica_inc])
-  replica_dep = declare_dependency(link_with: replica_lib, dependencies: replica_deps + [replica_inc])
-else
-  replica_dep = declare_dependency(dependencies: replica_deps + [replica_inc])
-endif
+replica_lib = static_library('replica', replica_src, dependencies: replica_deps + [replica_inc])
+replica_dep = declare_dependency(link_with: replica_lib, dependencies: replica_deps + [replica_inc])

@@ -1,7 +1,7 @@
 /* What leaves the core besides messages and batches: views, replies, flushes. */
 #include "base/bug.h"
-#include "mvcc/segment.h"
 #include "replica/replica_internal.h"
+#include "revlog/segment.h"
 
 #include <stdlib.h>
 

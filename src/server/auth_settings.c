@@ -2,14 +2,7 @@
 
 #include "base/log.h"
 #include "credentials/password_pool.h"
-#include "server/plain_passwords.h"
-
-static unsigned bcrypt_cost(const struct config *config)
-{
-    bool valid =
-        config->bcrypt_cost >= PASSWORD_COST_MIN && config->bcrypt_cost <= PASSWORD_COST_MAX;
-    return valid ? (unsigned)config->bcrypt_cost : PASSWORD_COST_DEFAULT;
-}
+#include "datadir/store_settings.h"
 
 err auth_settings_open(struct auth_settings *self, const struct config *config, struct arena *arena,
                        const char **ret_reason)
@@ -26,7 +19,7 @@ err auth_settings_open(struct auth_settings *self, const struct config *config, 
     if (options.unknown.len)
         LOGW("ignoring an unknown option of --auth-token",
              LOG_STR("option", arena_copy_str(arena, options.unknown)));
-    if (bcrypt_cost(config) != config->bcrypt_cost)
+    if (store_settings_bcrypt_cost(config) != config->bcrypt_cost)
         LOGW("--bcrypt-cost must be from 4 to 31; using the default",
              LOG_UINT("given-cost", config->bcrypt_cost),
              LOG_UINT("default-cost", PASSWORD_COST_DEFAULT));
@@ -34,7 +27,7 @@ err auth_settings_open(struct auth_settings *self, const struct config *config, 
         (struct identity_config){.token_kind = options.kind,
                                  .jwt = self->jwt,
                                  .passwords = password_pool_new(0, PASSWORD_POOL_JOBS_DEFAULT),
-                                 .bcrypt_cost = bcrypt_cost(config),
+                                 .bcrypt_cost = store_settings_bcrypt_cost(config),
                                  .certificates = config->client_cert_auth,
                                  .serves_v2 = config->enable_v2};
     return OK;
@@ -44,15 +37,6 @@ void auth_settings_close(struct auth_settings *self)
 {
     password_pool_free(self->identity.passwords);
     jwt_free(self->jwt);
-}
-
-struct state_auth_config auth_settings_of_state(const struct config *config)
-{
-    uint64_t ttl_s = config->auth_token_ttl_s;
-    return (struct state_auth_config){.token_ttl_ms =
-                                          ttl_s > UINT64_MAX / 1000 ? UINT64_MAX : ttl_s * 1000,
-                                      .bcrypt_cost = bcrypt_cost(config),
-                                      .hash_password = plain_password_hash};
 }
 
 void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view)

@@ -2,9 +2,9 @@
  * and the fronts need. Thread: the starting one. Owns: the JWT key and the password pool. */
 #pragma once
 
+#include "config/config.h"
 #include "front/identity.h"
 #include "replica/view.h"
-#include "server/config.h"
 
 struct auth_settings {
     struct identity_config identity;
@@ -17,8 +17,6 @@ MUST err auth_settings_open(struct auth_settings *self, const struct config *con
                             struct arena *arena, const char **ret_reason);
 /* After the fronts are closed and the workers have ended, while the loops still exist. */
 void auth_settings_close(struct auth_settings *self);
-
-struct state_auth_config auth_settings_of_state(const struct config *config);
 
 /* Logs what the operator should know of a new view. Thread: the core's. */
 void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view);

@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "mvcc/view_pin.h"
+#include "raft/codec.h"
 #include "server/defragment.h"
 #include "server/event_log.h"
-#include "wal/raft_codec.h"
 
 #include <stdlib.h>
 
@@ -100,22 +100,21 @@ static void take_log(struct core *self, uint64_t now_ms)
     struct mailbox_node *next;
     for (struct mailbox_node *node = mailbox_take(&self->log_completions); node; node = next) {
         next = node->next;
-        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
-        storage_log_settle(self->config.log, reply);
-        if (reply->kind != STORAGE_LOG_DONE) {
-            replica_log_full(self->config.replica, reply->kind == STORAGE_LOG_FULL, now_ms);
+        struct wal_log_reply *reply = LIST_ENTRY(node, struct wal_log_reply, node);
+        wal_log_settle(self->config.log, reply);
+        if (reply->kind != WAL_LOG_DONE) {
+            replica_log_full(self->config.replica, reply->kind == WAL_LOG_FULL, now_ms);
             self->config.notice(self->config.ctx,
-                                reply->kind == STORAGE_LOG_FULL ? CORE_LOG_FULL : CORE_LOG_ROOM,
-                                NULL);
+                                reply->kind == WAL_LOG_FULL ? CORE_LOG_FULL : CORE_LOG_ROOM, NULL);
             continue;
         }
-        struct storage_log_batch *batch = LIST_ENTRY(reply, struct storage_log_batch, reply);
+        struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
         struct append_extra *extra = batch->owner;
         replica_log_done(self->config.replica, batch->id, now_ms);
         if (extra && extra->release_index)
-            storage_log_release(self->config.log, extra->release_index);
+            wal_log_release(self->config.log, extra->release_index);
         extra_free(extra);
-        storage_log_batch_free(batch);
+        wal_log_batch_free(batch);
     }
 }
 
@@ -210,9 +209,9 @@ static void take_fronts(struct core *self, uint64_t now_ms)
 
 static void submit(struct core *self, const struct replica_append *append)
 {
-    struct storage_log_batch *batch = storage_log_batch_new(append->entry_count);
+    struct wal_log_batch *batch = wal_log_batch_new(append->entry_count);
     for (size_t i = 0; i < append->entry_count; i++)
-        storage_log_batch_add(batch, &append->entries[i]);
+        wal_log_batch_add(batch, &append->entries[i]);
     batch->id = append->batch;
     batch->term = append->hard_state.term;
     batch->must_sync = append->must_sync;
@@ -227,7 +226,7 @@ static void submit(struct core *self, const struct replica_append *append)
                                                 .term = append->snapshot_term,
                                                 .conf_state = buf_bytes(&extra->conf_state)};
     }
-    storage_log_submit(self->config.log, batch);
+    wal_log_submit(self->config.log, batch);
 }
 
 static void flush(struct core *self, const struct replica_flush *flush)
@@ -251,7 +250,7 @@ static void flush(struct core *self, const struct replica_flush *flush)
 /* A follower gets a snapshot in place of a damaged entry, but this member's disk is failing. */
 static void watch_log_reads(struct core *self)
 {
-    struct wal_fault read = storage_log_read_fault(self->config.log);
+    struct wal_fault read = wal_log_read_fault(self->config.log);
     if (!read.what || self->log_fault)
         return;
     self->log_fault = true;

@@ -10,8 +10,8 @@
 
 #include "front/core_queue.h"
 #include "io/loop.h"
-#include "storage/log.h"
-#include "storage/store.h"
+#include "storage/storage.h"
+#include "wal/log.h"
 
 enum { CORE_STAGE = 30 };
 
@@ -29,7 +29,7 @@ enum core_notice {
 struct core_config {
     struct io_loop *loop;
     struct replica *replica;
-    struct storage_log *log;
+    struct wal_log *log;
     struct storage_store *store;
     struct revlog *revlog;
     struct mvcc_pins *pins;

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "datadir/remedy.h"
 #include "mvcc/hash_job.h"
-#include "server/remedy.h"
 #include "state/ids.h"
 
 #include <stdlib.h>

@@ -7,9 +7,9 @@
  * Thread: the core's. */
 #pragma once
 
-#include "mvcc/revlog.h"
 #include "replica/replica.h"
-#include "storage/store.h"
+#include "revlog/revlog.h"
+#include "storage/storage.h"
 
 #define DEFRAGMENT_ANSWER_MS   2000
 #define DEFRAGMENT_WAITING_MAX 64

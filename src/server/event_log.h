@@ -2,11 +2,11 @@
  * Thread: the core's loop. */
 #pragma once
 
+#include "config/config.h"
+#include "datadir/boot.h"
 #include "front/front.h"
 #include "peer/peers.h"
 #include "replica/view.h"
-#include "server/boot.h"
-#include "server/config.h"
 #include "server/core.h"
 
 void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notice *notice);
@@ -21,10 +21,6 @@ void event_log_disk(enum core_notice kind, const struct revlog_fault *fault);
 /* Any thread. */
 void event_log_slow_call(const struct front_slow_call *call);
 void event_log_snapshot(uint64_t bytes, const char *version);
-/* What the operator is to do about a file that is damaged or cannot be written. NULL is legal. */
-const char *event_log_way_out(const char *file, err e);
-/* Logs damaged bytes that a read found: once for each place, and at most one line a second. */
-void event_log_damage(const struct revlog_fault *fault);
 /* A pass of the core, or an entry that took several; index: of the last one applied. */
 void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index);
 

@@ -13,8 +13,8 @@
  * Thread: the core's. */
 #pragma once
 
+#include "config/config.h"
 #include "front/front.h"
-#include "server/config.h"
 
 #include <pthread.h>
 

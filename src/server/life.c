@@ -4,8 +4,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/seed.h"
+#include "datadir/damage.h"
+#include "datadir/remedy.h"
 #include "server/event_log.h"
-#include "server/remedy.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,7 +16,7 @@
 __attribute__((noreturn)) static void die(const char *what, const char *file, err e)
 {
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", file ? file : ""),
-         LOG_ERR(e), LOG_STR("way-out", event_log_way_out(file, e)));
+         LOG_ERR(e), LOG_STR("way-out", damage_way_out(file, e)));
     log_done();
     _exit(1);
 }
@@ -80,7 +81,7 @@ static void core_members_changed(void *ctx)
     struct life *self = ctx;
     const struct replica_view *view = replica_view_get(self->replica);
     peers_set_members(self->bridge.peers, view->members);
-    member_changes_view(&self->changes, view);
+    member_log_view(&self->changes, view);
 }
 
 static void core_notice(void *ctx, enum core_notice kind, const struct revlog_fault *fault)
@@ -119,22 +120,22 @@ static void core_has_stopped(void *ctx)
 static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
                        struct raft_entry *ret_entries, size_t *ret_count)
 {
-    return storage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+    return wal_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
 }
 
 static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
 {
-    return storage_log_term(ctx, index, ret_term);
+    return wal_log_term(ctx, index, ret_term);
 }
 
 static uint64_t log_first_index(void *ctx)
 {
-    return storage_log_first_index(ctx);
+    return wal_log_first_index(ctx);
 }
 
 static uint64_t log_first_within(void *ctx, uint64_t bytes)
 {
-    return storage_log_first_within(ctx, bytes);
+    return wal_log_first_within(ctx, bytes);
 }
 
 static err make_replica(struct life *self)
@@ -250,7 +251,7 @@ err life_assemble(struct life *self, const char **ret_reason)
     *ret_reason = "out of descriptors or threads";
     TRY(open_peer_bridge(self));
     make_corruption_checks(self);
-    TRY(storage_log_start(self->boot.log));
+    TRY(wal_log_start(self->boot.log));
     return storage_store_start(self->boot.store.storage);
 }
 
@@ -279,8 +280,8 @@ void life_start(struct life *self, struct front_inbox *const *fronts)
                                      .stopped = core_has_stopped,
                                      .fatal = storage_fatal,
                                      .ctx = self};
-    member_changes_init(&self->changes, self->boot.member_id, self->boot.cluster_id,
-                        state_members(self->boot.store.state));
+    member_log_init(&self->changes, self->boot.member_id, self->boot.cluster_id,
+                    state_members(self->boot.store.state));
     event_log_opened(&self->boot);
     peers_set_members(self->bridge.peers, replica_view_get(self->replica)->members);
     plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->config.loop);
@@ -298,7 +299,7 @@ void life_stop(struct life *self)
     core_stop(self->core);
     plain_passwords_stop(&self->plain_passwords);
     if (self->boot.log)
-        storage_log_stop(self->boot.log);
+        wal_log_stop(self->boot.log);
     if (self->boot.store.storage)
         storage_store_stop(self->boot.store.storage);
 }
@@ -316,7 +317,7 @@ void life_free(struct life *self)
     io_workers_free(self->bulk);
     io_loop_run_tasks(loop);
     if (self->started) {
-        member_changes_done(&self->changes);
+        member_log_done(&self->changes);
         core_drain(self->core, io_loop_now_ms(loop));
     } else if (store) {
         core_settle_store(self->core, store);

@@ -9,9 +9,9 @@
  * Thread: the core's.  Owns: all in struct life. What life_config points to outlives it. */
 #pragma once
 
-#include "server/boot.h"
+#include "datadir/boot.h"
 #include "server/life_settings.h"
-#include "server/member_changes.h"
+#include "server/member_log.h"
 #include "server/peer_bridge.h"
 #include "server/plain_passwords.h"
 
@@ -49,7 +49,7 @@ struct life {
     struct peer_bridge bridge;
     struct corruption *corruption;
     struct plain_passwords plain_passwords;
-    struct member_changes changes;
+    struct member_log changes;
     bool started; /* the core runs passes */
 };
 

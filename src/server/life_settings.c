@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/etcd_version.h"
-#include "server/config.h"
+#include "config/config.h"
 
 #define NS_PER_MS           1000000
 #define MIN_CLUSTER_VERSION "3.0.0"

@@ -2,10 +2,10 @@
  * Owns: its arena. Other texts are borrowed from the config. */
 #pragma once
 
+#include "datadir/store_settings.h"
 #include "peer/peers.h"
 #include "replica/replica.h"
 #include "server/corruption.h"
-#include "server/store_settings.h"
 
 struct life_settings {
     struct store_settings store;

@@ -6,21 +6,21 @@
 #include "base/metrics.h"
 #include "base/pages.h"
 #include "base/seed.h"
+#include "datadir/startup.h"
 #include "observe/runtime_metrics.h"
 #include "server/auth_settings.h"
+#include "server/constant_metrics.h"
 #include "server/defragment.h"
-#include "server/ending.h"
 #include "server/event_log.h"
 #include "server/fronts.h"
-#include "server/idle.h"
-#include "server/idle_metrics.h"
+#include "server/idle_memory.h"
 #include "server/life.h"
 #include "server/listeners.h"
 #include "server/member_files.h"
 #include "server/member_metrics.h"
 #include "server/member_tls.h"
+#include "server/process_exit.h"
 #include "server/services.h"
-#include "server/startup.h"
 #include "server/superseded.h"
 #include "server/supervisor.h"
 
@@ -492,12 +492,12 @@ static int serve(struct member_run *self)
 
 static void register_metrics(void)
 {
-    storage_log_register_metrics();
+    wal_log_register_metrics();
     storage_store_register_metrics();
     replica_register_metrics();
-    state_in_register_metrics();
+    snapshot_receiver_register_metrics();
     defragment_register_metrics();
-    idle_metrics_register();
+    constant_metrics_register();
     runtime_metrics_register();
 }
 

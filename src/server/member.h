@@ -12,7 +12,7 @@
  * Thread: main. */
 #pragma once
 
-#include "server/config.h"
+#include "config/config.h"
 
 /* Runs the member. Returns the number of the signal that ended it, or -1 after a failure that was
  * logged. */

@@ -3,9 +3,9 @@
  * Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #pragma once
 
+#include "config/config.h"
 #include "mvcc/view_pin.h"
 #include "replica/replica.h"
-#include "server/config.h"
 
 /* Registers, once. */
 void member_metrics_init(const struct config *config, uint64_t member_id);

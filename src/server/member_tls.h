@@ -4,8 +4,8 @@
  * Thread: the core's.  Owns: the monitors. */
 #pragma once
 
+#include "config/config.h"
 #include "peer/dialer.h"
-#include "server/config.h"
 #include "server/tls_monitor.h"
 
 #define MEMBER_TLS_QUIET_SLOTS 64

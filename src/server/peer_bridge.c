@@ -1,7 +1,7 @@
 #include "server/peer_bridge.h"
 
+#include "datadir/remedy.h"
 #include "server/event_log.h"
-#include "server/remedy.h"
 
 #include <stdio.h>
 
@@ -154,18 +154,19 @@ static void *snapshot_begin(void *ctx, const struct raft_message *message,
                             struct peer_snapshot_in *from)
 {
     struct peer_bridge *self = ctx;
-    return state_in_begin(self->state_in, message, peers_snapshot_origin(from), from);
+    return snapshot_receiver_begin(self->snapshot_receiver, message, peers_snapshot_origin(from),
+                                   from);
 }
 
 void peer_bridge_send_snapshot(struct peer_bridge *self, const struct raft_message *message)
 {
-    const struct peer_snapshot_body body = state_out_body(&self->state_out);
+    const struct peer_snapshot_body body = snapshot_sender_body(&self->snapshot_sender);
     peers_send_snapshot(self->peers, message, &body);
 }
 
 void peer_bridge_disconnect(struct peer_bridge *self)
 {
-    state_in_give_up(self->state_in);
+    snapshot_receiver_give_up(self->snapshot_receiver);
     peers_free(self->peers);
     self->peers = NULL;
 }
@@ -184,9 +185,9 @@ static const struct peers_handler handler = {.step = step,
                                              .hash_asked = hash_asked,
                                              .hash_answered = hash_answered,
                                              .snapshot_begin = snapshot_begin,
-                                             .snapshot_piece = state_in_piece,
-                                             .snapshot_end = state_in_end,
-                                             .snapshot_cut = state_in_cut,
+                                             .snapshot_piece = snapshot_receiver_piece,
+                                             .snapshot_end = snapshot_receiver_end,
+                                             .snapshot_cut = snapshot_receiver_cut,
                                              .view = view,
                                              .notice = notice};
 
@@ -203,13 +204,14 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
                                  .removed = config->removed,
                                  .ctx = config->ctx};
     identity_init(&self->identity, config->identity);
-    state_out_init(&self->state_out, config->replica, config->epoch, config->pins);
-    self->state_in = state_in_new(&(struct state_in_config){.loop = config->loop,
-                                                            .bulk = config->bulk,
-                                                            .core = config->core,
-                                                            .replica = config->replica,
-                                                            .build = *config->build,
-                                                            .settings = config->settings->store});
+    snapshot_sender_init(&self->snapshot_sender, config->replica, config->epoch, config->pins);
+    self->snapshot_receiver = snapshot_receiver_new(
+        &(struct snapshot_receiver_config){.loop = config->loop,
+                                           .bulk = config->bulk,
+                                           .core = config->core,
+                                           .replica = config->replica,
+                                           .build = *config->build,
+                                           .settings = config->settings->store});
     struct peers_config peers = config->settings->peers;
     peers.loop = config->loop;
     peers.workers = config->workers;
@@ -223,8 +225,8 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
 
 void peer_bridge_close(struct peer_bridge *self)
 {
-    state_in_free(self->state_in);
-    self->state_in = NULL;
-    state_out_done(&self->state_out);
+    snapshot_receiver_free(self->snapshot_receiver);
+    self->snapshot_receiver = NULL;
+    snapshot_sender_done(&self->snapshot_sender);
     identity_done(&self->identity);
 }

@@ -7,8 +7,8 @@
 #include "server/core.h"
 #include "server/corruption.h"
 #include "server/life_settings.h"
-#include "server/state_in.h"
-#include "server/state_out.h"
+#include "server/snapshot_receiver.h"
+#include "server/snapshot_sender.h"
 
 struct peer_bridge {
     struct io_loop *loop;
@@ -17,8 +17,8 @@ struct peer_bridge {
     struct peers *peers;
     struct identity identity;
     struct corruption *corruption; /* set before the loop runs */
-    struct state_out state_out;
-    struct state_in *state_in;
+    struct snapshot_sender snapshot_sender;
+    struct snapshot_receiver *snapshot_receiver;
     uint64_t member_id;
     unsigned front; /* peers' questions use this front number in their tokens */
     const char *data_dir;

@@ -1,29 +1,16 @@
 #include "server/plain_passwords.h"
 
-#include "credentials/password.h"
+#include "datadir/store_settings.h"
 
 #define ARENA_BYTES 256
-
-_Static_assert(STATE_SALT_BYTES == PASSWORD_SALT_BYTES, "the state supplies bcrypt's salt");
-
-/* etcd 3.4 takes a password of any length, and uses its beginning. */
-struct bytes plain_password_hash(struct bytes password, unsigned cost,
-                                 const uint8_t salt[STATE_SALT_BYTES], struct arena *arena)
-{
-    struct password_hash hash;
-    if (password.len > PASSWORD_BYTES_MAX)
-        password.len = PASSWORD_BYTES_MAX;
-    if (!err_ok(password_hash(password, cost, salt, &hash)))
-        return BYTES_NONE;
-    return arena_copy(arena, bytes_str(hash.text));
-}
 
 static void work(struct io_job *job)
 {
     struct plain_passwords *self = LIST_ENTRY(job, struct plain_passwords, job);
     const struct state_plain_password *password = &self->password;
     arena_init(&self->arena, ARENA_BYTES);
-    self->hash = plain_password_hash(password->text, password->cost, password->salt, &self->arena);
+    self->hash =
+        store_settings_hash_password(password->text, password->cost, password->salt, &self->arena);
 }
 
 /* The core's stage follows in the same pass of the loop. */

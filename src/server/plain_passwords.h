@@ -15,10 +15,6 @@ struct plain_passwords {
     struct bytes hash;
 };
 
-/* Blocks. For state_auth_config.hash_password. */
-struct bytes plain_password_hash(struct bytes password, unsigned cost,
-                                 const uint8_t salt[STATE_SALT_BYTES], struct arena *arena);
-
 /* From now on the state's passwords are hashed on the worker. */
 void plain_passwords_start(struct plain_passwords *self, struct state *state, struct io_loop *loop);
 /* Waits for the worker. The loop must then run its tasks once more, before the state is freed. */

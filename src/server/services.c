@@ -1,8 +1,8 @@
 #include "server/services.h"
 
 #include "api/services.h"
+#include "conns/profile_page.h"
 #include "front/call_metrics.h"
-#include "front/profile_page.h"
 #include "status/status_page.h"
 #include "v2/v2.h"
 

@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "server/import.h"
-#include "server/placeholder.h"
+#include "datadir/import.h"
+#include "datadir/placeholder.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

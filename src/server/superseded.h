@@ -12,15 +12,15 @@
  *
  * The member's store is durable before any of this, and a rename is one step, so a crash leaves
  * either name and the next start goes on. Nothing is deleted, because the files are not ours.
- * With --snap-db-placeholder, a placeholder (server/placeholder.h) takes the name `db`.
+ * With --snap-db-placeholder, a placeholder (datadir/placeholder.h) takes the name `db`.
  *
  * Thread: the core's. */
 #pragma once
 
+#include "config/config.h"
 #include "io/file.h"
 #include "io/loop.h"
 #include "replica/replica.h"
-#include "server/config.h"
 
 #define SUPERSEDED_GRACE_MS ((int64_t)60 * 60 * 1000)
 

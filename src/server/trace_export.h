@@ -3,8 +3,8 @@
  * Thread: the starting one. Owns: the tracer, the thread and its connection. */
 #pragma once
 
+#include "config/config.h"
 #include "observe/span.h"
-#include "server/config.h"
 
 struct trace_export;
 

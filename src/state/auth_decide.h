@@ -5,7 +5,7 @@
  * Thread: any, under the guard of the view. Changes nothing. */
 #pragma once
 
-#include "mvcc/span.h"
+#include "index/span.h"
 #include "state/auth_view.h"
 
 #include <protobuf-c/protobuf-c.h>

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "mvcc/index.h"
+#include "index/index.h"
 
 #define LEASE_TTL_MAX_S INT64_C(9000000000)
 #define LEASE_KEY_BYTES 8 /* of a lease id, in the bucket and before its keys */

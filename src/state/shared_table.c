@@ -1,8 +1,8 @@
 #include "state/shared_table.h"
 
 #include "base/check.h"
-#include "mvcc/index_retire.h"
-#include "mvcc/index_tree.h"
+#include "index/index_retire.h"
+#include "index/index_tree.h"
 
 #include <stdlib.h>
 

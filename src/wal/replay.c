@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/varint.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <stdlib.h>
 

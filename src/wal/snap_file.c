@@ -1,7 +1,7 @@
 #include "wal/snap_file.h"
 
 #include "base/crc.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 #include "wire/splice.h"
 
 enum { FIELD_CRC = 1, FIELD_DATA = 2 };

@@ -4,8 +4,8 @@
 #include "credentials/password_pool.h"
 #include "front/service.h"
 #include "mvcc/store.h"
-#include "mvcc/tail.h"
 #include "raft/conf_codec.h"
+#include "revlog/tail.h"
 #include "server/services.h"
 #include "state/ids.h"
 
@@ -116,7 +116,7 @@ static uint64_t log_first_within(void *ctx, uint64_t bytes)
     return 1;
 }
 
-static struct state *state_in_memory(struct lone_member *self, uint64_t member_id)
+static struct state *snapshot_receiver_memory(struct lone_member *self, uint64_t member_id)
 {
     const struct tail_limits keeps_all = {(size_t)1 << 40, 0};
     self->tail = tail_new(&self->epoch, 0, &keeps_all);
@@ -150,7 +150,7 @@ static void make_replica(struct lone_member *self)
         membership_parse_initial(BYTES_LIT("m=http://m:2380"), BYTES_LIT("t"), &self->members)));
     const struct member *member = &self->members->members[0];
     const struct raft_entry first = entry_that_adds(member, &self->first_entry);
-    struct state *state = state_in_memory(self, member->id);
+    struct state *state = snapshot_receiver_memory(self, member->id);
     request_ids_init(&self->ids, member->id, 1);
     const struct replica_config config = {
         .member_id = member->id,

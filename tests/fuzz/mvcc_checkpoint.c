@@ -2,7 +2,7 @@
  * that the contents of blocks are reached. */
 #include "base/check.h"
 #include "base/crc.h"
-#include "mvcc/checkpoint.h"
+#include "revlog/checkpoint.h"
 
 #include <stdlib.h>
 

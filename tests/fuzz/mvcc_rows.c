@@ -2,8 +2,8 @@
  * Input: u8 how, u16 length of the row file, the row file, the rest: segment, or dead bits. */
 #include "base/check.h"
 #include "base/crc.h"
-#include "mvcc/cleaning.h"
-#include "mvcc/segment_format.h"
+#include "revlog/cleaning.h"
+#include "revlog/segment_format.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
  * right on the way (bit 1), so that what lies behind them is reached. */
 #include "base/check.h"
 #include "base/crc.h"
-#include "mvcc/segment_format.h"
-#include "mvcc/segment_writer.h"
+#include "revlog/segment_format.h"
+#include "revlog/segment_writer.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
  * aborts nor breaks what it promises of its own indexes. The input is a program of one-byte
  * operations and their operands. */
 #include "base/check.h"
+#include "doubles/memory_storage.h"
 #include "raft/conf_codec.h"
-#include "raft/memory_storage.h"
 #include "raft/raft.h"
 
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* Any --initial-cluster is a list within its bound, in the order of names, or a reason. */
 #include "base/check.h"
-#include "server/cluster_list.h"
+#include "config/cluster_list.h"
 
 #include <stdint.h>
 #include <string.h>

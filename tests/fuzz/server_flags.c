@@ -1,7 +1,7 @@
 /* Any command line and environment end in one of the outcomes, with a reason where it is no start;
  * and what starts can be given back. Lines that begin with $ are variables, others arguments. */
 #include "base/check.h"
-#include "server/config.h"
+#include "config/config.h"
 
 #include <stdint.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Any configuration file ends in one of the outcomes, with a reason where it is no start. */
 #include "base/check.h"
-#include "server/config.h"
+#include "config/config.h"
 
 #include <stdint.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "mvcc/hash.h"
 #include "mvcc/store.h"
-#include "mvcc/tail.h"
+#include "revlog/tail.h"
 #include "state/state.h"
 
 #include <stdint.h>

@@ -2,7 +2,7 @@
  * and its tree can be loaded again. */
 #include "base/check.h"
 #include "mvcc/store.h"
-#include "mvcc/tail.h"
+#include "revlog/tail.h"
 #include "state/members_v2.h"
 
 #include <stdint.h>

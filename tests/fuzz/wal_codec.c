@@ -1,7 +1,7 @@
 /* Any bytes are a raft message or an error; what was read is written in one form, and that form
  * reads back as itself. */
 #include "base/check.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -6,8 +6,8 @@
 #include "etcdserverpb_internal.pb-c.h"
 #include "mvcc/range.h"
 #include "mvcc/view_pin.h"
-#include "mvcc/watch.h"
 #include "sim.h"
+#include "watch/watch.h"
 
 enum op_kind {
     OP_PUT,

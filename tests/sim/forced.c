@@ -46,7 +46,7 @@ static bool has_all(struct sim *sim, struct node *member)
         if (sim->members[i]->term_max > status.term)
             return false;
     return status.is_leader && status.applied_index == status.last_index &&
-           storage_log_last_index(member_log(member)) == status.last_index;
+           wal_log_last_index(member_log(member)) == status.last_index;
 }
 
 static void lose_all_but(struct sim *sim, struct node *last)

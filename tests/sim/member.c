@@ -54,7 +54,7 @@ struct replica *member_replica(const struct node *self)
     return self->life->replica;
 }
 
-struct storage_log *member_log(const struct node *self)
+struct wal_log *member_log(const struct node *self)
 {
     return self->life->boot.log;
 }
@@ -119,9 +119,9 @@ static void take_down(struct life *life, uint64_t now_ms, bool log_flies)
         streams_close(life);
     if (life->replica) {
         if (log_flies)
-            storage_log_finish(life->boot.log);
-        while (storage_log_begin(life->boot.log))
-            storage_log_finish(life->boot.log);
+            wal_log_finish(life->boot.log);
+        while (wal_log_begin(life->boot.log))
+            wal_log_finish(life->boot.log);
         (void)storage_store_begin(store);
         storage_store_finish(store);
         core_drain(life->core, now_ms);
@@ -174,7 +174,7 @@ static void ended(struct node *self, enum leave how);
 
 static void check_recovered(struct node *self, const struct life *life)
 {
-    const struct storage_log_recovery *log = &life->boot.log_recovery;
+    const struct wal_log_recovery *log = &life->boot.log_recovery;
     if (self->suspect)
         return;
     if (log->last_index < self->applied_max)
@@ -350,9 +350,9 @@ static void stop_stages(struct node *self)
 {
     struct boot *boot = &self->life->boot;
     if (self->log_flies)
-        storage_log_finish(boot->log);
-    while (storage_log_begin(boot->log))
-        storage_log_finish(boot->log);
+        wal_log_finish(boot->log);
+    while (wal_log_begin(boot->log))
+        wal_log_finish(boot->log);
     if (self->store_flies)
         storage_store_finish(boot->store.storage);
     while (storage_store_begin(boot->store.storage))
@@ -411,7 +411,7 @@ static uint64_t disk_time(struct node *self, uint64_t usual_us)
 
 static void log_begin(struct node *self)
 {
-    if (self->log_flies || !storage_log_begin(self->life->boot.log))
+    if (self->log_flies || !wal_log_begin(self->life->boot.log))
         return;
     self->log_flies = true;
     sim_at(self->sim, self->sim->now_us + disk_time(self, 400), EVENT_LOG_DONE, self->at,
@@ -420,7 +420,7 @@ static void log_begin(struct node *self)
 
 static void note_durable(struct node *self)
 {
-    struct storage_log_activity log = storage_log_activity(self->life->boot.log);
+    struct wal_log_activity log = wal_log_activity(self->life->boot.log);
     if (log.synced)
         self->durable = log.state;
 }
@@ -429,7 +429,7 @@ static void note_durable(struct node *self)
  * forgot that. What waits for room on a full disk is not there yet. */
 static void check_change_durable(struct node *self)
 {
-    bool rests = !self->log_flies && !storage_log_activity(self->life->boot.log).waiting;
+    bool rests = !self->log_flies && !wal_log_activity(self->life->boot.log).waiting;
     if (rests && self->durable.commit < self->changed_index)
         sim_fail(self->sim,
                  "m%u has applied the change of members at %llu, its log rests, durable is that "
@@ -441,7 +441,7 @@ static void check_change_durable(struct node *self)
 static void log_completed(struct node *self)
 {
     self->log_flies = false;
-    storage_log_finish(self->life->boot.log);
+    wal_log_finish(self->life->boot.log);
     note_durable(self);
     log_begin(self);
     check_change_durable(self);
@@ -469,7 +469,7 @@ static void log_tick(struct node *self)
     if (!self->log_flies)
         log_begin(self);
     if (!self->log_flies)
-        storage_log_mark(self->life->boot.log);
+        wal_log_mark(self->life->boot.log);
     member_wake(self);
     sim_at(self->sim, self->sim->now_us + LOG_TICK_US, EVENT_LOG_TICK, self->at, self->life_number,
            NULL);
@@ -478,10 +478,10 @@ static void log_tick(struct node *self)
 void member_check_stored(struct node *self)
 {
     uint64_t index = storage_store_activity(self->life->boot.store.storage).frame_index;
-    if (index > storage_log_last_index(self->life->boot.log))
+    if (index > wal_log_last_index(self->life->boot.log))
         sim_fail(self->sim, "m%u: the store's frame %llu is ahead of the durable log, %llu",
                  self->at, (unsigned long long)index,
-                 (unsigned long long)storage_log_last_index(self->life->boot.log));
+                 (unsigned long long)wal_log_last_index(self->life->boot.log));
 }
 
 static void store_begin(struct node *self)

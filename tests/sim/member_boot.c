@@ -3,8 +3,8 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "datadir/startup.h"
 #include "raft/borrowed.h"
-#include "server/startup.h"
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
@@ -163,22 +163,22 @@ static void raft_trace(void *ctx, enum raft_trace_level level, const char *line)
 static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
                        struct raft_entry *ret_entries, size_t *ret_count)
 {
-    return storage_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+    return wal_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
 }
 
 static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
 {
-    return storage_log_term(ctx, index, ret_term);
+    return wal_log_term(ctx, index, ret_term);
 }
 
 static uint64_t log_first_index(void *ctx)
 {
-    return storage_log_first_index(ctx);
+    return wal_log_first_index(ctx);
 }
 
 static uint64_t log_first_within(void *ctx, uint64_t bytes)
 {
-    return storage_log_first_within(ctx, bytes);
+    return wal_log_first_within(ctx, bytes);
 }
 
 static err make_replica(struct node *self, struct life *life)

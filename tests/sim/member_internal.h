@@ -1,11 +1,11 @@
 /* One life of a member, between member_boot.c and member.c. */
 #pragma once
 
-#include "server/boot.h"
+#include "datadir/boot.h"
+#include "datadir/join.h"
 #include "server/core.h"
-#include "server/join.h"
-#include "server/state_in.h"
-#include "server/state_out.h"
+#include "server/snapshot_receiver.h"
+#include "server/snapshot_sender.h"
 #include "sim.h"
 
 #include <setjmp.h>
@@ -26,8 +26,8 @@ struct life {
     struct request_ids ids;
     struct front_inbox front;
     struct front_inbox *fronts[1];
-    struct state_in *in;
-    struct state_out out;
+    struct snapshot_receiver *in;
+    struct snapshot_sender out;
     struct life_job { /* with its workers */
         struct io_job *job;
         bool worked; /* and not yet heard of */

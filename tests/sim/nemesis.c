@@ -420,11 +420,11 @@ static struct node *removed_at(struct sim *sim, uint64_t index)
 static const struct node *unaware_ahead(struct sim *sim, const struct node *by, uint64_t index)
 {
     const struct raft_id_set *voters = &roster_at(oracle_roster(sim->oracle), index)->voters;
-    uint64_t last = storage_log_last_index(by->life->boot.log);
+    uint64_t last = wal_log_last_index(by->life->boot.log);
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct node *other = network_member(sim, voters->ids[i]);
         if (other && other->state == MEMBER_UP && other->changed_index < index &&
-            storage_log_last_index(other->life->boot.log) > last)
+            wal_log_last_index(other->life->boot.log) > last)
             return other;
     }
     return NULL;

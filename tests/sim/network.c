@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "member_internal.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <stdlib.h>
 

@@ -28,7 +28,7 @@
 #include "quorum.h"
 #include "roster.h"
 #include "state/lease.h"
-#include "storage/log.h"
+#include "wal/log.h"
 
 #include <stdlib.h>
 
@@ -112,8 +112,8 @@ static void take_entries(struct oracle *self, struct node *member, uint64_t to)
     while (at <= to) {
         struct raft_entry entries[ENTRIES_GET];
         size_t count;
-        err e = storage_log_entries(member_log(member), at, to + 1, UINT64_MAX, ENTRIES_GET,
-                                    entries, &count);
+        err e = wal_log_entries(member_log(member), at, to + 1, UINT64_MAX, ENTRIES_GET, entries,
+                                &count);
         if (!err_ok(e)) {
             if (member->suspect) { /* others will show it */
                 self->checked[member->at] = at <= self->last ? to : at - 1;
@@ -176,12 +176,12 @@ static void check_leader(struct oracle *self, struct node *member,
     while (last && self->entries[last].in_term >= status->term)
         last--;
     uint64_t term = 0;
-    struct storage_log *log = member_log(member);
+    struct wal_log *log = member_log(member);
     if (status->last_index < last)
         sim_fail(self->sim, "m%u leads in term %llu up to %llu, committed before is %llu",
                  member->at, (unsigned long long)status->term,
                  (unsigned long long)status->last_index, (unsigned long long)last);
-    if (last && last <= storage_log_last_index(log) && err_ok(storage_log_term(log, last, &term)) &&
+    if (last && last <= wal_log_last_index(log) && err_ok(wal_log_term(log, last, &term)) &&
         term != self->entries[last].term)
         sim_fail(self->sim, "m%u leads in term %llu without entry %llu", member->at,
                  (unsigned long long)status->term, (unsigned long long)last);
@@ -199,10 +199,10 @@ void oracle_send(struct oracle *self, struct node *member, const struct raft_mes
     replica_status_get(member_replica(member), &status);
     /* What it says of a former term was so before the entries of this one replaced it. */
     if (message->type == RAFT_MSG_APP_RESP && !message->reject && message->term == status.term &&
-        message->index > storage_log_last_index(member_log(member)))
+        message->index > wal_log_last_index(member_log(member)))
         sim_fail(self->sim, "m%u acknowledges %llu, durable is %llu", member->at,
                  (unsigned long long)message->index,
-                 (unsigned long long)storage_log_last_index(member_log(member)));
+                 (unsigned long long)wal_log_last_index(member_log(member)));
     if (message->type == RAFT_MSG_APP_RESP && !message->reject && message->index)
         check_durable(self, member, message->term, 0);
     bool vouches = message->type == RAFT_MSG_VOTE_RESP || message->type == RAFT_MSG_APP_RESP;

@@ -12,7 +12,7 @@
 #include "member_internal.h"
 #include "roster.h"
 #include "sim.h"
-#include "storage/log.h"
+#include "wal/log.h"
 
 #include <stdlib.h>
 
@@ -55,12 +55,12 @@ static void check_alone(struct quorum *self, const struct node *member,
 {
     struct replica_status status;
     struct raft_entry entries[64];
-    struct storage_log *log = member->life->boot.log;
+    struct wal_log *log = member->life->boot.log;
     size_t count = 0;
     replica_status_get(member_replica(member), &status);
-    uint64_t other = 0, from = status.applied_index + 1, last = storage_log_last_index(log);
+    uint64_t other = 0, from = status.applied_index + 1, last = wal_log_last_index(log);
     uint64_t end = change->index < last + 1 ? change->index : last + 1;
-    if (from < end && !err_ok(storage_log_entries(log, from, end, UINT64_MAX, 64, entries, &count)))
+    if (from < end && !err_ok(wal_log_entries(log, from, end, UINT64_MAX, 64, entries, &count)))
         count = 0;
     for (size_t i = 0; i < count; i++)
         other = entries[i].type != RAFT_ENTRY_NORMAL ? entries[i].index : other;
@@ -151,7 +151,7 @@ static void check_committed(struct quorum *self, const struct node *member,
                             const struct replica_status *status, uint64_t applied_before)
 {
     struct raft_id_set who = {0};
-    if (storage_log_last_index(member->life->boot.log) >= status->commit_index)
+    if (wal_log_last_index(member->life->boot.log) >= status->commit_index)
         CHECK(raft_id_set_add(&who, member->id));
     for (size_t i = 0; i < self->count; i++) {
         const struct acknowledged *entry = &self->acknowledged[i];

@@ -1,10 +1,10 @@
 #include "restores_disk.h"
 
 #include "base/check.h"
+#include "datadir/restored.h"
 #include "member_internal.h"
-#include "server/restored.h"
+#include "raft/codec.h"
 #include "state/snapshot.h"
-#include "wal/raft_codec.h"
 #include "wal/snap_file.h"
 
 #include <inttypes.h>
@@ -109,16 +109,16 @@ static void write_log(struct node *member, struct restored *restored, enum resto
         restored->metadata.log_id = 0;
         restored->metadata.origin = ORIGIN_UNKNOWN;
     }
-    struct storage_log_bootstrap bootstrap = restored_log(restored);
+    struct wal_log_bootstrap bootstrap = restored_log(restored);
     if (tool == RESTORE_ETCD) {
         struct raft_entry *entries;
         MUST_WORK(founding_entries(restored->founding->members, restored->arena, &entries));
         bootstrap.entries = entries;
         bootstrap.entry_count = restored->founding->members->count;
     }
-    const struct storage_log_config config = {
+    const struct wal_log_config config = {
         .fs = disk_fs(member->disk), .dir = LOG, .segment_bytes = member->flags.log_segment_bytes};
-    MUST_WORK(storage_log_create(&config, &bootstrap));
+    MUST_WORK(wal_log_create(&config, &bootstrap));
 }
 
 void restores_write(struct node *member, enum restore_tool tool, struct bytes file, bool keeps_log)

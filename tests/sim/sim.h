@@ -51,10 +51,10 @@
 #include "base/prng.h"
 #include "disk.h"
 #include "model.h"
-#include "mvcc/watch.h"
 #include "raft/types.h"
 #include "replica/replica.h"
 #include "state/origin.h"
+#include "watch/watch.h"
 
 #include <stdio.h>
 
@@ -594,7 +594,7 @@ void member_report(struct node *self, uint64_t peer, bool up);
 uint64_t member_ms(const struct node *self);
 void member_clock_jump(struct node *self, uint64_t us);
 struct replica *member_replica(const struct node *self);
-struct storage_log *member_log(const struct node *self);
+struct wal_log *member_log(const struct node *self);
 /* Its data are copied. */
 void member_propose(struct node *self, struct replica_proposal proposal);
 void member_withdraw(struct node *self, uint64_t token, uint64_t request_id);

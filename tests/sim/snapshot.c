@@ -1,5 +1,5 @@
-/* States on their way from one member to another: production reads them (server/state_out.c) and
- * takes them in (server/state_in.c); what lies between is the wire's.
+/* States on their way from one member to another: production reads them (server/snapshot_sender.c)
+ * and takes them in (server/snapshot_receiver.c); what lies between is the wire's.
  *
  *     asked ─ moment fixed ─ head ─> [ read ─ piece ─> ]… end ─> answered ─ SENT or FAILED
  *
@@ -13,7 +13,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "member_internal.h"
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <stdlib.h>
 
@@ -76,7 +76,7 @@ static void stream_free(struct stream *self)
 static void cut_there(void *ctx)
 {
     struct stream *self = ctx;
-    state_in_cut(TAKE(self->taken));
+    snapshot_receiver_cut(TAKE(self->taken));
 }
 
 /* Over for both, as far as they live. */
@@ -108,7 +108,7 @@ void streams_life_over(struct node *member)
         if (at->from == member->at && at->from_life == member->life_number)
             at->body.free(at->body.ctx);
         if (at->to == member->at && at->to_life == member->life_number && at->taken)
-            state_in_cut(TAKE(at->taken));
+            snapshot_receiver_cut(TAKE(at->taken));
     }
 }
 
@@ -140,9 +140,10 @@ static void do_begin(void *ctx)
     err e = raft_codec_message_decode(buf_bytes(&self->bytes), &arena, &message);
     CHECK(err_ok(e));
     self->to_life = to->life_number;
-    self->taken = message.to == to->id ? state_in_begin(to->life->in, &message, self->origin,
-                                                        (struct peer_snapshot_in *)(void *)self)
-                                       : NULL;
+    self->taken = message.to == to->id
+                      ? snapshot_receiver_begin(to->life->in, &message, self->origin,
+                                                (struct peer_snapshot_in *)(void *)self)
+                      : NULL;
     self->failed = !self->taken;
 }
 
@@ -159,9 +160,9 @@ static void do_read(void *ctx)
 static void do_piece(void *ctx)
 {
     struct stream *self = ctx;
-    self->paused = !state_in_piece(self->taken, buf_bytes(&self->bytes));
+    self->paused = !snapshot_receiver_piece(self->taken, buf_bytes(&self->bytes));
     if (self->read_all)
-        state_in_end(self->taken);
+        snapshot_receiver_end(self->taken);
 }
 
 /* False: its member ended in it. */
@@ -268,7 +269,7 @@ void streams_send(struct node *from, const struct raft_message *message)
     self->to = to->at;
     self->from_life = from->life_number;
     self->origin = from->life->boot.origin;
-    self->body = state_out_body(&from->life->out);
+    self->body = snapshot_sender_body(&from->life->out);
     self->message = raft_message_copy(message);
     buf_init(&self->bytes, 0);
     self->next = sim->streams;
@@ -319,21 +320,21 @@ static void useless(void *ctx, err error, const char *reason)
 void streams_open(struct node *self, const struct boot_config *boot)
 {
     struct life *life = self->life;
-    state_out_init(&life->out, life->replica, &life->epoch, life->pins);
+    snapshot_sender_init(&life->out, life->replica, &life->epoch, life->pins);
     life->out.now_ms = now_ms;
     life->out.now_ctx = self;
-    const struct state_in_wire wire = {.post = post,
-                                       .now_ms = now_ms,
-                                       .answer = answer,
-                                       .resume = resume,
-                                       .useless = useless,
-                                       .ctx = self};
-    const struct state_in_config in = {.wire = &wire,
-                                       .core = life->core,
-                                       .replica = life->replica,
-                                       .build = boot_build_config(&life->boot, boot),
-                                       .settings = boot->settings};
-    life->in = state_in_new(&in);
+    const struct snapshot_receiver_wire wire = {.post = post,
+                                                .now_ms = now_ms,
+                                                .answer = answer,
+                                                .resume = resume,
+                                                .useless = useless,
+                                                .ctx = self};
+    const struct snapshot_receiver_config in = {.wire = &wire,
+                                                .core = life->core,
+                                                .replica = life->replica,
+                                                .build = boot_build_config(&life->boot, boot),
+                                                .settings = boot->settings};
+    life->in = snapshot_receiver_new(&in);
 }
 
 void streams_job(struct node *self, struct io_job *job)
@@ -356,11 +357,11 @@ void streams_job(struct node *self, struct io_job *job)
 /* What its workers had not begun comes back given up. */
 void streams_close(struct life *life)
 {
-    state_in_give_up(life->in);
+    snapshot_receiver_give_up(life->in);
     while (life->job_count) {
         struct io_job *job = life->jobs[--life->job_count].job;
         job->done(job);
     }
-    state_in_free(TAKE(life->in));
-    state_out_done(&life->out);
+    snapshot_receiver_free(TAKE(life->in));
+    snapshot_sender_done(&life->out);
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "raft/memory_storage.h"
+#include "doubles/memory_storage.h"
 #include "raft/raft.h"
 
 #define NODES_MAX 16

@@ -1,6 +1,6 @@
 # The raft core against transcripts: a command and its expected output, file by file.
 transcripts_exe = executable('transcripts', 'main.c', 'transcript.c', 'describe.c', 'env.c',
-  'quorum_player.c', 'confchange_player.c', 'interaction_player.c', dependencies: raft_dep)
+  'quorum_player.c', 'confchange_player.c', 'interaction_player.c', dependencies: [raft_dep, doubles_dep])
 
 # Our own. Re-record with: build/tests/transcripts/transcripts --rewrite FILE...
 foreach name : [

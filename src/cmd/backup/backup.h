@@ -1,7 +1,7 @@
 /* The commands of etcd-backup. Each returns an exit code, and has said its error. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 extern const struct command backup_root;
 

@@ -3,13 +3,13 @@
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "cli/version.h"
+#include "config/config.h"
+#include "config/service_checks.h"
 #include "etcd/proxy_command.h"
 #include "io/standard_files.h"
 #include "observe/audit_log.h"
-#include "server/config.h"
-#include "server/ending.h"
 #include "server/member.h"
-#include "server/service_checks.h"
+#include "server/process_exit.h"
 
 #include <stdio.h>
 #include <stdlib.h>

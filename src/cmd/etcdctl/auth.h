@@ -1,8 +1,8 @@
 /* The user, role and auth commands: their options and entries. */
 #pragma once
 
-#include "etcdctl/command.h"
 #include "etcdctl/print.h"
+#include "tool/command.h"
 
 struct user_add_options {
     const char *password;

@@ -1,7 +1,7 @@
 /* The other commands: their options and entries. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 struct txn_options {
     bool interactive;

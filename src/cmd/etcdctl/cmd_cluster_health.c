@@ -1,5 +1,5 @@
+#include "ctl_v2/v2.h"
 #include "etcdctl/cluster.h"
-#include "etcdctl/v2.h"
 
 const struct flag cluster_health_flags[] = {
     {"forever", 'f', FLAG_BOOL, "false", offsetof(struct health_v2_options, forever),

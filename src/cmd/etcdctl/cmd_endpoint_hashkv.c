@@ -1,6 +1,6 @@
 #include "etcdctl/endpoint.h"
 
-#include "etcdctl/table.h"
+#include "tool/table.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
-#include "etcdctl/table.h"
+#include "tool/table.h"
 #include "wire/json.h"
 
 #include <inttypes.h>

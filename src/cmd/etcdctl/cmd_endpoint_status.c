@@ -2,7 +2,7 @@
 
 #include "base/size.h"
 #include "cli/text.h"
-#include "etcdctl/table.h"
+#include "tool/table.h"
 
 #include <inttypes.h>
 

@@ -1,6 +1,6 @@
 #include "etcdctl/concurrency.h"
-#include "etcdctl/exec.h"
 #include "etcdctl/session.h"
+#include "tool/exec.h"
 
 #include <inttypes.h>
 #include <signal.h>

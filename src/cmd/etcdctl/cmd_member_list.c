@@ -1,6 +1,6 @@
 #include "etcdctl/cluster.h"
 #include "etcdctl/member.h"
-#include "etcdctl/table.h"
+#include "tool/table.h"
 
 #include <inttypes.h>
 #include <string.h>

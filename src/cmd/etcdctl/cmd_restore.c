@@ -4,10 +4,10 @@
  * A setting comes from its flag, else from its ETCD_ variable, else from the service's settings
  * file. If the service would use another directory for its data or its log, or the cluster has no
  * member of this name, nothing is restored. */
+#include "config/config.h"
 #include "etcdctl/restoring.h"
 #include "etcdctl/snapshot.h"
 #include "etcdctl/snapshot_folder.h"
-#include "server/config.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -7,10 +7,10 @@
 
 #include "base/clock.h"
 #include "base/size.h"
-#include "etcdctl/progress.h"
-#include "etcdctl/tool_log.h"
 #include "etcdserverpb.pb-c.h"
 #include "io/background.h"
+#include "tool/progress.h"
+#include "tool/tool_log.h"
 
 #include <unistd.h>
 

@@ -1,8 +1,8 @@
 #include "etcdctl/snapshot.h"
 
 #include "base/size.h"
-#include "etcdctl/table.h"
 #include "offline/snapshot_file.h"
+#include "tool/table.h"
 
 #include <inttypes.h>
 

@@ -47,7 +47,7 @@ static int invalid_request(const char *line)
 static int op_flags(struct ctl *ctl, const char *line, const char *name, void *options,
                     struct strings *words)
 {
-    const struct command *command = command_find(&root_command, name);
+    const struct command *command = command_find(command_program(), name);
     struct flag_set set;
     const char *why;
     unsigned dash;

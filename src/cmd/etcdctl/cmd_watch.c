@@ -5,10 +5,10 @@
  * order and nothing has to be kept. */
 #include "cli/text.h"
 #include "client/watch.h"
-#include "etcdctl/exec.h"
 #include "etcdctl/txn_text.h"
 #include "etcdctl/watch_args.h"
 #include "io/worker.h"
+#include "tool/exec.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,12 +1,13 @@
 /* The commands of etcdctl, and their help texts. */
+#include "ctl_v2/v2.h"
 #include "etcdctl/auth.h"
 #include "etcdctl/cluster.h"
+#include "etcdctl/complete_values.h"
 #include "etcdctl/concurrency.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
 #include "etcdctl/snapshot.h"
-#include "etcdctl/v2.h"
 
 #include <string.h>
 
@@ -489,4 +490,5 @@ const struct command root_command = {
     .children = commands,
     .child_count = COUNT(commands),
     .explain_unknown = explain_v2_command,
+    .complete = complete_values,
 };

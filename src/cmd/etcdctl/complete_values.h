@@ -2,7 +2,7 @@
  * scripts call `etcdctl __complete WORD... PARTIAL` with the command line so far. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 /* Prints the values for the command's argument at `position` that begin with `partial`, one a
  * line, some followed by a tab and a description. The placeholders in the command's usage line say

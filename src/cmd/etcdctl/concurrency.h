@@ -1,7 +1,7 @@
 /* watch, lock, elect and make-mirror: their options and entries. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 struct watch_options {
     bool interactive, prefix, prev_kv, progress_notify;

@@ -3,8 +3,8 @@
  * The builders return an exit code; they have said their error. Requests live in the arena. */
 #pragma once
 
-#include "etcdctl/command.h"
 #include "etcdctl/print.h"
+#include "tool/command.h"
 
 struct get_options {
     const char *consistency, *order, *sort_by;

@@ -1,7 +1,7 @@
 /* The lease commands: their options and entries. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 struct lease_time_options {
     bool keys;

@@ -2,7 +2,7 @@
  * Thread: one at a time.  Owns: its clients and slots while it runs. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 struct check_options {
     const char *load, *prefix;

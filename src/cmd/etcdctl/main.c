@@ -1,7 +1,7 @@
 /* etcdctl: results on stdout, everything else on stderr. */
-#include "etcdctl/command.h"
-#include "etcdctl/v2.h"
+#include "ctl_v2/v2.h"
 #include "io/standard_files.h"
+#include "tool/command.h"
 
 #include <signal.h>
 #include <stdlib.h>

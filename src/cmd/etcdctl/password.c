@@ -1,5 +1,5 @@
 #include "etcdctl/auth.h"
-#include "etcdctl/prompt.h"
+#include "tool/prompt.h"
 
 #include <ctype.h>
 #include <stdlib.h>

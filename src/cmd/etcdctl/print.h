@@ -3,8 +3,8 @@
  * The formats are those of etcdctl 3.7. */
 #pragma once
 
-#include "etcdctl/ctl.h"
 #include "etcdserverpb.pb-c.h"
+#include "tool/ctl.h"
 #include "wire/binary.h"
 
 /* As they are; of none nothing. */

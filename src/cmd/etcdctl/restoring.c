@@ -1,10 +1,10 @@
 #include "etcdctl/restoring.h"
 
-#include "etcdctl/ctl.h"
-#include "etcdctl/progress.h"
-#include "etcdctl/tool_log.h"
+#include "config/cluster_list.h"
 #include "offline/files.h"
-#include "server/cluster_list.h"
+#include "tool/ctl.h"
+#include "tool/progress.h"
+#include "tool/tool_log.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* snapshot save, status, restore; the latter two are etcdutl's as well. */
 #pragma once
 
-#include "etcdctl/command.h"
 #include "offline/restore.h"
+#include "tool/command.h"
 
 int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strings args);
 

@@ -1,9 +1,9 @@
 #include "etcdctl/snapshot_folder.h"
 
-#include "etcdctl/ctl.h"
-#include "etcdctl/progress.h"
 #include "etcdctl/snapshot_lineage.h"
 #include "io/file.h"
+#include "tool/ctl.h"
+#include "tool/progress.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/seed.h"
-#include "etcdctl/progress.h"
 #include "etcdctl/snapshot_digest.h"
 #include "offline/files.h"
+#include "tool/progress.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,10 +3,10 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "etcdctl/table.h"
 #include "io/file.h"
 #include "tls/files.h"
 #include "tls/reason.h"
+#include "tool/table.h"
 #include "wire/json.h"
 
 #include <inttypes.h>

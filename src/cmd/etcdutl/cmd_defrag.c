@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "base/size.h"
-#include "etcdctl/tool_log.h"
 #include "offline/rewrite.h"
+#include "tool/tool_log.h"
 
 #define NS_PER_MS 1000000
 

@@ -1,7 +1,7 @@
 #include "etcdutl/etcdutl.h"
 
-#include "etcdctl/table.h"
 #include "offline/snapshot_file.h"
+#include "tool/table.h"
 
 #include <inttypes.h>
 

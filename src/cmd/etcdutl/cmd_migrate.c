@@ -1,10 +1,10 @@
 #include "etcdutl/etcdutl.h"
 
 #include "base/etcd_version.h"
-#include "etcdctl/tool_log.h"
 #include "offline/rewrite.h"
 #include "offline/snapshot_file.h"
 #include "state/members.h"
+#include "tool/tool_log.h"
 
 static const struct cluster_version oldest = {3, 5};
 static const struct cluster_version newest = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};

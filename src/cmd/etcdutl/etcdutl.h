@@ -2,7 +2,7 @@
  * commands that etcdctl has not. */
 #pragma once
 
-#include "etcdctl/command.h"
+#include "tool/command.h"
 
 extern const struct command etcdutl_root;
 

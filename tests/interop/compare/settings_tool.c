@@ -3,8 +3,8 @@
  * The input is texts that each end with a zero byte: "A" and an argument, "E" and a variable, or an
  * empty one, which ends a spelling. Each answer is a line of JSON, with bytes as \u00XX. */
 #include "base/log.h"
-#include "server/cluster_list.h"
-#include "server/config.h"
+#include "config/cluster_list.h"
+#include "config/config.h"
 #include "state/ids.h"
 
 #include <inttypes.h>
@@ -101,7 +101,7 @@ static void put_meaning(const struct config *config, const struct derived *deriv
     printf("\"" flag "\":");                                     \
     PUT_##kind(config->field);                                   \
     putchar(',');
-#include "server/config_table.h"
+#include "config/config_table.h"
 #undef X
     printf("\"log-level\":%d,", (int)config->log.level);
     printf("\"auto-compaction-retention\":%" PRId64 ",", derived->retention);

@@ -7,7 +7,7 @@
  *
  * wal_tool write DIR | wal_tool write-released DIR | wal_tool churn DIR | wal_tool dump DIR */
 #include "base/check.h"
-#include "storage/log.h"
+#include "wal/log.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -35,82 +35,82 @@ static void must(const char *what, err e)
     }
 }
 
-static struct storage_log_config config_of(const char *dir)
+static struct wal_log_config config_of(const char *dir)
 {
     mailbox_init(&completions, NULL, NULL);
-    return (struct storage_log_config){.fs = &io_fs_real,
-                                       .dir = dir,
-                                       .segment_bytes = 32 << 10,
-                                       .completions = &completions,
-                                       .fatal = on_fatal};
+    return (struct wal_log_config){.fs = &io_fs_real,
+                                   .dir = dir,
+                                   .segment_bytes = 32 << 10,
+                                   .completions = &completions,
+                                   .fatal = on_fatal};
 }
 
 /* ---- writing ----------------------------------------------------------------------------------
  */
 
-static void steps_run(struct storage_log *log)
+static void steps_run(struct wal_log *log)
 {
-    while (storage_log_begin(log))
-        storage_log_finish(log);
+    while (wal_log_begin(log))
+        wal_log_finish(log);
     struct mailbox_node *node = mailbox_take(&completions);
     while (node) {
-        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
+        struct wal_log_reply *reply = LIST_ENTRY(node, struct wal_log_reply, node);
         node = node->next;
-        storage_log_settle(log, reply);
-        storage_log_batch_free(LIST_ENTRY(reply, struct storage_log_batch, reply));
+        wal_log_settle(log, reply);
+        wal_log_batch_free(LIST_ENTRY(reply, struct wal_log_batch, reply));
     }
 }
 
-static void submit(struct storage_log *log, uint64_t index, uint64_t term, uint64_t commit)
+static void submit(struct wal_log *log, uint64_t index, uint64_t term, uint64_t commit)
 {
     static uint8_t data[DATA_BYTES];
-    struct storage_log_batch *batch = storage_log_batch_new(1);
+    struct wal_log_batch *batch = wal_log_batch_new(1);
     size_t len = index % 7 == 0 ? 0 : index % DATA_BYTES;
     for (size_t i = 0; i < len; i++)
         data[i] = (uint8_t)(index * 31 + term + i);
     struct raft_entry entry = {.term = term, .index = index};
     entry.blob = raft_blob_copy(bytes_of(data, len), &entry.data);
-    storage_log_batch_add(batch, &entry);
+    wal_log_batch_add(batch, &entry);
     raft_blob_unref(entry.blob);
     batch->must_sync = true;
     batch->has_state = true;
     batch->state = (struct raft_hard_state){.term = term, .vote = 0x1234, .commit = commit};
-    storage_log_submit(log, batch);
+    wal_log_submit(log, batch);
 }
 
-static void submit_snapshot(struct storage_log *log, uint64_t index, uint64_t term)
+static void submit_snapshot(struct wal_log *log, uint64_t index, uint64_t term)
 {
     static const uint8_t conf[] = {0x08, 0xb4, 0x24, 0x28, 0x00}; /* voter 0x1234 */
-    struct storage_log_batch *batch = storage_log_batch_new(0);
+    struct wal_log_batch *batch = wal_log_batch_new(0);
     batch->has_snapshot = true;
     batch->snapshot = (struct wal_snapshot){index, term, bytes_of(conf, sizeof(conf))};
-    storage_log_submit(log, batch);
+    wal_log_submit(log, batch);
 }
 
-static struct storage_log_config log_create(const char *dir)
+static struct wal_log_config log_create(const char *dir)
 {
     static const uint8_t metadata[] = {0x08, 0xb4, 0x24, 0x10, 0x99, 0x01};
-    struct storage_log_config config = config_of(dir);
+    struct wal_log_config config = config_of(dir);
     struct raft_entry first = {
         .type = RAFT_ENTRY_CONF_CHANGE, .term = 1, .index = 1, .data = BYTES_LIT("\x08\x01")};
-    struct storage_log_bootstrap bootstrap = {.metadata = bytes_of(metadata, sizeof(metadata)),
-                                              .entries = &first,
-                                              .entry_count = 1,
-                                              .state = {.term = 1, .vote = 0x1234, .commit = 1}};
-    must("create", storage_log_create(&config, &bootstrap));
+    struct wal_log_bootstrap bootstrap = {.metadata = bytes_of(metadata, sizeof(metadata)),
+                                          .entries = &first,
+                                          .entry_count = 1,
+                                          .state = {.term = 1, .vote = 0x1234, .commit = 1}};
+    must("create", wal_log_create(&config, &bootstrap));
     return config;
 }
 
 /* Writes, cuts and releases segments until it is killed, and prints each index that is durable. */
 static void log_churn(const char *dir)
 {
-    struct storage_log_config config = log_create(dir);
-    struct storage_log *log;
-    struct storage_log_recovery recovery;
+    struct wal_log_config config = log_create(dir);
+    struct wal_log *log;
+    struct wal_log_recovery recovery;
     struct wal_fault fault;
     must("workers", io_workers_new(2, &config.workers));
-    must("open", storage_log_open(&config, &log, &recovery, &fault));
-    must("prepare", storage_log_prepare(log));
+    must("open", wal_log_open(&config, &log, &recovery, &fault));
+    must("prepare", wal_log_prepare(log));
     for (uint64_t index = 2; index < CHURN_ENTRIES_MAX; index++) {
         submit(log, index, 2, index - 1);
         if (index % 100)
@@ -118,25 +118,25 @@ static void log_churn(const char *dir)
         submit_snapshot(log, index - 10, 2);
         steps_run(log);
         if (index % 500 < 200)
-            storage_log_release(log, index - 10);
+            wal_log_release(log, index - 10);
         (void)printf("%" PRIu64 "\n", index);
         (void)fflush(stdout);
     }
-    storage_log_free(log);
+    wal_log_free(log);
     io_workers_free(config.workers);
 }
 
 /* A life of a member: elections, an overwritten tail, a snapshot record, idle marks, restarts. */
 static void log_write(const char *dir, bool release)
 {
-    struct storage_log_config config = log_create(dir);
+    struct wal_log_config config = log_create(dir);
     uint64_t index = 1, commit = 1;
     for (unsigned life = 0; life < 4; life++) {
-        struct storage_log *log;
-        struct storage_log_recovery recovery;
+        struct wal_log *log;
+        struct wal_log_recovery recovery;
         struct wal_fault fault;
-        must("open", storage_log_open(&config, &log, &recovery, &fault));
-        must("prepare", storage_log_prepare(log));
+        must("open", wal_log_open(&config, &log, &recovery, &fault));
+        must("prepare", wal_log_prepare(log));
         CHECK(recovery.last_index == index);
         uint64_t term = life + 2;
         if (life > 0)
@@ -148,20 +148,20 @@ static void log_write(const char *dir, bool release)
             if (i % 5 == 0)
                 steps_run(log);
             if (i % 20 == 0)
-                storage_log_mark(log);
+                wal_log_mark(log);
         }
         steps_run(log);
         if (index > SNAPSHOT + 20 && life == 2) {
             uint64_t term_there = 0;
-            must("term", storage_log_term(log, SNAPSHOT, &term_there));
+            must("term", wal_log_term(log, SNAPSHOT, &term_there));
             submit_snapshot(log, SNAPSHOT, term_there);
             steps_run(log);
             if (release)
-                storage_log_release(log, RELEASED);
+                wal_log_release(log, RELEASED);
             steps_run(log);
         }
-        storage_log_mark(log);
-        storage_log_free(log);
+        wal_log_mark(log);
+        wal_log_free(log);
     }
 }
 
@@ -177,17 +177,17 @@ static void hex_print(struct bytes bytes)
 
 static void log_dump(const char *dir)
 {
-    struct storage_log_config config = config_of(dir);
-    struct storage_log *log;
-    struct storage_log_recovery recovery;
+    struct wal_log_config config = config_of(dir);
+    struct wal_log *log;
+    struct wal_log_recovery recovery;
     struct wal_fault fault;
-    err e = storage_log_open(&config, &log, &recovery, &fault);
+    err e = wal_log_open(&config, &log, &recovery, &fault);
     if (err_is(e, ERR_CORRUPT))
         (void)fprintf(stderr,
                       "segment %" PRIu64 " offset %" PRIu64 " after entry %" PRIu64 ": %s\n",
                       fault.segment.sequence, fault.offset, fault.index, fault.what);
     must("open", e);
-    must("prepare", storage_log_prepare(log));
+    must("prepare", wal_log_prepare(log));
     (void)printf("metadata ");
     hex_print(recovery.metadata);
     (void)printf("state %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", recovery.state.term,
@@ -197,12 +197,12 @@ static void log_dump(const char *dir)
     for (uint64_t i = recovery.first_index; i <= recovery.last_index; i++) {
         struct raft_entry entry;
         size_t count;
-        must("entry", storage_log_entries(log, i, i + 1, 0, 1, &entry, &count));
+        must("entry", wal_log_entries(log, i, i + 1, 0, 1, &entry, &count));
         (void)printf("entry %" PRIu64 " %" PRIu64 " %d ", entry.index, entry.term, (int)entry.type);
         hex_print(entry.data);
         raft_blob_unref(entry.blob);
     }
-    storage_log_free(log);
+    wal_log_free(log);
 }
 
 int main(int argc, char **argv)

@@ -3,7 +3,7 @@
 
 #include "base/size.h"
 #include "cli/text.h"
-#include "etcdctl/table.h"
+#include "tool/table.h"
 
 static void sizes_read_as_go_humanize_writes_them(void **state)
 {

@@ -1,5 +1,5 @@
 /* The bounds on memory hold for the process, whatever the number of its fronts. */
-#include "front/bounds.h"
+#include "conns/bounds.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,9 +2,9 @@
  * must give what it gave before, or fail and name the file. */
 #include "store_fixture.h"
 
-#include "mvcc/cleaning.h"
-#include "mvcc/segment_format.h"
-#include "mvcc/watch_event.h"
+#include "revlog/cleaning.h"
+#include "revlog/segment_format.h"
+#include "watch/watch_event.h"
 
 #define KEYS  12
 #define FLIPS 1500

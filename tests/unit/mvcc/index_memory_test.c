@@ -1,6 +1,6 @@
 /* What a key costs in memory, by what the process really holds: at most 140 bytes a key of 64
  * bytes, whether loaded sorted, put in random order in one batch, or born one a batch. */
-#include "mvcc/index.h"
+#include "index/index.h"
 
 #include "base/prng.h"
 

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "mvcc/index_slab.h"
+#include "index/index_slab.h"
 
 #include <cmocka.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* The key index against a plain sorted array: puts, deaths, rebirths, removals, in batches of any
  * size, with the roots of older batches read all the while. */
-#include "mvcc/index.h"
-#include "mvcc/index_slab.h"
-#include "mvcc/index_tree.h"
+#include "index/index.h"
+#include "index/index_slab.h"
+#include "index/index_tree.h"
 
 #include "base/prng.h"
 

@@ -18,7 +18,7 @@ foreach name : [
   'watch_test',
   'watch_threads_test',
 ]
-  exe = executable('mvcc_' + name, name + '.c', dependencies: [mvcc_dep, cmocka_dep])
+  exe = executable('mvcc_' + name, name + '.c', dependencies: [watch_dep, doubles_dep, cmocka_dep])
   threaded = name in ['index_slab_test', 'store_threads_test', 'tail_test', 'watch_threads_test']
   test('mvcc_' + name, exe, suite: threaded ? ['unit', 'threads'] : ['unit'])
   if name == 'watch_model_test'

@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "mvcc/checkpoint.h"
+#include "revlog/checkpoint.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

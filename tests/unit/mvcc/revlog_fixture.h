@@ -3,8 +3,8 @@
 
 #include "base/check.h"
 #include "base/prng.h"
-#include "mvcc/revlog.h"
-#include "mvcc/revlog_memory.h"
+#include "doubles/revlog_memory.h"
+#include "revlog/revlog.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,8 +2,8 @@
  * 8 entries of 3 changes, each closed by a frame; the first 4 frames were synced when the 6th was
  * written. */
 #include "base/check.h"
-#include "mvcc/segment_format.h"
-#include "mvcc/segment_writer.h"
+#include "revlog/segment_format.h"
+#include "revlog/segment_writer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

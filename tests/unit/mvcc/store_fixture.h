@@ -5,9 +5,9 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/prng.h"
+#include "doubles/revlog_memory.h"
 #include "mvcc/hash.h"
 #include "mvcc/range.h"
-#include "mvcc/revlog_memory.h"
 #include "mvcc/store.h"
 #include "mvcc/store_checkpoint.h"
 

@@ -1,7 +1,7 @@
 /* Two stores get the same random history. One deletes spans key by key, the other by mass
  * deletions. Their records, heads and ranges must be equal at every moment. The keys are many, or
  * long, so that the index has several levels and markers nest. */
-#include "mvcc/index_tree.h"
+#include "index/index_tree.h"
 #include "store_fixture.h"
 
 #define KEY_BYTES_MAX 3000

@@ -615,7 +615,7 @@ static void put_values(struct rig *rig, unsigned count, size_t bytes)
     for (unsigned i = 0; i < count; i++) {
         char key[16];
         snprintf(key, sizeof(key), "k%04u", i);
-        snprintf(value + bytes - 8, 9, "%08u", i * 7919 % count);
+        snprintf(value + bytes - 8, 9, "%08u", i * 7919 % count % 100000000);
         rig_put(rig, key, value);
     }
     free(value);

@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "mvcc/tail.h"
+#include "revlog/tail.h"
 
 #include <pthread.h>
 #include <setjmp.h>

@@ -2,7 +2,7 @@
  * allocator's overhead included; and what is left when they have gone. */
 #include "store_fixture.h"
 
-#include "mvcc/watch.h"
+#include "watch/watch.h"
 
 #include <malloc.h>
 

@@ -5,7 +5,7 @@
  * compacted away. */
 #include "store_fixture.h"
 
-#include "mvcc/watch.h"
+#include "watch/watch.h"
 #include "wire/splice.h"
 
 #define KEYS        24

@@ -4,7 +4,7 @@
 #include "store_fixture.h"
 
 #include "mvcc/store_import.h"
-#include "mvcc/watch.h"
+#include "watch/watch.h"
 
 struct log {
     uint64_t events, responses, progresses;

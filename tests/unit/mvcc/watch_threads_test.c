@@ -4,7 +4,7 @@
 #include "store_fixture.h"
 
 #include "base/clock.h"
-#include "mvcc/watch.h"
+#include "watch/watch.h"
 
 #include <pthread.h>
 

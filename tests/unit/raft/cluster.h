@@ -15,7 +15,7 @@
 #pragma once
 
 #include "base/prng.h"
-#include "raft/memory_storage.h"
+#include "doubles/memory_storage.h"
 #include "raft/raft.h"
 
 #define CLUSTER_NODES 6

@@ -2,9 +2,9 @@
 #include "t.h"
 
 #include "base/prng.h"
+#include "doubles/memory_storage.h"
 #include "raft/inflights.h"
 #include "raft/log.h"
-#include "raft/memory_storage.h"
 #include "raft/progress.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * It is one long file because its short cases share one fixture. */
 #include "t.h"
 
-#include "raft/memory_storage.h"
+#include "doubles/memory_storage.h"
 #include "raft/raft.h"
 
 #include <string.h>

@@ -6,10 +6,10 @@
 #include "base/epoch.h"
 #include "base/prng.h"
 #include "etcdserverpb_internal.pb-c.h"
-#include "mvcc/revlog.h"
 #include "mvcc/store.h"
-#include "mvcc/tail.h"
 #include "replica/replica.h"
+#include "revlog/revlog.h"
+#include "revlog/tail.h"
 #include "state/ids.h"
 
 #include <setjmp.h>

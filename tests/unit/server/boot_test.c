@@ -2,10 +2,10 @@
  * cut at any call leaves of an install. The received state is a file of a real etcd (3.4.23). */
 #include "../../sim/disk.h"
 #include "base/check.h"
-#include "server/import.h"
-#include "server/staged_store.h"
-#include "server/startup.h"
-#include "wal/raft_codec.h"
+#include "datadir/import.h"
+#include "datadir/staged_store.h"
+#include "datadir/startup.h"
+#include "raft/codec.h"
 #include "wal/start.h"
 
 #include <setjmp.h>
@@ -131,68 +131,67 @@ static void put_store(struct world *w, uint64_t index, uint64_t term, const char
     arena_done(&arena);
 }
 
-static struct storage_log_config log_config(struct world *w)
+static struct wal_log_config log_config(struct world *w)
 {
-    return (struct storage_log_config){.fs = &w->fs,
-                                       .dir = "/data/member/wal",
-                                       .segment_bytes = 65536,
-                                       .completions = &w->log_completions,
-                                       .fatal = fatal};
+    return (struct wal_log_config){.fs = &w->fs,
+                                   .dir = "/data/member/wal",
+                                   .segment_bytes = 65536,
+                                   .completions = &w->log_completions,
+                                   .fatal = fatal};
 }
 
-static void settle(struct world *w, struct storage_log *log)
+static void settle(struct world *w, struct wal_log *log)
 {
     struct mailbox_node *node = mailbox_take(&w->log_completions);
     while (node) {
-        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
+        struct wal_log_reply *reply = LIST_ENTRY(node, struct wal_log_reply, node);
         node = node->next;
-        storage_log_settle(log, reply);
-        if (reply->kind == STORAGE_LOG_DONE)
-            storage_log_batch_free(LIST_ENTRY(reply, struct storage_log_batch, reply));
+        wal_log_settle(log, reply);
+        if (reply->kind == WAL_LOG_DONE)
+            wal_log_batch_free(LIST_ENTRY(reply, struct wal_log_batch, reply));
     }
 }
 
 /* Entries 1 … last of that term, committed up to commit. */
 static void put_log(struct world *w, uint64_t last, uint64_t term, uint64_t commit)
 {
-    struct storage_log_config with = log_config(w);
+    struct wal_log_config with = log_config(w);
     struct raft_entry *entries = calloc(last, sizeof(*entries));
     for (uint64_t i = 0; i < last; i++)
         entries[i] = (struct raft_entry){.index = i + 1, .term = term};
-    const struct storage_log_bootstrap bootstrap = {.metadata =
-                                                        bytes_of(metadata, sizeof(metadata)),
-                                                    .entries = entries,
-                                                    .entry_count = last,
-                                                    .state = {term, MEMBER, commit}};
-    assert_ok(storage_log_create(&with, &bootstrap));
+    const struct wal_log_bootstrap bootstrap = {.metadata = bytes_of(metadata, sizeof(metadata)),
+                                                .entries = entries,
+                                                .entry_count = last,
+                                                .state = {term, MEMBER, commit}};
+    assert_ok(wal_log_create(&with, &bootstrap));
     free(entries);
 }
 
 /* A snapshot's record with a state that reaches it, as an install or as a frame's. */
 static void put_record(struct world *w, uint64_t index, bool installs)
 {
-    struct storage_log_config with = log_config(w);
-    struct storage_log *log;
-    struct storage_log_recovery recovery;
+    struct wal_log_config with = log_config(w);
+    struct wal_log *log;
+    struct wal_log_recovery recovery;
     struct wal_fault fault;
     struct raft_conf_state conf = conf_of_one();
     struct buf bytes;
     buf_init(&bytes, 0);
     assert_ok(raft_codec_conf_state_encode(&conf, &bytes));
-    assert_ok(storage_log_open(&with, &log, &recovery, &fault));
-    assert_ok(storage_log_prepare(log));
-    struct storage_log_batch *batch = storage_log_batch_new(0);
+    assert_ok(wal_log_open(&with, &log, &recovery, &fault));
+    assert_ok(wal_log_prepare(log));
+    struct wal_log_batch *batch = wal_log_batch_new(0);
     batch->id = 1;
     batch->must_sync = batch->has_state = batch->has_snapshot = true;
     batch->installs = installs;
     batch->term = TERM;
     batch->state = (struct raft_hard_state){TERM, MEMBER, index};
     batch->snapshot = (struct wal_snapshot){index, TERM, buf_bytes(&bytes)};
-    storage_log_submit(log, batch);
-    assert_true(storage_log_begin(log));
-    storage_log_finish(log);
+    wal_log_submit(log, batch);
+    assert_true(wal_log_begin(log));
+    wal_log_finish(log);
     settle(w, log);
-    storage_log_free(log);
+    wal_log_free(log);
     buf_done(&bytes);
 }
 

@@ -1,7 +1,7 @@
 /* The settings as an operator meets them: accepted, refused, and with which words. */
 #include "base/buf.h"
-#include "server/cluster_list.h"
-#include "server/config.h"
+#include "config/cluster_list.h"
+#include "config/config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -560,7 +560,7 @@ static void test_usage_names_every_flag(void **state)
     assert_true(err_ok(buf_append(&text, bytes_of("", 1))));
 #define X(kind, field, flag, default_text, yaml, standing, help) \
     assert_non_null(strstr((const char *)text.data, "--" flag " "));
-#include "server/config_table.h"
+#include "config/config_table.h"
 #undef X
     buf_done(&text);
 }

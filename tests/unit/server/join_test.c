@@ -1,7 +1,7 @@
 /* Whom a joining member takes itself for, by what those say that it asks: some lag, and know who
  * had its peer URLs before. */
 #include "base/check.h"
-#include "server/join.h"
+#include "datadir/join.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,9 +3,9 @@
 
 #include "base/epoch.h"
 #include "etcdserverpb_internal.pb-c.h"
-#include "mvcc/revlog.h"
 #include "mvcc/store.h"
-#include "mvcc/tail.h"
+#include "revlog/revlog.h"
+#include "revlog/tail.h"
 #include "state/request.h"
 #include "state/state.h"
 

@@ -2,7 +2,7 @@
  * synced lost or kept sector by sector. The next start finds a log with everything that was
  * vouched for, or, while it was being made, none; and goes on from there, to the next cut. */
 #include "memory_disk.h"
-#include "storage/log.h"
+#include "wal/log.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,9 +29,9 @@ struct life {
     struct memory_disk *disk;
     struct io_fs fs;
     struct mailbox completions;
-    struct storage_log_config config;
-    struct storage_log *log;
-    struct storage_log_recovery recovery;
+    struct wal_log_config config;
+    struct wal_log *log;
+    struct wal_log_recovery recovery;
     uint64_t commit;        /* the highest one submitted */
     struct promise promise; /* vouched for by completions */
     struct promise at_cut;
@@ -67,23 +67,23 @@ static void life_init(struct life *life, struct memory_disk *disk)
     life->log = NULL;
     life->fs = memory_disk_fs(disk);
     mailbox_init(&life->completions, NULL, NULL);
-    life->config = (struct storage_log_config){.fs = &life->fs,
-                                               .dir = DIR_PATH,
-                                               .segment_bytes = 4096,
-                                               .batch_bytes_max = 2000,
-                                               .completions = &life->completions,
-                                               .fatal = on_fatal};
+    life->config = (struct wal_log_config){.fs = &life->fs,
+                                           .dir = DIR_PATH,
+                                           .segment_bytes = 4096,
+                                           .batch_bytes_max = 2000,
+                                           .completions = &life->completions,
+                                           .fatal = on_fatal};
 }
 
 static void submit(struct life *life, uint64_t index, uint64_t term, unsigned count)
 {
-    struct storage_log_batch *batch = storage_log_batch_new(count);
+    struct wal_log_batch *batch = wal_log_batch_new(count);
     for (unsigned i = 0; i < count; i++) {
         uint8_t data[400];
         size_t len = data_of(index + i, term, data);
         struct raft_entry entry = {.term = term, .index = index + i};
         entry.blob = raft_blob_copy(bytes_of(data, len), &entry.data);
-        storage_log_batch_add(batch, &entry);
+        wal_log_batch_add(batch, &entry);
         raft_blob_unref(entry.blob);
     }
     batch->must_sync = count > 0;
@@ -91,19 +91,19 @@ static void submit(struct life *life, uint64_t index, uint64_t term, unsigned co
     if (index > 4 && index - 4 > life->commit)
         life->commit = index - 4;
     batch->state = (struct raft_hard_state){term, 5, life->commit};
-    storage_log_submit(life->log, batch);
+    wal_log_submit(life->log, batch);
 }
 
 static void settle(struct life *life)
 {
     struct mailbox_node *node = mailbox_take(&life->completions);
     while (node) {
-        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
+        struct wal_log_reply *reply = LIST_ENTRY(node, struct wal_log_reply, node);
         node = node->next;
-        storage_log_settle(life->log, reply);
-        if (reply->kind != STORAGE_LOG_DONE)
+        wal_log_settle(life->log, reply);
+        if (reply->kind != WAL_LOG_DONE)
             continue;
-        struct storage_log_batch *batch = LIST_ENTRY(reply, struct storage_log_batch, reply);
+        struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
         struct promise *promise = &life->promise;
         for (size_t i = 0; i < batch->entry_count; i++)
             promise->terms[batch->entries[i].index] = batch->entries[i].term;
@@ -111,14 +111,14 @@ static void settle(struct life *life)
             promise->last_index = batch->last_index;
         if (batch->must_sync)
             promise->state = batch->state;
-        storage_log_batch_free(batch);
+        wal_log_batch_free(batch);
     }
 }
 
 static void run(struct life *life)
 {
-    while (storage_log_begin(life->log)) {
-        storage_log_finish(life->log);
+    while (wal_log_begin(life->log)) {
+        wal_log_finish(life->log);
         settle(life);
     }
     settle(life);
@@ -128,12 +128,12 @@ static void run(struct life *life)
 static void start(struct life *life, const struct promise *promise)
 {
     struct wal_fault fault = {0};
-    err e = storage_log_open(&life->config, &life->log, &life->recovery, &fault);
+    err e = wal_log_open(&life->config, &life->log, &life->recovery, &fault);
     if (err_is(e, ERR_CORRUPT))
         fail_msg("%s at %u of segment %u", fault.what, (unsigned)fault.offset,
                  (unsigned)fault.segment.sequence);
     assert_ok(e);
-    const struct storage_log_recovery *found = &life->recovery;
+    const struct wal_log_recovery *found = &life->recovery;
     assert_true(bytes_equal(found->metadata, bytes_of(metadata, sizeof(metadata))));
     assert_true(found->state.term >= promise->state.term);
     assert_true(found->state.commit >= promise->state.commit);
@@ -145,23 +145,23 @@ static void start(struct life *life, const struct promise *promise)
         struct raft_entry entry;
         size_t count, len;
         uint8_t data[400];
-        assert_ok(storage_log_entries(life->log, i, i + 1, 0, 1, &entry, &count));
+        assert_ok(wal_log_entries(life->log, i, i + 1, 0, 1, &entry, &count));
         len = data_of(i, entry.term, data);
         assert_true(bytes_equal(entry.data, bytes_of(data, len)));
         if (i <= promise->last_index)
             assert_true(entry.term >= promise->terms[i]);
         raft_blob_unref(entry.blob);
     }
-    assert_ok(storage_log_prepare(life->log));
+    assert_ok(wal_log_prepare(life->log));
     /* What was cut stays cut. */
-    struct storage_log_recovery again;
+    struct wal_log_recovery again;
     uint64_t last_index = found->last_index;
-    storage_log_free(life->log);
-    assert_ok(storage_log_open(&life->config, &life->log, &again, &fault));
+    wal_log_free(life->log);
+    assert_ok(wal_log_open(&life->config, &life->log, &again, &fault));
     assert_int_equal(again.cut_bytes, 0);
     assert_int_equal(again.last_index, last_index);
     life->recovery = again;
-    assert_ok(storage_log_prepare(life->log));
+    assert_ok(wal_log_prepare(life->log));
 }
 
 /* A bit of everything: batches of several sizes, an overwritten tail, marks, a release. */
@@ -184,20 +184,20 @@ static void live(struct life *life, uint64_t term, struct prng *prng)
             index -= 2;
         }
         if (round % 4 == 1)
-            storage_log_mark(life->log);
+            wal_log_mark(life->log);
         if (round == 10 && index > 30) {
             life->promise.released = index - 20;
-            storage_log_release(life->log, index - 20);
+            wal_log_release(life->log, index - 20);
         }
     }
-    storage_log_mark(life->log);
+    wal_log_mark(life->log);
 }
 
 static void create(struct life *life)
 {
-    struct storage_log_bootstrap bootstrap = {.metadata = bytes_of(metadata, sizeof(metadata)),
-                                              .state = {1, 5, 0}};
-    assert_ok(storage_log_create(&life->config, &bootstrap));
+    struct wal_log_bootstrap bootstrap = {.metadata = bytes_of(metadata, sizeof(metadata)),
+                                          .state = {1, 5, 0}};
+    assert_ok(wal_log_create(&life->config, &bootstrap));
     life->promise.created = true;
     life->promise.state = bootstrap.state;
 }
@@ -210,7 +210,7 @@ static bool life_cut(struct life *life, struct memory_disk *disk, uint64_t calls
     prng_init(&prng, seed);
     life_init(life, disk);
     memory_disk_cut_at(disk, calls, seed * 7919 + calls, on_cut, life);
-    assert_ok(storage_log_exists(&life->fs, DIR_PATH, &exists));
+    assert_ok(wal_log_exists(&life->fs, DIR_PATH, &exists));
     assert_true(exists || !life->promise.created);
     if (!exists) {
         life->promise = (struct promise){0};
@@ -219,10 +219,10 @@ static bool life_cut(struct life *life, struct memory_disk *disk, uint64_t calls
     start(life, &life->promise);
     uint64_t term = life->recovery.state.term + 1;
     for (uint64_t i = life->recovery.first_index; i <= life->recovery.last_index; i++)
-        assert_ok(storage_log_term(life->log, i, &life->promise.terms[i]));
+        assert_ok(wal_log_term(life->log, i, &life->promise.terms[i]));
     life->promise.last_index = life->recovery.last_index;
     live(life, term, &prng);
-    storage_log_free(life->log);
+    wal_log_free(life->log);
     life->log = NULL;
     bool lasted = life->left != NULL;
     memory_disk_free(disk);

@@ -27,16 +27,16 @@ static void an_unfinished_creation_leaves_no_log(void **state)
     (void)snprintf(path, sizeof(path), "%s/0000000000000000-0000000000000000.wal", tmp);
     junk_write(path, 5000);
     bool exists = true;
-    assert_ok(storage_log_exists(&f->fs, f->dir, &exists));
+    assert_ok(wal_log_exists(&f->fs, f->dir, &exists));
     assert_false(exists);
-    assert_err(storage_log_open(&f->config, &f->log, &f->recovery, &f->fault), ERR_NOT_FOUND);
+    assert_err(wal_log_open(&f->config, &f->log, &f->recovery, &f->fault), ERR_NOT_FOUND);
     struct raft_entry first = {
         .type = RAFT_ENTRY_CONF_CHANGE, .term = 1, .index = 1, .data = BYTES_LIT("x")};
-    struct storage_log_bootstrap bootstrap = {.metadata = bytes_of(metadata_bytes, METADATA_BYTES),
-                                              .entries = &first,
-                                              .entry_count = 1,
-                                              .state = {.term = 1, .commit = 1}};
-    assert_ok(storage_log_create(&f->config, &bootstrap));
+    struct wal_log_bootstrap bootstrap = {.metadata = bytes_of(metadata_bytes, METADATA_BYTES),
+                                          .entries = &first,
+                                          .entry_count = 1,
+                                          .state = {.term = 1, .commit = 1}};
+    assert_ok(wal_log_create(&f->config, &bootstrap));
     assert_int_equal(access(path, F_OK), 0); /* it may be an old log that was moved there */
     assert_int_equal(unlink(path), 0);
     assert_int_equal(rmdir(tmp), 0);
@@ -54,9 +54,9 @@ static void a_log_is_made_in_a_directory_that_is_there(void **state)
     (void)snprintf(found, sizeof(found), "%s/lost+found", f->dir);
     assert_int_equal(mkdir(f->dir, 0755), 0);
     assert_int_equal(mkdir(found, 0700), 0);
-    struct storage_log_bootstrap bootstrap = {.metadata = bytes_of(metadata_bytes, METADATA_BYTES),
-                                              .state = {.term = 1}};
-    assert_ok(storage_log_create(&f->config, &bootstrap));
+    struct wal_log_bootstrap bootstrap = {.metadata = bytes_of(metadata_bytes, METADATA_BYTES),
+                                          .state = {.term = 1}};
+    assert_ok(wal_log_create(&f->config, &bootstrap));
     log_open(f);
     submit_entry(f, 1, 1, 100);
     steps_run(f);
@@ -147,7 +147,7 @@ static void a_segment_that_ends_does_not_take_the_place_of_one_that_begins(void 
     struct fixture *f = *state;
     assert_ok(io_workers_new(1, &f->config.workers));
     log_open(f);
-    assert_ok(storage_log_start(f->log));
+    assert_ok(wal_log_start(f->log));
     uint64_t index = 0;
     while (segments_on_disk(f) < 4) {
         submit_entry(f, ++index, 1, 10000);
@@ -159,7 +159,7 @@ static void a_segment_that_ends_does_not_take_the_place_of_one_that_begins(void 
     wait_spare(f);
     uint64_t last_kept = index;
     faults_set(&faults.interleave, true);
-    storage_log_release(f->log, index);
+    wal_log_release(f->log, index);
     for (unsigned i = 0; i < 10; i++)
         submit_entry(f, ++index, 1, 10000);
     wait_done(f, index);
@@ -180,17 +180,17 @@ static void a_long_life_with_workers(void **state)
     struct fixture *f = *state;
     assert_ok(io_workers_new(2, &f->config.workers));
     log_open(f);
-    assert_ok(storage_log_start(f->log));
+    assert_ok(wal_log_start(f->log));
     uint64_t index = 0;
     for (unsigned round = 0; round < 40; round++) {
         for (unsigned i = 0; i < 50; i++)
             submit_entry(f, ++index, 1, 700);
         wait_done(f, index);
-        uint64_t first = storage_log_first_index(f->log);
+        uint64_t first = wal_log_first_index(f->log);
         for (uint64_t i = first; i <= index; i += 17)
             assert_entry_reads(f, i, 1, 700);
         if (index > 200)
-            storage_log_release(f->log, index - 200);
+            wal_log_release(f->log, index - 200);
     }
     for (unsigned i = 0; segments_on_disk(f) >= 10 && i < 10000; i++)
         (void)usleep(1000); /* workers remove them */

@@ -1,6 +1,6 @@
 #include "log_fixture.h"
 
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -133,14 +133,14 @@ int setup(void **state)
     f->fs.rename = faulty_rename;
     f->fs.sync = faulty_sync;
     mailbox_init(&f->completions, NULL, NULL);
-    f->config = (struct storage_log_config){.fs = &f->fs,
-                                            .dir = f->dir,
-                                            .segment_bytes = 64 << 10,
-                                            .completions = &f->completions,
-                                            .fatal = on_fatal};
-    struct storage_log_bootstrap bootstrap = {.metadata = bytes_of(metadata_bytes, METADATA_BYTES),
-                                              .state = {.term = 1, .vote = 7, .commit = 0}};
-    assert_ok(storage_log_create(&f->config, &bootstrap));
+    f->config = (struct wal_log_config){.fs = &f->fs,
+                                        .dir = f->dir,
+                                        .segment_bytes = 64 << 10,
+                                        .completions = &f->completions,
+                                        .fatal = on_fatal};
+    struct wal_log_bootstrap bootstrap = {.metadata = bytes_of(metadata_bytes, METADATA_BYTES),
+                                          .state = {.term = 1, .vote = 7, .commit = 0}};
+    assert_ok(wal_log_create(&f->config, &bootstrap));
     *state = f;
     return 0;
 }
@@ -159,8 +159,8 @@ void directory_clear(const char *path)
 
 void log_close(struct fixture *f)
 {
-    storage_log_stop(f->log);
-    storage_log_free(f->log);
+    wal_log_stop(f->log);
+    wal_log_free(f->log);
     f->log = NULL;
 }
 
@@ -177,23 +177,23 @@ int teardown(void **state)
 
 void log_open(struct fixture *f)
 {
-    err e = storage_log_open(&f->config, &f->log, &f->recovery, &f->fault);
+    err e = wal_log_open(&f->config, &f->log, &f->recovery, &f->fault);
     if (err_is(e, ERR_CORRUPT))
         fail_msg("%s at %llu", f->fault.what, (unsigned long long)f->fault.offset);
     assert_ok(e);
-    assert_ok(storage_log_prepare(f->log));
+    assert_ok(wal_log_prepare(f->log));
 }
 
 void submit_entry(struct fixture *f, uint64_t index, uint64_t term, size_t len)
 {
-    struct storage_log_batch *batch = storage_log_batch_new(1);
+    struct wal_log_batch *batch = wal_log_batch_new(1);
     uint8_t *data = malloc(len ? len : 1);
     assert_non_null(data);
     memset(data, (int)(index & 0xff), len);
     struct raft_entry entry = {.term = term, .index = index};
     entry.blob = raft_blob_copy(bytes_of(data, len), &entry.data);
     free(data);
-    storage_log_batch_add(batch, &entry);
+    wal_log_batch_add(batch, &entry);
     raft_blob_unref(entry.blob);
     batch->id = ++f->next_batch;
     batch->must_sync = true;
@@ -201,22 +201,22 @@ void submit_entry(struct fixture *f, uint64_t index, uint64_t term, size_t len)
     if (index - 1 > f->commit && index <= f->commit_end)
         f->commit = index - 1;
     batch->state = (struct raft_hard_state){.term = term, .vote = 7, .commit = f->commit};
-    storage_log_submit(f->log, batch);
+    wal_log_submit(f->log, batch);
 }
 
 void completions_take(struct fixture *f)
 {
     struct mailbox_node *node = mailbox_take(&f->completions);
     while (node) {
-        struct storage_log_reply *reply = LIST_ENTRY(node, struct storage_log_reply, node);
+        struct wal_log_reply *reply = LIST_ENTRY(node, struct wal_log_reply, node);
         node = node->next;
-        storage_log_settle(f->log, reply);
-        if (reply->kind == STORAGE_LOG_DONE) {
-            struct storage_log_batch *batch = LIST_ENTRY(reply, struct storage_log_batch, reply);
+        wal_log_settle(f->log, reply);
+        if (reply->kind == WAL_LOG_DONE) {
+            struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
             assert_int_equal(batch->id, f->done_batch + 1); /* in order, each once */
             f->done_batch = batch->id;
-            storage_log_batch_free(batch);
-        } else if (reply->kind == STORAGE_LOG_FULL) {
+            wal_log_batch_free(batch);
+        } else if (reply->kind == WAL_LOG_FULL) {
             f->full_replies++;
         } else {
             f->room_replies++;
@@ -226,8 +226,8 @@ void completions_take(struct fixture *f)
 
 void steps_run(struct fixture *f)
 {
-    while (storage_log_begin(f->log))
-        storage_log_finish(f->log);
+    while (wal_log_begin(f->log))
+        wal_log_finish(f->log);
     completions_take(f);
 }
 
@@ -257,7 +257,7 @@ void assert_entry_reads(struct fixture *f, uint64_t index, uint64_t term, size_t
 {
     struct raft_entry entry;
     size_t count;
-    assert_ok(storage_log_entries(f->log, index, index + 1, 0, 1, &entry, &count));
+    assert_ok(wal_log_entries(f->log, index, index + 1, 0, 1, &entry, &count));
     assert_int_equal(count, 1);
     assert_int_equal(entry.index, index);
     assert_int_equal(entry.term, term);

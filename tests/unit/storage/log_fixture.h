@@ -2,7 +2,7 @@
  * or made to fail. Thread: the test's; `faults` under its lock. */
 #pragma once
 
-#include "storage/log.h"
+#include "wal/log.h"
 
 #include <pthread.h>
 #include <setjmp.h>
@@ -39,9 +39,9 @@ struct fixture {
     char dir[128];
     struct io_fs fs;
     struct mailbox completions;
-    struct storage_log_config config;
-    struct storage_log *log;
-    struct storage_log_recovery recovery;
+    struct wal_log_config config;
+    struct wal_log *log;
+    struct wal_log_recovery recovery;
     struct wal_fault fault;
     uint64_t commit;     /* of the last state */
     uint64_t commit_end; /* entries from here on commit nothing */

@@ -2,7 +2,7 @@
  * failed syncs. */
 #include "log_fixture.h"
 
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -19,16 +19,16 @@ static void a_new_log_holds_what_it_was_made_with(void **state)
     assert_int_equal(f->recovery.last_index, 0);
     assert_int_equal(f->recovery.cut_bytes, 0);
     bool exists = false;
-    assert_ok(storage_log_exists(&f->fs, f->dir, &exists));
+    assert_ok(wal_log_exists(&f->fs, f->dir, &exists));
     assert_true(exists);
-    assert_err(storage_log_create(&f->config, &(struct storage_log_bootstrap){0}), ERR_EXISTS);
+    assert_err(wal_log_create(&f->config, &(struct wal_log_bootstrap){0}), ERR_EXISTS);
 }
 
 static void what_was_completed_is_there_after_a_restart(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
-    assert_ok(storage_log_start(f->log));
+    assert_ok(wal_log_start(f->log));
     for (uint64_t i = 1; i <= 500; i++)
         submit_entry(f, i, 1, 100 + i);
     wait_done(f, 500);
@@ -52,7 +52,7 @@ static void batches_that_gather_behind_a_sync_share_the_next(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
-    assert_ok(storage_log_start(f->log));
+    assert_ok(wal_log_start(f->log));
     faults_set(&faults.hold_sync, true);
     submit_entry(f, 1, 1, 10);
     pthread_mutex_lock(&faults.lock);
@@ -81,10 +81,10 @@ static void an_overwritten_entry_stays_overwritten(void **state)
         submit_entry(f, i, 1, 50);
     submit_entry(f, 6, 2, 60);
     steps_run(f);
-    assert_int_equal(storage_log_last_index(f->log), 6);
+    assert_int_equal(wal_log_last_index(f->log), 6);
     assert_entry_reads(f, 6, 2, 60);
     log_close(f);
-    assert_ok(storage_log_open(&f->config, &f->log, &f->recovery, &f->fault));
+    assert_ok(wal_log_open(&f->config, &f->log, &f->recovery, &f->fault));
     assert_int_equal(f->recovery.last_index, 6);
     assert_int_equal(f->recovery.last_term, 2);
     assert_entry_reads(f, 5, 1, 50); /* what a start decides by is there before it prepares */
@@ -103,9 +103,9 @@ static void released_segments_go_when_nothing_is_lent_from_them(void **state)
     assert_true(before >= 6);
     struct raft_entry lent;
     size_t count;
-    assert_ok(storage_log_entries(f->log, 2, 3, 0, 1, &lent, &count));
-    storage_log_release(f->log, 300);
-    assert_err(storage_log_entries(f->log, 300, 301, 0, 1, &lent + 0, &count), ERR_COMPACTED_LOG);
+    assert_ok(wal_log_entries(f->log, 2, 3, 0, 1, &lent, &count));
+    wal_log_release(f->log, 300);
+    assert_err(wal_log_entries(f->log, 300, 301, 0, 1, &lent + 0, &count), ERR_COMPACTED_LOG);
     steps_run(f);
     assert_int_equal(segments_on_disk(f), before);
     assert_int_equal(lent.data.data[999], 2);
@@ -114,9 +114,9 @@ static void released_segments_go_when_nothing_is_lent_from_them(void **state)
     steps_run(f); /* settles, and sees that nothing is lent any more */
     steps_run(f);
     assert_true(segments_on_disk(f) <= before - 4);
-    assert_int_equal(storage_log_first_index(f->log), 301);
+    assert_int_equal(wal_log_first_index(f->log), 301);
     uint64_t term = 0;
-    assert_ok(storage_log_term(f->log, 300, &term));
+    assert_ok(wal_log_term(f->log, 300, &term));
     assert_int_equal(term, 1);
     assert_entry_reads(f, 301, 1, 1000);
     log_close(f);
@@ -129,10 +129,10 @@ static void a_second_process_is_kept_out(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
-    struct storage_log *other;
-    struct storage_log_recovery recovery;
+    struct wal_log *other;
+    struct wal_log_recovery recovery;
     struct wal_fault fault;
-    assert_err(storage_log_open(&f->config, &other, &recovery, &fault), ERR_LOCKED);
+    assert_err(wal_log_open(&f->config, &other, &recovery, &fault), ERR_LOCKED);
 }
 
 static void first_segment(const struct fixture *f, char ret_path[256])
@@ -150,8 +150,8 @@ static void a_torn_tail_is_cut_and_kept_aside(void **state)
         submit_entry(f, i, 1, 2000);
         steps_run(f);
     }
-    uint64_t end = storage_log_bytes(f->log);
-    storage_log_free(f->log); /* no mark behind the last batch: as after a power cut */
+    uint64_t end = wal_log_bytes(f->log);
+    wal_log_free(f->log); /* no mark behind the last batch: as after a power cut */
     f->log = NULL;
     char path[256], broken[300];
     first_segment(f, path);
@@ -185,9 +185,9 @@ static void damage_before_a_mark_is_refused_by_file_offset_and_index(void **stat
         submit_entry(f, i, 1, 2000);
         steps_run(f);
     }
-    uint64_t end = storage_log_bytes(f->log);
-    storage_log_mark(f->log);
-    storage_log_free(f->log);
+    uint64_t end = wal_log_bytes(f->log);
+    wal_log_mark(f->log);
+    wal_log_free(f->log);
     f->log = NULL;
     char path[256];
     first_segment(f, path);
@@ -196,7 +196,7 @@ static void damage_before_a_mark_is_refused_by_file_offset_and_index(void **stat
     close(fd);
     struct stat before, after;
     assert_int_equal(stat(path, &before), 0);
-    assert_err(storage_log_open(&f->config, &f->log, &f->recovery, &f->fault), ERR_CORRUPT);
+    assert_err(wal_log_open(&f->config, &f->log, &f->recovery, &f->fault), ERR_CORRUPT);
     f->log = NULL;
     assert_int_equal(f->fault.segment.sequence, 0);
     assert_int_equal(f->fault.index, 2);
@@ -220,8 +220,8 @@ static void rot_under_an_old_entry_is_seen_when_it_is_read(void **state)
     close(fd);
     struct raft_entry entry;
     size_t count;
-    assert_err(storage_log_entries(f->log, 1, 2, 0, 1, &entry, &count), ERR_CORRUPT);
-    assert_int_equal(storage_log_read_fault(f->log).index, 1);
+    assert_err(wal_log_entries(f->log, 1, 2, 0, 1, &entry, &count), ERR_CORRUPT);
+    assert_int_equal(wal_log_read_fault(f->log).index, 1);
     assert_entry_reads(f, 2, 1, 2000);
 }
 
@@ -230,17 +230,17 @@ static void a_failed_sync_ends_the_process(void **state)
     struct fixture *f = *state;
     log_open(f);
     submit_entry(f, 1, 1, 10);
-    assert_true(storage_log_begin(f->log));
+    assert_true(wal_log_begin(f->log));
     faults_set(&faults.fail_sync, true);
     fatal_what = NULL;
     if (!setjmp(fatal_exit)) {
-        storage_log_finish(f->log);
+        wal_log_finish(f->log);
         fail_msg("the stage went on after a failed sync");
     }
     assert_string_equal(fatal_what, "fdatasync");
     assert_null(mailbox_take(&f->completions));
     faults_set(&faults.fail_sync, false);
-    storage_log_finish(f->log); /* only so that the batch comes back to be freed */
+    wal_log_finish(f->log); /* only so that the batch comes back to be freed */
     completions_take(f);
 }
 
@@ -256,11 +256,11 @@ static void a_full_disk_is_said_and_batches_wait_for_room(void **state)
     }
     assert_true(index > 50 && index < 80); /* the open segment's room was used up */
     assert_int_equal(f->full_replies, 1);
-    assert_true(storage_log_is_full(f->log));
+    assert_true(wal_log_is_full(f->log));
     faults_set(&faults.no_room, false);
     steps_run(f);
     assert_int_equal(f->done_batch, index);
-    assert_false(storage_log_is_full(f->log));
+    assert_false(wal_log_is_full(f->log));
     assert_int_equal(f->room_replies, 1);
     assert_entry_reads(f, index, 1, 1000);
 }
@@ -279,12 +279,12 @@ static void a_write_in_place_waits_for_room_too(void **state)
     }
     assert_int_equal(f->done_batch, 1);
     assert_int_equal(f->full_replies, 1);
-    assert_true(storage_log_is_full(f->log));
+    assert_true(wal_log_is_full(f->log));
     faults_set(&faults.copies, false);
     submit_entry(f, 5, 1, 5000);
     steps_run(f);
     assert_int_equal(f->done_batch, 5);
-    assert_false(storage_log_is_full(f->log));
+    assert_false(wal_log_is_full(f->log));
     log_close(f);
     log_open(f);
     assert_int_equal(f->recovery.last_index, 5);
@@ -301,16 +301,16 @@ static void an_idle_log_finds_room_after_its_mark_failed(void **state)
     submit_entry(f, 1, 1, 100);
     steps_run(f);
     faults_set(&faults.copies, true);
-    storage_log_mark(f->log);
+    wal_log_mark(f->log);
     completions_take(f);
-    assert_true(storage_log_is_full(f->log));
+    assert_true(wal_log_is_full(f->log));
     faults_set(&faults.copies, false);
-    assert_true(err_ok(storage_log_start(f->log)));
-    for (unsigned i = 0; storage_log_is_full(f->log) && i < 20000; i++) {
+    assert_true(err_ok(wal_log_start(f->log)));
+    for (unsigned i = 0; wal_log_is_full(f->log) && i < 20000; i++) {
         (void)usleep(1000);
         completions_take(f);
     }
-    assert_false(storage_log_is_full(f->log));
+    assert_false(wal_log_is_full(f->log));
 }
 
 static void an_installed_snapshot_replaces_the_log(void **state)
@@ -319,17 +319,17 @@ static void an_installed_snapshot_replaces_the_log(void **state)
     log_open(f);
     for (uint64_t i = 1; i <= 5; i++)
         submit_entry(f, i, 1, 100);
-    struct storage_log_batch *batch = storage_log_batch_new(0);
+    struct wal_log_batch *batch = wal_log_batch_new(0);
     uint8_t conf[] = {0x08, 0x07, 0x28, 0x00};
     batch->id = ++f->next_batch;
     batch->has_snapshot = true;
     batch->snapshot = (struct wal_snapshot){100, 3, bytes_of(conf, sizeof(conf))};
     batch->has_state = true;
     batch->state = (struct raft_hard_state){3, 7, 100};
-    storage_log_submit(f->log, batch);
+    wal_log_submit(f->log, batch);
     submit_entry(f, 101, 3, 100);
     steps_run(f);
-    assert_int_equal(storage_log_first_index(f->log), 101);
+    assert_int_equal(wal_log_first_index(f->log), 101);
     log_close(f);
     log_open(f);
     assert_int_equal(f->recovery.first_index, 101);
@@ -342,11 +342,11 @@ static void an_installed_snapshot_replaces_the_log(void **state)
 
 static void submit_commit(struct fixture *f, uint64_t term, uint64_t commit)
 {
-    struct storage_log_batch *batch = storage_log_batch_new(0);
+    struct wal_log_batch *batch = wal_log_batch_new(0);
     batch->id = ++f->next_batch;
     batch->has_state = true;
     batch->state = (struct raft_hard_state){.term = term, .vote = 7, .commit = commit};
-    storage_log_submit(f->log, batch);
+    wal_log_submit(f->log, batch);
 }
 
 static void a_commit_alone_waits_for_the_next_batch(void **state)
@@ -360,25 +360,25 @@ static void a_commit_alone_waits_for_the_next_batch(void **state)
     submit_commit(f, 1, 1);
     completions_take(f);
     assert_int_equal(f->done_batch, 2);
-    assert_false(storage_log_begin(f->log));
+    assert_false(wal_log_begin(f->log));
     assert_int_equal(faults.writes, writes);
 
     /* One that brings no state of its own takes it along. */
-    struct storage_log_batch *batch = storage_log_batch_new(1);
+    struct wal_log_batch *batch = wal_log_batch_new(1);
     struct raft_entry entry = {.term = 1, .index = 2};
     entry.blob = raft_blob_copy(BYTES_LIT("two"), &entry.data);
-    storage_log_batch_add(batch, &entry);
+    wal_log_batch_add(batch, &entry);
     raft_blob_unref(entry.blob);
     batch->id = ++f->next_batch;
     batch->must_sync = true;
-    storage_log_submit(f->log, batch);
+    wal_log_submit(f->log, batch);
     /* Behind one that is under way it keeps its place. */
     submit_commit(f, 1, 2);
     completions_take(f);
     assert_int_equal(f->done_batch, 2);
     steps_run(f);
     assert_int_equal(f->done_batch, 4);
-    storage_log_free(f->log);
+    wal_log_free(f->log);
     log_open(f);
     assert_int_equal(f->recovery.state.commit, 2);
 }
@@ -392,14 +392,14 @@ static void a_late_commit_is_lost_by_a_crash_alone(void **state)
     steps_run(f);
     submit_commit(f, 1, 1);
     completions_take(f);
-    storage_log_free(f->log); /* as after a crash */
+    wal_log_free(f->log); /* as after a crash */
     log_open(f);
     assert_int_equal(f->recovery.state.commit, 0);
     assert_int_equal(f->recovery.last_index, 1);
 
     submit_commit(f, 1, 1);
     completions_take(f);
-    assert_ok(storage_log_start(f->log));
+    assert_ok(wal_log_start(f->log));
     log_close(f);
     log_open(f);
     assert_int_equal(f->recovery.state.commit, 1);
@@ -414,13 +414,13 @@ static void many_entries_are_bounded_by_bytes_and_room(void **state)
     steps_run(f);
     struct raft_entry entries[20];
     size_t count;
-    assert_ok(storage_log_entries(f->log, 1, 21, 5 * 1100, 20, entries, &count));
+    assert_ok(wal_log_entries(f->log, 1, 21, 5 * 1100, 20, entries, &count));
     assert_int_equal(count, 5);
     raft_entries_unref(entries, count);
-    assert_ok(storage_log_entries(f->log, 1, 21, UINT64_MAX, 7, entries, &count));
+    assert_ok(wal_log_entries(f->log, 1, 21, UINT64_MAX, 7, entries, &count));
     assert_int_equal(count, 7);
     raft_entries_unref(entries, count);
-    assert_ok(storage_log_entries(f->log, 3, 21, 0, 20, entries, &count));
+    assert_ok(wal_log_entries(f->log, 3, 21, 0, 20, entries, &count));
     assert_int_equal(count, 1);
     raft_entries_unref(entries, count);
 }

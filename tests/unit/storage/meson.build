@@ -1,7 +1,7 @@
 # unit tests of src/storage
 foreach name : ['log_test', 'log_files_test']
   test(name == 'log_test' ? 'log' : 'log-files',
-    executable(name, name + '.c', 'log_fixture.c', dependencies: [storage_dep, cmocka_dep]),
+    executable(name, name + '.c', 'log_fixture.c', dependencies: [storage_dep, doubles_dep, cmocka_dep]),
     suite: 'unit')
 endforeach
 foreach name : [
@@ -10,12 +10,12 @@ foreach name : [
   'store_flush_test',
   'store_race_test',
 ]
-  exe = executable('stage_' + name, name + '.c', dependencies: [storage_dep, cmocka_dep])
+  exe = executable('stage_' + name, name + '.c', dependencies: [storage_dep, doubles_dep, cmocka_dep])
   test('stage_' + name, exe, timeout: 120,
     suite: name == 'store_race_test' ? ['unit', 'threads'] : ['unit'])
 endforeach
 test('log-crash', executable('log_crash_test', 'log_crash_test.c', memory_disk_src,
-  include_directories: memory_disk_inc, dependencies: [storage_dep, cmocka_dep]), suite: 'unit')
+  include_directories: memory_disk_inc, dependencies: [storage_dep, doubles_dep, cmocka_dep]), suite: 'unit')
 test('storage store_build', executable('storage_store_build_test', 'store_build_test.c',
-  dependencies: [storage_dep, cmocka_dep]), suite: 'unit',
+  dependencies: [storage_dep, doubles_dep, cmocka_dep]), suite: 'unit',
   args: meson.project_source_root() / 'tests/fuzz/corpus/bolt_file/etcd34_two')

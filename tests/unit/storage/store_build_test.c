@@ -2,7 +2,7 @@
  * user and a role. */
 #include "base/check.h"
 #include "mvcc/hash.h"
-#include "storage/store_build.h"
+#include "storage/build.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/list.h"
 #include "base/prng.h"
-#include "storage/store.h"
+#include "storage/storage.h"
 
 #include <dirent.h>
 #include <errno.h>

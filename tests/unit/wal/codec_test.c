@@ -1,5 +1,5 @@
 /* raft's types on the wire: golden bytes from etcd's schema, round trips, hostile input. */
-#include "wal/raft_codec.h"
+#include "raft/codec.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

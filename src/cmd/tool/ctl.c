@@ -1,0 +1,368 @@
+#include "tool/ctl.h"
+
+#include "base/check.h"
+#include "base/duration.h"
+#include "base/etcd_version.h"
+#include "cli/version.h"
+#include "tool/prompt.h"
+#include "tool/srv_endpoints.h"
+#include "tool/tool_log.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+extern char **environ;
+
+#define NS_PER_MS 1000000
+
+#define O struct ctl_options
+const struct flag ctl_flags[] = {
+    {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", offsetof(O, endpoints),
+     "addresses of the members, separated by commas"},
+    {"write-out", 'w', FLAG_STRING, "simple", offsetof(O, write_out),
+     "output format: fields, json, protobuf, simple, table"},
+    BOOL_FLAG(O, hex, "hex", "print keys, values and IDs in hexadecimal"),
+    BOOL_FLAG(O, debug, "debug", "has no effect"),
+    DURATION_FLAG(O, dial_timeout_ns, "dial-timeout", "2s", "timeout for connecting"),
+    DURATION_FLAG(O, command_timeout_ns, "command-timeout", "5s",
+                  "timeout of a short command, including retries"),
+    DURATION_FLAG(O, keepalive_time_ns, "keepalive-time", "2s",
+                  "idle time after which the server is pinged"),
+    DURATION_FLAG(O, keepalive_timeout_ns, "keepalive-timeout", "6s",
+                  "timeout for the answer to a ping"),
+    INT_FLAG(O, request_bytes_max, "max-request-bytes", "0",
+             "largest request in bytes; 0 means 2 MiB"),
+    INT_FLAG(O, receive_bytes_max, "max-recv-bytes", "0",
+             "largest response in bytes; 0 means 2 GiB - 1"),
+    {"insecure-transport", 0, FLAG_BOOL, "true", offsetof(O, insecure_transport),
+     "if false, endpoints without a scheme use TLS"},
+    {"insecure-discovery", 0, FLAG_BOOL, "true", offsetof(O, insecure_discovery),
+     "accept SRV records of http endpoints"},
+    BOOL_FLAG(O, insecure_skip_tls_verify, "insecure-skip-tls-verify",
+              "use TLS, but do not verify the server's certificate"),
+    STRING_FLAG(O, cert, "cert", "", "client certificate file"),
+    STRING_FLAG(O, key, "key", "", "private key file of the client certificate"),
+    STRING_FLAG(O, cacert, "cacert", "", "CA file to verify the servers' certificates"),
+    STRING_FLAG(O, auth_jwt_token, "auth-jwt-token", "",
+                "token to send in place of a user and a password"),
+    STRING_FLAG(O, user, "user", "",
+                "name[:password] to log in with; prompts for a missing password"),
+    STRING_FLAG(O, password, "password", "",
+                "password to log in with; --user is then the whole name"),
+    {"discovery-srv", 'd', FLAG_STRING, "", offsetof(O, discovery_srv),
+     "DNS domain whose SRV records name the endpoints"},
+    STRING_FLAG(O, discovery_srv_name, "discovery-srv-name", "", "suffix of the SRV service names"),
+    {0},
+};
+#undef O
+
+/* ---- saying it -------------------------------------------------------------------------- */
+
+int ctl_fail(int code, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)fputs("Error: ", stderr);
+    (void)vfprintf(stderr, format, args);
+    (void)fputc('\n', stderr);
+    va_end(args);
+    return code;
+}
+
+int ctl_format_unsupported(const struct ctl *self)
+{
+    return ctl_fail(CTL_BAD_FEATURE, "%s not supported as output format", self->options.write_out);
+}
+
+const char *ctl_error_text(struct ctl *self, const struct client_result *result)
+{
+    const char *text = arena_copy_str(&self->arena, result->text);
+    if (result->tls_failed)
+        return arena_printf(&self->arena, "%s: %.*s", text, (int)result->detail.len,
+                            (const char *)result->detail.data);
+    bool bare = client_error_known(result->text) ||
+                (result->local &&
+                 (result->status == GRPC_DEADLINE_EXCEEDED || result->status == GRPC_CANCELLED));
+    if (bare)
+        return text;
+    return arena_printf(&self->arena, "rpc error: code = %s desc = %s",
+                        grpc_status_name(result->status), text);
+}
+
+void ctl_log_failure(struct ctl *self, const char *method, const struct client_result *result)
+{
+    if (result->tls_failed)
+        return; /* the error itself says it */
+    struct bytes text = result->detail.len ? result->detail : result->text;
+    bool dialing = bytes_has_prefix(result->detail, BYTES_LIT("dial "));
+    const char *before = "", *after = result->detail.len ? "\"" : "";
+    if (result->detail.len)
+        before = dialing ? "latest balancer error: connection error: desc = \"transport: Error "
+                           "while dialing: "
+                         : "latest balancer error: connection error: desc = \"transport: ";
+    const char *error = arena_printf(&self->arena, "rpc error: code = %s desc = %s%.*s%s",
+                                     grpc_status_name(result->status), before, (int)text.len,
+                                     (const char *)text.data, after);
+    tool_log_begin(LOG_JSON);
+    LOG_AT(LOG_WARN, "etcd-client", "retrying of unary invoker failed",
+           LOG_STRS("endpoints", self->options.endpoints.items), LOG_STR("method", method),
+           LOG_STR("error", error));
+    if (result->fate != CLIENT_FATE_TOLD)
+        LOG_AT(LOG_WARN, "etcd-client", client_fate_text(result->fate), LOG_STR("method", method));
+    log_done();
+}
+
+/* ---- the environment -------------------------------------------------------------------- */
+
+#define ENV_PREFIX "ETCDCTL_"
+
+/* Which flag an ETCDCTL_… name stands for; the table's end: none. */
+static unsigned flag_of_name(const char *name, size_t len)
+{
+    unsigned i = 0;
+    for (; ctl_flags[i].name; i++) {
+        const char *flag = ctl_flags[i].name;
+        size_t at = 0;
+        while (at < len && flag[at] &&
+               name[at] == (flag[at] == '-' ? '_' : (char)toupper((unsigned char)flag[at])))
+            at++;
+        if (at == len && !flag[at])
+            return i;
+    }
+    return i;
+}
+
+/* Names that etcdctl reads elsewhere. */
+static bool name_known(const char *name, size_t len)
+{
+    static const char *const known[] = {"API", "WATCH_KEY", "WATCH_RANGE_END"};
+    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+        if (strlen(known[i]) == len && memcmp(known[i], name, len) == 0)
+            return true;
+    return false;
+}
+
+/* *taken gets the flag's bit. */
+static int environment_take(struct ctl *self, const char *entry, uint64_t *taken)
+{
+    const char *name = entry + strlen(ENV_PREFIX), *equals = strchr(name, '='), *why;
+    size_t len = equals ? (size_t)(equals - name) : strlen(name);
+    unsigned index = flag_of_name(name, len);
+    if (!ctl_flags[index].name || !equals || !equals[1]) {
+        if (name_known(name, len))
+            return CTL_OK;
+        tool_log_begin(LOG_JSON);
+        LOGW("unrecognized environment variable", LOG_STR("environment-variable", entry));
+        log_done();
+        return CTL_OK;
+    }
+    if (self->flags.given >> index & 1) {
+        const char *full = arena_copy_str(&self->arena, bytes_of(entry, (size_t)(equals - entry)));
+        tool_log_begin(LOG_JSON);
+        LOGF(
+            "conflicting environment variable is shadowed by corresponding command-line flag "
+            "(either unset environment variable or disable flag))",
+            LOG_STR("environment-variable", full));
+        log_done();
+        return CTL_ERROR;
+    }
+    /* A value that cannot be read leaves the default, as it does in etcd. */
+    if (err_ok(flag_set_value(&self->flags, index, equals + 1, &self->arena, &why)))
+        *taken |= (uint64_t)1 << index;
+    return CTL_OK;
+}
+
+int ctl_environment(struct ctl *self)
+{
+    uint64_t taken = 0;
+    for (char **entry = environ; *entry; entry++) {
+        if (strncmp(*entry, ENV_PREFIX, strlen(ENV_PREFIX)) != 0)
+            continue;
+        int code = environment_take(self, *entry, &taken);
+        if (code)
+            return code;
+    }
+    self->flags.given |= taken; /* as if it were on the command line */
+    return CTL_OK;
+}
+
+/* ---- options ---------------------------------------------------------------------------- */
+
+int ctl_format_take(struct ctl *self)
+{
+    static const char *const names[] = {
+        [FORMAT_SIMPLE] = "simple",     [FORMAT_FIELDS] = "fields", [FORMAT_JSON] = "json",
+        [FORMAT_PROTOBUF] = "protobuf", [FORMAT_TABLE] = "table",
+    };
+    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(self->options.write_out, names[i]) == 0) {
+            self->format = (enum ctl_format)i;
+            return CTL_OK;
+        }
+    return ctl_fail(CTL_BAD_FEATURE, "unsupported output format");
+}
+
+int ctl_check(struct ctl *self)
+{
+    const struct ctl_options *o = &self->options;
+    const char *why = NULL;
+    if (o->discovery_srv[0] &&
+        !err_ok(srv_endpoints_find(o->discovery_srv, o->discovery_srv_name, o->insecure_discovery,
+                                   &self->arena, &self->options.endpoints, &why)))
+        return ctl_fail(CTL_ERROR, "%s", why);
+    return ctl_format_take(self);
+}
+
+/* ---- the client ------------------------------------------------------------------------- */
+
+static uint64_t ms_of(int64_t ns)
+{
+    return ns <= 0 ? 1 : ((uint64_t)ns + NS_PER_MS - 1) / NS_PER_MS;
+}
+
+uint64_t ctl_timeout_ms(const struct ctl *self)
+{
+    return self->options.command_timeout_ns <= 0 ? 0 : ms_of(self->options.command_timeout_ns);
+}
+
+static int connect_fail(err e, struct strings endpoints)
+{
+    if (err_is(e, ERR_USAGE))
+        return ctl_fail(CTL_BAD_CONNECTION, "etcdclient: no available endpoints");
+    if (err_is(e, ERR_SYNTAX))
+        return ctl_fail(CTL_BAD_CONNECTION, "endpoint \"%s\" is no address with a port",
+                        endpoints.items[0]);
+    return ctl_fail(CTL_BAD_CONNECTION, "%s", err_text(e));
+}
+
+void ctl_user_take(struct ctl *self, const char *prompt)
+{
+    struct ctl_options *o = &self->options;
+    if (o->user_taken || !o->user[0] || o->password[0] || o->auth_jwt_token[0])
+        return;
+    const char *colon = strchr(o->user, ':');
+    o->password = colon ? colon + 1 : prompt_secret(&self->arena, prompt);
+    o->user = arena_copy_str(&self->arena, bytes_of(o->user, strcspn(o->user, ":")));
+    o->user_taken = true;
+}
+
+int ctl_tls(struct ctl *self)
+{
+    const struct ctl_options *o = &self->options;
+    const struct tls_settings settings = {.cert_file = o->cert,
+                                          .key_file = o->key,
+                                          .ca_file = o->cacert,
+                                          .server_name =
+                                              o->insecure_discovery ? "" : o->discovery_srv,
+                                          .skip_server_verify = o->insecure_skip_tls_verify};
+    bool by_domain = settings.server_name[0] && o->endpoints.count &&
+                     bytes_has_prefix(bytes_str(o->endpoints.items[0]), BYTES_LIT("https:"));
+    bool wanted = o->cert[0] || o->key[0] || o->cacert[0] || o->insecure_skip_tls_verify ||
+                  !o->insecure_transport || by_domain;
+    struct tls_refusal refusal;
+    if (self->tls || !wanted || err_ok(tls_context_new(&settings, &self->tls, &refusal)))
+        return CTL_OK;
+    return ctl_fail(CTL_BAD_ARGS, "%s", refusal.reason.text);
+}
+
+int ctl_connect(struct ctl *self, struct strings endpoints)
+{
+    if (ctl_tls(self))
+        return CTL_BAD_ARGS;
+    ctl_user_take(self, "Password: ");
+    const struct ctl_options *o = &self->options;
+    const struct client_config config = {
+        .endpoints = endpoints.items,
+        .endpoint_count = endpoints.count,
+        .tls = self->tls,
+        .use_proxy = true,
+        .fail_if_refused = true,
+        .user = o->user,
+        .password = o->password,
+        .token = o->auth_jwt_token,
+        .user_agent =
+            arena_printf(&self->arena, "etcdctl/" ETCD_VERSION " coracle/%s", coracle_version),
+        .dial_timeout_ms = duration_ms(o->dial_timeout_ns),
+        .keepalive_time_ms = o->keepalive_time_ns > 0 ? ms_of(o->keepalive_time_ns) : 0,
+        .keepalive_timeout_ms = duration_ms(o->keepalive_timeout_ns),
+        .send_bytes_max = o->request_bytes_max > 0 ? (size_t)o->request_bytes_max : 0,
+        .receive_bytes_max = o->receive_bytes_max > 0 ? (size_t)o->receive_bytes_max : 0,
+    };
+    client_free(TAKE(self->client));
+    err e = self->loop ? OK : io_loop_new(&self->loop);
+    if (err_ok(e))
+        e = client_new(self->loop, &config, &self->client);
+    return err_ok(e) ? CTL_OK : connect_fail(e, endpoints);
+}
+
+void ctl_done(struct ctl *self)
+{
+    if (self->client && client_looking_up(self->client))
+        return;
+    client_free(TAKE(self->client));
+    tls_context_free(TAKE(self->tls));
+    if (self->loop) {
+        io_loop_run_once(self->loop, 0); /* lookups that nobody waits for any more */
+        io_loop_free(TAKE(self->loop));
+    }
+    arena_done(&self->arena);
+}
+
+int ctl_log_in(struct ctl *self)
+{
+    uint64_t timeout_ms = ms_of(self->options.dial_timeout_ns) + ctl_timeout_ms(self);
+    struct client_result login = client_login_wait(self->client, timeout_ms, &self->arena);
+    if (login.status == GRPC_OK)
+        return CTL_OK;
+    ctl_log_failure(self, client_auth_authenticate.path, &login);
+    return ctl_fail(CTL_BAD_CONNECTION, "%s", ctl_error_text(self, &login));
+}
+
+int ctl_client(struct ctl *self)
+{
+    if (self->client)
+        return CTL_OK;
+    int code = ctl_connect(self, self->options.endpoints);
+    return code ? code : ctl_log_in(self);
+}
+
+int ctl_try(struct ctl *self, const struct client_request *request,
+            const ProtobufCMessage **ret_response, const char **ret_error)
+{
+    struct client_request whole = *request;
+    int code = ctl_client(self);
+    if (code)
+        return code;
+    whole.arena = &self->arena;
+    struct client_result result = client_call_wait(self->client, &whole);
+    if (result.status == GRPC_OK) {
+        *ret_response = result.response;
+        return CTL_OK;
+    }
+    ctl_log_failure(self, whole.method->path, &result);
+    *ret_error = ctl_error_text(self, &result);
+    return CTL_ERROR;
+}
+
+int ctl_request(struct ctl *self, const struct client_request *request,
+                const ProtobufCMessage **ret_response)
+{
+    const char *error = NULL;
+    int code = ctl_try(self, request, ret_response, &error);
+    return error ? ctl_fail(code, "%s", error) : code;
+}
+
+int ctl_call(struct ctl *self, const struct client_method *method, const ProtobufCMessage *message,
+             const ProtobufCMessage **ret_response)
+{
+    const struct client_request request = {
+        .method = method,
+        .message = message,
+        .timeout_ms = ctl_timeout_ms(self),
+        .endpoint = CLIENT_ANY_ENDPOINT,
+    };
+    return ctl_request(self, &request, ret_response);
+}

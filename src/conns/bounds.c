@@ -1,0 +1,78 @@
+#include "conns/bounds.h"
+
+#include "base/check.h"
+
+#define MIB ((size_t)1 << 20)
+
+/* The bounds of a process whose memory has no limit. */
+#define REQUEST_BYTES_FULL     (256 * MIB)
+#define WAITING_BYTES_FULL     (256 * MIB)
+#define LARGE_BYTES_FULL       (64 * MIB)
+#define ARRIVING_BYTES_FULL    (256 * MIB)
+#define BODIES_BYTES_FULL      (256 * MIB)
+#define SORT_BYTES_FULL        (256 * MIB)
+#define REMEMBERING_BYTES_FULL (16 * MIB)
+#define RESTING_BYTES_FULL     (256 * MIB)
+#define ALL_BYTES_FULL                                                                   \
+    (REQUEST_BYTES_FULL + WAITING_BYTES_FULL + LARGE_BYTES_FULL + ARRIVING_BYTES_FULL +  \
+     BODIES_BYTES_FULL + SORT_BYTES_FULL + REMEMBERING_BYTES_FULL + RESTING_BYTES_FULL + \
+     UNSENT_BYTES_FULL)
+
+#define CONN_BYTES_FULL        (64 * MIB)
+#define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
+#define REPORT_STEP_BYTES      ((size_t)32 << 10)
+/* No bound shrinks below the headers and windows of a few calls. */
+#define BOUND_BYTES_MIN ((size_t)512 << 10)
+
+/* One of `parts` equal parts of a bound, if all bounds together may take room_bytes. */
+static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
+{
+    size_t bytes = (size_t)(full_bytes * room_bytes / ALL_BYTES_FULL / parts);
+    return bytes > BOUND_BYTES_MIN ? bytes : BOUND_BYTES_MIN;
+}
+
+/* The other half is for the index, the log's newest entries and the page cache. */
+static uint64_t room_in(uint64_t memory_bytes)
+{
+    return memory_bytes / 2 < ALL_BYTES_FULL ? memory_bytes / 2 : ALL_BYTES_FULL;
+}
+
+size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes)
+{
+    return part_of(full_bytes, room_in(memory_bytes), 1);
+}
+
+void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes)
+{
+    CHECK(front_count > 0);
+    uint64_t room = room_in(memory_bytes);
+    *self = (struct bounds){
+        .request_bytes = part_of(REQUEST_BYTES_FULL, room, front_count),
+        .waiting_bytes = part_of(WAITING_BYTES_FULL, room, front_count),
+        .large_bytes = part_of(LARGE_BYTES_FULL, room, front_count),
+        .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
+        .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
+        .unsent_bytes = part_of(UNSENT_BYTES_FULL, room, front_count),
+        .sort_bytes = part_of(SORT_BYTES_FULL, room, front_count),
+        .remembering_walks =
+            (unsigned)(part_of(REMEMBERING_BYTES_FULL, room, front_count) / REMEMBERING_WALK_BYTES),
+        .conn_request_bytes = part_of(CONN_BYTES_FULL, room, 1),
+        .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
+        .resting.max_bytes = part_of(RESTING_BYTES_FULL, room, 1),
+        .unsent.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
+    };
+    if (self->conn_request_bytes > self->request_bytes / 2)
+        self->conn_request_bytes = self->request_bytes / 2;
+}
+
+size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, size_t bytes)
+{
+    size_t before = *reported_bytes;
+    if (bytes > before + REPORT_STEP_BYTES || before > bytes + REPORT_STEP_BYTES ||
+        (bytes == 0 && before != 0)) {
+        /* If the front uses less than before, the difference wraps around and so subtracts. */
+        atomic_fetch_add_explicit(&self->used_bytes, bytes - before, memory_order_relaxed);
+        *reported_bytes = bytes;
+    }
+    return atomic_load_explicit(&self->used_bytes, memory_order_relaxed) - *reported_bytes;
+}

@@ -1,0 +1,13 @@
+conns_inc = declare_dependency(compile_args: '-I' + inc_root / 'conns')
+conns_deps = [rpc_dep, io_dep, observe_dep, tls_dep]
+conns_src = files(
+  'bounds.c',
+  'client_conn.c',
+  'client_conns.c',
+  'heap.c',
+  'large_messages.c',
+  'profile_page.c',
+  'slow_clients.c',
+)
+conns_lib = static_library('conns', conns_src, dependencies: conns_deps + [conns_inc])
+conns_dep = declare_dependency(link_with: conns_lib, dependencies: conns_deps + [conns_inc])

@@ -1,0 +1,53 @@
+#include "datadir/damage.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <pthread.h>
+#include <string.h>
+
+/* Remembers logged damage, so that a client that keeps retrying does not fill the log. */
+#define DAMAGES_TOLD 64
+#define DAMAGE_MS    UINT64_C(1000)
+
+struct damages {
+    pthread_mutex_t lock;
+    uint64_t told_ms; /* the last time */
+    unsigned next;
+    struct revlog_fault places[DAMAGES_TOLD];
+};
+
+static bool damage_is_new(struct damages *self, const struct revlog_fault *fault, uint64_t now_ms)
+{
+    if (self->told_ms && now_ms - self->told_ms < DAMAGE_MS)
+        return false;
+    for (unsigned i = 0; i < DAMAGES_TOLD && i < self->next; i++)
+        if (self->places[i].seq == fault->seq && self->places[i].offset == fault->offset &&
+            strcmp(self->places[i].file, fault->file) == 0)
+            return false;
+    self->places[self->next++ % DAMAGES_TOLD] = *fault;
+    self->told_ms = now_ms;
+    return true;
+}
+
+const char *damage_way_out(const char *file, err e)
+{
+    const char *suffix = file ? strrchr(file, '.') : NULL;
+    if (!err_is(e, ERR_CORRUPT))
+        return "repair the disk and start this member; if it refuses to start, replace it";
+    if (suffix && strcmp(suffix, ".row") == 0)
+        return "check the disk and restart this member, which makes the file anew";
+    return "check the disk and replace this member; if it is the only one, restore a backup";
+}
+
+void damage_log(const struct revlog_fault *fault)
+{
+    static struct damages damages = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    pthread_mutex_lock(&damages.lock);
+    bool is_new = damage_is_new(&damages, fault, clock_mono_ms());
+    pthread_mutex_unlock(&damages.lock);
+    if (is_new)
+        LOGE("bad bytes in the store; this member is not ready", LOG_STR("file", fault->file),
+             LOG_UINT("offset", fault->offset), LOG_UINT("change", fault->seq),
+             LOG_STR("way-out", damage_way_out(fault->file, ERR_CORRUPT)));
+}

@@ -1,0 +1,16 @@
+/* --force-new-cluster: a member whose peers are lost for good goes on alone, with what it has.
+ *
+ * Entries that remove all others follow on those in its log, all of which count as agreed on from
+ * now on: the member then starts as usual, applies them, and leads alone. (etcd drops what is not
+ * known to be committed; but the commit index on a disk lags what was acknowledged, and nobody is
+ * left who could say otherwise.) Thread: the starting one.  Source: etcd's flag of that name. */
+#pragma once
+
+#include "datadir/boot.h"
+
+/* After the log was prepared and the store is loaded.
+ * Fails: any of reading the log; *ret_reason is for people (boot's arena). */
+MUST err boot_force_new_cluster(struct boot *self, struct mailbox *log_completions,
+                                const char **ret_reason);
+/* Whether forcing would remove a voter. Changes nothing. Fails: any of reading the log. */
+MUST err force_new_finds_other_voters(struct boot *self, bool *ret_found);

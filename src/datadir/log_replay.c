@@ -1,0 +1,73 @@
+#include "datadir/log_replay.h"
+
+#include "raft/conf_codec.h"
+
+#include <limits.h>
+
+_Static_assert((int)STATE_CONF_ADD == RAFT_ADD_NODE && (int)STATE_CONF_REMOVE == RAFT_REMOVE_NODE &&
+                   (int)STATE_CONF_UPDATE == RAFT_UPDATE_NODE &&
+                   (int)STATE_CONF_ADD_LEARNER == RAFT_ADD_LEARNER,
+               "both have the numbers of raftpb.ConfChangeType");
+
+struct raft_conf_state conf_state_of_members(const struct membership *members)
+{
+    struct raft_conf_state conf = {0};
+    for (size_t i = 0; i < members->count; i++) {
+        struct raft_id_set *set = members->members[i].learner ? &conf.learners : &conf.voters;
+        set->ids[set->count++] = members->members[i].id;
+    }
+    return conf;
+}
+
+/* A change that is refused has no effect, here as on a running member. */
+static void apply_conf_change(const struct raft_entry *entry, struct state *state)
+{
+    struct raft_conf_change change;
+    if (entry->type != RAFT_ENTRY_CONF_CHANGE ||
+        raft_conf_change_decode(entry->type, entry->data, &change).code || change.count != 1)
+        return;
+    const struct raft_conf_single *single = &change.changes[0];
+    struct raft_conf_state conf = conf_state_of_members(state_members(state));
+    if (single->type == RAFT_REMOVE_NODE && conf.voters.count == 1 &&
+        conf.voters.ids[0] == single->node_id)
+        return;
+    (void)state_apply_conf_change(state, (enum state_conf_type)single->type, single->node_id,
+                                  change.context)
+        .code;
+}
+
+static err apply_request(const struct raft_entry *entry, enum log_replay_scope scope,
+                         struct state *state)
+{
+    (void)state_begin(state, entry->data);
+    state_place_entry(state, entry->index, 0);
+    if (scope == LOG_REPLAY_OUTSIDE_BACKEND) {
+        state_run_outside_backend(state);
+        return OK;
+    }
+    for (bool done = false; !done;) {
+        unsigned budget = UINT_MAX;
+        TRY(state_run(state, &budget, &done));
+    }
+    return OK;
+}
+
+err log_replay_apply(const struct raft_entry *entry, enum log_replay_scope scope,
+                     struct state *state)
+{
+    if (entry->type == RAFT_ENTRY_NORMAL)
+        return apply_request(entry, scope, state);
+    apply_conf_change(entry, state);
+    return OK;
+}
+
+err log_replay_entry(struct wal_log *log, uint64_t index, enum log_replay_scope scope,
+                     struct state *state)
+{
+    struct raft_entry entry;
+    size_t count;
+    TRY(wal_log_entries(log, index, index + 1, 0, 1, &entry, &count));
+    err e = log_replay_apply(&entry, scope, state);
+    raft_entries_unref(&entry, count);
+    return e;
+}

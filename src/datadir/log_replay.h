@@ -1,0 +1,22 @@
+/* Applies entries of the write-ahead log to a state while no replica runs: when a directory of etcd
+ * is taken over, and when a directory is exported.
+ * Thread: any one, which may block. */
+#pragma once
+
+#include "state/state.h"
+#include "wal/log.h"
+
+enum log_replay_scope {
+    LOG_REPLAY_ALL,
+    LOG_REPLAY_OUTSIDE_BACKEND, /* see state_run_outside_backend */
+};
+
+/* Applies the entry with this index, which must be committed. The caller publishes the state.
+ * Fails: ERR_CORRUPT, and as wal_log_entries. */
+MUST err log_replay_entry(struct wal_log *log, uint64_t index, enum log_replay_scope scope,
+                          struct state *state);
+/* The same for an entry that is in no log. Fails: ERR_CORRUPT. */
+MUST err log_replay_apply(const struct raft_entry *entry, enum log_replay_scope scope,
+                          struct state *state);
+/* Raft's configuration for these members. */
+struct raft_conf_state conf_state_of_members(const struct membership *members);

@@ -1,0 +1,18 @@
+#include "datadir/remedy.h"
+
+const char *remedy_of(err e)
+{
+    if (err_is(e, ERR_ACCESS))
+        return "give the folder and its files to the user that runs this member";
+    if (err_is(e, ERR_READ_ONLY))
+        return "mount it for writing, or allow the service to write there";
+    if (err_is(e, ERR_DISK_FULL))
+        return "make room on that disk";
+    if (err_is(e, ERR_LOCKED))
+        return "stop the member or tool that uses it, or give this member directories of its own";
+    if (err_is(e, ERR_NOT_FOUND))
+        return "check the path, and that its disk is mounted";
+    if (err_is(e, ERR_IO))
+        return "check the path, the limit on open files and the disk (dmesg)";
+    return REMEDY_REPLACE;
+}

@@ -1,0 +1,89 @@
+#include "datadir/restored.h"
+
+#include "raft/codec.h"
+#include "state/ids.h"
+
+#define CONF_STATE_BYTES_MAX 4096
+#define TERM                 1
+
+err restored_init(struct restored *self, const struct founding *founding, uint64_t bump_revision,
+                  uint64_t seed, struct arena *arena)
+{
+    const struct membership *members = founding->members;
+    struct raft_conf_state conf = {0};
+    AUTO(buf_done) struct buf encoded = {.limit = CONF_STATE_BYTES_MAX};
+    for (size_t i = 0; i < members->count; i++)
+        if (!raft_id_set_add(&conf.voters, members->members[i].id))
+            return ERR_LIMIT;
+    TRY(raft_codec_conf_state_encode(&conf, &encoded));
+    *self = (struct restored){.founding = founding,
+                              .arena = arena,
+                              .bump_revision = bump_revision,
+                              .metadata = {.member_id = founding->member_id,
+                                           .cluster_id = founding->cluster_id,
+                                           .log_id = log_id_new(seed)},
+                              .snapshot = {.index = members->count,
+                                           .term = TERM,
+                                           .conf_state = arena_copy(arena, buf_bytes(&encoded))}};
+    return OK;
+}
+
+static err put_members(const struct membership *members, struct mvcc_store *store)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        char id[ID_TEXT_MAX];
+        AUTO(buf_done) struct buf json = {0};
+        TRY(member_put_json(&members->members[i], &json));
+        TRY(mvcc_store_import_bucket(store, MVCC_BUCKET_MEMBERS,
+                                     bytes_str(id_text(members->members[i].id, id)),
+                                     buf_bytes(&json)));
+    }
+    return OK;
+}
+
+/* As etcd does it: one change without a key far ahead, and all before it compacted. */
+static err bump_to(int64_t revision, struct mvcc_store *store)
+{
+    uint8_t key[17] = {[8] = '_'};
+    bytes_put_be64(key, (uint64_t)revision);
+    TRY(mvcc_store_import(store, &(struct mvcc_import){.main = revision}));
+    return mvcc_store_import_bucket(store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
+                                    bytes_of(key, sizeof(key)));
+}
+
+static err fill(const struct restored *self, struct storage_build *build,
+                const struct bolt_file *file, struct bolt_fault *fault)
+{
+    struct mvcc_store *store = storage_build_store(build);
+    TRY(storage_build_load(build, file, true, fault));
+    TRY(put_members(self->founding->members, store));
+    if (self->bump_revision)
+        TRY(bump_to(self->metadata.origin.revision, store));
+    return storage_build_end(build, TERM, self->snapshot.conf_state);
+}
+
+err restored_make_store(struct restored *self, struct storage_build_config config,
+                        const struct bolt_file *file, struct bolt_fault *fault)
+{
+    struct log_metadata *metadata = &self->metadata;
+    struct storage_build *build;
+    TRY(origin_of_file(file, self->bump_revision, &metadata->origin));
+    config.index = self->snapshot.index;
+    config.owner = (struct segment_owner){metadata->cluster_id, metadata->member_id};
+    config.mark = (struct store_mark){metadata->log_id, metadata->origin};
+    TRY(storage_build_begin(&config, &build));
+    err e = fill(self, build, file, fault);
+    storage_build_free(build);
+    return e;
+}
+
+/* The log begins behind the store's index: the members' entries alone would not lead to what the
+ * store holds, and a member that joins later is to be given a snapshot, not them. */
+struct wal_log_bootstrap restored_log(const struct restored *self)
+{
+    return (struct wal_log_bootstrap){.metadata = log_metadata_encode(&self->metadata, self->arena),
+                                      .state = {.term = TERM,
+                                                .vote = self->founding->members->members[0].id,
+                                                .commit = self->snapshot.index},
+                                      .snapshot = &self->snapshot};
+}

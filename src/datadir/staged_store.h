@@ -1,0 +1,41 @@
+/* A store staged out of a file of etcd's store (a received snapshot, another etcd's snap/db): built
+ * beside the store in use, whole and synced, and opened once to see that a start will take it.
+ *
+ *     file ─ checked ─> storage/build ─> %016x.staged ─ opened and closed ─>
+ *
+ * A received state without sockets (a simulator): snapshot_source_new on a view, measure and read
+ * it to the end; at the other end staged_store_make with the message's index, then
+ * replica_step_snapshot; where it says no, storage_store_remove. core_config.installed ends that
+ * life, and boot_reopen begins the next one on the same disk. A crash may come between any two of
+ * these, and inside each file call.
+ *
+ * Thread: any, for as long as it takes; it touches nothing of a running store. */
+#pragma once
+
+#include "datadir/opened_store.h"
+#include "raft/types.h"
+#include "storage/build.h"
+#include "wal/log.h"
+
+struct staged_store {
+    struct storage_build_config build; /* parent, index, owner and the like; suffix is set here */
+    struct store_settings settings;
+    uint64_t term; /* of the entry with that index */
+    const struct raft_conf_state *conf;
+    /* The data of a raft snapshot; may be empty. It holds the v2 tree. If the file comes from
+     * etcd up to 3.5, or if `log` is set, the members are taken from here too. */
+    struct bytes v2_store;
+    /* If not NULL, conf and v2_store are those of the older index v2_store_index (0: both are
+     * empty), and this log has the entries from there to the file's index. */
+    struct wal_log *log;
+    uint64_t v2_store_index;
+};
+
+/* The file may be anything. *ret_reason, in the arena, is for people.
+ * Fails: ERR_CORRUPT what is in the file is no store of etcd, or of a later index; ERR_DISK_FULL;
+ * ERR_CANCELED; ERR_IO. Nothing is left then. */
+MUST err staged_store_make(const struct staged_store *self, struct bytes file, struct arena *arena,
+                           const char **ret_reason);
+/* Maps a file for it; unmapped with io_unmap. Fails: ERR_CORRUPT an empty one; ERR_NOT_FOUND,
+ * ERR_ACCESS, ERR_IO. */
+MUST err staged_file_map(const struct io_fs *fs, const char *path, struct bytes *ret_bytes);

@@ -1,0 +1,415 @@
+/* Cleaning: replaces a run of sealed segments by one without their dead records. revlog/cleaning.h
+ * says which records may go. Each call of store_clean_work does one slice of a step:
+ *
+ *     IDLE        picks the run
+ *     SAVE_DEAD   makes the dead bits of older segments durable
+ *     COPY        copies the live records into a .tmp file, then names and publishes the result
+ *     CARRY       waits until no reader has the inputs, gives the result the dead bits that were set
+ *                 meanwhile, and lets the inputs go
+ *
+ * The rename is the only step that changes which segments a start uses. Before it, a start removes
+ * the unfinished files. After it, the result's higher generation hides the inputs. */
+#include "base/bug.h"
+#include "base/check.h"
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DEAD_PERCENT            50
+#define DEAD_PERCENT_DEFRAGMENT 5
+#define CARRY_BYTES_A_ROW       4  /* 65,536 rows a slice */
+#define LAG_SEGMENTS            16 /* less than this is no reason to hurry */
+
+/* The segments that may be cleaned: closed by a frame, durable, and never the one that a start
+ * would append to. */
+static struct segment_table *table_of(const struct storage_store *self)
+{
+    struct segment_table *table = segment_table_new(self->segment_count);
+    for (unsigned i = 0; i < self->segment_count; i++) {
+        struct segment *segment = self->segments[i];
+        if (segment->name.last > self->frame.seq || segment->name.last > self->synced_seq ||
+            (!self->is_open && i + 1 == self->segment_count))
+            break;
+        segment_table_put(table, segment);
+    }
+    return table;
+}
+
+/* As far as the kept checkpoints and a floor let deletions go. */
+static uint64_t deletion_limit(const struct storage_store *self, uint64_t floor)
+{
+    uint64_t limit = self->checkpoint_seqs[1]; /* the older one; 0 where there are not two */
+    return limit < floor && !BUG(tombstone_cleaned_early) ? limit : floor;
+}
+
+/* A compaction sweeps the small buckets too. */
+static uint64_t bucket_floor(const struct storage_store *self)
+{
+    return self->bucket_floor > self->floor ? self->bucket_floor : self->floor;
+}
+
+/* Removes an unfinished result. The inputs stay as they are. */
+static void output_discard(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    if (!clean->writer.segment)
+        return;
+    /* The next try may use the same name, and marks of this one would count there. */
+    static const char *const beside[] = {".row", ".dead"};
+    for (unsigned i = 0; i < sizeof(beside) / sizeof(beside[0]); i++) {
+        char name[SEGMENT_NAME_BYTES];
+        segment_name_print(&clean->writer.segment->name, beside[i], name);
+        store_file_unlink(self, name);
+    }
+    store_unmap(self, clean->writer.segment->map);
+    segment_free(clean->writer.segment);
+    segment_writer_done(&clean->writer);
+    io_close(self->fs, clean->file.file);
+    store_file_unlink(self, clean->tmp);
+}
+
+static void ahead_close(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    if (clean->ahead.is_open)
+        io_close(self->fs, clean->ahead.file);
+    clean->ahead.is_open = false;
+    free(clean->ahead.bytes);
+    clean->ahead.bytes = NULL;
+}
+
+/* Ends cleaning until it is due again, and answers a request to defragment. */
+static void stop(struct storage_store *self)
+{
+    ahead_close(self);
+    self->clean.step = CLEAN_IDLE;
+    self->clean.due = self->clean.borrows = false;
+    if (self->clean.defragment)
+        store_reply(self)->status.cleaned = true;
+    self->clean.defragment = false;
+}
+
+/* Cleaning needs room before it frees any. It begins again in the room of a spare, if one is left.
+ */
+static void no_room(struct storage_store *self)
+{
+    if (!store_spare_remove(self)) {
+        stop(self);
+        return;
+    }
+    ahead_close(self);
+    self->clean.step = CLEAN_IDLE;
+    self->clean.borrows = true;
+}
+
+/* Picks the run that frees most. Returns false if there was nothing to do. */
+static bool start(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    bool asked = clean->defragment;
+    if (!clean->due)
+        return false;
+    if (clean->blocked) {
+        stop(self);
+        return asked;
+    }
+    struct cleaning_limits limits = {
+        .segment_bytes = store_segment_bytes(self),
+        .small_bytes = store_small_bytes(self),
+        .drop_up_to = {[MVCC_PUT] = self->floor,
+                       [MVCC_TOMBSTONE] = deletion_limit(self, self->floor),
+                       [MVCC_BUCKET_PUT] = bucket_floor(self),
+                       [MVCC_BUCKET_DELETE] = deletion_limit(self, bucket_floor(self))},
+        .dead_percent = clean->defragment ? DEAD_PERCENT_DEFRAGMENT : DEAD_PERCENT,
+        .oldest_only = self->disk_full,
+    };
+    struct segment_table *table = table_of(self);
+    bool found = cleaning_pick(table, &limits, &clean->plan);
+    if (found)
+        cleaning_run_init(&clean->run, table, &clean->plan, &limits);
+    free(table);
+    if (!found) {
+        stop(self);
+        return asked; /* its reply is to go out */
+    }
+    clean->next = 0;
+    clean->floor = self->floor;
+    clean->step = CLEAN_SAVE_DEAD;
+    return true;
+}
+
+/* Saves the dead bits of older segments, before the records that superseded theirs are dropped
+ * (cleaning.h). */
+static void save_dead(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    uint64_t save_floor = cleaning_run_save_floor(&clean->run, MVCC_PUT);
+    uint64_t save_bucket_floor = cleaning_run_save_floor(&clean->run, MVCC_BUCKET_PUT);
+    while (clean->next < clean->plan.first) {
+        struct segment *older = self->segments[clean->next++];
+        struct store_files *files = store_files_of(older);
+        uint64_t count = atomic_load_explicit(&older->dead->count, memory_order_relaxed);
+        bool saved =
+            files->saved_floor >= save_floor && (files->saved_floor >= save_bucket_floor ||
+                                                 files->saved_bucket_floor >= save_bucket_floor);
+        if (saved || count == files->saved_count || BUG(dead_bits_not_saved))
+            continue;
+        struct buf bits AUTO(buf_done);
+        buf_init(&bits, 0);
+        dead_file_encode(older, &(struct dead_file){self->floor, self->synced_seq}, &bits);
+        char name[SEGMENT_NAME_BYTES];
+        segment_name_print(&older->name, ".dead", name);
+        if (!err_ok(store_file_make(self, name, buf_bytes(&bits)))) {
+            no_room(self);
+            return;
+        }
+        files->saved_floor = self->floor;
+        files->saved_bucket_floor = self->bucket_floor;
+        files->saved_count = count;
+        return; /* one a slice */
+    }
+    store_dir_sync(self);
+    clean->step = CLEAN_COPY;
+}
+
+static uint64_t dead_bytes(const struct cleaning_run *run)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < run->count; i++)
+        bytes += atomic_load_explicit(&run->inputs[i]->dead->bytes, memory_order_relaxed);
+    return bytes;
+}
+
+/* Allocates room for the live records only. If it asked for the size of the inputs, a nearly full
+ * disk could never be cleaned. Dead records that must stay take their room as they are written. */
+static err output_begin(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    struct segment_name name = cleaning_run_name(&clean->run);
+    uint64_t bytes = cleaning_run_bytes(&clean->run);
+    char seg[SEGMENT_NAME_BYTES];
+    segment_name_print(&name, ".seg", seg);
+    int n = snprintf(clean->tmp, sizeof(clean->tmp), "%s.tmp", seg);
+    CHECK(n > 0 && n < (int)sizeof(clean->tmp));
+    clean->file = (struct io_bulk){0};
+    TRY(store_file_create(self, clean->tmp, bytes - dead_bytes(&clean->run), &clean->file.file));
+    void *address;
+    err e = io_map(self->fs, clean->file.file, IO_MAP_READ, 0, bytes, &address);
+    if (!err_ok(e))
+        store_fatal(self, "map", clean->tmp, e);
+    segment_writer_begin(&clean->writer, name, self->config.owner, self->synced_seq,
+                         store_nonce(self), bytes_of(address, bytes));
+    return OK;
+}
+
+static err output_write(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    TRY(store_bulk_write(self, &clean->file, segment_writer_planned(&clean->writer),
+                         clean->writer.out_offset, clean->tmp));
+    segment_writer_written(&clean->writer);
+    return OK;
+}
+
+/* Rows and dead bits are made durable first, because a start trusts a segment as soon as it has its
+ * name. */
+static err output_publish(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    struct segment *draft = clean->writer.segment;
+    struct segment_name name = draft->name;
+    char seg[SEGMENT_NAME_BYTES], file[SEGMENT_NAME_BYTES];
+    struct buf bytes AUTO(buf_done);
+    buf_init(&bytes, 0);
+    segment_name_print(&name, ".row", file);
+    segment_row_file_encode(draft, &name, &bytes);
+    TRY(store_file_make(self, file, buf_bytes(&bytes)));
+    bool has_dead = atomic_load_explicit(&draft->dead->count, memory_order_relaxed) > 0;
+    if (has_dead) {
+        buf_clear(&bytes);
+        segment_name_print(&name, ".dead", file);
+        dead_file_encode(draft, &(struct dead_file){clean->floor, self->synced_seq}, &bytes);
+        TRY(store_file_make(self, file, buf_bytes(&bytes)));
+        store_dir_sync(self); /* two names that are not synced may arrive in any order */
+    }
+    segment_name_print(&name, ".seg", seg);
+    err e = io_truncate(self->fs, clean->file.file, clean->writer.out_offset);
+    if (err_ok(e))
+        e = io_sync(self->fs, clean->file.file);
+    if (err_ok(e))
+        e = io_rename(self->fs, self->dir, clean->tmp, self->dir, seg);
+    if (!err_ok(e))
+        store_fatal(self, "sync and rename", seg, e);
+    store_dir_sync(self);
+
+    struct segment_dead *dead = draft->dead;
+    draft->dead = NULL;
+    struct segment *result;
+    e = store_sealed_open(self, &name, dead, &result);
+    if (!err_ok(e))
+        store_fatal(self, "open", seg, e);
+    memcpy(result->kept, clean->run.kept, sizeof(result->kept));
+    store_files_of(result)->saved_floor = clean->floor;
+    store_unmap(self, draft->map);
+    segment_free(draft);
+    segment_writer_done(&clean->writer);
+    io_close(self->fs, clean->file.file);
+    for (unsigned i = 0; i < clean->run.count; i++)
+        store_files_of(clean->run.inputs[i])->obsolete = true;
+    clean->result = result;
+    ahead_close(self);
+    clean->came_count = 0;
+    memset(clean->came, 0, sizeof(clean->came));
+    clean->carry_row = 0;
+    clean->borrows = false;
+    clean->step = CLEAN_CARRY;
+    store_publish(self, name.first, name.last, result);
+    return OK;
+}
+
+static err ahead_open(struct storage_store *self, unsigned input)
+{
+    struct store_clean *clean = &self->clean;
+    char name[SEGMENT_NAME_BYTES];
+    segment_name_print(&clean->run.inputs[input]->name, ".seg", name);
+    ahead_close(self);
+    TRY(io_open(self->fs, self->dir, name, IO_READ, 0, &clean->ahead.file));
+    clean->ahead.is_open = true;
+    clean->ahead.bytes = malloc(store_slice_bytes(self));
+    CHECK(clean->ahead.bytes != NULL);
+    clean->ahead.input = input;
+    clean->ahead.offset = 0;
+    return OK;
+}
+
+/* Reads the next two slices of the input in one go each: the mapping alone would fault them in page
+ * by page, and an unreadable page is an error here, not a signal. */
+static err read_ahead(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    const struct cleaning_run *run = &clean->run;
+    if (run->input == run->count)
+        return OK;
+    const struct segment *from = run->inputs[run->input];
+    if (!clean->ahead.is_open || clean->ahead.input != run->input)
+        TRY(ahead_open(self, run->input));
+    if (run->row == segment_row_count(from))
+        return OK;
+    uint64_t at = (uint64_t)segment_row_at(from, run->row)->offset8 * 8;
+    if (at > clean->ahead.offset)
+        clean->ahead.offset = at; /* what lies between is dead */
+    while (clean->ahead.offset < at + 2 * store_slice_bytes(self) &&
+           clean->ahead.offset < from->map.len) {
+        size_t got;
+        TRY(io_read(self->fs, clean->ahead.file, clean->ahead.bytes, store_slice_bytes(self),
+                    clean->ahead.offset, &got));
+        clean->ahead.offset += store_slice_bytes(self);
+    }
+    return OK;
+}
+
+/* Reports damaged bytes and stops cleaning. */
+static void blocked(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    const struct segment *bad = clean->run.inputs[clean->run.input];
+    segment_fault_at(bad, clean->run.row, &store_reply(self)->status.fault);
+    output_discard(self);
+    stop(self);
+    clean->blocked = true;
+}
+
+/* One slice of the copy. Damaged input stops cleaning; lack of space makes it begin again. */
+static void copy(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    if (!clean->writer.segment) {
+        if (!err_ok(output_begin(self)))
+            no_room(self);
+        return;
+    }
+    err e = read_ahead(self);
+    if (err_ok(e))
+        e = cleaning_run_copy(&clean->run, &clean->writer, store_slice_bytes(self));
+    if (!err_ok(e) && !err_is(e, ERR_LIMIT)) { /* a lack of descriptors is no damage */
+        blocked(self);
+        return;
+    }
+    if (err_ok(e))
+        e = output_write(self);
+    if (err_ok(e) && clean->run.done)
+        e = output_publish(self);
+    if (!err_ok(e)) {
+        output_discard(self);
+        no_room(self);
+    }
+}
+
+void store_clean_inputs_free(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    if (clean->step != CLEAN_CARRY)
+        return;
+    clean->step = CLEAN_IDLE; /* so that they are not taken for inputs again */
+    for (unsigned i = 0; i < clean->run.count; i++)
+        if (clean->came[i])
+            mailbox_post(&self->released, &store_files_of(clean->run.inputs[i])->node);
+    (void)store_files_reclaim(self);
+}
+
+/* The sweep may have marked records in the inputs after they were copied. Those bits are final only
+ * when the core has released all inputs. */
+static bool carry(struct storage_store *self)
+{
+    struct store_clean *clean = &self->clean;
+    (void)store_files_reclaim(self);
+    if (clean->came_count < clean->run.count)
+        return false; /* readers, or a reply that the core has not seen yet */
+    bool more = false;
+    uint32_t rows = (uint32_t)(store_slice_bytes(self) / CARRY_BYTES_A_ROW);
+    err e = cleaning_run_carry(&clean->run, clean->result, &clean->carry_row, rows, &more);
+    if (!err_ok(e)) { /* the next start makes the rows anew */
+        char name[SEGMENT_NAME_BYTES];
+        segment_name_print(&clean->result->name, ".row", name);
+        store_fatal(self, "reading the rows that went into", name, e);
+    }
+    if (!more)
+        store_clean_inputs_free(self);
+    return true;
+}
+
+bool store_clean_work(struct storage_store *self)
+{
+    switch (self->clean.step) {
+    case CLEAN_IDLE:
+        return start(self);
+    case CLEAN_SAVE_DEAD:
+        save_dead(self);
+        return true;
+    case CLEAN_COPY:
+        copy(self);
+        return true;
+    case CLEAN_CARRY:
+        return carry(self);
+    }
+    return false;
+}
+
+bool store_clean_lags(const struct storage_store *self)
+{
+    uint64_t all = 0, dead = 0;
+    for (unsigned i = 0; i < self->segment_count; i++) {
+        all += atomic_load_explicit(&self->segments[i]->end, memory_order_relaxed);
+        dead += atomic_load_explicit(&self->segments[i]->dead->bytes, memory_order_relaxed);
+    }
+    return dead * 100 > all * DEAD_PERCENT && dead > LAG_SEGMENTS * store_segment_bytes(self);
+}
+
+void store_clean_abandon(struct storage_store *self)
+{
+    if (self->clean.step == CLEAN_COPY)
+        output_discard(self);
+    if (self->clean.step != CLEAN_CARRY)
+        stop(self);
+}

@@ -1,0 +1,256 @@
+#include "base/check.h"
+#include "base/pages.h"
+#include "storage/storage_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define FILE_MODE 0600
+/* A new segment is this part of the store, so that the spares add little to its size. */
+#define SEGMENT_PART 64
+/* Segments below this part of the store are merged. That bounds their number, but does not rewrite
+ * the store each time new segments become larger. */
+#define SMALL_PART 1024
+/* The default quota. Of a larger store, only the newest changes are loaded. */
+#define PRELOAD_BYTES_MAX (UINT64_C(2) << 30)
+
+bool store_check(struct storage_store *self, err e, const char *what, const char *file)
+{
+    if (err_ok(e))
+        return false;
+    if (!err_is(e, ERR_DISK_FULL) && !err_is(e, ERR_LIMIT))
+        store_fatal(self, what, file, e);
+    return true;
+}
+
+err store_bulk_write(struct storage_store *self, struct io_bulk *bulk, struct bytes what,
+                     uint64_t offset, const char *name)
+{
+    if (store_check(self, io_bulk_write(self->fs, bulk, what, offset), "write", name))
+        return ERR_DISK_FULL;
+    return OK;
+}
+
+err store_file_create(struct storage_store *self, const char *name, uint64_t allocate_bytes,
+                      int *ret_file)
+{
+    int file;
+    if (store_check(self,
+                    io_open(self->fs, self->dir, name, IO_READ | IO_WRITE | IO_CREATE | IO_TRUNCATE,
+                            FILE_MODE, &file),
+                    "create", name))
+        return ERR_DISK_FULL;
+    if (allocate_bytes) {
+        err e = io_allocate(self->fs, file, IO_ALLOCATE_GROW, 0, allocate_bytes);
+        if (err_is(e, ERR_UNSUPPORTED)) /* then the room is taken as it is written */
+            e = io_truncate(self->fs, file, allocate_bytes);
+        if (store_check(self, e, "allocate", name)) {
+            io_close(self->fs, file);
+            store_file_unlink(self, name);
+            return ERR_DISK_FULL;
+        }
+    }
+    *ret_file = file;
+    return OK;
+}
+
+err store_file_make(struct storage_store *self, const char *name, struct bytes what)
+{
+    char tmp[STORE_FILE_NAME_BYTES];
+    int n = snprintf(tmp, sizeof(tmp), "%s.tmp", name);
+    CHECK(n > 0 && n < (int)sizeof(tmp));
+    struct io_bulk bulk = {0};
+    TRY(store_file_create(self, tmp, 0, &bulk.file));
+    err e = store_bulk_write(self, &bulk, what, 0, tmp);
+    if (err_ok(e) && store_check(self, io_sync(self->fs, bulk.file), "sync", tmp))
+        e = ERR_DISK_FULL;
+    io_close(self->fs, bulk.file);
+    if (err_ok(e) &&
+        store_check(self, io_rename(self->fs, self->dir, tmp, self->dir, name), "rename", name))
+        e = ERR_DISK_FULL;
+    if (!err_ok(e))
+        store_file_unlink(self, tmp);
+    return e;
+}
+
+void store_file_unlink(struct storage_store *self, const char *name)
+{
+    int file;
+    bool open = self->room_count < STORE_ROOMS &&
+                err_ok(io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, &file));
+    err e = io_unlink(self->fs, self->dir, name);
+    if (!err_ok(e) && !err_is(e, ERR_NOT_FOUND))
+        store_fatal(self, "unlink", name, e);
+    if (!open)
+        return;
+    self->rooms[self->room_count++] = file;
+    self->rooms_named = true;
+}
+
+bool store_room_return(struct storage_store *self)
+{
+    if (!self->room_count)
+        return false;
+    if (self->rooms_named) {
+        self->rooms_named = false;
+        store_dir_sync(self);
+    } else if (!io_bulk_give_back_some(self->fs, self->rooms[self->room_count - 1])) {
+        io_close(self->fs, self->rooms[--self->room_count]);
+    }
+    return true;
+}
+
+void store_rooms_drop(struct storage_store *self)
+{
+    while (self->room_count)
+        io_close(self->fs, self->rooms[--self->room_count]);
+}
+
+void store_dir_sync(struct storage_store *self)
+{
+    err e = io_sync_dir(self->fs, self->dir);
+    if (!err_ok(e))
+        store_fatal(self, "sync of directory", self->dir_name, e);
+}
+
+err store_file_map(struct storage_store *self, const char *name, struct bytes *ret_map)
+{
+    int file;
+    TRY(io_open(self->fs, self->dir, name, IO_READ, 0, &file));
+    struct io_stat stat;
+    void *address = NULL;
+    err e = io_stat(self->fs, file, &stat);
+    if (err_ok(e) && (stat.size_bytes == 0 || stat.size_bytes > SEGMENT_BYTES_MAX))
+        e = ERR_CORRUPT;
+    if (err_ok(e))
+        e = io_map(self->fs, file, IO_MAP_READ | IO_MAP_RANDOM, 0, stat.size_bytes, &address);
+    io_close(self->fs, file);
+    TRY(e);
+    *ret_map = bytes_of(address, stat.size_bytes);
+    return OK;
+}
+
+void store_unmap(struct storage_store *self, struct bytes map)
+{
+    if (map.len)
+        io_unmap(self->fs, (void *)(uintptr_t)map.data, map.len);
+}
+
+/* On the core, when no guard can see the segment any more. */
+static void release(struct segment *segment)
+{
+    struct store_files *files = store_files_of(segment);
+    mailbox_post(&files->store->released, &files->node);
+}
+
+void store_files_attach(struct storage_store *self, struct segment *segment)
+{
+    struct store_files *files = calloc(1, sizeof(*files));
+    CHECK(files != NULL);
+    files->store = self;
+    files->segment = segment;
+    segment->release = release;
+    segment->release_ctx = files;
+}
+
+static void files_unlink(struct storage_store *self, const struct segment *segment)
+{
+    /* The segment first: rows or dead bits without one are removed when the store is opened. */
+    static const char *const suffixes[] = {".seg", ".row", ".dead"};
+    for (unsigned i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+        char name[SEGMENT_NAME_BYTES];
+        segment_name_print(&segment->name, suffixes[i], name);
+        store_file_unlink(self, name);
+    }
+}
+
+/* A segment came back from the core. True: it is an input of the cleaning on its way, which frees
+ * it when its dead bits are carried over. */
+static bool cleaning_takes(struct storage_store *self, const struct segment *segment)
+{
+    struct store_clean *clean = &self->clean;
+    if (clean->step != CLEAN_CARRY)
+        return false;
+    for (unsigned i = 0; i < clean->run.count; i++) {
+        if (clean->run.inputs[i] != segment)
+            continue;
+        clean->came[i] = true;
+        clean->came_count++;
+        return true;
+    }
+    return false;
+}
+
+bool store_files_reclaim(struct storage_store *self)
+{
+    struct mailbox_node *node = mailbox_take(&self->released);
+    bool any = node != NULL;
+    while (node) {
+        struct store_files *files = LIST_ENTRY(node, struct store_files, node);
+        node = node->next;
+        if (cleaning_takes(self, files->segment))
+            continue;
+        struct segment *segment = files->segment;
+        store_unmap(self, segment->map);
+        store_unmap(self, segment->row_map);
+        if (files->dead_moved)
+            segment->dead = NULL;
+        if (files->obsolete)
+            files_unlink(self, segment);
+        segment_free(segment);
+        free(files);
+    }
+    return any;
+}
+
+/* The largest size of segments that is at most this part of the store. */
+static uint64_t size_for_part(const struct storage_store *self, unsigned part)
+{
+    if (self->config.segment_bytes)
+        return self->config.segment_bytes;
+    uint64_t sum = 0, bytes = SEGMENT_BYTES_LARGE;
+    for (unsigned i = 0; i < self->segment_count; i++)
+        sum += atomic_load_explicit(&self->segments[i]->end, memory_order_relaxed);
+    while (bytes > SEGMENT_BYTES_SMALL && bytes > sum / part)
+        bytes /= 2;
+    return bytes;
+}
+
+uint64_t store_segment_bytes(const struct storage_store *self)
+{
+    return size_for_part(self, SEGMENT_PART);
+}
+
+uint64_t store_small_bytes(const struct storage_store *self)
+{
+    return size_for_part(self, SMALL_PART / 2) / 2;
+}
+
+bool store_preload(struct storage_store *self)
+{
+    if (!self->preload.seq || self->preload.bytes >= PRELOAD_BYTES_MAX)
+        return false;
+    CHECK(self->segment_count > 0);
+    unsigned at = self->segment_count - 1;
+    while (at > 0 && self->segments[at]->name.first > self->preload.seq)
+        at--;
+    const struct segment *segment = self->segments[at];
+    struct bytes used = bytes_of(segment->map.data, atomic_load(&segment->end));
+    struct bytes slice = pages_part(used, self->preload.offset, store_slice_bytes(self));
+    if (!slice.len) {
+        self->preload.seq = segment->name.first - 1;
+        self->preload.offset = 0;
+        return true;
+    }
+    pages_request(slice);
+    pages_touch(bytes_skip(slice, slice.len - 1)); /* keeps the disk's queue short */
+    self->preload.offset += slice.len;
+    self->preload.bytes += slice.len;
+    return true;
+}
+
+uint64_t store_nonce(struct storage_store *self)
+{
+    return prng_next(&self->prng);
+}

@@ -1,0 +1,358 @@
+#include "watch/watch_match.h"
+
+/* ── Hashing ────────────────────────────────────────────────────────────────────────────────── */
+
+static uint64_t mix(uint64_t a, uint64_t b)
+{
+    unsigned __int128 product = (unsigned __int128)a * b;
+    return (uint64_t)product ^ (uint64_t)(product >> 64);
+}
+
+/* Multiply and fold, eight bytes a step. The seed is secret, so a client cannot choose
+ * collisions. */
+uint64_t watch_hash(uint64_t seed, struct bytes what)
+{
+    const uint64_t odd = 0x9e3779b97f4a7c15ULL;
+    uint64_t hash = seed ^ mix(what.len + odd, seed | 1);
+    size_t at = 0;
+    for (; at + 8 <= what.len; at += 8)
+        hash = mix(hash ^ bytes_get_le64(what.data + at), odd);
+    uint64_t rest = 0;
+    if (at < what.len)
+        memcpy(&rest, what.data + at, what.len - at);
+    return mix(hash ^ rest, seed ^ odd);
+}
+
+/* ── Ranges ─────────────────────────────────────────────────────────────────────────────────── */
+
+/* A number:  1 bit: is an interval | 4 bits: size class | 27 bits: place in the slab */
+#define PLACE_BITS       27
+#define PLACE_MASK       ((UINT32_C(1) << PLACE_BITS) - 1)
+#define CLASSES          (WATCH_RANGE_SLABS / 2)
+#define CLASS_STEP_BYTES ((size_t)8)
+#define INLINE_BYTES_MAX (CLASSES * CLASS_STEP_BYTES)
+
+struct watch_interval {
+    uint32_t left, right, most;
+    struct watch_range range;
+};
+
+static bool is_interval(uint32_t number)
+{
+    return number >> PLACE_BITS >= CLASSES;
+}
+
+static void *item_at(const struct watch_ranges *self, uint32_t number)
+{
+    return watch_slab_at(&self->slabs[number >> PLACE_BITS], number & PLACE_MASK);
+}
+
+static struct watch_interval *interval_at(const struct watch_ranges *self, uint32_t number)
+{
+    return item_at(self, number);
+}
+
+struct watch_range *watch_ranges_at(const struct watch_ranges *self, uint32_t number)
+{
+    return is_interval(number) ? &interval_at(self, number)->range : item_at(self, number);
+}
+
+/* The allocation that holds the bytes of a long range; NULL for any other. */
+static uint8_t *long_bytes(const struct watch_range *self)
+{
+    uint8_t *bytes = NULL;
+    size_t end_len = self->end_len < WATCH_END_OPEN ? self->end_len : 0;
+    if (self->key_len + end_len > INLINE_BYTES_MAX)
+        memcpy(&bytes, self + 1, sizeof(bytes));
+    return bytes;
+}
+
+static const uint8_t *range_bytes(const struct watch_range *self)
+{
+    const uint8_t *bytes = long_bytes(self);
+    return bytes ? bytes : (const uint8_t *)(self + 1);
+}
+
+struct mvcc_span watch_range_span(const struct watch_range *self)
+{
+    struct mvcc_span span = {.key = bytes_of(range_bytes(self), self->key_len),
+                             .kind = MVCC_SPAN_KEY};
+    if (self->end_len == WATCH_END_OPEN) {
+        span.kind = MVCC_SPAN_FROM;
+    } else if (self->end_len != WATCH_END_NONE) {
+        span.kind = MVCC_SPAN_RANGE;
+        span.end = bytes_of(range_bytes(self) + self->key_len, self->end_len);
+    }
+    return span;
+}
+
+/* As bytes_compare of the ends; open ones are greatest. */
+static int end_compare(const struct watch_range *a, const struct mvcc_span *b)
+{
+    bool a_open = a->end_len == WATCH_END_OPEN, b_open = b->kind == MVCC_SPAN_FROM;
+    if (a_open || b_open)
+        return (int)a_open - (int)b_open;
+    return bytes_compare(bytes_of(range_bytes(a) + a->key_len, a->end_len), b->end);
+}
+
+static int interval_compare(const struct watch_range *a, const struct mvcc_span *b)
+{
+    int order = bytes_compare(bytes_of(range_bytes(a), a->key_len), b->key);
+    return order ? order : end_compare(a, b);
+}
+
+static bool ends_above(const struct watch_range *self, struct bytes key)
+{
+    return self->end_len == WATCH_END_OPEN ||
+           bytes_compare(key, bytes_of(range_bytes(self) + self->key_len, self->end_len)) < 0;
+}
+
+static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *span)
+{
+    size_t end_len = span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
+    size_t len = span->key.len + end_len;
+    CHECK(len > 0); /* an empty key has become one zero byte */
+    uint32_t class = len > INLINE_BYTES_MAX ? 0 : (uint32_t)((len - 1) / CLASS_STEP_BYTES);
+    uint32_t slab = span->kind == MVCC_SPAN_KEY ? class : CLASSES + class;
+    uint32_t place = watch_slab_alloc(&self->slabs[slab]);
+    CHECK(place <= PLACE_MASK); /* twice WATCHERS_MAX */
+    uint32_t number = slab << PLACE_BITS | place;
+    struct watch_range *range = watch_ranges_at(self, number);
+    range->refs = 1;
+    range->key_len = (uint32_t)span->key.len;
+    range->end_len = span->kind == MVCC_SPAN_RANGE  ? (uint32_t)end_len
+                     : span->kind == MVCC_SPAN_FROM ? WATCH_END_OPEN
+                                                    : WATCH_END_NONE;
+    uint8_t *bytes = (uint8_t *)(range + 1);
+    if (len > INLINE_BYTES_MAX) {
+        bytes = malloc(len);
+        CHECK(bytes);
+        memcpy(range + 1, &bytes, sizeof(bytes));
+    }
+    memcpy(bytes, span->key.data, span->key.len);
+    if (end_len)
+        memcpy(bytes + span->key.len, span->end.data, end_len);
+    return number;
+}
+
+/* ── Keys ───────────────────────────────────────────────────────────────────────────────────── */
+
+static struct bytes key_of(const struct watch_ranges *self, uint32_t number)
+{
+    const struct watch_range *range = item_at(self, number);
+    return bytes_of(range_bytes(range), range->key_len);
+}
+
+static uint64_t key_hash(const void *ctx, uint32_t number)
+{
+    const struct watch_ranges *self = ctx;
+    return watch_hash(self->seed, key_of(self, number));
+}
+
+static bool key_is(const void *ctx, uint32_t number, const void *wanted)
+{
+    return bytes_equal(key_of(ctx, number), *(const struct bytes *)wanted);
+}
+
+uint32_t watch_ranges_key(const struct watch_ranges *self, struct bytes key)
+{
+    return watch_table_find(&self->table, watch_hash(self->seed, key), key_is, self, &key);
+}
+
+static uint32_t key_get(struct watch_ranges *self, const struct mvcc_span *span)
+{
+    uint32_t number = watch_ranges_key(self, span->key);
+    if (number) {
+        watch_ranges_at(self, number)->refs++;
+        return number;
+    }
+    number = range_new(self, span);
+    watch_table_add(&self->table, number, key_hash, self);
+    return number;
+}
+
+/* ── Intervals ──────────────────────────────────────────────────────────────────────────────── */
+
+static uint64_t priority(const struct watch_ranges *self, uint32_t number)
+{
+    return mix(self->seed ^ number, 0xd6e8feb86659fd93ULL);
+}
+
+static void node_settle(const struct watch_ranges *self, uint32_t number)
+{
+    struct watch_interval *node = interval_at(self, number);
+    uint32_t most = number;
+    uint32_t below[] = {node->left, node->right};
+    for (unsigned i = 0; i < 2; i++) {
+        if (!below[i])
+            continue;
+        uint32_t theirs = interval_at(self, below[i])->most;
+        struct mvcc_span span = watch_range_span(watch_ranges_at(self, most));
+        if (end_compare(watch_ranges_at(self, theirs), &span) > 0)
+            most = theirs;
+    }
+    node->most = most;
+}
+
+static uint32_t rotate(const struct watch_ranges *self, uint32_t number, bool left_up)
+{
+    struct watch_interval *node = interval_at(self, number);
+    uint32_t up = left_up ? node->left : node->right;
+    struct watch_interval *child = interval_at(self, up);
+    if (left_up) {
+        node->left = child->right;
+        child->right = number;
+    } else {
+        node->right = child->left;
+        child->left = number;
+    }
+    node_settle(self, number);
+    node_settle(self, up);
+    return up;
+}
+
+static uint32_t tree_insert(const struct watch_ranges *self, uint32_t at, uint32_t number,
+                            const struct mvcc_span *span)
+{
+    if (!at) {
+        node_settle(self, number);
+        return number;
+    }
+    struct watch_interval *node = interval_at(self, at);
+    bool left = interval_compare(&node->range, span) > 0;
+    if (left)
+        node->left = tree_insert(self, node->left, number, span);
+    else
+        node->right = tree_insert(self, node->right, number, span);
+    uint32_t child = left ? node->left : node->right;
+    if (priority(self, child) > priority(self, at))
+        return rotate(self, at, left);
+    node_settle(self, at);
+    return at;
+}
+
+/* Sinks the node to where it has one child at most, and takes it out. */
+static uint32_t tree_sink(const struct watch_ranges *self, uint32_t at)
+{
+    struct watch_interval *node = interval_at(self, at);
+    if (!node->left || !node->right)
+        return node->left ? node->left : node->right;
+    bool left_up = priority(self, node->left) > priority(self, node->right);
+    uint32_t up = rotate(self, at, left_up);
+    struct watch_interval *top = interval_at(self, up);
+    if (left_up)
+        top->right = tree_sink(self, at);
+    else
+        top->left = tree_sink(self, at);
+    node_settle(self, up);
+    return up;
+}
+
+static uint32_t tree_remove(const struct watch_ranges *self, uint32_t at, uint32_t number,
+                            const struct mvcc_span *span)
+{
+    CHECK(at);
+    if (at == number)
+        return tree_sink(self, at);
+    struct watch_interval *node = interval_at(self, at);
+    if (interval_compare(&node->range, span) > 0)
+        node->left = tree_remove(self, node->left, number, span);
+    else
+        node->right = tree_remove(self, node->right, number, span);
+    node_settle(self, at);
+    return at;
+}
+
+static uint32_t interval_get(struct watch_ranges *self, const struct mvcc_span *span)
+{
+    for (uint32_t at = self->root; at;) {
+        struct watch_interval *node = interval_at(self, at);
+        int order = interval_compare(&node->range, span);
+        if (order == 0) {
+            node->range.refs++;
+            return at;
+        }
+        at = order > 0 ? node->left : node->right;
+    }
+    uint32_t number = range_new(self, span);
+    self->root = tree_insert(self, self->root, number, span);
+    return number;
+}
+
+/* The first node of the subtree behind `after` (NULL: any) that holds the key. */
+static uint32_t tree_stab(const struct watch_ranges *self, uint32_t at, struct bytes key,
+                          const struct mvcc_span *after)
+{
+    while (at) {
+        const struct watch_interval *node = interval_at(self, at);
+        if (!ends_above(watch_ranges_at(self, node->most), key))
+            return 0;
+        if (!after || interval_compare(&node->range, after) > 0) {
+            uint32_t found = tree_stab(self, node->left, key, after);
+            if (found)
+                return found;
+            if (bytes_compare(bytes_of(range_bytes(&node->range), node->range.key_len), key) > 0)
+                return 0; /* and what is right of it begins later still */
+            if (ends_above(&node->range, key))
+                return at;
+        }
+        at = node->right;
+    }
+    return 0;
+}
+
+uint32_t watch_ranges_stab(const struct watch_ranges *self, struct bytes key, uint32_t after)
+{
+    if (!after)
+        return tree_stab(self, self->root, key, NULL);
+    struct mvcc_span span = watch_range_span(watch_ranges_at(self, after));
+    return tree_stab(self, self->root, key, &span);
+}
+
+/* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
+
+void watch_ranges_init(struct watch_ranges *self, uint64_t seed)
+{
+    *self = (struct watch_ranges){.seed = seed};
+    for (size_t i = 0; i < CLASSES; i++) {
+        size_t room = (i + 1) * CLASS_STEP_BYTES;
+        watch_slab_init(&self->slabs[i], sizeof(struct watch_range) + room);
+        watch_slab_init(&self->slabs[CLASSES + i], sizeof(struct watch_interval) + room);
+    }
+}
+
+void watch_ranges_done(struct watch_ranges *self)
+{
+    for (uint32_t slab = 0; slab < WATCH_RANGE_SLABS; slab++) {
+        /* Long ranges are of class 0. A free range has no length. */
+        for (uint32_t place = 1; slab % CLASSES == 0 && place < self->slabs[slab].next; place++)
+            free(long_bytes(watch_ranges_at(self, slab << PLACE_BITS | place)));
+        watch_slab_done(&self->slabs[slab]);
+    }
+    watch_table_done(&self->table);
+}
+
+uint32_t watch_ranges_get(struct watch_ranges *self, const struct mvcc_span *span)
+{
+    return span->kind == MVCC_SPAN_KEY ? key_get(self, span) : interval_get(self, span);
+}
+
+void watch_ranges_ref(struct watch_ranges *self, uint32_t number)
+{
+    watch_ranges_at(self, number)->refs++;
+}
+
+void watch_ranges_unref(struct watch_ranges *self, uint32_t number)
+{
+    struct watch_range *range = watch_ranges_at(self, number);
+    CHECK(range->refs > 0);
+    if (--range->refs > 0)
+        return;
+    struct mvcc_span span = watch_range_span(range);
+    if (is_interval(number))
+        self->root = tree_remove(self, self->root, number, &span);
+    else
+        watch_table_remove(&self->table, number, key_hash, self);
+    free(long_bytes(range));
+    watch_slab_free(&self->slabs[number >> PLACE_BITS], number & PLACE_MASK);
+}

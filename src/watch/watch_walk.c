@@ -1,0 +1,240 @@
+/* Walks let watchers that are behind catch up.
+ *
+ *     waiting on its stream ──> a walk ──┬─ its stream takes no more ──> waiting again
+ *                                        ├─ the walk reaches the next one ──> that one
+ *                                        └─ it reaches the live ones ──> live
+ *
+ * A walk is a position in the history, and the watchers that have had everything before it. Each
+ * change is read once for all of them. Walks take turns, one chunk each. First comes the foremost,
+ * so that a watcher that is nearly live gets there at once. Then comes the hindmost, which absorbs
+ * the walks that it reaches, so that all together read the history about twice.
+ *
+ * 1. No watcher waits for another's history. It joins an earlier walk only if that walk's distance
+ *    to it is at most its own distance to the end.
+ * 2. A walk always stands at the start of a revision, so no revision is split.
+ * 3. A walk ends with its last watcher.
+ * 4. Watchers join or change walks only between chunks. They become live only at the live position,
+ *    and only while no live chunk is being sent.
+ * 5. The watchers of a full stream take turns, and each gets what it has missed in few responses.
+ *    A response costs Go's client several times as much as an event in it, so this is what lets an
+ *    overloaded client catch up. */
+#include "base/bug.h"
+#include "watch/watch_internal.h"
+
+#include "base/check.h"
+
+/* A watcher joins a walk that is at most this many changes behind it: less than a millisecond's
+ * reading. */
+#define WALK_NEAR 1000
+/* How many watchers of a ready stream join walks before the first of them is served. */
+#define FIRST_BATCH 128
+
+static unsigned place_of(const struct watch_walks *self, const struct watch_walk *walk)
+{
+    return WATCHER_WALKED + (unsigned)(walk - self->all);
+}
+
+/* ── Joining ────────────────────────────────────────────────────────────────────────────────── */
+
+static struct watch_walk *free_walk(struct watch_walks *self)
+{
+    for (unsigned i = 0; i < WATCH_WALKS; i++)
+        if (self->all[i].count == 0)
+            return &self->all[i];
+    return NULL;
+}
+
+/* There is a free one. */
+static struct watch_walk *walk_for(struct watch_hub *hub, uint64_t seq)
+{
+    struct watch_walks *self = &hub->walks;
+    struct watch_walk *behind = NULL;
+    for (unsigned i = 0; i < WATCH_WALKS; i++) {
+        struct watch_walk *walk = &self->all[i];
+        if (walk->count && walk->seq <= seq && (!behind || walk->seq > behind->seq))
+            behind = walk;
+    }
+    uint64_t own = hub->delivered_seq > seq ? hub->delivered_seq - seq : 0;
+    if (behind && seq - behind->seq <= own + WALK_NEAR)
+        return behind;
+    struct watch_walk *walk = free_walk(self);
+    watch_numbers_done(&walk->members);
+    walk->seq = seq;
+    return walk;
+}
+
+static void join(struct watch_hub *hub, uint32_t number, struct watch_walk *walk)
+{
+    watcher_set(hub, number, place_of(&hub->walks, walk));
+    watch_numbers_push(&walk->members, number);
+}
+
+/* What came behind kept_revision is still there for a stream that was up to date then. */
+static bool is_gone(const struct watch_stream *stream, int64_t least, int64_t compact_revision)
+{
+    bool kept = !list_empty(&stream->kept_node) && least > stream->kept_revision;
+    return least < compact_revision + BUG(watch_compacted_revision_lost) && !kept;
+}
+
+static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
+                     const struct watch_stream *stream, uint32_t number)
+{
+    struct watcher *watcher = watcher_at(hub, number);
+    int64_t least = (int64_t)watcher->least;
+    uint64_t before;
+    /* The number may have been reused for another watcher. */
+    if (watcher->place != WATCHER_WAITING || watcher->stream != stream->number)
+        return OK;
+    if (is_gone(stream, least, view->compact_revision)) {
+        watcher_compacted(hub, number, view->compact_revision);
+        return OK;
+    }
+    TRY(revlog_find_revision(view->log, least - 1, view->seq, &before, NULL));
+    watcher->has_turn = true;
+    join(hub, number, walk_for(hub, before + 1));
+    return OK;
+}
+
+/* A stream's watchers join in batches that double. If all joined at once, most would find the
+ * stream full again, and one change would cost the square of their number. */
+static bool ends_batch(uint32_t entered)
+{
+    return entered >= FIRST_BATCH && (entered & (entered - 1)) == 0;
+}
+
+/* One large response can fill a stream, so only the walk that goes first may be served. If that
+ * were always the hindmost, new events would wait for the whole history of another watcher. */
+static void alternate_first_walk(struct watch_walks *self, struct watch_stream *stream)
+{
+    self->hindmost = stream->hindmost_first;
+    stream->hindmost_first = !stream->hindmost_first;
+}
+
+static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
+{
+    while (*budget > 0 && !list_empty(&hub->ready) && free_walk(&hub->walks)) {
+        struct watch_stream *stream = LIST_ENTRY(hub->ready.next, struct watch_stream, ready_node);
+        (*budget)--;
+        if (stream->blocked || !watch_stream_has_waiting(stream)) {
+            list_remove(&stream->ready_node);
+            continue;
+        }
+        if (stream->entered == 0 && stream->unserved.count > 0)
+            alternate_first_walk(&hub->walks, stream);
+        uint32_t number =
+            watch_numbers_pop(stream->unserved.count ? &stream->unserved : &stream->waiting);
+        stream->crowded &= watch_stream_has_waiting(stream);
+        TRY(enter_one(hub, view, stream, number));
+        if (ends_batch(++stream->entered) && !stream->dead) {
+            list_remove(&stream->ready_node);
+            list_push(&hub->ready, &stream->ready_node);
+            break;
+        }
+    }
+    return OK;
+}
+
+/* ── Going on ───────────────────────────────────────────────────────────────────────────────── */
+
+static bool has_arrived(const struct watch_hub *hub, const struct watch_walk *walk)
+{
+    return walk->seq + BUG(watch_arrives_early) > hub->delivered_seq;
+}
+
+/* NULL if every walk must wait for the live chunk to finish. */
+static struct watch_walk *choose(struct watch_hub *hub)
+{
+    struct watch_walks *self = &hub->walks;
+    struct watch_walk *best = NULL;
+    bool live_busy = !watch_chunk_is_empty(&hub->live);
+    for (unsigned i = 0; i < WATCH_WALKS; i++) {
+        struct watch_walk *walk = &self->all[i];
+        if (walk->count == 0 || (live_busy && has_arrived(hub, walk)))
+            continue;
+        if (!best || (self->hindmost ? walk->seq < best->seq : walk->seq > best->seq))
+            best = walk;
+    }
+    self->hindmost = !self->hindmost;
+    return best;
+}
+
+static struct watch_walk *next_ahead(struct watch_walks *self, const struct watch_walk *walk)
+{
+    struct watch_walk *ahead = NULL;
+    for (unsigned i = 0; i < WATCH_WALKS; i++) {
+        struct watch_walk *other = &self->all[i];
+        if (other != walk && other->count && other->seq >= walk->seq &&
+            (!ahead || other->seq < ahead->seq))
+            ahead = other;
+    }
+    return ahead;
+}
+
+/* Moves the walk's watchers, in slices, to another walk at the same position, or makes them live if
+ * into is NULL. */
+static void arrive(struct watch_hub *hub, struct watch_walk *walk, struct watch_walk *into,
+                   unsigned *budget)
+{
+    unsigned place = place_of(&hub->walks, walk);
+    while (*budget > 0 && walk->members.count > 0) {
+        uint32_t number = watch_numbers_pop(&walk->members);
+        (*budget)--;
+        if (watcher_at(hub, number)->place != place)
+            continue;
+        if (into)
+            join(hub, number, into);
+        else
+            watcher_set(hub, number, WATCHER_LIVE);
+    }
+}
+
+/* Between two chunks. */
+static void go_on(struct watch_hub *hub, const struct mvcc_view *view, struct watch_walk *walk,
+                  unsigned *budget)
+{
+    struct watch_walk *ahead = next_ahead(&hub->walks, walk);
+    uint64_t to_seq = hub->delivered_seq;
+    if (has_arrived(hub, walk)) {
+        arrive(hub, walk, NULL, budget);
+    } else if (ahead && ahead->seq == walk->seq) {
+        bool larger = walk->count > ahead->count;
+        arrive(hub, larger ? ahead : walk, larger ? walk : ahead, budget); /* fewer are moved */
+    } else {
+        /* Near the end, stopping to merge would save little reading and split the responses. */
+        if (ahead && ahead->seq - 1 + WALK_NEAR < to_seq)
+            to_seq = ahead->seq - 1;
+        watch_chunk_begin(&hub->walks.chunk, view, place_of(&hub->walks, walk), walk->seq, to_seq,
+                          0);
+    }
+}
+
+static err run_chunk(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
+{
+    struct watch_chunk *chunk = &hub->walks.chunk;
+    struct watch_walk *walk = watch_walk_at(hub, chunk->place);
+    bool done;
+    if (walk->count == 0) {
+        watch_chunk_drop(hub, chunk);
+        return OK;
+    }
+    TRY(watch_chunk_run(hub, chunk, view, budget, &done));
+    if (done)
+        walk->seq = chunk->last_seq + 1;
+    return OK;
+}
+
+err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
+                    bool *ret_more)
+{
+    struct watch_walks *self = &hub->walks;
+    *ret_more = true;
+    if (!watch_chunk_is_empty(&self->chunk))
+        return run_chunk(hub, view, budget);
+    TRY(enter(hub, view, budget));
+    struct watch_walk *walk = *budget > 0 ? choose(hub) : NULL;
+    if (walk)
+        go_on(hub, view, walk, budget);
+    else
+        *ret_more = false;
+    return OK;
+}
