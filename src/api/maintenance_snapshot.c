@@ -33,7 +33,6 @@
 #define PAUSE_MS      60000             /* after this pause, a client may lose its place */
 #define SNAPSHOTS_MAX 8                 /* at a time, of one front */
 #define HTTP2_CANCEL  8
-#define NS_PER_MS     UINT64_C(1000000)
 
 static struct metric snapshot_seconds = {
     .name = "etcd_disk_backend_snapshot_duration_seconds",

@@ -2,9 +2,6 @@
 
 #include <time.h>
 
-#define NS_PER_S  1000000000ULL
-#define NS_PER_MS 1000000ULL
-
 static uint64_t now_ns(clockid_t id)
 {
     struct timespec ts;

@@ -1,7 +1,7 @@
 /* Clocks, for code outside the pure core. Thread: any. */
 #pragma once
 
-#include <stdint.h>
+#include "base/units.h"
 
 uint64_t clock_mono_ns(void);
 uint64_t clock_mono_ms(void);

@@ -33,8 +33,6 @@
 #define RATE_FIRST    100
 #define RATE_EACH     100
 #define SUFFIX_BYTES  3 /* what ends a line: braces and the newline */
-#define NS_PER_S      1000000000ULL
-#define NS_PER_MS     1000000ULL
 #define LEVEL_NOTHING (LOG_FATAL + 1)
 
 static const char *const level_names[] = {"debug",  "info",  "warn", "error",

@@ -1,9 +1,9 @@
 #include "base/time_text.h"
 
+#include "base/units.h"
+
 #include <stdio.h>
 #include <time.h>
-
-#define NS_PER_S INT64_C(1000000000)
 
 size_t time_text_format(uint64_t wall_ns, char ret_text[TIME_TEXT_BYTES])
 {

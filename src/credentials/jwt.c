@@ -7,6 +7,7 @@
 #include "base/crc.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/units.h"
 #include "credentials/jwt_key.h"
 #include "wire/base64.h"
 #include "wire/json.h"
@@ -20,7 +21,6 @@
 #define ARENA_BYTES     2048
 #define JSON_DEPTH_MAX  32
 #define TOKEN_BYTES_MIN 64 /* the shortest signature and header are longer */
-#define NS_PER_S        1000000000
 
 struct jwt {
     struct jwt_key key;

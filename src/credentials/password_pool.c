@@ -21,9 +21,8 @@
 #include <stdlib.h>
 
 #define WORKERS_MAX   64
-#define NICE_MOST     39   /* reaches the lowest priority from any other */
-#define WRITTEN_MS    1000 /* rule 7 holds for this long after a write */
-#define NS_PER_S      1000000000U
+#define NICE_MOST     39                 /* reaches the lowest priority from any other */
+#define WRITTEN_MS    1000               /* rule 7 holds for this long after a write */
 #define HELP_NS       UINT64_C(10000000) /* the dispatcher begins no further job after this */
 #define REST_FACTOR   4                  /* it rests this many times as long as it has worked */
 #define STARVED_SHARE 10                 /* workers starve below one tenth of a core */

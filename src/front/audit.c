@@ -10,8 +10,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define NS_PER_S 1000000000U
-
 /* A method that is not named here is recorded. A snapshot changes nothing, but takes all data. */
 static const char *const reading_methods[] = {
     "Range",       "RangeStream", "Watch",    "LeaseKeepAlive", "LeaseTimeToLive",

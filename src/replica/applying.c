@@ -2,6 +2,7 @@
  * entry that needs more continues in the next pass. */
 #include "base/bug.h"
 #include "base/metrics.h"
+#include "base/units.h"
 #include "replica/replica_internal.h"
 #include "state/op_metrics.h"
 #include "state/plain_password.h"
@@ -10,8 +11,6 @@
 
 /* etcd's histograms here count milliseconds. metric_observe_ns counts seconds, so the values are
  * scaled. */
-#define NS_PER_S  UINT64_C(1000000000)
-#define NS_PER_MS UINT64_C(1000000)
 static struct metric compaction_ms = {
     .name = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
     .help = "How long compactions took until all that they let go was marked.",

@@ -24,12 +24,10 @@
  *    could grant leases faster than they end. */
 #include "base/bug.h"
 #include "base/metrics.h"
+#include "base/units.h"
 #include "replica/replica_internal.h"
 
 #include <stdlib.h>
-
-#define MS_PER_S UINT64_C(1000)
-#define NS_PER_S UINT64_C(1000000000)
 
 /* A question that could not be answered at once. */
 struct lease_ask {

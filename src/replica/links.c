@@ -1,9 +1,8 @@
 #include "base/bug.h"
+#include "base/units.h"
 #include "replica/replica_internal.h"
 
 #include <inttypes.h>
-
-#define US_PER_MS UINT64_C(1000)
 
 /* --- probes ------------------------------------------------------------------------------ */
 

@@ -2,8 +2,7 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
-
-#define NS_PER_MS 1000000
+#include "base/units.h"
 
 static struct metric inflight = {.name = "etcd_disk_defrag_inflight",
                                  .help = "Whether the store is being defragmented.",

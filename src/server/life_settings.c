@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/etcd_version.h"
+#include "base/units.h"
 #include "config/config.h"
 
-#define NS_PER_MS           1000000
 #define MIN_CLUSTER_VERSION "3.0.0"
 /* Before 3.6, etcd hashes tombstones at the compacted revision differently. */
 #define CORRUPT_CHECK_VERSION ((struct cluster_version){3, 6})

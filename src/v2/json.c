@@ -2,14 +2,13 @@
 #include "v2/v2_internal.h"
 
 #include "base/time_text.h"
+#include "base/units.h"
 #include "state/ids.h"
 #include "wire/json.h"
 #include "wire/splice.h"
 
 #include <stdio.h>
 #include <time.h>
-
-#define NS_PER_S INT64_C(1000000000)
 
 static const char *const actions[] = {
     [V2_GET] = "get",

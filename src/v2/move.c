@@ -1,6 +1,7 @@
 #include "v2/move.h"
 
 #include "base/crc.h"
+#include "base/units.h"
 #include "mvcc/range.h"
 #include "state/v2_tree.h"
 #include "v2/account.h"
@@ -10,7 +11,6 @@
 #include <limits.h>
 
 #define STEP_BYTES ((size_t)256 << 10)
-#define NS_PER_S   INT64_C(1000000000)
 #define CLIENTS    BYTES_LIT(V2_TREE_CLIENTS)
 #define AUTH       BYTES_LIT(V2_TREE_AUTH)
 /* The file /2/X is the key AUTH_PREFIX X, and its value is the same text. */

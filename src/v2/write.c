@@ -23,7 +23,6 @@ enum { FIELD_TXN = 6, FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 /* Plans that others' writes spoil before a request is given up. */
 #define TRIES_MAX 1000
 #define TTL_MAX_S UINT64_C(9000000000)
-#define NS_PER_S  INT64_C(1000000000)
 /* A transaction holds up to three values: the node's, and in the event that and the one before. It
  * stays below the largest entry that the log takes. */
 #define VALUE_BYTES_MAX ((uint64_t)20 << 20)

@@ -17,8 +17,6 @@
 #define READ_BYTES         (256 << 10)
 #define HOST_BYTES_MAX     64
 #define WRITE_IOVECS       64
-#define NS_PER_MS          1000000
-#define NS_PER_S           1000000000.0
 
 enum phase { PHASE_CONNECT, PHASE_WARM_UP, PHASE_MEASURE, PHASE_FINISH };
 enum stage_order { ORDER_INPUT = 10, ORDER_OUTPUT = 20 };

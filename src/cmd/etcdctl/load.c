@@ -16,7 +16,6 @@
 #define ARENA_BYTES      4096
 #define CALLS_PER_CLIENT 100 /* on one connection */
 #define TICK_MS          1
-#define NS_PER_S         1e9
 
 /* One request after the other. */
 struct slot {

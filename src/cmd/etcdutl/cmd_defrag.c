@@ -5,8 +5,6 @@
 #include "offline/rewrite.h"
 #include "tool/tool_log.h"
 
-#define NS_PER_MS 1000000
-
 const struct flag defrag_flags[] = {
     STRING_FLAG(struct data_dir_options, data_dir, "data-dir", "",
                 "the member's data directory (required)"),

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/etcd_version.h"
+#include "base/units.h"
 #include "cli/version.h"
 #include "tool/prompt.h"
 #include "tool/srv_endpoints.h"
@@ -15,8 +16,6 @@
 #include <unistd.h>
 
 extern char **environ;
-
-#define NS_PER_MS 1000000
 
 #define O struct ctl_options
 const struct flag ctl_flags[] = {
