@@ -274,7 +274,11 @@ static err ahead_open(struct storage_store *self, unsigned input)
     char name[SEGMENT_NAME_BYTES];
     segment_name_print(&clean->run.inputs[input]->name, ".seg", name);
     ahead_close(self);
-    TRY(io_open(self->fs, self->dir, name, IO_READ, 0, &clean->ahead.file));
+    err e = io_open(self->fs, self->dir, name, IO_READ, 0, &clean->ahead.file);
+    if (err_is(e, ERR_NOT_FOUND))
+        return e;
+    if (store_check(self, e, "open", name)) /* any other refusal says nothing of the file's bytes */
+        return ERR_DISK_FULL;
     clean->ahead.is_open = true;
     clean->ahead.bytes = malloc(store_slice_bytes(self));
     CHECK(clean->ahead.bytes != NULL);
@@ -332,7 +336,7 @@ static void copy(struct storage_store *self)
     err e = read_ahead(self);
     if (err_ok(e))
         e = cleaning_run_copy(&clean->run, &clean->writer, store_slice_bytes(self));
-    if (!err_ok(e) && !err_is(e, ERR_LIMIT)) { /* a lack of descriptors is no damage */
+    if (!err_ok(e) && !err_is(e, ERR_DISK_FULL) && !err_is(e, ERR_LIMIT)) {
         blocked(self);
         return;
     }

@@ -393,7 +393,7 @@ void storage_store_loaded(struct storage_store *self, struct tail *tail)
     }
 }
 
-/* ── Birth and death: see store_open.c for the former ───────────────────────────────────────── */
+/* ── Birth and death: see recovery.c for the former ───────────────────────────────────────── */
 
 static void jobs_drop(struct storage_store *self)
 {

@@ -132,6 +132,9 @@ class Calls:
         if how == IS_FORGOTTEN and struck:
             self.forgotten(member)
         fault.clear()
+        if struck and (call, how, number) == ("pread64", FAILS, errno.EIO) and member.alive():
+            member.kill()  # it takes unreadable bytes for damaged until a start has read them again
+            member.start()
         self.come_back(member, blow)
 
     def come_back(self, member, blow):

@@ -433,6 +433,37 @@ static void cleaning_keeps_up_with_steady_writes(void **state)
     free(fixture);
 }
 
+static unsigned opens_to_refuse;
+
+static err open_unless_full(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,
+                            int *ret_file)
+{
+    if (opens_to_refuse && flags == IO_READ && strstr(name, ".seg")) {
+        opens_to_refuse--;
+        return ERR_DISK_FULL;
+    }
+    return io_fs_real.open(ctx, dir, name, flags, mode, ret_file);
+}
+
+static void an_input_that_cannot_be_opened_for_want_of_room_is_no_damage(void **state)
+{
+    struct io_fs fs = io_fs_real;
+    fs.open = open_unless_full;
+    struct fixture *fixture = fixture_new(16384);
+    fixture->config.fs = &fs;
+    restart(fixture);
+    fixture_changes(fixture, 1500);
+    sync_now(fixture);
+    opens_to_refuse = 1;
+    fixture_sweep(fixture, fixture->model.seq - 200);
+    fixture_run(fixture, true);
+    assert_int_equal(opens_to_refuse, 0);
+    assert_int_equal(fixture->status.fault.seq, 0);
+    assert_true(fixture_assert_log(fixture, fixture->model.seq) > 500);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 /* Deletes 3,000 keys, each of which was put just once. */
 static void delete_many(struct fixture *fixture)
 {
@@ -662,6 +693,7 @@ int main(void)
         cmocka_unit_test(defragment_seals_and_cleans),
         cmocka_unit_test(damaged_rows_are_made_anew),
         cmocka_unit_test(what_a_segment_has_lost_is_told),
+        cmocka_unit_test(an_input_that_cannot_be_opened_for_want_of_room_is_no_damage),
         cmocka_unit_test(cleaning_does_not_launder_rot),
         cmocka_unit_test(rot_in_what_a_cleaning_relied_on_is_refused),
     };
