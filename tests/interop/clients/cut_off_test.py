@@ -24,9 +24,9 @@ PUT_ONCE = foreign.SOURCES / "put_once"
 PROGRAMS = {"go-3.5": "go-caller-3.5", "go-3.6": "go-caller-3.6", "go-3.7": "go-caller", "node": "node", "java": "java"}
 
 
-def declined_puts(member):
+def declined(member, method):
     return sum(count for name, count in member.metrics().items()
-               if name.startswith("grpc_server_handled_total") and '"Put"' in name and '"Unavailable"' in name)
+               if name.startswith("grpc_server_handled_total") and '"%s"' % method in name and '"Unavailable"' in name)
 
 
 def output_of(*command, **environment):
@@ -35,23 +35,25 @@ def output_of(*command, **environment):
 
 
 def go(program, cluster, cut_off):
-    """On all endpoints. No call fails, although many come to the wrong member first."""
-    before = declined_puts(cut_off)
-    with subprocess.Popen([foreign.program(program), cluster.endpoints(), "both", "50"], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, text=True) as caller:
-        wait_for(lambda: declined_puts(cut_off) >= before + 10, "puts come to the member")
-        calls = caller.communicate()[0].splitlines()[1:]
-    assert len(calls) >= 10 and not [call for call in calls if len(call.split()) > 3], calls
+    """On all endpoints. No call fails, although many come to the wrong member first. The kinds do not take turns,
+    because the client's round robin could then bring only one of them to that member."""
+    for kind, method in ("put", "Put"), ("get", "Range"):
+        enough = declined(cut_off, method) + 10
+        with subprocess.Popen([foreign.program(program), cluster.endpoints(), kind, "50"], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True) as caller:
+            wait_for(lambda: declined(cut_off, method) >= enough, kind + "s come to the member")
+            calls = caller.communicate()[0].splitlines()[1:]
+        assert len(calls) >= 10 and not [call for call in calls if len(call.split()) > 3], calls
 
 
 def go_3_4(cluster, cut_off):
     """Debian's etcdctl has that library. Each run picks the member that it has connected to first."""
-    before = declined_puts(cut_off)
+    before = declined(cut_off, "Put")
 
     def put_meets_member():
         assert output_of(debian_etcdctl(), "--endpoints=" + cluster.endpoints(), "--command-timeout=60s", "put", "k",
                          "v") == "OK"
-        return declined_puts(cut_off) > before
+        return declined(cut_off, "Put") > before
     wait_for(put_meets_member, "a put comes to the member", 5 * PATIENCE_S)
 
 
