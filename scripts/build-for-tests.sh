@@ -32,7 +32,7 @@ configure_checked() { # more flags for the compiler, options of meson...
 case $kind in
 plain)
     build=build-test
-    configure -Dwerror=true
+    configure -Dwerror=true -Ddebug=false -Dc_args=-g1
     ;;
 asan) configure_checked -fno-sanitize-recover=undefined -Db_sanitize=address,undefined ;;
 tsan) configure_checked "" -Db_sanitize=thread -Dpauses=true ;;

@@ -2,14 +2,15 @@
 # Runs every gate over the tree, and shows for each that it fails on a bad sample, so that none can
 # rot silently. clang-tidy reads what has changed (scripts/changed.sh).
 #   --quick  the slow gates read only uncommitted files
-#   --all    clang-tidy reads all of src
+#   --all    clang-tidy reads all of src, and looks deeper
 # Ends with `N passed, N failed, N skipped`.
 set -u
 cd "$(dirname "$0")/.."
+depth=""
 case "${1:-}" in
 "") changed=$(scripts/changed.sh) ;;
 --quick) changed=$(scripts/changed.sh --uncommitted) ;;
---all) changed=$(find src -name '*.c') ;;
+--all) changed=$(find src -name '*.c') depth=--deep ;;
 *)
     echo "usage: scripts/gates.sh [--quick | --all]" >&2
     exit 2
@@ -85,7 +86,7 @@ else
 fi
 refuses "warnings: a bad sample" conversion gcc $warnings -fsyntax-only tests/gates/bad_warning.c
 holds "warnings: clang's build" scripts/build-for-tests.sh clang
-[ -z "$to_tidy" ] || holds "tidy: $(echo $to_tidy | wc -w) files" scripts/tidy.sh $to_tidy
+[ -z "$to_tidy" ] || holds "tidy: $(echo $to_tidy | wc -w) files" scripts/tidy.sh $depth $to_tidy
 refuses "tidy: a bad sample" "after it is freed" scripts/tidy.sh --alone tests/gates/bad_tidy.c
 rm -rf build-clang/gate # the bad samples of an earlier run
 holds "symbols: the tree" scripts/symbols.sh build-clang

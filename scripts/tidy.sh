@@ -2,6 +2,7 @@
 # clang-tidy over the files named, or over all of src. The flags and the generated headers come
 # from clang's own build of the tree. A file that has passed is read again only after it, or a header
 # of it, has changed.
+#   --deep   the analyzer follows eleven times as many paths of a function, in four times the time
 #   --alone  files outside the build: the language's flags only
 # Each file has a process of its own: clang-tidy 14 takes a va_list for
 # uninitialized when it reads several.
@@ -15,6 +16,12 @@ if [ "${1:-}" = --alone ]; then
     exit
 fi
 
+export nodes=20000
+if [ "${1:-}" = --deep ]; then
+    shift
+    nodes=225000 # the analyzer's default
+fi
+
 scripts/build-for-tests.sh clang
 [ $# -gt 0 ] || set -- $(find src -name '*.c')
 findings=$(mktemp)
@@ -25,8 +32,10 @@ jq -r '[.[] | {key: (.file | ltrimstr("../")), value: .output}] | from_entries a
     | $ARGS.positional[] | "\(.) \($objects[.] // "none")"' build-clang/compile_commands.json --args "$@" |
     xargs -P "$(nproc)" -L1 sh -c '
         object=build-clang/$2
-        [ "$object.tidy" -nt "$object" ] && [ "$object.tidy" -nt .clang-tidy ] && exit
-        clang-tidy-14 --quiet -p build-clang "$1" 2>/dev/null || exit 1
-        [ ! -f "$object" ] || touch "$object.tidy"' sh >"$findings" || status=1
+        passed=$object.tidy-$nodes
+        [ "$passed" -nt "$object" ] && [ "$passed" -nt .clang-tidy ] && exit
+        clang-tidy-14 --quiet -p build-clang --extra-arg=-Xclang --extra-arg=-analyzer-config \
+            --extra-arg=-Xclang --extra-arg=max-nodes=$nodes "$1" 2>/dev/null || exit 1
+        [ ! -f "$object" ] || touch "$passed"' sh >"$findings" || status=1
 sort -u "$findings"
 exit $status

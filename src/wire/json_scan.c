@@ -232,7 +232,7 @@ static err unescape(struct json_scan *self, struct bytes raw, struct bytes *ret_
             continue;
         }
         at++;
-        uint32_t rune;
+        uint32_t rune = 0;
         TRY(unescape_one(&at, end, &rune));
         n += utf8_put(to + n, rune);
     }
