@@ -89,8 +89,10 @@ class Caller:
         return sorted((c.ended - c.began) * 1e3 for c in self.calls if c.kind == kind and c.began >= since)
 
     def gap_ms(self, since: float) -> float:
-        """The longest time without an acknowledged Put."""
-        ends = sorted(c.ended for c in self.calls if c.kind == "put" and not c.failed and c.ended > since)
+        """The longest time without an acknowledged Put, while calls were begun. A sick member may decline its last
+        calls later than that, and the client then repeats them."""
+        until = max(c.began for c in self.calls)
+        ends = sorted(c.ended for c in self.calls if c.kind == "put" and not c.failed and since < c.ended <= until)
         assert ends, "writes do not go on"
         return max(later - earlier for earlier, later in pairwise([since] + ends)) * 1e3
 
