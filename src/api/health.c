@@ -197,7 +197,7 @@ static void health_run(struct request *request, const struct health *self)
         health_answer(request, ""); /* a probe of liveness: a restart does not mend a value */
     else if (is_damaged(view) && !excluded(self, "CORRUPT"))
         health_answer(request, err_text(ERR_CORRUPT));
-    else if (view->is_learner)
+    else if (replica_view_awaits_promotion(view))
         health_pass_if_started(request);
     else if (view->leader_id == 0)
         health_answer(request, "RAFT NO LEADER");
@@ -223,7 +223,7 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
             return err_text(ERR_AUTH_STATE_INCOMPLETE);
         return sickness_of(view) ? sickness_of(view) : read_failure;
     case CHECK_LEARNER:
-        return view->is_learner ? "not supported for learner" : NULL;
+        return replica_view_awaits_promotion(view) ? "not supported for learner" : NULL;
     }
     return NULL;
 }

@@ -156,7 +156,7 @@ static void range_after_barrier(struct request *request, const struct replica_re
 static void kv_range(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *range = (const void *)message;
-    if (front_view(request->front)->is_learner && !range->serializable) {
+    if (replica_view_awaits_promotion(front_view(request->front)) && !range->serializable) {
         request_fail(request, ERR_NOT_SUPPORTED_FOR_LEARNER);
         return;
     }

@@ -33,6 +33,11 @@ X(two_changes_at_once, "a change of members is taken while another is not applie
 X(new_leader_changes, "a new leader forgets that its log may hold a change that is not applied")
 X(learner_unready, "a learner is promoted though it lacks much of the log")
 X(learner_counts, "a learner counts as a voter for commits")
+X(learner_confirms_reads, "a learner's answer counts towards the quorum of a read")
+X(slow_learner_asks, "a learner asks for its promotion however long its barriers take")
+X(replica_promoted, "a read replica is promoted like any learner")
+X(unreported_promoted, "a learner is promoted before it has reported whether it is a read replica")
+X(limits_not_compared, "a learner is added although members differ in --max-learners")
 X(member_never_called,
   "a change of members is told in the pass that applies it alone: a long request behind it keeps "
   "the view back, and nobody connects to the new member")

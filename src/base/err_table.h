@@ -27,7 +27,11 @@ X(ERR_MEMBER_NOT_FOUND, 5, "etcdserver: member not found")
 X(ERR_MEMBER_NOT_LEARNER, 9, "etcdserver: can only promote a learner member")
 X(ERR_LEARNER_NOT_READY, 9,
   "etcdserver: can only promote a learner member which is in sync with leader")
+X(ERR_LEARNER_IS_REPLICA, 9,
+  "etcdserver: can only promote a learner member which is not a read replica")
 X(ERR_TOO_MANY_LEARNERS, 9, "etcdserver: too many learner members in cluster")
+X(ERR_LEARNER_LIMITS_DIFFER, 9,
+  "etcdserver: cannot add a learner while members differ in --max-learners")
 X(ERR_CLUSTER_ID_MISMATCH, 9, "etcdserver: cluster ID mismatch")
 X(ERR_REQUEST_TOO_LARGE, 3, "etcdserver: request is too large")
 X(ERR_REQUEST_TOO_MANY_REQUESTS, 2, "etcdserver: too many requests")

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/url.h"
 #include "observe/log_outputs.h"
+#include "replica/learners.h"
 #include "state/members.h"
 
 struct str_list {
@@ -125,6 +126,8 @@ static inline int64_t config_lease_ttl_min_s(const struct config *self)
     uint64_t ticks = 3 * (self->election_timeout_ms / self->heartbeat_interval_ms) / 2;
     return (int64_t)((ticks * self->heartbeat_interval_ms + 999) / 1000);
 }
+/* --learner-role, with its default filled in. */
+enum learner_role config_learner_role(const struct config *self);
 /* The version that --cluster-version-max names; major 0: it is not set.
  * Fails: ERR_SYNTAX, which config_load has refused. */
 MUST err config_version_max(const struct config *self, struct cluster_version *ret_version);

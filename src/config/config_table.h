@@ -62,6 +62,8 @@ X(DURATION, raft_read_timeout_ns, "raft-read-timeout", "5s", "-", LIVE,
 X(DURATION, raft_write_timeout_ns, "raft-write-timeout", "5s", "-", LIVE,
   "write timeout of member connections; at least 5s")
 X(INT, max_learners, "max-learners", "1", NULL, LIVE, "maximum number of learners")
+X(STR, learner_role, "learner-role", "", NULL, LIVE,
+  "what this member does as a learner: wait, promote or replica; empty means promote with join, and wait without")
 X(UINT, snapshot_catchup_entries, "snapshot-catchup-entries", "5000", NULL, LIVE,
   "log entries kept for slow members")
 X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in memory")
@@ -72,6 +74,8 @@ X(URLS, advertise_peer_urls, "initial-advertise-peer-urls", "http://localhost:23
 X(STR, initial_cluster, "initial-cluster", "", NULL, LIVE, "NAME=URL list of the first members")
 X(STR, initial_cluster_state, "initial-cluster-state", "new", NULL, LIVE,
   "new to found a cluster, existing to join one")
+X(URLS, join, "join", "", NULL, LIVE,
+  "peer URLs of members of the cluster to join; takes the place of initial-cluster and its state")
 X(STR, initial_cluster_token, "initial-cluster-token", "etcd-cluster", NULL, LIVE,
   "distinguishes clusters with the same URLs; must be equal on all members")
 X(URLS, advertise_client_urls, "advertise-client-urls", "http://localhost:2379", NULL, LIVE,

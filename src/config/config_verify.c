@@ -123,6 +123,9 @@ static err verify_choices(struct config *self, const char **ret_reason)
     }
     if (config_auto_repair(self) == AUTO_REPAIR_OFF && strcmp(self->auto_repair, "off") != 0)
         return refuse(ret_reason, "--auto-repair must be off, store or all");
+    enum learner_role role;
+    if (self->learner_role[0] && !err_ok(learner_role_parse(self->learner_role, &role)))
+        return refuse(ret_reason, "--learner-role must be wait, promote or replica");
     if (strcmp(self->discovery_fallback, "exit") != 0)
         return refuse(ret_reason, "--discovery-fallback must be exit");
     const struct tls_settings tls = {.cipher_suites = self->cipher_suites.items,
@@ -293,6 +296,14 @@ err config_version_max(const struct config *self, struct cluster_version *ret_ve
         return ERR_SYNTAX;
     *ret_version = version;
     return OK;
+}
+
+enum learner_role config_learner_role(const struct config *self)
+{
+    enum learner_role role = self->join.count ? LEARNER_PROMOTE : LEARNER_WAIT;
+    if (self->learner_role[0])
+        CHECK(err_ok(learner_role_parse(self->learner_role, &role)));
+    return role;
 }
 
 static err verify_discovery(const struct config *self, const char **ret_reason)

@@ -1,5 +1,6 @@
 #include "datadir/join.h"
 
+#include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "datadir/remedy.h"
@@ -148,6 +149,15 @@ static const char *cluster_text(struct arena *arena, uint64_t cluster_id,
     return arena_printf(arena, "%s] RemovedMemberIDs:[]}", text);
 }
 
+/* This member's peer URLs. */
+static const struct url_list *own_urls(const struct join *self)
+{
+    for (size_t i = 0; self->list && i < self->list->count; i++)
+        if (strcmp(self->list->members[i].name, self->config->name) == 0)
+            return &self->list->members[i].peer_urls;
+    return &self->config->advertise_peer_urls;
+}
+
 /* Finds our id by our URLs. Every member must appear in --initial-cluster. */
 static err match(const struct join *self, const struct membership *members, uint64_t *ret_member_id,
                  const char **ret_why)
@@ -173,6 +183,65 @@ static err match(const struct join *self, const struct membership *members, uint
             *ret_member_id = m->id;
     }
     return OK;
+}
+
+/* What --initial-cluster would have said, for the checks that it gets. */
+static struct cluster_list list_of(const struct join *self, const struct membership *members,
+                                   uint64_t own_id)
+{
+    struct cluster_list list = {ARENA_ARRAY(self->arena, struct cluster_member, members->count), 0};
+    for (size_t i = 0; i < members->count; i++) {
+        const struct member *m = &members->members[i];
+        struct cluster_member *to = &list.members[list.count];
+        const char *unused;
+        to->name = m->id == own_id ? self->config->name : m->name;
+        list.count += m->peer_urls.count &&
+                      err_ok(url_list_parse(self->arena, bytes_str(m->peer_urls.items[0]),
+                                            &to->peer_urls, &unused));
+    }
+    return list;
+}
+
+/* The same for --join, which knows no list to compare with. */
+static err match_own(const struct join *self, const struct answer *answer, uint64_t *ret_member_id,
+                     const char **ret_reason)
+{
+    const struct config *config = self->config;
+    const struct membership *members = answer->members;
+    const struct learner_report *theirs = &answer->result.learners;
+    const struct member *own = NULL, *namesake = NULL;
+    for (size_t i = 0; i < members->count; i++) {
+        if (urls_equal(self->arena, own_urls(self), members->members[i].peer_urls))
+            own = &members->members[i];
+        else if (strcmp(members->members[i].name, config->name) == 0)
+            namesake = &members->members[i];
+    }
+    char id[ID_TEXT_MAX];
+    const char *urls = url_list_join(self->arena, own_urls(self));
+    if (namesake)
+        *ret_reason =
+            arena_printf(self->arena,
+                         "member %s is named %s too, and has other peer URLs; choose another "
+                         "--name, or run etcdctl member replace %s --peer-urls %s",
+                         id_text(namesake->id, id), config->name, config->name, urls);
+    else if (!own)
+        *ret_reason = arena_printf(self->arena,
+                                   "the cluster has no member with the peer URLs %s; first run "
+                                   "etcdctl member add %s --peer-urls %s %s",
+                                   urls, config->name, urls,
+                                   config_learner_role(config) == LEARNER_REPLICA ? "--learner"
+                                                                                  : "--promote");
+    else if (theirs->has_limit && theirs->limit != config->max_learners)
+        *ret_reason =
+            arena_printf(self->arena, "the cluster runs with --max-learners=%u; set the same here",
+                         theirs->limit);
+    else {
+        const struct cluster_list list = list_of(self, members, own->id);
+        *ret_member_id = own->id;
+        return cluster_list_check(self->arena, &list, config, false, ret_reason).code ? ERR_MISMATCH
+                                                                                      : OK;
+    }
+    return ERR_MISMATCH;
 }
 
 static uint64_t patient_ms(const struct join *self, uint64_t timeout_ms)
@@ -233,6 +302,8 @@ static err advise(const struct join *self, err e)
     const char *way_out =
         err_is(e, ERR_EXISTS) ? "check --data-dir and --wal-dir, and that their disks are mounted; "
                                 "if the data is lost, " REMEDY_REPLACE
+        : self->seeds ? "check that --join names a running member, and that the cluster lists "
+                        "--initial-advertise-peer-urls"
         : err_is(e, ERR_UNREACHABLE)
             ? "start the other members, and check their peer URLs in --initial-cluster"
             : "set --initial-cluster as etcdctl member add has printed it, and check this member's "
@@ -250,16 +321,19 @@ static err refuse_bootstrapped(const struct join *self, uint64_t id, const char 
     return ERR_EXISTS;
 }
 
-static err check_members(const struct join *self, const struct membership *members,
-                         uint64_t cluster_id, uint64_t *ret_member_id, const char **ret_reason)
+static err check_members(const struct join *self, const struct answer *answer,
+                         uint64_t *ret_member_id, const char **ret_reason)
 {
+    const struct membership *members = answer->members;
     const char *why = "";
     uint64_t id = 0;
-    err e = match(self, members, &id, &why);
-    if (e.code) {
-        *ret_reason = arena_printf(self->arena, "error validating peerURLs %s: %s",
-                                   cluster_text(self->arena, cluster_id, members), why);
-        return e;
+    if (self->seeds) {
+        TRY(match_own(self, answer, &id, ret_reason));
+    } else if (!err_ok(match(self, members, &id, &why))) {
+        *ret_reason =
+            arena_printf(self->arena, "error validating peerURLs %s: %s",
+                         cluster_text(self->arena, answer->result.cluster_id, members), why);
+        return ERR_MISMATCH;
     }
     if (!err_ok(check_version(self, members, id))) {
         *ret_reason = "incompatible with current running cluster";
@@ -273,6 +347,13 @@ static err check_members(const struct join *self, const struct membership *membe
      * be removed and added under a new id. etcd starts, then dies at the first heartbeat. */
     if (membership_find(members, id)->client_urls.count)
         return refuse_bootstrapped(self, id, ret_reason);
+    if (config_learner_role(self->config) == LEARNER_REPLICA &&
+        !membership_find(members, id)->learner) {
+        *ret_reason =
+            "--learner-role=replica, but this member was added as a voter; remove it, and add it "
+            "with --learner";
+        return ERR_MISMATCH;
+    }
     *ret_member_id = id;
     return OK;
 }
@@ -280,20 +361,17 @@ static err check_members(const struct join *self, const struct membership *membe
 /* Returns the id of the unstarted member that has our URLs, or 0. */
 static uint64_t known_as(const struct join *self, const struct membership *members)
 {
-    for (size_t i = 0; i < self->list->count; i++) {
-        const struct cluster_member *own = &self->list->members[i];
-        if (strcmp(own->name, self->config->name) != 0)
-            continue;
-        for (size_t j = 0; j < members->count; j++)
-            if (members->members[j].client_urls.count == 0 &&
-                urls_equal(self->arena, &own->peer_urls, members->members[j].peer_urls))
-                return members->members[j].id;
-    }
+    for (size_t i = 0; i < members->count; i++)
+        if (members->members[i].client_urls.count == 0 &&
+            urls_equal(self->arena, own_urls(self), members->members[i].peer_urls))
+            return members->members[i].id;
     return 0;
 }
 
 /* What members have said so far. */
 struct joined {
+    const char **urls; /* to ask, in order; room for PEER_FETCH_URLS_MAX */
+    size_t url_count;
     struct membership *members; /* NULL until an answer includes us */
     uint64_t member_id, cluster_id;
     struct origin origin;
@@ -307,6 +385,55 @@ struct joined {
     err refused;        /* the first refusal */
     const char *reason; /* and why */
 };
+
+/* Our own listener would take the question and never answer it. */
+static void plan_to_ask(const struct join *self, const char *url, struct joined *joined)
+{
+    for (size_t i = 0; i < joined->url_count; i++)
+        if (strcmp(joined->urls[i], url) == 0)
+            return;
+    const struct url_list *own = own_urls(self);
+    for (size_t i = 0; i < own->count; i++)
+        if (urls_equal(self->arena, &(struct url_list){&own->items[i], 1},
+                       (struct text_list){&url, 1}))
+            return;
+    if (joined->url_count < PEER_FETCH_URLS_MAX)
+        joined->urls[joined->url_count++] = arena_copy_str(self->arena, bytes_str(url));
+}
+
+/* Voters come first, because only their answers can be enough. */
+static void plan_to_ask_all(const struct join *self, const struct membership *members,
+                            struct joined *joined)
+{
+    for (int learners = 0; learners <= 1; learners++) {
+        for (size_t i = 0; i < members->count; i++) {
+            const struct member *m = &members->members[i];
+            for (size_t j = 0; m->learner == learners && j < m->peer_urls.count; j++)
+                plan_to_ask(self, m->peer_urls.items[j], joined);
+        }
+    }
+}
+
+static struct joined joined_begin(const struct join *self)
+{
+    struct joined joined = {.urls = ARENA_ARRAY(self->arena, const char *, PEER_FETCH_URLS_MAX),
+                            .heard = ARENA_ARRAY(self->arena, const char *, PEER_FETCH_URLS_MAX),
+                            .refused = ERR_UNREACHABLE,
+                            .reason =
+                                "cannot fetch cluster info from peer urls: could not "
+                                "retrieve cluster information from the given URLs"};
+    if (self->seeds) {
+        for (size_t i = 0; i < self->seeds->count; i++)
+            plan_to_ask(self, self->seeds->items[i].text, &joined);
+        return joined;
+    }
+    const struct text_list urls = others(self);
+    while (joined.url_count < urls.count) {
+        joined.urls[joined.url_count] = urls.items[joined.url_count];
+        joined.url_count++;
+    }
+    return joined;
+}
 
 /* Asks one member. Once an answer includes us, later answers can only contradict it. */
 static void join_by(const struct join *self, struct text_list url, uint64_t timeout_ms,
@@ -328,9 +455,10 @@ static void join_by(const struct join *self, struct text_list url, uint64_t time
             joined->newest = answer.result.applied_index;
             joined->newest_as = id;
         }
+        if (self->seeds)
+            plan_to_ask_all(self, answer.members, joined);
         if (!joined->members)
-            e = check_members(self, answer.members, answer.result.cluster_id, &joined->member_id,
-                              &reason);
+            e = check_members(self, &answer, &joined->member_id, &reason);
     }
     if (err_ok(e) && !joined->members) {
         joined->members = answer.members;
@@ -391,16 +519,12 @@ static void refuse_joined(struct joined *self, err e, const char *reason)
 err join_existing(const struct join *self, struct membership **ret_members, uint64_t *ret_member_id,
                   uint64_t *ret_cluster_id, struct origin *ret_origin, const char **ret_reason)
 {
-    struct text_list urls = others(self);
-    struct joined joined = {.refused = ERR_UNREACHABLE,
-                            .reason =
-                                "cannot fetch cluster info from peer urls: could not "
-                                "retrieve cluster information from the given URLs"};
-    joined.heard = ARENA_ARRAY(self->arena, const char *, urls.count);
-    for (size_t i = 0; i < urls.count; i++) {
+    CHECK(!self->list != !self->seeds);
+    struct joined joined = joined_begin(self);
+    for (size_t i = 0; i < joined.url_count; i++) {
         /* Hurry only if the start no longer depends on the answer: a busy member may be slow. */
         bool is_needed = !joined.members || !are_enough(self, &joined);
-        join_by(self, (struct text_list){urls.items + i, 1},
+        join_by(self, (struct text_list){joined.urls + i, 1},
                 is_needed ? MEMBERS_TIMEOUT_MS : patient_ms(self, NEW_TIMEOUT_MS), &joined);
     }
     bool lags =

@@ -4,6 +4,8 @@
  *
  *     existing   /members of those that --initial-cluster names ─> the same members? ─> ids
  *                /version, /downgrade/enabled of each ──────────> does our version fit?
+ *     --join     /members of the seeds, and of all that they name ─> do they list our URLs? ─> ids
+ *                then the versions, as above
  *     new        /members of the others ─────────────────────────> have we been there before?
  *
  * Thread: the starting one. */
@@ -31,10 +33,13 @@ struct join {
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     struct arena *arena;              /* of reasons */
     const struct config *config;
+    /* One of the two is set. */
     const struct cluster_list *list; /* --initial-cluster */
+    const struct url_list *seeds;    /* --join; this member's own URLs may be among them */
 };
 
 /* Finds this member's id, the cluster's id and origin, and its members, which the caller owns.
+ * It never adds a member: the cluster must list our peer URLs already.
  * Fails, with *ret_reason in the arena: ERR_UNREACHABLE if no member answers; ERR_MISMATCH if the
  * members or their versions do not fit; ERR_EXISTS if this member was started before, so that its
  * votes and acknowledgements are lost. */

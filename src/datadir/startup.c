@@ -116,13 +116,17 @@ static err join_members(struct boot *self, const struct startup_config *config,
                         const char **ret_reason)
 {
     struct cluster_list list;
-    TRY(cluster_list_parse(&self->arena, config->config->initial_cluster, &list, ret_reason));
-    TRY(cluster_list_check(&self->arena, &list, config->config, false, ret_reason));
+    const struct url_list *seeds = config->config->join.count ? &config->config->join : NULL;
+    if (!seeds) {
+        TRY(cluster_list_parse(&self->arena, config->config->initial_cluster, &list, ret_reason));
+        TRY(cluster_list_check(&self->arena, &list, config->config, false, ret_reason));
+    }
     *ret_reason = "--initial-cluster-state=existing: no cluster can be asked here";
     if (!config->may_ask)
         return ERR_UNSUPPORTED;
     struct join join;
-    TRY(join_begin(self, config, &list, &join));
+    TRY(join_begin(self, config, seeds ? NULL : &list, &join));
+    join.seeds = seeds;
     return join_existing(&join, &self->initial, &self->member_id, &self->cluster_id,
                          &self->log_origin, ret_reason);
 }
@@ -215,9 +219,10 @@ static err find_log(struct boot *self, const struct startup_config *config, cons
     }
     if (self->has_store || has_foreign_store(self, config))
         return refuse_without_log(self, config, ret_reason);
-    bool joins = strcmp(settings->initial_cluster_state, "existing") == 0;
+    bool joins = settings->join.count || strcmp(settings->initial_cluster_state, "existing") == 0;
     struct startup_config found = *config;
-    TRY(discover_cluster(settings, &self->arena, &found.config, ret_reason));
+    if (!settings->join.count)
+        TRY(discover_cluster(settings, &self->arena, &found.config, ret_reason));
     TRY(joins ? join_members(self, &found, ret_reason) : initial_members(self, &found, ret_reason));
     return create_log(self, config, joins, ret_reason);
 }

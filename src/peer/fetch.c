@@ -97,6 +97,7 @@ static err parse(struct peer_fetch *self, struct peer_conn *conn, struct peer_fe
     TRY(id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &result->cluster_id));
     result->origin = origin_parse(peer_conn_header(conn, ORIGIN_HEADER));
     result->applied_index = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
+    result->learners = learner_report_read(peer_conn_header(conn, LEARNER_REPORT_HEADER));
     return peer_members_parse(buf_bytes(&self->answer), &self->arena, &result->members,
                               &result->member_count);
 }

@@ -9,6 +9,7 @@
 #include "io/loop.h"
 #include "io/worker.h"
 #include "peer/dialer.h"
+#include "replica/learners.h"
 #include "state/members.h"
 #include "state/origin.h"
 
@@ -23,9 +24,10 @@ struct peer_fetch_result {
     struct origin origin;         /* members: of who answered */
     const struct member *members; /* ascending id */
     size_t member_count;
-    uint64_t applied_index;   /* members: as of which entry; 0: not said, as etcd does not */
-    char server_version[32];  /* version: "3.7.1" */
-    char cluster_version[32]; /* "3.7.0" or "not_decided" */
+    uint64_t applied_index;         /* members: as of which entry; 0: not said, as etcd does not */
+    struct learner_report learners; /* members: of who answered */
+    char server_version[32];        /* version: "3.7.1" */
+    char cluster_version[32];       /* "3.7.0" or "not_decided" */
     bool downgrading;
     const char *url; /* who answered */
 };

@@ -505,6 +505,12 @@ void peer_conn_close(struct peer_conn *self)
     conn_fail(self, ERR_CLOSED);
 }
 
+bool peer_conn_is_certified(const struct peer_conn *self)
+{
+    struct bytes name;
+    return self->has_socket && tls_socket_common_name(&self->socket, &name);
+}
+
 bool peer_conn_usable(const struct peer_conn *self)
 {
     return self->state == PEER_CONN_OPEN && self->client && rpc_client_usable(self->client);

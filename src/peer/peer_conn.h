@@ -81,6 +81,8 @@ struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls
 void peer_conn_close(struct peer_conn *self);
 /* For the conn_active of the net's handler. */
 void peer_conn_active(void *conn, struct rpc_conn *http);
+/* The other end has shown a certificate, and it was verified. */
+bool peer_conn_is_certified(const struct peer_conn *self);
 /* Connected, and a fetch may begin. */
 bool peer_conn_usable(const struct peer_conn *self);
 /* Fails: ERR_CLOSED. */

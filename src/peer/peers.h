@@ -139,6 +139,8 @@ struct peers_handler {
     void (*probed)(void *ctx, uint64_t peer, uint64_t round_trip_ns);
     /* As replica_auth_report. May be NULL. */
     void (*auth_report)(void *ctx, uint64_t peer, const struct auth_report *report);
+    /* As replica_learner_report. May be NULL. */
+    void (*learner_report)(void *ctx, uint64_t peer, const struct learner_report *report);
     /* A member asks about a lease (keep alive or time to live): peers_lease_reply answers. */
     void (*lease_asked)(void *ctx, uint64_t number, enum replica_lease_kind kind, int64_t lease_id);
     /* As replica_lease_answered. Called in the input stage only. */
@@ -146,8 +148,10 @@ struct peers_handler {
                            const struct replica_lease_answer *answer);
     /* A peer asks to promote a member, or asks whether a downgrade is under way (which needs a read
      * barrier). Answer with peers_question_reply. If these two and promotion_answered are NULL,
-     * such questions are refused. */
-    void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id, struct bytes token);
+     * such questions are refused. is_certified: the learner asks for itself, and has shown a peer
+     * certificate that was verified. */
+    void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id, struct bytes token,
+                            bool is_certified);
     void (*read_asked)(void *ctx, uint64_t number);
     /* As replica_promotion_answered. Called in the input stage only. */
     void (*promotion_answered)(void *ctx, uint64_t ask, err error);

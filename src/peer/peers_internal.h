@@ -16,6 +16,7 @@
 
 #include "peer/auth_report.h"
 #include "peer/fitness.h"
+#include "peer/learner_report.h"
 #include "peer/peer_conn.h"
 #include "peer/peer_metrics.h"
 #include "peer/peers.h"
@@ -329,7 +330,8 @@ struct peer_questions *peer_questions_new(struct peers *peers);
 void peer_questions_free(struct peer_questions *self);
 /* As the calls of leases.c with such names. */
 void peer_questions_deliver(struct peer_questions *self);
-bool peer_questions_serve(struct peers *self, struct http_exchange *exchange, struct bytes path);
+bool peer_questions_serve(struct peers *self, const struct peer_conn *conn,
+                          struct http_exchange *exchange, struct bytes path);
 
 /* ── hashes.c ── */
 struct peer_hashes *peer_hashes_new(struct peers *peers);

@@ -41,6 +41,14 @@ static void stop_link(struct probe *self)
     peer_conn_close(TAKE(self->conn));
 }
 
+static void report_learners(struct probe *self, struct bytes header)
+{
+    struct peers *peers = self->peer->peers;
+    const struct learner_report report = learner_report_read(header);
+    if (peers->handler.learner_report && !self->is_foreign)
+        peers->handler.learner_report(peers->ctx, self->peer->id, &report);
+}
+
 /* The peer's applied index is compared with the commit index from before the question, so that
  * the round trip does not count as lag. Members of etcd send no index. */
 static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
@@ -58,6 +66,8 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     metric_set(&self->peer->metrics->lag, applied ? (int64_t)lag : -1);
     self->condition = fitness_condition_parse(peer_conn_header(conn, CONDITION_HEADER));
     fitness_update(self->peer->peers);
+    if (status == 200)
+        report_learners(self, peer_conn_header(conn, LEARNER_REPORT_HEADER));
     if (self->condition != CONDITION_SOUND)
         io_loop_timer_after(self->peer->peers->loop, &self->timer, UNSOUND_MS);
 }

@@ -22,6 +22,7 @@
 #define SERVER_FAILED   "{\"message\":\"Internal Server Error\"}"
 #define NOT_LEARNER     "can only promote a learner member"
 #define NOT_READY       NOT_LEARNER " which is in sync with leader"
+#define IS_REPLICA      NOT_LEARNER " which is not a read replica"
 #define MEMBERSHIP_TEXT "membership: "
 
 /* A question for the leader. */
@@ -111,6 +112,8 @@ static err read_answer(const struct asked *self, unsigned status)
         return ERR_MEMBER_NOT_FOUND;
     if (status == 412 && holds(&self->answer, NOT_READY))
         return ERR_LEARNER_NOT_READY;
+    if (status == 412 && holds(&self->answer, IS_REPLICA))
+        return ERR_LEARNER_IS_REPLICA;
     if (status == 412 && holds(&self->answer, NOT_LEARNER))
         return ERR_MEMBER_NOT_LEARNER;
     return ERR_REFUSED;
@@ -200,7 +203,8 @@ static bool read_id(struct bytes text, uint64_t *ret_id)
     return text.len > 0;
 }
 
-static void serve_promotion(struct peers *self, struct http_exchange *exchange, struct bytes rest)
+static void serve_promotion(struct peers *self, const struct peer_conn *conn,
+                            struct http_exchange *exchange, struct bytes rest)
 {
     uint64_t id;
     if (!bytes_equal(http_exchange_method(exchange), BYTES_LIT("POST"))) {
@@ -215,10 +219,13 @@ static void serve_promotion(struct peers *self, struct http_exchange *exchange, 
         peer_serve_text(self, exchange, 404, text);
         return;
     }
+    uint64_t from = 0;
+    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &from).code;
     uint64_t number = keep(self, exchange, true);
     if (number)
         self->handler.promotion_asked(self->ctx, number, id,
-                                      http_exchange_header(exchange, "authorization"));
+                                      http_exchange_header(exchange, "authorization"),
+                                      from == id && peer_conn_is_certified(conn));
 }
 
 static void serve_downgrade(struct peers *self, struct http_exchange *exchange)
@@ -232,12 +239,13 @@ static void serve_downgrade(struct peers *self, struct http_exchange *exchange)
         self->handler.read_asked(self->ctx, number);
 }
 
-bool peer_questions_serve(struct peers *self, struct http_exchange *exchange, struct bytes path)
+bool peer_questions_serve(struct peers *self, const struct peer_conn *conn,
+                          struct http_exchange *exchange, struct bytes path)
 {
     struct bytes promote = BYTES_LIT(PROMOTE_PATH);
     bool handles = self->handler.promotion_asked && self->handler.read_asked;
     if (handles && bytes_has_prefix(path, promote))
-        serve_promotion(self, exchange, bytes_skip(path, promote.len));
+        serve_promotion(self, conn, exchange, bytes_skip(path, promote.len));
     else if (handles && bytes_equal(path, BYTES_LIT("/downgrade/enabled")))
         serve_downgrade(self, exchange);
     else
@@ -253,6 +261,8 @@ static void answer_promotion(struct peers *self, struct http_exchange *exchange,
         peer_serve_text(self, exchange, 404, MEMBERSHIP_TEXT "ID not found");
     else if (err_is(error, ERR_MEMBER_NOT_LEARNER))
         peer_serve_text(self, exchange, 412, MEMBERSHIP_TEXT NOT_LEARNER);
+    else if (err_is(error, ERR_LEARNER_IS_REPLICA)) /* etcd reads the text above in this one */
+        peer_serve_text(self, exchange, 412, MEMBERSHIP_TEXT IS_REPLICA);
     else if (err_is(error, ERR_LEARNER_NOT_READY))
         peer_serve_text(self, exchange, 412, err_text(error));
     else

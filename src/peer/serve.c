@@ -265,7 +265,7 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
     if (bytes_equal(path, BYTES_LIT("/raft/probing")))
         serve_probe(self, exchange);
     else if (!peer_leases_serve(self, exchange, path, body) &&
-             !peer_questions_serve(self, exchange, path) &&
+             !peer_questions_serve(self, ctx, exchange, path) &&
              !peer_hashes_serve(self, exchange, path, body))
         peer_pages_serve(self, exchange, path);
 }

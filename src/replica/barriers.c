@@ -18,6 +18,7 @@
 /* Tokens that no front makes. */
 #define TOKEN_LEASES   UINT64_MAX
 #define TOKEN_CATCH_UP (UINT64_MAX - 1)
+#define TOKEN_TRIAL    (UINT64_MAX - 2)
 
 static void barrier_answer(struct replica *self, const struct barrier *barrier, err error)
 {
@@ -25,6 +26,8 @@ static void barrier_answer(struct replica *self, const struct barrier *barrier, 
         leases_confirmed(self, error);
     else if (barrier->token == TOKEN_CATCH_UP)
         self->barriers.catch_up_asked = false; /* it has failed; the next round asks again */
+    else if (barrier->token == TOKEN_TRIAL)
+        learners_barrier_ended(self, error);
     else
         publish_error(self, barrier->token, REPLY_READ, error);
 }
@@ -39,7 +42,8 @@ static void barriers_answer(struct replica *self, const struct barrier_list *lis
 
 static bool is_own(const struct barrier *barrier)
 {
-    return barrier->token == TOKEN_LEASES || barrier->token == TOKEN_CATCH_UP;
+    return barrier->token == TOKEN_LEASES || barrier->token == TOKEN_CATCH_UP ||
+           barrier->token == TOKEN_TRIAL;
 }
 
 static bool is_clients(const struct barrier *barrier)
@@ -84,6 +88,11 @@ void barriers_confirm_leases(struct replica *self)
 {
     collect(self, TOKEN_LEASES);
     self->barriers.lease_collected = true;
+}
+
+void barriers_try_learner(struct replica *self)
+{
+    collect(self, TOKEN_TRIAL);
 }
 
 bool barriers_is_behind(const struct replica *self)

@@ -51,6 +51,8 @@ void barriers_free(struct replica *self);
 /* Adds a barrier of the core's own, whose outcome goes to leases_confirmed. It waits only for the
  * quorum, not for apply. */
 void barriers_confirm_leases(struct replica *self);
+/* Adds a barrier that waits like a client's. Its outcome goes to learners_barrier_ended. */
+void barriers_try_learner(struct replica *self);
 /* For the fields of replica_view with these names. */
 bool barriers_is_behind(const struct replica *self);
 bool barriers_has_caught_up(const struct replica *self);

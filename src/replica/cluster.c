@@ -141,13 +141,16 @@ static void survey_versions(struct replica *self)
 }
 
 /* The log of a cluster with an older version may hold a newer one from before a downgrade. A new
- * member of etcd would end at that entry, so it gets the state instead. */
+ * member of etcd would end at that entry, so it gets the state instead. So does every new member
+ * if --max-learners was raised: it would admit learners that the others refused at the time. */
 static void shield_new_members(struct replica *self)
 {
     const struct cluster_version ours = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
     struct cluster_version version = state_members(self->state)->version;
     bool is_older = version.major && cluster_version_compare(version, ours) < 0;
-    raft_withhold_first_entry(self->raft, is_older && self->settings.release_log);
+    bool limit_was_raised = self->settings.learners.limit > 1;
+    raft_withhold_first_entry(self->raft,
+                              (is_older || limit_was_raised) && self->settings.release_log);
 }
 
 /* The leader moves the cluster version to the lowest of all members', never above its bound. It

@@ -122,6 +122,9 @@ struct replica_lease_forward {
     int64_t lease_id;
 };
 
+/* The `ask` of a learner that asks for its own promotion. */
+#define PROMOTION_OWN UINT64_MAX
+
 /* A promotion that only the leader can judge → replica_promotion_answered(ask). */
 struct replica_promote_forward {
     uint64_t ask;

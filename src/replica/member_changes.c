@@ -66,7 +66,7 @@ static err may_remove(const struct replica *self, uint64_t id)
 
 /* Checked on the leader. A voter passes here and is refused when the entry is applied, as in
  * etcd. */
-static err may_promote(const struct replica *self, uint64_t id)
+static err may_promote(struct replica *self, uint64_t id)
 {
     uint64_t match, own = raft_last_index(self->raft);
     if (!raft_peer_match(self->raft, id, &match))
@@ -74,6 +74,10 @@ static err may_promote(const struct replica *self, uint64_t id)
     (void)raft_peer_match(self->raft, self->member_id, &own);
     if (match * 100 < own * LEARNER_READY_PERCENT && !BUG(learner_unready))
         return ERR_LEARNER_NOT_READY;
+    if (!learners_has_reported(self, id)) {
+        self->effects.probe_peers = true;
+        return ERR_LEARNER_NOT_READY;
+    }
     const struct membership *members = state_members(self->state);
     if (self->settings.strict_reconfig &&
         membership_started_count(members) + 1 < quorum(membership_voter_count(members) + 1))
@@ -138,18 +142,26 @@ static bool judge_here(struct replica *self, const struct promotion *p)
     return fail(self, p, e);
 }
 
+static void ask_leader(struct replica *self, uint64_t ask, uint64_t id, struct bytes auth_token)
+{
+    self->promotions.forwards =
+        array_grow(self->promotions.forwards, self->promotions.forward_count,
+                   &self->promotions.forward_cap, sizeof(self->promotions.forwards[0]));
+    self->promotions.forwards[self->promotions.forward_count++] = (struct replica_promote_forward){
+        .ask = ask, .leader_id = self->leader, .member_id = id, .auth_token = auth_token};
+}
+
 static void forward(struct replica *self, struct promotion *p)
 {
     p->number = ++self->promotions.number;
     p->was_away = true;
-    self->promotions.forwards =
-        array_grow(self->promotions.forwards, self->promotions.forward_count,
-                   &self->promotions.forward_cap, sizeof(self->promotions.forwards[0]));
-    self->promotions.forwards[self->promotions.forward_count++] =
-        (struct replica_promote_forward){.ask = p->number,
-                                         .leader_id = self->leader,
-                                         .member_id = p->id,
-                                         .auth_token = buf_bytes(&p->auth_token)};
+    ask_leader(self, p->number, p->id, buf_bytes(&p->auth_token));
+}
+
+void members_ask_own_promotion(struct replica *self)
+{
+    CHECK(self->leader != RAFT_NONE);
+    ask_leader(self, PROMOTION_OWN, self->member_id, BYTES_NONE);
 }
 
 /* True: it is over. */
@@ -166,6 +178,9 @@ static bool promotion_run(struct replica *self, struct promotion *p)
         return false;
     if (p->given_up)
         return fail(self, p, ERR_CONTEXT_CANCELED);
+    /* Followers refuse too, because a leader that runs etcd knows no roles. */
+    if (learners_is_replica(self, p->id) && !BUG(replica_promoted))
+        return fail(self, p, ERR_LEARNER_IS_REPLICA);
     if (leads)
         return judge_here(self, p);
     if (p->from_member)
@@ -185,7 +200,8 @@ void replica_promotion_answered(struct replica *self, uint64_t ask, err error, u
         p->number = 0;
         p->retry_ms = now_ms + ASK_RETRY_MS;
         if (err_ok(error) || err_is(error, ERR_LEARNER_NOT_READY) ||
-            err_is(error, ERR_MEMBER_NOT_FOUND) || err_is(error, ERR_MEMBER_NOT_LEARNER)) {
+            err_is(error, ERR_LEARNER_IS_REPLICA) || err_is(error, ERR_MEMBER_NOT_FOUND) ||
+            err_is(error, ERR_MEMBER_NOT_LEARNER)) {
             (void)fail(self, p, error);
             promotion_free(p);
         }
@@ -237,7 +253,10 @@ void replica_change_members(struct replica *self, uint64_t token,
         return;
     }
     err refused = OK;
-    if (self->settings.strict_reconfig && change->kind == MEMBER_ADD)
+    bool adds_learner = change->kind == MEMBER_ADD && change->member.learner;
+    if (adds_learner && learners_limits_differ(self) && !BUG(limits_not_compared))
+        refused = ERR_LEARNER_LIMITS_DIFFER;
+    else if (self->settings.strict_reconfig && change->kind == MEMBER_ADD)
         refused = may_add(self, &change->member);
     else if (self->settings.strict_reconfig && change->kind == MEMBER_REMOVE)
         refused = may_remove(self, change->member.id);

@@ -17,6 +17,8 @@ struct promotions {
 /* The caller of a promotion has given up. Any other token is ignored. */
 void members_withdraw(struct replica *self, uint64_t token);
 void members_run(struct replica *self);
+/* Hands out a promote_forward for this member, once. There must be a leader. */
+void members_ask_own_promotion(struct replica *self);
 /* Records, for metrics, the outcome of a promotion that this leader decided. */
 void members_promoted(struct replica *self, err error);
 void members_free(struct replica *self);

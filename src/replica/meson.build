@@ -12,6 +12,7 @@ replica_src = files(
   'disk_health.c',
   'forwarded.c',
   'handover.c',
+  'learners.c',
   'leases.c',
   'links.c',
   'log_cache.c',

@@ -10,6 +10,8 @@ struct replica_peer {
     uint64_t active_since_ms; /* 0: not connected */
     struct cluster_version version;
     bool version_is_fresh; /* told since the last lost connection and the last downgrade */
+    bool has_reported;     /* the next field */
+    struct learner_report learners;
     struct link link;
 };
 

@@ -60,6 +60,8 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .compacted_count = mvcc_store_swept_count(state_store(self->state)),
         .compaction_done_ms = self->sweep.compaction_done_ms,
         .is_swept = mvcc_store_is_swept(state_store(self->state)),
+        .learners = self->settings.learners,
+        .learner_places = learners_places(self),
         .is_learner = own && own->learner,
         .is_member = old ? old->is_member
                          : membership_find(state_members(self->state), self->member_id) != NULL,
@@ -94,7 +96,7 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            /* these can change alone, and would then never be published */
            a->declines == b->declines && a->is_behind == b->is_behind &&
            a->has_caught_up == b->has_caught_up && a->awaits_leader == b->awaits_leader &&
-           a->is_stranded == b->is_stranded &&
+           a->is_stranded == b->is_stranded && a->learner_places == b->learner_places &&
            a->versions.unreached_id == b->versions.unreached_id &&
            cluster_version_compare(a->versions.lowest, b->versions.lowest) == 0 &&
            a->reads_failed == b->reads_failed && a->reads_slow == b->reads_slow &&

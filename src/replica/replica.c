@@ -76,6 +76,9 @@ static void take_config(struct replica *self, const struct replica_config *confi
     self->settings.kept_entries = config->kept_entries ? config->kept_entries : KEPT_ENTRIES;
     self->settings.release_log = config->release_log;
     self->settings.strict_reconfig = config->strict_reconfig;
+    self->settings.learners = (struct learner_report){.role = config->learner_role,
+                                                      .has_limit = true,
+                                                      .limit = state_learners_max(config->state)};
     self->settings.decline_without_leader = config->decline_without_leader;
     self->settings.kept_bytes_max =
         config->kept_bytes_max ? config->kept_bytes_max : KEPT_BYTES_MAX;
@@ -312,6 +315,7 @@ static void pass_tick(struct replica *self)
     cluster_tick(self);
     compactor_tick(self);
     auth_peers_tick(self);
+    learners_tick(self);
     self->published.stale |= state_sweep_tokens(self->state, self->now_ms);
     decline_tick(self);
     forwarded_tick(self);

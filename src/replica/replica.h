@@ -95,6 +95,7 @@ struct replica_config {
     unsigned kept_entries;       /* and so many before it stay readable; 0: 5,000 */
     bool strict_reconfig;        /* --strict-reconfig-check */
     bool decline_without_leader; /* --decline-without-leader */
+    enum learner_role learner_role;
     bool release_log; /* release old entries; the caller must then send effects.snapshots */
     /* Above this size old entries are released even if a follower needs them, and a snapshot record
      * comes sooner; 0: 512 MiB. */
@@ -183,13 +184,13 @@ void replica_read(struct replica *self, const uint64_t *tokens, size_t count, ui
 void replica_fell_behind(struct replica *self);
 
 /* Asks for a change of members; its texts are copied. One REPLY_MEMBER answers it. With
- * config.strict_reconfig it may fail with ERR_MEMBER_NOT_ENOUGH_STARTED or ERR_UNHEALTHY. It may
- * also fail like any proposal, or with membership_check's error when it is applied. The leader
- * makes changes one at a time and queues the others (etcd lets them time out).
- * A promotion may also fail with ERR_LEARNER_NOT_READY, ERR_NO_LEADER or
- * ERR_TIMEOUT_WAIT_APPLIED_INDEX. A follower hands it out as a promote_forward and retries until
- * its time is up, except if another member sent it (from_member): then it fails with ERR_NOT_LEADER
- * at once. */
+ * config.strict_reconfig it may fail with ERR_MEMBER_NOT_ENOUGH_STARTED or ERR_UNHEALTHY, and a new
+ * learner with ERR_LEARNER_LIMITS_DIFFER. It may also fail like any proposal, or with
+ * membership_check's error when it is applied. The leader makes changes one at a time and queues
+ * the others (etcd lets them time out). A promotion may also fail with ERR_LEARNER_NOT_READY,
+ * ERR_LEARNER_IS_REPLICA, ERR_NO_LEADER or ERR_TIMEOUT_WAIT_APPLIED_INDEX. A follower hands it out
+ * as a promote_forward and retries until its time is up, except if another member sent it
+ * (from_member): then it fails with ERR_NOT_LEADER at once. */
 void replica_change_members(struct replica *self, uint64_t token,
                             const struct member_change *change, bool from_member, uint64_t now_ms);
 /* A peer reports that this member has been removed. Answers the local requests for that removal,

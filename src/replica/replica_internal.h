@@ -56,6 +56,7 @@ struct replica_settings {
     unsigned kept_entries;
     bool release_log;
     bool strict_reconfig;
+    struct learner_report learners;
     bool decline_without_leader;
     uint64_t kept_bytes_max;
     void (*trace)(void *ctx, enum raft_trace_level level, const char *line);
@@ -112,6 +113,7 @@ struct replica {
     struct handover handover;
     struct stop stop;
     struct promotions promotions;
+    struct learner_trial trial;
     struct leases leases;
     struct compactor compactor;
 };

@@ -51,6 +51,7 @@ enum {
     ASK_RETRY_MS = 50, /* between forwards to the leader */
     HEALTH_MS = 5000,  /* connected for so long counts as healthy */
     LEARNER_READY_PERCENT = 90,
+    TRIAL_MS = 5000, /* of a learner, before it asks for its promotion */
     LEASE_REVOKE_RETRY_MS = 3000,
     LEASE_REVOKES_MIN = 16, /* in flight, at first */
     LEASE_REVOKES_MAX = 256,

@@ -5,6 +5,7 @@
 
 #include "base/epoch.h"
 #include "replica/auth_peers.h"
+#include "replica/learners.h"
 #include "state/members.h"
 #include "state/state.h"
 
@@ -51,9 +52,11 @@ struct replica_view {
     uint64_t leases_revoked;
     uint64_t leases_renewed;
     uint64_t leases_expired;
-    uint64_t compacted_count;    /* changes that compactions have let go */
-    uint64_t compaction_done_ms; /* when the last one had done so; 0: none since the start */
-    bool is_swept;               /* no compaction has work left */
+    uint64_t compacted_count;       /* changes that compactions have let go */
+    uint64_t compaction_done_ms;    /* when the last one had done so; 0: none since the start */
+    bool is_swept;                  /* no compaction has work left */
+    struct learner_report learners; /* this member's settings */
+    unsigned learner_places;        /* learners that could be added now */
     bool is_learner;
     bool is_member;    /* it is in the applied membership: until then it catches up */
     bool is_removed;   /* this member has applied its own removal */
@@ -73,6 +76,17 @@ struct replica_view {
      */
     bool is_stranded;
 };
+
+static inline bool replica_view_is_read_replica(const struct replica_view *self)
+{
+    return self->is_learner && self->learners.role == LEARNER_REPLICA;
+}
+
+/* Such a learner serves only what etcd's learners serve, and is not ready. */
+static inline bool replica_view_awaits_promotion(const struct replica_view *self)
+{
+    return self->is_learner && self->learners.role != LEARNER_REPLICA;
+}
 
 /* A member that could not publish itself counts as ready once a leader has stood for this long. No
  * member publishes while the version of another is unknown (request_form_of). */

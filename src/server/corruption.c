@@ -35,6 +35,7 @@ struct voice {
     uint32_t hash;
     enum drift drift; /* other than DRIFT_NONE: the hash does not count */
     struct peer_progress progress;
+    bool votes;      /* a learner counts in no majority */
     bool comparable; /* of the same revision and compact revision, or it drifts */
     bool behind;     /* to be asked again */
 };
@@ -118,6 +119,15 @@ static unsigned count_agreeing(const struct check *check, const struct voice *wi
     return count;
 }
 
+static unsigned count_votes(const struct check *check, const struct voice *with)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < check->voice_count; i++)
+        count +=
+            check->voices[i].votes && check->voices[i].comparable && agree(&check->voices[i], with);
+    return count;
+}
+
 static unsigned count_comparable(const struct check *check)
 {
     unsigned count = 0;
@@ -126,13 +136,13 @@ static unsigned count_comparable(const struct check *check)
     return count;
 }
 
-/* An answer that most members agree with. */
+/* An answer that most voters agree with. */
 static const struct voice *loudest(const struct check *check)
 {
     const struct voice *best = &check->voices[0];
     for (unsigned i = 1; i < check->voice_count; i++)
         if (check->voices[i].comparable &&
-            count_agreeing(check, &check->voices[i]) > count_agreeing(check, best))
+            count_votes(check, &check->voices[i]) > count_votes(check, best))
             best = &check->voices[i];
     return best;
 }
@@ -184,8 +194,8 @@ static void judge(struct corruption *self)
 {
     struct check *check = &self->check;
     const struct voice *most = loudest(check);
-    size_t majority = view_of(self)->members->count / 2 + 1;
-    bool decided = count_agreeing(check, most) >= majority;
+    size_t majority = membership_voter_count(view_of(self)->members) / 2 + 1;
+    bool decided = count_votes(check, most) >= majority;
     unsigned before = self->suspect_count;
     uint64_t odd[MEMBERS_MAX];
     unsigned odd_count = 0;
@@ -253,13 +263,14 @@ static void ask_others(struct corruption *self, uint32_t hash)
     check->voices[0] = (struct voice){.member_id = self->config.member_id,
                                       .hash = hash,
                                       .progress = own_progress(self),
+                                      .votes = !view_of(self)->is_learner,
                                       .comparable = true};
     check->voice_count = 1;
     check->number++;
     for (size_t i = 0; i < members->count; i++)
         if (members->members[i].id != self->config.member_id)
-            check->voices[check->voice_count++] =
-                (struct voice){.member_id = members->members[i].id};
+            check->voices[check->voice_count++] = (struct voice){
+                .member_id = members->members[i].id, .votes = !members->members[i].learner};
     check->missing = check->voice_count - 1;
     check->behind_asks = 0;
     if (check->missing == 0) {

@@ -38,6 +38,7 @@ static struct replica_config replica_of(const struct config *config, struct aren
         .pre_vote = config->pre_vote,
         .fast_failover = config->fast_failover,
         .strict_reconfig = config->strict_reconfig_check,
+        .learner_role = config_learner_role(config),
         .decline_without_leader = config->decline_without_leader,
         .snapshot_entries = (unsigned)config->snapshot_count,
         .kept_entries = (unsigned)config->snapshot_catchup_entries,

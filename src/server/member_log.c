@@ -1,7 +1,7 @@
 #include "server/member_log.h"
 
 #include "base/check.h"
-#include "base/log.h"
+#include "base/chronicle.h"
 #include "base/metrics.h"
 #include "state/ids.h"
 
@@ -24,6 +24,12 @@ static struct metric promote_successes = {.name = "etcd_server_learner_promote_s
 static const struct metric promote_failures = {.name = "etcd_server_learner_promote_failures",
                                                .help = "Promotions that failed.",
                                                .kind = METRIC_COUNTER};
+static struct metric own_promotions = {.name = "coracle_self_promotions_total",
+                                       .help = "Promotions that this member asked for and got.",
+                                       .kind = METRIC_COUNTER};
+static struct metric own_failures = {.name = "coracle_self_promotion_failures_total",
+                                     .help = "Promotions that this member asked for in vain.",
+                                     .kind = METRIC_COUNTER};
 static const struct metric known_peers = {
     .name = "etcd_network_known_peers", .help = "Whether a member is known.", .kind = METRIC_GAUGE};
 static const struct metric cluster_version = {
@@ -81,6 +87,30 @@ void member_changes_promoted(err outcome)
 
 /* ── Lines ──────────────────────────────────────────────────────────────────────────────────── */
 
+void member_log_own_promotion(const struct replica_view *view, err answer)
+{
+    static err last; /* a refusal comes again every few seconds */
+    bool is_new = !err_is(answer, last);
+    last = answer;
+    if (err_is(answer, ERR_MEMBER_NOT_LEARNER))
+        return; /* somebody else was faster */
+    metric_add(err_ok(answer) ? &own_promotions : &own_failures, 1);
+    if (err_ok(answer))
+        CHRONICLE(CHRONICLE_MEMBERS, LOG_INFO,
+                  "this member has kept up with the leader, and is a voter now",
+                  LOG_HEX("local-member-id", view->member_id));
+    else if (is_new && view->auth.enabled && err_is(answer, ERR_REFUSED))
+        CHRONICLE(
+            CHRONICLE_MEMBERS, LOG_WARN,
+            "the leader refuses this learner's promotion; with authentication on, the leader must "
+            "run Coracle and verify peer certificates",
+            LOG_HEX("leader-id", view->leader_id),
+            LOG_STR("way-out", "run etcdctl member promote as root"));
+    else if (is_new)
+        CHRONICLE(CHRONICLE_MEMBERS, LOG_WARN, "this learner was not promoted, and will ask again",
+                  LOG_HEX("leader-id", view->leader_id), LOG_ERR(answer));
+}
+
 struct line {
     const char *msg, *id, *urls, *learner; /* keys; urls NULL: the id alone */
 };
@@ -135,6 +165,19 @@ static void take(struct member_log *self, const struct membership *now)
     self->seen = copy;
 }
 
+/* A leader that runs etcd promotes a replica like any learner. The others then count on its vote.
+ */
+static void warn_if_replica_votes(struct member_log *self, const struct replica_view *view)
+{
+    if (view->learners.role != LEARNER_REPLICA || view->is_learner || view->is_removed ||
+        self->replica_votes)
+        return;
+    self->replica_votes = true;
+    CHRONICLE(CHRONICLE_MEMBERS, LOG_WARN,
+              "this member has --learner-role=replica, but it is a voter, and votes",
+              LOG_STR("way-out", "remove it, and add it again with etcdctl member add --learner"));
+}
+
 /* A new member first replays the cluster's history. Changes from before it joined are not
  * logged. */
 void member_log_view(struct member_log *self, const struct replica_view *view)
@@ -145,6 +188,7 @@ void member_log_view(struct member_log *self, const struct replica_view *view)
     const struct membership *now = view->members;
     if (!view->is_member && !view->is_removed)
         return;
+    warn_if_replica_votes(self, view);
     for (size_t i = 0; i < now->count; i++)
         compare(self, membership_find(self->seen, now->members[i].id), &now->members[i]);
     for (size_t i = 0; i < self->seen->count; i++) {
@@ -167,6 +211,8 @@ void member_log_init(struct member_log *self, uint64_t member_id, uint64_t clust
 {
     *self = (struct member_log){.member_id = member_id, .cluster_id = cluster_id};
     metric_register(&promote_successes);
+    metric_register(&own_promotions);
+    metric_register(&own_failures);
     for (size_t i = 0; i < known->count; i++)
         set_known(self, known->members[i].id, true);
     set_version(known->version, true);

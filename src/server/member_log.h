@@ -9,6 +9,7 @@
 struct member_log {
     uint64_t member_id, cluster_id;
     struct membership *seen;
+    bool replica_votes; /* has been logged */
 };
 
 /* known: what this member had applied when it started; copied. */
@@ -19,3 +20,5 @@ void member_log_done(struct member_log *self);
 void member_log_view(struct member_log *self, const struct replica_view *view);
 /* Counts the outcome of a promotion that this leader decided. */
 void member_changes_promoted(err outcome);
+/* Logs and counts the leader's answer to this learner's request for its own promotion. */
+void member_log_own_promotion(const struct replica_view *view, err answer);

@@ -21,6 +21,10 @@
     X(is_leader, "etcd_server_is_leader", "Whether this member leads.",                            \
       view->leader_id == view->member_id)                                                          \
     X(is_learner, "etcd_server_is_learner", "Whether this member is a learner.", view->is_learner) \
+    X(is_replica, "coracle_is_read_replica", "Whether this member is a read replica.",             \
+      replica_view_is_read_replica(view))                                                          \
+    X(learner_places, "coracle_learner_places", "Learners that could be added now.",               \
+      view->learner_places)                                                                        \
     X(committed, "etcd_server_proposals_committed_total", "Index of the last commit.",             \
       (int64_t)view->commit_index)                                                                 \
     X(applied, "etcd_server_proposals_applied_total", "Index of the last entry applied.",          \

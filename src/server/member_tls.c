@@ -131,7 +131,7 @@ static bool is_needed(const struct side *self, const struct config *config)
         return true;
     return self->which == TLS_SIDE_PEER &&
            (has_files(self) || self->automatic || self->settings.ca_file[0] ||
-            first_secure(&config->advertise_peer_urls) ||
+            first_secure(&config->advertise_peer_urls) || first_secure(&config->join) ||
             strstr(config->initial_cluster, "https://"));
 }
 
@@ -204,7 +204,7 @@ static const char *idle_check(const struct side *self, const struct config *conf
     if (!flag)
         return NULL;
     /* The peer side also checks the members that it dials. */
-    bool dials = first_secure(&config->advertise_peer_urls) ||
+    bool dials = first_secure(&config->advertise_peer_urls) || first_secure(&config->join) ||
                  strstr(config->initial_cluster, "https://") || config->discovery_srv[0] ||
                  has_files(self);
     bool checks_dialled = self->which == TLS_SIDE_PEER && dials && !settings->require_client_cert;

@@ -2,6 +2,7 @@
 
 #include "datadir/remedy.h"
 #include "server/event_log.h"
+#include "server/member_log.h"
 
 #include <stdio.h>
 
@@ -47,6 +48,12 @@ static void auth_report(void *ctx, uint64_t peer, const struct auth_report *what
 {
     struct peer_bridge *self = ctx;
     replica_auth_report(self->replica, peer, what);
+}
+
+static void learner_report(void *ctx, uint64_t peer, const struct learner_report *what)
+{
+    struct peer_bridge *self = ctx;
+    replica_learner_report(self->replica, peer, what);
 }
 
 static const struct replica_view *view(void *ctx)
@@ -97,10 +104,12 @@ static err check_root(struct peer_bridge *self, struct bytes token)
     return auth_decide(auth, &caller, AUTH_RULE_ROOT, NULL);
 }
 
-static void promotion_asked(void *ctx, uint64_t number, uint64_t member_id, struct bytes token)
+/* A learner has no token. Root has added it, and its certificate shows that it is a member. */
+static void promotion_asked(void *ctx, uint64_t number, uint64_t member_id, struct bytes token,
+                            bool is_certified)
 {
     struct peer_bridge *self = ctx;
-    err refused = check_root(self, token);
+    err refused = is_certified ? OK : check_root(self, token);
     if (refused.code) {
         peers_question_reply(self->peers, number, refused);
         return;
@@ -121,6 +130,8 @@ static void read_asked(void *ctx, uint64_t number)
 static void promotion_answered(void *ctx, uint64_t ask, err error)
 {
     struct peer_bridge *self = ctx;
+    if (ask == PROMOTION_OWN)
+        member_log_own_promotion(view(self), error);
     replica_promotion_answered(self->replica, ask, error, now_ms(self));
 }
 
@@ -177,6 +188,7 @@ static const struct peers_handler handler = {.step = step,
                                              .report = report,
                                              .probed = probed,
                                              .auth_report = auth_report,
+                                             .learner_report = learner_report,
                                              .lease_asked = lease_asked,
                                              .lease_answered = lease_answered,
                                              .promotion_asked = promotion_asked,

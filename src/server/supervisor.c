@@ -149,7 +149,9 @@ void supervisor_describe(const struct replica_view *view, bool serving,
                        plural, (unsigned long long)view->term);
     else
         (void)snprintf(ret_text, SUPERVISOR_STATUS_MAX, "%s of %.100s; %zu member%s; term %llu",
-                       view->is_learner ? "learner" : "follower",
+                       replica_view_is_read_replica(view) ? "read replica"
+                       : view->is_learner                 ? "learner"
+                                                          : "follower",
                        name_of(view, view->leader_id, id), count, plural,
                        (unsigned long long)view->term);
 }

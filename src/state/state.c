@@ -114,6 +114,11 @@ struct mvcc_store *state_store(struct state *self)
     return self->store;
 }
 
+unsigned state_learners_max(const struct state *self)
+{
+    return self->learners_max;
+}
+
 const struct membership *state_members(const struct state *self)
 {
     return self->members;

@@ -164,6 +164,7 @@ void state_retire(struct state *self);
 struct mvcc_store *state_store(struct state *self);
 /* Each stays valid until it has been replaced and all guards that were entered before that have
  * been left. */
+unsigned state_learners_max(const struct state *self);
 const struct membership *state_members(const struct state *self);
 const struct alarms *state_alarms(const struct state *self);
 /* Users, roles and tokens as of the last publish. What it points to lives like the view. */

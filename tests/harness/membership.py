@@ -1,7 +1,7 @@
 """Members come and go, with Debian's etcdctl at the controls."""
 
 from harness.client import wait_same
-from harness.cluster import Cluster, Member, debian_etcdctl, free_ports
+from harness.cluster import Cluster, Member, debian_etcdctl, free_ports, http_get
 from harness.load import Load
 from harness.programs import etcdctl
 from harness.waiting import PATIENCE_S, wait_for
@@ -14,6 +14,17 @@ class Joiner(Member):
         args = super().args()
         args[args.index("--initial-cluster-state") + 1] = "existing"
         return args
+
+
+class Seeded(Member):
+    """A member that knows only what --join says: `seeds`, or else the first member of its cluster."""
+    seeds = ()
+
+    def args(self):
+        args = super().args()
+        for flag in ("--initial-cluster", "--initial-cluster-token", "--initial-cluster-state"):
+            del args[args.index(flag):args.index(flag) + 2]
+        return args + ["--join", ",".join(m.peer_url for m in self.seeds or self.cluster.members[:1])]
 
 
 def ctl(member, *args):
@@ -66,6 +77,27 @@ def remove(cluster, asked, member):
             lambda: member.peer_url not in ids(asked))
     cluster.members.remove(member)
     return gone
+
+
+def add_learner(cluster, name, binary, *flags):
+    """Adds a learner, and returns it unstarted. It will start with --join and the flags."""
+    member = new_member(cluster, name, binary, Seeded)
+    member.flags = list(flags)
+    add(cluster, cluster.members[0], member, "--learner")
+    return member
+
+
+def wait_voter(member):
+    wait_for(lambda: member.alive() and http_get("http://%s/readyz" % member.client)[0] == 200 and
+             not member.metric("etcd_server_is_learner"), lambda: "%s votes\n%s" % (member.name, member.log_tail()))
+
+
+def enable_users(member):
+    """Turns authentication on, and returns the flag with which etcdctl logs in."""
+    for words in ("user add root:secret", "user grant-role root root"):
+        assert ctl(member, *words.split())[0] == 0
+    wait_for(lambda: ctl(member, "auth", "enable")[0] == 0, "authentication is on")
+    return "--user=root:secret"
 
 
 def mixed(base, joiner):

@@ -87,6 +87,9 @@ void failover_probed(struct node *member, const struct node *peer, uint64_t roun
 {
     seen_by(member)->probed_ms[peer->at] = member_ms(member);
     replica_peer_probed(member_replica(member), peer->id, round_trip_us, member_ms(member));
+    if (peer->state == MEMBER_UP)
+        replica_learner_report(member_replica(member), peer->id,
+                               &replica_view_get(member_replica(peer))->learners);
 }
 
 void failover_stepped(struct node *member, const struct raft_message *message)

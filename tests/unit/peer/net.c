@@ -96,7 +96,8 @@ static void lease_answered(void *ctx, uint64_t ask, err error,
     self->leases_answered++;
 }
 
-static void promotion_asked(void *ctx, uint64_t number, uint64_t member_id, struct bytes token)
+static void promotion_asked(void *ctx, uint64_t number, uint64_t member_id, struct bytes token,
+                            bool is_certified)
 {
     struct node *self = ctx;
     self->promotion_number = number;

@@ -205,6 +205,8 @@ err world_try(struct world *w, unsigned at)
         replica_peer_report(n->replica, o->id, PEER_VERSION, v, w->now_ms);
         replica_peer_report(o->replica, n->id, PEER_ACTIVE, v, w->now_ms);
         replica_peer_report(o->replica, n->id, PEER_VERSION, v, w->now_ms);
+        replica_learner_report(n->replica, o->id, &replica_view_get(o->replica)->learners);
+        replica_learner_report(o->replica, n->id, &replica_view_get(n->replica)->learners);
     }
     return OK;
 }

@@ -64,20 +64,29 @@ static err ask(void *ctx, enum peer_fetch_what what, struct text_list asked, uin
     return OK;
 }
 
-static err join(const struct fellow *fellows, uint64_t *ret_id)
+/* seed: the one URL of --join; NULL: --initial-cluster names all. */
+static err join(const struct fellow *fellows, const char *seed, uint64_t *ret_id)
 {
     struct world world = {fellows};
     const struct join_wire wire = {.ask = ask, .ctx = &world};
     struct arena arena AUTO(arena_done);
     arena_init(&arena, 4096);
-    struct config config = {.name = "me", .election_timeout_ms = 1000, .max_learners = 1};
+    struct config config = {
+        .name = "me", .learner_role = "", .election_timeout_ms = 1000, .max_learners = 1};
     struct cluster_list list;
     const char *reason = "";
     assert_true(err_ok(cluster_list_parse(&arena,
                                           "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,"
                                           "c=http://10.0.0.3:2380,me=http://10.0.0.9:2380",
                                           &list, &reason)));
-    const struct join self = {.wire = &wire, .arena = &arena, .config = &config, .list = &list};
+    struct join self = {.wire = &wire, .arena = &arena, .config = &config, .list = &list};
+    if (seed) {
+        assert_true(err_ok(url_list_parse(&arena, bytes_str(seed), &config.join, &reason)));
+        assert_true(err_ok(
+            url_list_parse(&arena, bytes_str(our_url[0]), &config.advertise_peer_urls, &reason)));
+        self.list = NULL;
+        self.seeds = &config.join;
+    }
     struct membership *members = NULL;
     uint64_t cluster_id;
     err e = join_existing(&self, &members, ret_id, &cluster_id, &(struct origin){0}, &reason);
@@ -91,17 +100,26 @@ static err join(const struct fellow *fellows, uint64_t *ret_id)
     return e;
 }
 
+/* These two expect the same outcome from --join, with any fellow that answers as its seed. */
 static void joins_as(const struct fellow *fellows, uint64_t want)
 {
     uint64_t id = 0;
-    assert_true(err_ok(join(fellows, &id)));
+    assert_true(err_ok(join(fellows, NULL, &id)));
     assert_int_equal(id, want);
+    for (size_t i = 0; i < FELLOWS; i++) {
+        id = 0;
+        assert_int_equal(err_ok(join(fellows, urls[i], &id)), fellows[i].answers);
+        assert_int_equal(id, fellows[i].answers ? want : 0);
+    }
 }
 
 static void is_refused(const struct fellow *fellows, err want)
 {
     uint64_t id;
-    assert_int_equal(join(fellows, &id).code, want.code);
+    assert_int_equal(join(fellows, NULL, &id).code, want.code);
+    for (size_t i = 0; i < FELLOWS; i++)
+        assert_int_equal(join(fellows, urls[i], &id).code,
+                         fellows[i].answers ? want.code : ERR_UNREACHABLE.code);
 }
 
 static void who_lags_need_not_know_us(void **state)
