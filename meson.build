@@ -78,6 +78,9 @@ jsonc_dep = dependency('json-c', static: static)
 yaml_dep = dependency('yaml-0.1', static: static)
 cares_dep = dependency('libcares', static: static)
 deflate_dep = cc.find_library('deflate', static: static)
+# Only etcd-backup links these.
+expat_dep = dependency('expat', static: static)
+subdir('third_party/curl')
 subdir('third_party/llhttp')
 cmocka_dep = dependency('cmocka', required: false)
 

@@ -11,7 +11,8 @@ set -eu
 
 build_packages="gcc libc6-dev meson ninja-build pkg-config dpkg-dev
     libnghttp2-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler libssl-dev
-    libjson-c-dev libyaml-dev libc-ares-dev libdeflate-dev libcrypt-dev"
+    libjson-c-dev libyaml-dev libc-ares-dev libdeflate-dev libcrypt-dev
+    libcurl4-openssl-dev libexpat1-dev libzstd-dev"
 system=$([ ! -r /etc/os-release ] || { . /etc/os-release && echo "${ID:-} ${VERSION_ID:-}"; })
 [ "${1:-}" != --list ] || system="debian ${2:?--list needs 12 or 13}"
 # Debian 12 has no such library; scripts/llhttp.sh takes its sources instead.
@@ -22,7 +23,7 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
 test_packages="$test_packages libisal-dev" # the tests build earlier releases, which used it
-static_packages="ca-certificates rpm"
+static_packages="ca-certificates rpm cmake"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
     llvm-14 createrepo-c dnf cron"

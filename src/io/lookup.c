@@ -17,13 +17,13 @@ static void use_own_sources(void)
     (void)__nss_configure_lookup("hosts", "files dns");
 }
 
-static void prepare(void)
+void io_lookup_prepare(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, use_own_sources);
 }
 #else
-static void prepare(void)
+void io_lookup_prepare(void)
 {
 }
 #endif
@@ -33,7 +33,7 @@ err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_foun
     const struct addrinfo hints = {
         .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *found = NULL;
-    prepare();
+    io_lookup_prepare();
     int r = getaddrinfo(host, port, &hints, &found);
     /* Known without a hosts file too (RFC 6761, section 6.3): containers may have none. */
     if (r && strcasecmp(host, "localhost") == 0)
@@ -46,7 +46,7 @@ err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_foun
 
 err io_lookup_name_now(const struct io_address *address, char ret_host[256])
 {
-    prepare();
+    io_lookup_prepare();
     int r = getnameinfo((const struct sockaddr *)&address->storage, address->len, ret_host, 256,
                         NULL, 0, NI_NAMEREQD);
     return r ? ERR_NOT_FOUND : OK;

@@ -21,6 +21,9 @@ struct io_lookup {
 
 struct addrinfo;
 
+/* Any thread's. Comes before a library calls getaddrinfo itself, which a static program needs. */
+void io_lookup_prepare(void);
+
 /* Any thread's, which may wait for a name server: getaddrinfo of stream addresses, freeaddrinfo
  * takes them. port: NULL, or a number. Fails: ERR_NOT_FOUND, ERR_AGAIN. */
 MUST err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_found);

@@ -6,12 +6,17 @@
 
 #define DEFAULT_PATIENCE_MS 30000
 
+bool objects_place_is_url(const char *place)
+{
+    return bytes_has_prefix(bytes_str(place + strcspn(place, ":/")), BYTES_LIT(":/"));
+}
+
 struct objects *objects_new(const char *place, const struct objects_settings *settings)
 {
     struct objects *self = calloc(1, sizeof *self);
     CHECK(self);
     size_t len = strlen(place);
-    while (len > 1 && place[len - 1] == '/' && place[len - 2] != ':')
+    while (len > 1 && place[len - 1] == '/')
         len--;
     self->place = strndup(place, len);
     CHECK(self->place);
@@ -19,8 +24,10 @@ struct objects *objects_new(const char *place, const struct objects_settings *se
     if (!self->settings.patience_ms)
         self->settings.patience_ms = DEFAULT_PATIENCE_MS;
     /* A mistyped URL must not become a folder on the disk that the backup is meant to outlive. */
-    if (!strstr(place, ":/"))
+    if (!objects_place_is_url(place))
         self->kind = &objects_kind_folder;
+    else if (bytes_has_prefix(bytes_str(self->place), BYTES_LIT("s3://")))
+        self->kind = &objects_kind_s3;
     return self;
 }
 

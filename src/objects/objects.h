@@ -41,6 +41,9 @@ struct objects_entry {
     int64_t modified_s;  /* since 1970, by the storage's clock; 0 for a folder */
 };
 
+/* Whether the place begins like a URL, and so is no folder. */
+bool objects_place_is_url(const char *place);
+
 /* `place` is a path, or s3://BUCKET[/PATH]. S3's endpoint, credentials and encryption come from
  * the environment (docs/s3.md). Touches nothing before objects_open. */
 struct objects *objects_new(const char *place, const struct objects_settings *settings);

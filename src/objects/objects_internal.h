@@ -34,6 +34,7 @@ struct objects_kind {
 };
 
 extern const struct objects_kind objects_kind_folder;
+extern const struct objects_kind objects_kind_s3;
 
 bool objects_name_is_valid(const char *name);
 /* Records "cannot VERB PLACE/NAME: REASON" and returns `error`. The name may be "". */

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <limits.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* Those of several distributions, because a static program runs on any of them. */
 static const char *const bundles[] = {
@@ -69,20 +70,26 @@ static void add_folder(struct collection *self, const char *folder)
     (void)closedir(entries);
 }
 
+const char *tls_system_bundle(void)
+{
+    const char *chosen = secure_getenv("SSL_CERT_FILE");
+    if (chosen && chosen[0])
+        return chosen;
+    for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]); i++)
+        if (access(bundles[i], R_OK) == 0)
+            return bundles[i];
+    return NULL;
+}
+
 void tls_system_authorities_load(struct tls_contents *contents)
 {
-    const char *bundle = secure_getenv("SSL_CERT_FILE"), *chosen = secure_getenv("SSL_CERT_DIR");
+    const char *bundle = tls_system_bundle(), *chosen = secure_getenv("SSL_CERT_DIR");
     struct collection found = {.certs = sk_X509_new_null()};
     char *folders = strdup(chosen && chosen[0] ? chosen : FOLDERS);
     CHECK(found.certs && folders);
     buf_init(&found.digests, 0);
-    if (bundle && bundle[0]) {
+    if (bundle)
         (void)add_file(&found, bundle);
-    } else {
-        for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]); i++)
-            if (add_file(&found, bundles[i]))
-                break;
-    }
     for (char *rest = folders; rest;)
         add_folder(&found, strsep(&rest, ":"));
     free(folders);

@@ -6,5 +6,7 @@
 
 #include "tls/files.h"
 
+/* The path of the file with the system's authorities, or NULL if there is none. */
+const char *tls_system_bundle(void);
 /* Fills `certs` of zeroed contents. What cannot be read is skipped, so the list may be empty. */
 void tls_system_authorities_load(struct tls_contents *contents);

@@ -34,6 +34,7 @@ GO_IS_OFFLINE = ("dial tcp", "lookup ", "disabled by GOPROXY", "no such host", "
 MAVEN_COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy"
 PROTOBUF = "3.25.5"
 KUBERNETES = "kubernetes-server=1.34.3"
+SEAWEEDFS = "seaweedfs=4.18"
 
 # build(folder) fills an empty folder; `result` is the path in it that tests use; `key` returns bytes to hash.
 Recipe = collections.namedtuple("Recipe", "build result key ordinary")
@@ -139,13 +140,16 @@ def build_rust(folder):
         shutil.move(Path(work, "debug/gauntlet"), folder / "program")
 
 
-def build_kubernetes(folder):
-    require("micromamba")
-    with tempfile.TemporaryDirectory(dir=folder) as work:
-        fetch(KUBERNETES, ["micromamba", "create", "-qy", "-p", Path(work, "all"), "--override-channels", "-c",
-                           "conda-forge", KUBERNETES], folder)
-        for name in "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler":
-            shutil.move(Path(work, "all/bin", name), folder)
+def conda_programs(package, *names):
+    """A folder with some programs of one of conda-forge's packages."""
+    def build(folder):
+        require("micromamba")
+        with tempfile.TemporaryDirectory(dir=folder) as work:
+            fetch(package, ["micromamba", "create", "-qy", "-p", Path(work, "all"), "--override-channels", "-c",
+                            "conda-forge", package], folder)
+            for name in names:
+                shutil.move(Path(work, "all/bin", name), folder)
+    return Recipe(build, ".", package.encode, False)
 
 
 def our_release(commit):
@@ -188,7 +192,8 @@ RECIPES = {
     "etcd-3.5.19": go_program("etcd35_19", "member"),
     "etcd-3.5.1": go_program("etcd35_1", "member"),
     "rust": Recipe(build_rust, "program", contents("rust/Cargo.*", "rust/src/*"), False),
-    "kubernetes": Recipe(build_kubernetes, ".", KUBERNETES.encode, False),
+    "kubernetes": conda_programs(KUBERNETES, "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"),
+    "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
     "coracle-cedb421": our_release("cedb421"),
     "coracle-8ee299e": our_release("8ee299e"),
 }

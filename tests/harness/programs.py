@@ -15,7 +15,8 @@ LOG_LINE = re.compile(r'^\{"level"')
 
 def clean_environment(**more):
     """Ours, without the settings of whoever runs the tests. It carries the sanitizers' options."""
-    return {k: v for k, v in os.environ.items() if not k.startswith("ETCD") and not k.lower().endswith("_proxy")} | more
+    return {k: v for k, v in os.environ.items()
+            if not k.startswith(("ETCD", "AWS_", "BACKUP_")) and not k.lower().endswith("_proxy")} | more
 
 
 def need(*tools):

@@ -11,7 +11,7 @@ BUILD = Path(sys.argv[1]).resolve()
 BIN = BUILD / "src/cmd"
 ETCD = str(BIN / "etcd")
 ENVIRONMENT = {name: value for name, value in os.environ.items()
-               if not name.startswith(("ETCD", "BACKUP_"))}
+               if not name.startswith(("ETCD", "AWS_", "BACKUP_"))}
 ENVIRONMENT["PATH"] = f"{BIN}:{os.environ['PATH']}"
 
 

@@ -1,0 +1,27 @@
+/* What we need of S3's XML answers. Thread: any. Texts lie in the arena. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/err.h"
+
+struct s3_listed {
+    char *key; /* a slash ends a common prefix */
+    uint64_t size_bytes;
+    int64_t modified_s;
+};
+
+/* A text is "" if the document lacks it. */
+struct s3_document {
+    const char *root; /* the name of the outermost element, such as "Error" */
+    const char *code;
+    const char *message;
+    const char *upload_id;
+
+    bool is_truncated;
+    const char *next_token;
+    struct s3_listed *listed; /* objects and common prefixes, decoded and sorted by key */
+    size_t listed_count;
+};
+
+/* Fails: ERR_SYNTAX, also for a document type, whose entities could fill the memory. */
+MUST err s3_document_read(struct bytes xml, struct arena *arena, struct s3_document *ret_document);

@@ -1,0 +1,272 @@
+"""S3 on loopback: a mock that misbehaves on request, and SeaweedFS. Both check signatures."""
+import atexit
+import base64
+import hashlib
+import hmac
+import http.server
+import json
+import os
+import re
+import secrets
+import shutil
+import ssl
+import subprocess
+import tempfile
+import threading
+import time
+import urllib.parse
+import urllib.request
+from xml.sax.saxutils import escape
+
+from harness import foreign
+from harness.cluster import free_ports
+from harness.programs import clean_environment
+from harness.waiting import PATIENCE_S, wait_for
+
+BUCKET = "backups"
+KEY_ID, SECRET = "TESTKEY", "test/secret+value"
+PART_BYTES_MIN = 5 << 20
+
+
+def settings_for(endpoint):
+    """The variables that lead a program to this server, and keep it from the files of whoever runs the tests."""
+    return {"AWS_ENDPOINT_URL": endpoint, "AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET,
+            "AWS_CONFIG_FILE": "/nonexistent", "AWS_SHARED_CREDENTIALS_FILE": "/nonexistent"}
+
+
+def signature(secret, scope, method, target, headers):
+    """Signature Version 4 over these headers, whose names are in lower case."""
+    def quote(text, safe=""):
+        return urllib.parse.quote(text, safe=safe)
+
+    path, _, query = target.partition("?")
+    pairs = sorted((quote(k), quote(v)) for k, v in urllib.parse.parse_qsl(query, keep_blank_values=True))
+    canonical = "\n".join([method, quote(urllib.parse.unquote(path), "/"), "&".join(map("=".join, pairs)),
+                           "".join("%s:%s\n" % item for item in sorted(headers.items())), ";".join(sorted(headers)),
+                           headers["x-amz-content-sha256"]])
+    text = "\n".join(["AWS4-HMAC-SHA256", headers["x-amz-date"], scope, hashlib.sha256(canonical.encode()).hexdigest()])
+    key = ("AWS4" + secret).encode()
+    for step in [*scope.split("/"), text]:
+        key = hmac.digest(key, step.encode(), "sha256")
+    return key.hex()
+
+
+def xml(root, *children, **fields):
+    inside = "".join("<%s>%s</%s>" % (name, escape(str(value)), name) for name, value in fields.items())
+    return "<%s>%s%s</%s>" % (root, "".join(children), inside, root)
+
+
+def error(status, code):
+    """An answer: status, body and headers."""
+    return status, xml("Error", Code=code, Message="said the mock"), {}
+
+
+class Stored:
+    def __init__(self, content, headers=()):
+        self.content, self.headers, self.time = content, dict(headers), time.time()
+        self.etag = '"%s"' % hashlib.md5(content).hexdigest()
+
+
+class Request(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def log_message(self, *unused):
+        pass
+
+    def handle(self):
+        try:
+            super().handle()
+        except OSError:
+            pass  # the client has given up
+
+    def serve(self):
+        mock = self.server.mock
+        size = int(self.headers.get("content-length", 0))
+        self.body = self.rfile.read(size)
+        path, _, query = self.path.partition("?")
+        self.query = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
+        if self.headers["host"].startswith(BUCKET + "."):
+            path = "/" + BUCKET + path
+        self.bucket, _, self.key = urllib.parse.unquote(path)[1:].partition("/")
+        with mock.lock:
+            mock.requests.append(self)
+            fault = "drop" if len(self.body) < size else mock.fault(self)
+            answer = fault if isinstance(fault, tuple) else None if fault in ("drop", "stall") else mock.answer(self)
+        if fault == "stall":
+            self.rfile.read(1)  # until the client leaves
+        if fault in ("drop", "lose", "stall"):
+            self.close_connection = True
+            return
+        status, body, headers = answer
+        body = body.encode() if isinstance(body, str) else body
+        self.send_response(status)
+        for name, value in (headers | {"content-length": len(body)}).items():
+            self.send_header(name, value)
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body[:len(body) // 2] if fault == "cut" else body)
+        self.close_connection |= fault == "cut"
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
+
+
+class Mock:
+    """One bucket in memory. `fault(request)` may return an answer to give instead, or:
+
+        "drop"   close the connection without acting     "stall"  neither act nor answer
+        "lose"   act, and close without an answer        "cut"    act, and send half of the answer's body
+    """
+
+    def __init__(self, certificate=None):
+        self.objects, self.uploads, self.requests = {}, {}, []
+        self.secrets = {KEY_ID: SECRET}
+        self.page_size = 1000
+        self.fault = lambda request: None
+        self.lock = threading.Lock()
+        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Request)
+        self.server.mock = self
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate.file, certificate.key_file)
+            self.server.socket = context.wrap_socket(self.server.socket, True, do_handshake_on_connect=False)
+        self.settings = settings_for("%s://localhost:%d" % ("https" if certificate else "http", self.server.server_port))
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+
+    def fail_next(self, *faults, when=lambda request: True):
+        """These faults, one for each of the next requests that fit."""
+        left = list(faults)
+        self.fault = lambda request: left.pop(0) if left and when(request) else None
+
+    def is_signed(self, request):
+        match = re.fullmatch(r"AWS4-HMAC-SHA256 Credential=(\w+)/(\S+), ?SignedHeaders=(\S+), ?Signature=(\w+)",
+                             request.headers.get("authorization", ""))
+        if not match or match[1] not in self.secrets:
+            return False
+        signed = {name: request.headers[name] for name in match[3].split(";")}
+        needed = {"host"} | {name.lower() for name in request.headers if name.lower().startswith("x-amz-")}
+        return (needed <= signed.keys() and signed["x-amz-content-sha256"] == hashlib.sha256(request.body).hexdigest()
+                and match[4] == signature(self.secrets[match[1]], match[2], request.command, request.path, signed))
+
+    def answer(self, request):
+        if not self.is_signed(request):
+            return error(403, "SignatureDoesNotMatch")
+        if request.bucket != BUCKET:
+            return error(404, "NoSuchBucket")
+        if request.command == "PUT" and (request.headers["content-md5"] !=
+                                         base64.b64encode(hashlib.md5(request.body).digest()).decode()):
+            return error(400, "InvalidDigest")
+        if not request.key:
+            return self.list(request.query)
+        if "uploads" in request.query or "uploadId" in request.query:
+            return self.upload(request)
+        if request.command == "PUT":
+            return self.publish(request, Stored(request.body, self.described(request)), "")
+        if request.command == "DELETE":
+            self.objects.pop(request.key, None)
+            return 204, "", {}
+        stored = self.objects.get(request.key)
+        if not stored:
+            return error(404, "NoSuchKey")
+        headers, size = stored.headers | {"etag": stored.etag}, len(stored.content)
+        if "range" not in request.headers:
+            return 200, stored.content, headers
+        start = int(re.fullmatch(r"bytes=(\d+)-", request.headers["range"])[1])
+        return 206, stored.content[start:], headers | {"content-range": "bytes %d-%d/%d" % (start, size - 1, size)}
+
+    @staticmethod
+    def described(request):
+        return {k: v for k, v in request.headers.items() if k.startswith(("x-amz-meta-", "x-amz-server-side-"))}
+
+    def publish(self, request, stored, body):
+        if request.headers["if-none-match"] == "*" and request.key in self.objects:
+            return error(412, "PreconditionFailed")
+        self.objects[request.key] = stored
+        self.uploads.pop(request.query.get("uploadId"), None)
+        return 200, body, {"etag": stored.etag}
+
+    def upload(self, request):
+        if "uploads" in request.query:
+            name = secrets.token_hex(8) + "+/ ="
+            self.uploads[name] = (self.described(request), {})
+            return 200, xml("InitiateMultipartUploadResult", UploadId=name), {}
+        if request.query["uploadId"] not in self.uploads:
+            return error(404, "NoSuchUpload")
+        headers, parts = self.uploads[request.query["uploadId"]]
+        if request.command == "DELETE":
+            del self.uploads[request.query["uploadId"]]
+            return 204, "", {}
+        if request.command == "PUT":
+            part = parts[request.query["partNumber"]] = Stored(request.body)
+            return 200, "", {"etag": part.etag}
+        named = re.findall(r"<PartNumber>(\d+)</PartNumber><ETag>(.*?)</ETag>", request.body.decode())
+        if any(parts[number].etag != etag for number, etag in named):
+            return error(400, "InvalidPart")
+        if any(len(parts[number].content) < PART_BYTES_MIN for number, _ in named[:-1]):
+            return error(400, "EntityTooSmall")
+        return self.publish(request, Stored(b"".join(parts[number].content for number, _ in named), headers),
+                            ' \n <?xml version="1.0"?>' + xml("CompleteMultipartUploadResult"))
+
+    def list(self, query):
+        prefix = query["prefix"]
+        keys = (key for key in self.objects if key.startswith(prefix) and key > query.get("start-after", ""))
+        names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in keys})
+        names = [name for name in names if name > base64.b64decode(query.get("continuation-token", "")).decode()]
+        page, entries = names[:self.page_size], []
+        for name in sorted(page, key=lambda name: name not in self.objects):
+            text, stored = urllib.parse.quote_plus(name, "/"), self.objects.get(name)
+            entries.append(xml("CommonPrefixes", Prefix=text) if not stored else xml(
+                "Contents", Key=text, Size=len(stored.content),
+                LastModified=time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(stored.time))))
+        more = {"NextContinuationToken": base64.b64encode(page[-1].encode()).decode()} if page != names else {}
+        return 200, xml("ListBucketResult", *entries, IsTruncated=str(bool(more)).lower(), EncodingType="url", **more), {}
+
+
+class Seaweed:
+    """A real server with one bucket. Skips the test if it cannot be had. With a certificate, `secure_endpoint` speaks
+    TLS. Host names below localhost name buckets."""
+
+    def __init__(self, certificate=None):
+        weed = os.path.join(foreign.program("seaweedfs"), "weed")
+        self.dir = tempfile.mkdtemp(prefix="coracle-test-")
+        with open(self.dir + "/s3.json", "w") as f:
+            json.dump({"identities": [{"name": "tests", "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}],
+                                       "actions": ["Admin", "Read", "List", "Write"]}]}, f)
+        names = [part + ".port" + kind for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
+        *numbers, secure_port = free_ports(len(names) + 1)
+        ports = dict(zip(names, numbers))
+        flags = ports | {
+            "dir": self.dir, "ip": "127.0.0.1", "ip.bind": "127.0.0.1", "master.telemetry": "false", "s3": "true",
+            "s3.config": self.dir + "/s3.json", "s3.port.iceberg": 0, "s3.domainName": "localhost",
+            "s3.localSocket": self.dir + "/s3.sock", "filer.localSocket": self.dir + "/filer.sock",
+            "master.peers": "none", "master.volumeSizeLimitMB": 256, "volume.max": 30, "volume.minFreeSpace": "0"}
+        if certificate:
+            flags |= {"s3.port.https": secure_port, "s3.cert.file": certificate.file, "s3.key.file": certificate.key_file}
+        with open(self.dir + "/log", "w") as log:
+            self.process = subprocess.Popen([weed, "server", *("-%s=%s" % flag for flag in flags.items())], cwd=self.dir,
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                            env=clean_environment(HOME=self.dir, TMPDIR=self.dir))
+        atexit.register(self.stop)
+        self.host = "127.0.0.1:%d" % ports["s3.port"]
+        self.secure_endpoint = "https://localhost:%d" % secure_port
+        self.settings = settings_for("http://" + self.host)
+        wait_for(self.make_bucket, "SeaweedFS makes a bucket", 3 * PATIENCE_S)
+
+    def make_bucket(self):
+        assert self.process.poll() is None, open(self.dir + "/log").read()[-3000:]
+        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        scope = now[:8] + "/us-east-1/s3/aws4_request"
+        headers = {"host": self.host, "x-amz-content-sha256": hashlib.sha256().hexdigest(), "x-amz-date": now}
+        headers["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s" % (
+            KEY_ID, scope, ";".join(headers), signature(SECRET, scope, "PUT", "/" + BUCKET, headers))
+        request = urllib.request.Request("http://%s/%s" % (self.host, BUCKET), headers=headers, method="PUT")
+        try:
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S).close()
+        except OSError as failure:
+            return getattr(failure, "code", None) == 409
+        return True
+
+    def stop(self):
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.dir, ignore_errors=True)

@@ -1,0 +1,7 @@
+# Where backups are kept: a folder or S3.
+objects_shell = executable('objects_shell', 'objects_shell.c', dependencies: [objects_dep])
+process_tests += [
+  ['objects-folder', 'ordinary', [files('folder_test.py'), objects_shell]],
+  ['objects-mock', 'ordinary', [files('mock_test.py'), objects_shell]],
+  ['objects-seaweed', 'long-clients', [files('seaweed_test.py'), objects_shell]],
+]
