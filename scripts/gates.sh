@@ -99,12 +99,10 @@ done
 refuses "symbols: a bad sample" "request_headers is defined in lib" scripts/symbols.sh $samples
 holds "calls: the tree" scripts/calls.sh build-clang
 samples=$(mktemp -d)
-mkdir -p "$samples/up/src/front" "$samples/up/src/api" "$samples/circle/src/api"
-gcc -c tests/gates/calls.c -DSELF=ping -DOTHER=pong -o "$samples/ping.o"
-gcc -c tests/gates/calls.c -DSELF=pong -DOTHER=ping -o "$samples/pong.o"
-ar rc "$samples/up/src/front/libfront.a" "$samples/ping.o"
-ar rc "$samples/up/src/api/libapi.a" "$samples/pong.o"
-ar rc "$samples/circle/src/api/libapi.a" "$samples/ping.o" "$samples/pong.o"
+mkdir -p "$samples/up/src/front/lib.p" "$samples/up/src/api/lib.p" "$samples/circle/src/api/lib.p"
+gcc -c tests/gates/calls.c -DSELF=ping -DOTHER=pong -o "$samples/up/src/front/lib.p/ping.o"
+gcc -c tests/gates/calls.c -DSELF=pong -DOTHER=ping -o "$samples/up/src/api/lib.p/pong.o"
+cp "$samples"/up/src/*/lib.p/*.o "$samples/circle/src/api/lib.p"
 refuses "calls: an upward call" "front/ping calls upwards: pong" scripts/calls.sh "$samples/up"
 refuses "calls: a circle" "in a circle" scripts/calls.sh "$samples/circle"
 rm -rf "$samples"

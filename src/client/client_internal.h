@@ -1,4 +1,4 @@
-/* The client as its own files see it: client.c has endpoints and the choice among them, call.c
+/* The client as its own files see it: client.c has endpoints, choice.c picks one, call.c
  * one call's way.
  *
  *     client_call_start ─> waiting ─connection─> sent ─closed─> ended ─service─> done

@@ -5,6 +5,7 @@ config_src = files(
   'config.c',
   'config_file.c',
   'config_guards.c',
+  'config_load.c',
   'config_log.c',
   'config_old.c',
   'config_text.c',

@@ -2,6 +2,7 @@ datadir_inc = declare_dependency(compile_args: '-I' + inc_root / 'datadir')
 datadir_deps = [config_dep, credentials_dep, storage_dep, peer_dep, discovery_dep]
 datadir_src = files(
   'boot.c',
+  'boot_paths.c',
   'damage.c',
   'discover.c',
   'force_mark.c',

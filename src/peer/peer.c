@@ -1,31 +1,5 @@
-/* One other member: finding it, dialling it, and reporting how the connection to it fares. */
+/* One other member: dialling it, and reporting how the connection to it fares. */
 #include "peer/peers_internal.h"
-
-static struct peer *find_in(const struct list *list, uint64_t id)
-{
-    LIST_FOREACH (node, list) {
-        struct peer *peer = LIST_ENTRY(node, struct peer, node);
-        if (peer->id == id)
-            return peer;
-    }
-    return NULL;
-}
-
-struct peer *peers_find(const struct peers *self, uint64_t id)
-{
-    return find_in(&self->peers, id);
-}
-
-struct peer *peers_find_remote(const struct peers *self, uint64_t id)
-{
-    return find_in(&self->remotes, id);
-}
-
-struct peer *peers_find_any(const struct peers *self, uint64_t id)
-{
-    struct peer *peer = find_in(&self->peers, id);
-    return peer ? peer : find_in(&self->remotes, id);
-}
 
 static struct peer_conn *dial(struct peer *self, uint64_t read_timeout_ms, size_t *ret_url_at,
                               const struct peer_conn_owner *owner, void *ctx)

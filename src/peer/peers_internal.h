@@ -182,7 +182,7 @@ struct peers {
     bool shut_down;
 };
 
-/* ── peer.c ── */
+/* ── find.c, peer.c ── */
 /* Find a member, a remote, or either. Return NULL if there is none. */
 struct peer *peers_find(const struct peers *self, uint64_t id);
 struct peer *peers_find_remote(const struct peers *self, uint64_t id);
@@ -281,7 +281,10 @@ void stream_out_attach(struct stream_out *self, struct http_exchange *exchange);
 void stream_out_detach(struct stream_out *self, err why);
 /* The peer has been removed. Its queued messages are still written, then the stream ends. */
 void stream_out_leave(struct stream_out *self);
-bool stream_out_is_open(const struct stream_out *self);
+static inline bool stream_out_is_open(const struct stream_out *self)
+{
+    return self->exchange != NULL;
+}
 /* False: full; the message is to be dropped. */
 bool stream_out_put(struct stream_out *self, const struct raft_message *message);
 /* What was gathered goes to the connection. */

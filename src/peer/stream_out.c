@@ -92,11 +92,6 @@ void stream_out_leave(struct stream_out *self)
     http_response_end(exchange);
 }
 
-bool stream_out_is_open(const struct stream_out *self)
-{
-    return self->exchange != NULL;
-}
-
 void stream_out_attach(struct stream_out *self, struct http_exchange *exchange)
 {
     struct peer *peer = self->peer;

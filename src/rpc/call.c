@@ -483,6 +483,42 @@ static bool hold(struct rpc_call *self)
     return !list_empty(&self->held);
 }
 
+/* Makes an exchange of a call whose head is not gRPC; the call is gone afterwards. */
+static void become_exchange(struct rpc_call *call)
+{
+    struct rpc_conn *conn = call->conn;
+    struct rpc_pool *pool = conn->pool;
+    struct h2_link *link = call->stream.link;
+    struct http_exchange *self = exchange_new(conn, 2);
+    struct http_header *headers = pool_alloc(pool, (call->field_count + 1) * sizeof(*headers));
+    size_t count = 0;
+    for (unsigned i = 0; i < call->field_count; i++) {
+        struct bytes name = rcbuf_bytes(call->fields[i].name);
+        if (name.len && name.data[0] != ':')
+            headers[count++] = (struct http_header){name, rcbuf_bytes(call->fields[i].value)};
+    }
+    exchange_set_head(self, rcbuf_bytes(call->head[HEAD_METHOD]),
+                      rcbuf_bytes(call->head[HEAD_PATH]), rcbuf_bytes(call->head[HEAD_AUTHORITY]),
+                      headers, count);
+    pool_release(pool, headers);
+
+    /* The stream moves over with what it has received in this pass. */
+    h2_stream_init(&self->stream, link, call->stream.id);
+    self->stream.remote_closed = call->stream.remote_closed;
+    self->stream.inbox = call->stream.inbox;
+    call->stream.inbox = (struct inbox){0};
+    self->stream.head_bytes = call->stream.head_bytes;
+    call->stream.head_bytes = 0;
+    self->has_body = true;
+    call_free(call);
+    (void)nghttp2_session_set_stream_user_data(link->session, self->stream.id, &self->stream);
+    if (!conn->handler->http_begin && !conn->handler->http_request)
+        exchange_refuse(self, 404);
+    else
+        exchange_begin(self);
+    exchange_deliver(self);
+}
+
 /* Returns false if the call waits, was refused, or was turned into an HTTP exchange. */
 static bool call_begin(struct rpc_call *self, bool *ret_gone)
 {
@@ -501,7 +537,7 @@ static bool call_begin(struct rpc_call *self, bool *ret_gone)
         !grpc_content_type_ok(rcbuf_bytes(self->head[HEAD_CONTENT_TYPE]))) {
         *ret_gone = !hold(self);
         if (*ret_gone)
-            exchange_from_call(self);
+            become_exchange(self);
         return false;
     }
     if (!self->judged && !judge_head(self))

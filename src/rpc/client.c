@@ -58,25 +58,7 @@ void rpc_client_free(struct rpc_client *self)
     pool_release(pool, self);
 }
 
-void client_touch(struct rpc_client *self)
-{
-    if (self->active)
-        return;
-    self->active = true;
-    if (self->handler->active)
-        self->handler->active(self->ctx, self);
-}
-
 /* ---- time ------------------------------------------------------------------------------- */
-
-void client_timer_by(struct rpc_client *self, uint64_t due_ms)
-{
-    if (due_ms == UINT64_MAX)
-        return;
-    if (self->timer.deadline.armed && self->timer.deadline.at_ms <= due_ms)
-        return;
-    pool_timer_set(self->link.pool, &self->timer, due_ms);
-}
 
 static uint64_t due_ms(const struct rpc_client *self)
 {
@@ -228,11 +210,7 @@ bool rpc_client_finished(const struct rpc_client *self)
 
 bool rpc_client_usable(const struct rpc_client *self)
 {
-    if (self->failed || self->closing || self->going_away || self->link.failed)
-        return false;
-    if (self->protocol == RPC_CLIENT_HTTP1)
-        return h1_client_idle(self);
-    return nghttp2_session_check_request_allowed(self->link.session);
+    return self->protocol == RPC_CLIENT_HTTP1 ? h1_client_usable(self) : h2_client_usable(self);
 }
 
 unsigned rpc_client_open_max(const struct rpc_client *self)

@@ -29,9 +29,27 @@ struct rpc_client {
     bool failed;  /* finished at once */
 };
 
-void client_touch(struct rpc_client *self);
-void client_timer_by(struct rpc_client *self, uint64_t due_ms);
+/* Calls the handler's `active`, unless the connection is already active. */
+static inline void client_touch(struct rpc_client *self)
+{
+    if (self->active)
+        return;
+    self->active = true;
+    if (self->handler->active)
+        self->handler->active(self->ctx, self);
+}
 
+static inline void client_timer_by(struct rpc_client *self, uint64_t due_ms)
+{
+    pool_timer_by(self->link.pool, &self->timer, due_ms);
+}
+
+static inline bool client_is_open(const struct rpc_client *self)
+{
+    return !self->failed && !self->closing && !self->going_away && !self->link.failed;
+}
+
+bool h2_client_usable(const struct rpc_client *self);
 void h2_client_new(struct rpc_client *self, uint32_t window_bytes);
 void h2_client_free(struct rpc_client *self);
 void h2_client_read(struct rpc_client *self, struct bytes in);
@@ -46,4 +64,4 @@ void h1_client_read_end(struct rpc_client *self);
 void h1_client_deliver(struct rpc_client *self);
 /* Ends the fetch and the connection. */
 void h1_client_cut(struct rpc_client *self, err why);
-bool h1_client_idle(const struct rpc_client *self);
+bool h1_client_usable(const struct rpc_client *self);

@@ -5,15 +5,6 @@
 static const uint8_t preface[H2_PREFACE_BYTES + 1] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /* A closing connection is cut after this time if the peer does not read our last bytes. */
-#define CLOSING_TIMEOUT_MS 5000
-
-/* The last answer of an HTTP/1.1 connection may be a long list: its client reads it at its pace. */
-static uint64_t closing_due_ms(const struct rpc_conn *self)
-{
-    return self->closing_since_ms + (self->protocol == CONN_HTTP1 && self->out.bytes > 0
-                                         ? self->pool->limits.stall_timeout_ms
-                                         : CLOSING_TIMEOUT_MS);
-}
 
 static void timer_fire(struct pool_timer *timer);
 
@@ -56,40 +47,12 @@ void *rpc_conn_ctx(const struct rpc_conn *self)
     return self->ctx;
 }
 
-void conn_touch(struct rpc_conn *self)
-{
-    if (self->active)
-        return;
-    self->active = true;
-    if (self->handler->conn_active)
-        self->handler->conn_active(self->ctx, self);
-}
-
-void conn_close_soon(struct rpc_conn *self)
-{
-    if (!self->closing) {
-        self->closing = true;
-        self->closing_since_ms = pool_now_ms(self->pool);
-        conn_timer_by(self, closing_due_ms(self));
-    }
-    conn_touch(self);
-}
-
 /* ---- time ------------------------------------------------------------------------------- */
-
-void conn_timer_by(struct rpc_conn *self, uint64_t due_ms)
-{
-    if (due_ms == UINT64_MAX)
-        return;
-    if (self->timer.deadline.armed && self->timer.deadline.at_ms <= due_ms)
-        return;
-    pool_timer_set(self->pool, &self->timer, due_ms);
-}
 
 static uint64_t due_ms(const struct rpc_conn *self)
 {
     if (self->closing)
-        return closing_due_ms(self);
+        return conn_closing_due_ms(self);
     switch (self->protocol) {
     case CONN_HTTP2:
         return h2_server_due_ms(self->h2);

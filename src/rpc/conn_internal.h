@@ -6,6 +6,10 @@
  *     call.c         answers of gRPC calls, delivery of their events
  *     h1_server.c    HTTP/1.1: parser, pipelining, errors
  *     exchange.c     answers of exchanges for both versions
+ *     h1_response.c  their bytes in HTTP/1.1
+ *     conn_state.c   activity, closing and fullness
+ *
+ * Each file calls only those below it.
  */
 #pragma once
 
@@ -48,8 +52,12 @@ struct rpc_conn {
 void conn_touch(struct rpc_conn *self);
 /* Stops reading. The connection finishes once its output is sent, or after a timeout. */
 void conn_close_soon(struct rpc_conn *self);
-/* The timer fires at due_ms at the latest. */
-void conn_timer_by(struct rpc_conn *self, uint64_t due_ms);
+uint64_t conn_closing_due_ms(const struct rpc_conn *self);
+
+static inline void conn_timer_by(struct rpc_conn *self, uint64_t due_ms)
+{
+    pool_timer_by(self->pool, &self->timer, due_ms);
+}
 
 /* ---- HTTP/2 ----------------------------------------------------------------------------- */
 
@@ -191,8 +199,6 @@ void call_cancel(struct rpc_call *self, enum rpc_cancel why, uint32_t http2_erro
 
 /* exchange.c: what HTTP/1.1 and HTTP/2 have in common */
 struct http_exchange *exchange_new(struct rpc_conn *conn, uint8_t version);
-/* Makes the exchange out of a call whose head is not gRPC; the call is gone afterwards. */
-void exchange_from_call(struct rpc_call *call);
 /* Copies the head's strings into memory of its own. */
 void exchange_set_head(struct http_exchange *self, struct bytes method, struct bytes target,
                        struct bytes host, const struct http_header *headers, size_t header_count);
@@ -226,5 +232,3 @@ void h1_response_body(struct http_exchange *exchange, struct bytes piece);
 void h1_response_body_source(struct http_exchange *exchange, const struct rpc_data_source *source);
 void h1_response_end(struct http_exchange *exchange);
 void h1_exchange_abort(struct http_exchange *exchange);
-/* Looks at kept input again, when an answer is whole or a body is wanted again. */
-void h1_server_resume(struct h1_server *self);

@@ -71,41 +71,6 @@ void exchange_set_head(struct http_exchange *self, struct bytes method, struct b
     self->no_body = bytes_equal(method, BYTES_LIT("HEAD"));
 }
 
-void exchange_from_call(struct rpc_call *call)
-{
-    struct rpc_conn *conn = call->conn;
-    struct rpc_pool *pool = conn->pool;
-    struct h2_link *link = call->stream.link;
-    struct http_exchange *self = exchange_new(conn, 2);
-    struct http_header *headers = pool_alloc(pool, (call->field_count + 1) * sizeof(*headers));
-    size_t count = 0;
-    for (unsigned i = 0; i < call->field_count; i++) {
-        struct bytes name = rcbuf_bytes(call->fields[i].name);
-        if (name.len && name.data[0] != ':')
-            headers[count++] = (struct http_header){name, rcbuf_bytes(call->fields[i].value)};
-    }
-    exchange_set_head(self, rcbuf_bytes(call->head[HEAD_METHOD]),
-                      rcbuf_bytes(call->head[HEAD_PATH]), rcbuf_bytes(call->head[HEAD_AUTHORITY]),
-                      headers, count);
-    pool_release(pool, headers);
-
-    /* The stream moves over with what it has received in this pass. */
-    h2_stream_init(&self->stream, link, call->stream.id);
-    self->stream.remote_closed = call->stream.remote_closed;
-    self->stream.inbox = call->stream.inbox;
-    call->stream.inbox = (struct inbox){0};
-    self->stream.head_bytes = call->stream.head_bytes;
-    call->stream.head_bytes = 0;
-    self->has_body = true;
-    call_free(call);
-    (void)nghttp2_session_set_stream_user_data(link->session, self->stream.id, &self->stream);
-    if (!conn->handler->http_begin && !conn->handler->http_request)
-        exchange_refuse(self, 404);
-    else
-        exchange_begin(self);
-    exchange_deliver(self);
-}
-
 /* ---- what was asked --------------------------------------------------------------------- */
 
 struct bytes http_exchange_method(const struct http_exchange *self)
@@ -182,8 +147,6 @@ void http_exchange_resume(struct http_exchange *self)
     self->paused = false;
     if (self->version == 2)
         h2_stream_work(&self->stream);
-    else
-        h1_server_resume(self->conn->h1);
     conn_touch(self->conn);
 }
 
@@ -510,49 +473,4 @@ bool http_exchange_writable(const struct http_exchange *self)
         return true;
     exchange->blocked = true;
     return false;
-}
-
-const char *http_status_text(unsigned status)
-{
-    static const struct {
-        unsigned status;
-        const char *text;
-    } known[] = {
-        {100, "Continue"},
-        {200, "OK"},
-        {201, "Created"},
-        {202, "Accepted"},
-        {204, "No Content"},
-        {301, "Moved Permanently"},
-        {302, "Found"},
-        {304, "Not Modified"},
-        {307, "Temporary Redirect"},
-        {400, "Bad Request"},
-        {401, "Unauthorized"},
-        {403, "Forbidden"},
-        {404, "Not Found"},
-        {405, "Method Not Allowed"},
-        {408, "Request Timeout"},
-        {409, "Conflict"},
-        {410, "Gone"},
-        {412, "Precondition Failed"},
-        {413, "Request Entity Too Large"},
-        {414, "Request URI Too Long"},
-        {415, "Unsupported Media Type"},
-        {417, "Expectation Failed"},
-        {421, "Misdirected Request"},
-        {429, "Too Many Requests"},
-        {431, "Request Header Fields Too Large"},
-        {500, "Internal Server Error"},
-        {501, "Not Implemented"},
-        {502, "Bad Gateway"},
-        {503, "Service Unavailable"},
-        {504, "Gateway Timeout"},
-        {505, "HTTP Version Not Supported"},
-    };
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        if (known[i].status == status)
-            return known[i].text;
-    }
-    return "Status";
 }

@@ -173,9 +173,9 @@ void h1_client_cut(struct rpc_client *client, err why)
     client_touch(client);
 }
 
-bool h1_client_idle(const struct rpc_client *client)
+bool h1_client_usable(const struct rpc_client *client)
 {
-    return !client->h1->fetch;
+    return client_is_open(client) && !client->h1->fetch;
 }
 
 /* The response is whole: the connection is kept where both sides can tell where it ended. */
@@ -282,7 +282,7 @@ err http_fetch_start(struct rpc_client *client, const struct http_fetch_start *s
                      struct http_fetch **ret_fetch)
 {
     struct rpc_pool *pool = client->link.pool;
-    if (client->protocol != RPC_CLIENT_HTTP1 || !rpc_client_usable(client))
+    if (client->protocol != RPC_CLIENT_HTTP1 || !h1_client_usable(client))
         return ERR_CLOSED;
     struct http_fetch *self = POOL_NEW(pool, struct http_fetch);
     self->client = client;

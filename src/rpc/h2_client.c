@@ -247,7 +247,7 @@ static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *fram
     return 0;
 }
 
-void h2_client_callbacks(nghttp2_session_callbacks *callbacks)
+static void callbacks_fill(nghttp2_session_callbacks *callbacks)
 {
     h2_link_callbacks(callbacks);
     nghttp2_session_callbacks_set_on_header_callback2(callbacks, on_header);
@@ -262,6 +262,10 @@ void h2_client_callbacks(nghttp2_session_callbacks *callbacks)
 void h2_client_new(struct rpc_client *self, uint32_t window_bytes)
 {
     struct rpc_pool *pool = self->link.pool;
+    if (!pool->client_callbacks) {
+        CHECK(nghttp2_session_callbacks_new(&pool->client_callbacks) == 0);
+        callbacks_fill(pool->client_callbacks);
+    }
     CHECK(nghttp2_session_client_new3(&self->link.session, pool->client_callbacks, self,
                                       pool->client_option, &pool->mem) == 0);
     const nghttp2_settings_entry settings[] = {
@@ -391,6 +395,11 @@ void h2_client_deliver(struct rpc_client *self)
         call_deliver((struct rpc_client_call *)LIST_ENTRY(node, struct h2_stream, work));
 }
 
+bool h2_client_usable(const struct rpc_client *self)
+{
+    return client_is_open(self) && nghttp2_session_check_request_allowed(self->link.session);
+}
+
 void h2_client_free(struct rpc_client *self)
 {
     h2_client_cut(self);
@@ -432,7 +441,7 @@ err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_sta
                           struct rpc_client_call **ret_call)
 {
     struct rpc_pool *pool = client->link.pool;
-    if (client->protocol != RPC_CLIENT_HTTP2 || !rpc_client_usable(client))
+    if (client->protocol != RPC_CLIENT_HTTP2 || !h2_client_usable(client))
         return ERR_CLOSED;
     struct rpc_client_call *self = POOL_NEW(pool, struct rpc_client_call);
     nghttp2_nv *fields =

@@ -168,12 +168,6 @@ void h2_stream_done(struct h2_stream *self)
     h2_stream_count_arriving(self);
 }
 
-void h2_stream_work(struct h2_stream *self)
-{
-    if (self->work.next == &self->work)
-        list_push(&self->link->work, &self->work);
-}
-
 nghttp2_data_provider h2_stream_provider(struct h2_stream *self)
 {
     self->with_body = true;

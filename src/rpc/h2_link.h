@@ -92,7 +92,11 @@ static inline void h2_link_count_unsent(struct h2_link *self, size_t before, siz
 void h2_stream_init(struct h2_stream *self, struct h2_link *link, int32_t id);
 void h2_stream_done(struct h2_stream *self);
 /* On the work list, once. */
-void h2_stream_work(struct h2_stream *self);
+static inline void h2_stream_work(struct h2_stream *self)
+{
+    if (self->work.next == &self->work)
+        list_push(&self->link->work, &self->work);
+}
 nghttp2_data_provider h2_stream_provider(struct h2_stream *self);
 /* After putting something into the outbox, or finishing. */
 void h2_stream_resume(struct h2_stream *self);

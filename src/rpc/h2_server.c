@@ -157,7 +157,7 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
                : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
-void h2_server_callbacks(nghttp2_session_callbacks *callbacks)
+static void callbacks_fill(nghttp2_session_callbacks *callbacks)
 {
     h2_link_callbacks(callbacks);
     h2_head_callbacks(callbacks);
@@ -182,6 +182,10 @@ void h2_server_new(struct rpc_conn *conn)
     self->control_refill_ms = pool_now_ms(pool);
     h2_link_init(&self->link, pool, &conn->out, &link_ops);
     self->link.announce_streams = limits->streams_announced;
+    if (!pool->server_callbacks) {
+        CHECK(nghttp2_session_callbacks_new(&pool->server_callbacks) == 0);
+        callbacks_fill(pool->server_callbacks);
+    }
     self->link.session = h2_memory_open(&self->memory, pool, self);
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, FRAME_BYTES_MAX},
@@ -235,21 +239,6 @@ bool h2_server_wants_read(const struct h2_server *self)
 /* ---- calls that wait for their client ---------------------------------------------------- */
 
 /* What a connection may always leave unread. */
-#define UNSENT_BYTES_MIN ((size_t)1 << 20)
-
-bool h2_server_full(const struct h2_server *self)
-{
-    const struct rpc_conn *conn = self->conn;
-    const struct rpc_pool *pool = conn->pool;
-    size_t all = pool->unsent_bytes, max = pool->limits.unsent_bytes_max;
-    size_t left = all < max ? max - all : 0;
-    size_t most = pool->limits.conn_unsent_bytes_max;
-    /* The more other connections leave unread, the lower this connection's limit. */
-    if (left < most)
-        most = left > UNSENT_BYTES_MIN ? left : UNSENT_BYTES_MIN;
-    return self->link.unsent_bytes > most ||
-           (conn->handler->call_room && !conn->handler->call_room(conn->ctx));
-}
 
 /* Limits the held calls released in one pass, so that their answers count before more are
  * released. */

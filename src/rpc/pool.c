@@ -163,10 +163,6 @@ static void options_init(struct rpc_pool *self)
     nghttp2_option_set_stream_reset_rate_limit(self->server_option, UINT64_MAX, UINT64_MAX);
     nghttp2_option_set_no_http_messaging(self->server_option, 1); /* h2_head.c judges */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(self->client_option, 1);
-    CHECK(nghttp2_session_callbacks_new(&self->server_callbacks) == 0);
-    CHECK(nghttp2_session_callbacks_new(&self->client_callbacks) == 0);
-    h2_server_callbacks(self->server_callbacks);
-    h2_client_callbacks(self->client_callbacks);
 }
 
 struct rpc_pool *rpc_pool_new(const struct rpc_limits *limits, uint64_t now_ms)
@@ -232,6 +228,12 @@ void pool_timer_set(struct rpc_pool *self, struct pool_timer *timer, uint64_t du
     /* Always in the wheel's future, or a timer that sets itself again could make a tick endless. */
     uint64_t earliest_ms = self->wheel.now_ms + 1;
     wheel_set(&self->wheel, &timer->deadline, due_ms > earliest_ms ? due_ms : earliest_ms);
+}
+
+void pool_timer_by(struct rpc_pool *self, struct pool_timer *timer, uint64_t due_ms)
+{
+    if (due_ms != UINT64_MAX && !(timer->deadline.armed && timer->deadline.at_ms <= due_ms))
+        pool_timer_set(self, timer, due_ms);
 }
 
 void pool_timer_clear(struct rpc_pool *self, struct pool_timer *timer)

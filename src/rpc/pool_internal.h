@@ -40,7 +40,7 @@ struct rpc_pool {
     nghttp2_mem mem;                /* for the HTTP/2 sessions of clients */
     nghttp2_option *server_option;
     nghttp2_option *client_option;
-    nghttp2_session_callbacks *server_callbacks;
+    nghttp2_session_callbacks *server_callbacks; /* each made for its first session */
     nghttp2_session_callbacks *client_callbacks;
 
     struct libdeflate_decompressor *decompressor; /* made at first need */
@@ -72,9 +72,6 @@ void *rpc_malloc(size_t n);
 void *rpc_realloc(void *p, size_t n);
 
 uint8_t *pool_scratch(struct rpc_pool *self);
-/* Fills in a session's callbacks (h2_server.c, h2_client.c). */
-void h2_server_callbacks(nghttp2_session_callbacks *callbacks);
-void h2_client_callbacks(nghttp2_session_callbacks *callbacks);
 
 /* A deadline of a connection or call. rpc_pool_tick fires it. */
 struct pool_timer {
@@ -85,5 +82,7 @@ struct pool_timer {
 void pool_timer_init(struct pool_timer *timer, void (*fire)(struct pool_timer *self));
 /* Arms the timer, or moves it to another time. */
 void pool_timer_set(struct rpc_pool *self, struct pool_timer *timer, uint64_t due_ms);
+/* The timer fires at due_ms at the latest. UINT64_MAX changes nothing. */
+void pool_timer_by(struct rpc_pool *self, struct pool_timer *timer, uint64_t due_ms);
 /* Harmless if the timer is not armed. */
 void pool_timer_clear(struct rpc_pool *self, struct pool_timer *timer);

@@ -114,6 +114,15 @@ static int run_member(struct config *config)
     return result;
 }
 
+static const struct proxy_command *proxy_command_find(const char *name)
+{
+    static const struct proxy_command *const commands[] = {&gateway_command, &grpc_proxy_command};
+    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+        if (strcmp(commands[i]->name, name) == 0)
+            return commands[i];
+    return NULL;
+}
+
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();

@@ -224,12 +224,3 @@ int proxy_command_main(const struct proxy_command *command, struct strings args)
     flags_print(to, sets, 2, "start");
     return why ? 1 : 0;
 }
-
-const struct proxy_command *proxy_command_find(const char *name)
-{
-    static const struct proxy_command *const commands[] = {&gateway_command, &grpc_proxy_command};
-    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
-        if (strcmp(commands[i]->name, name) == 0)
-            return commands[i];
-    return NULL;
-}

@@ -34,8 +34,6 @@ struct proxy_command {
 
 extern const struct proxy_command gateway_command, grpc_proxy_command;
 
-/* NULL if no command has that name. */
-const struct proxy_command *proxy_command_find(const char *name);
 /* args: what follows the command's name. Returns the exit code. */
 int proxy_command_main(const struct proxy_command *command, struct strings args);
 

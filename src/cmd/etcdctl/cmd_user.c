@@ -22,18 +22,6 @@ const struct flag user_passwd_flags[] = {
     {0},
 };
 
-int auth_ask(struct ctl *ctl, const struct client_method *method, const ProtobufCMessage *message,
-             const ProtobufCMessage **ret_response)
-{
-    const struct client_request request = {
-        .method = method,
-        .message = message,
-        .timeout_ms = CLIENT_NO_TIMEOUT,
-        .endpoint = CLIENT_ANY_ENDPOINT,
-    };
-    return ctl_request(ctl, &request, ret_response);
-}
-
 static char *text(struct ctl *ctl, const char *what)
 {
     return arena_copy_str(&ctl->arena, bytes_str(what));

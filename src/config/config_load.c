@@ -1,0 +1,314 @@
+/* Reads the settings from flags and variables, or hands over to the file; and lists the flags. */
+#include "config/config_internal.h"
+
+#include "base/check.h"
+
+/* Flags of early etcd versions. They are accepted and ignored, as in etcd. */
+static const char *const ignored_flags[] = {
+    "cluster-active-size",
+    "cluster-remove-delay",
+    "cluster-sync-interval",
+    "config",
+    "force",
+    "max-result-buffer",
+    "max-retry-attempts",
+    "peer-heartbeat-interval",
+    "peer-election-timeout",
+    "retry-interval",
+    "snapshot",
+    "v",
+    "vv",
+    "test.coverprofile",
+    "test.outputdir",
+};
+
+static bool flag_is_ignored(struct bytes name)
+{
+    for (size_t i = 0; i < sizeof(ignored_flags) / sizeof(ignored_flags[0]); i++)
+        if (bytes_equal(name, bytes_str(ignored_flags[i])))
+            return true;
+    return false;
+}
+
+static bool find_old_flag(struct bytes name, unsigned *ret_index)
+{
+    for (unsigned i = 0; config_old_name(i); i++) {
+        if (bytes_equal(name, bytes_str(config_old_name(i)))) {
+            *ret_index = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One flag at argv[*at], its value perhaps in the next word. Go's rules: one or two dashes, a
+ * boolean needs no value, and a value may only follow a boolean after an equals sign. */
+static enum config_outcome take_flag(struct config *self, int argc, char *const *argv, int *at,
+                                     const char **ret_reason)
+{
+    const char *word = argv[*at] + (argv[*at][1] == '-' ? 2 : 1);
+    const char *equals = strchr(word, '=');
+    struct bytes name = equals ? bytes_of(word, (size_t)(equals - word)) : bytes_str(word);
+    if (name.len == 0 || name.data[0] == '-' || name.data[0] == '=') {
+        *ret_reason = arena_printf(&self->arena, "bad flag syntax: %s", argv[*at]);
+        return CONFIG_USAGE;
+    }
+    if (flag_is_ignored(name)) { /* it may have a value, but the next flag is not its value */
+        *at += !equals && *at + 1 < argc && argv[*at + 1][0] != '-';
+        return CONFIG_GO;
+    }
+    enum config_setting which = CONFIG_COUNT;
+    unsigned old = 0;
+    bool is_old = find_old_flag(name, &old);
+    if (!is_old && config_find_flag(name, &which).code) {
+        if (bytes_equal(name, BYTES_LIT("help")) || bytes_equal(name, BYTES_LIT("h")))
+            return CONFIG_HELP;
+        *ret_reason = arena_printf(&self->arena, "flag provided but not defined: -%.*s",
+                                   (int)name.len, (const char *)name.data);
+        return CONFIG_USAGE;
+    }
+    bool is_bool = (is_old ? config_old_kind(old) : settings[which].kind) == KIND_BOOL;
+    const char *value = equals ? equals + 1 : is_bool ? "true" : NULL;
+    if (!value && *at + 1 < argc)
+        value = argv[++*at];
+    if (!value) {
+        *ret_reason = arena_printf(&self->arena, "flag needs an argument: -%.*s", (int)name.len,
+                                   (const char *)name.data);
+        return CONFIG_USAGE;
+    }
+    if (is_old) {
+        config_old_collect(self, old, value, true);
+        return CONFIG_GO;
+    }
+    const char *why;
+    if (config_set(self, which, bytes_str(value), &why).code) {
+        *ret_reason = is_bool
+                          ? arena_printf(&self->arena, "invalid boolean value \"%s\" for -%s: %s",
+                                         value, settings[which].flag, why)
+                          : arena_printf(&self->arena, "invalid value \"%s\" for flag -%s: %s",
+                                         value, settings[which].flag, why);
+        return CONFIG_USAGE;
+    }
+    self->is_set[which] = true;
+    return CONFIG_GO;
+}
+
+static const char *variable_name(struct config *self, const char *flag)
+{
+    char *name = arena_printf(&self->arena, "ETCD_%s", flag);
+    for (char *c = name; *c; c++)
+        *c = *c == '-' ? '_' : *c >= 'a' && *c <= 'z' ? (char)(*c - 'a' + 'A') : *c;
+    return name;
+}
+
+/* The setting that a variable seems to be meant as, where its name is not quite it: copied with a
+ * mark of the file's encoding before it, a no-break space behind it, or `export`. NULL: none. */
+static const char *name_meant(struct config *self, struct bytes name)
+{
+    char *plain = arena_copy_str(&self->arena, name);
+    size_t n = 0;
+    struct bytes export = BYTES_LIT("export");
+    for (size_t i = bytes_has_prefix(name, export) ? export.len : 0; i < name.len; i++)
+        if ((name.data[i] >= 'A' && name.data[i] <= 'Z') || name.data[i] == '_' ||
+            (name.data[i] >= '0' && name.data[i] <= '9'))
+            plain[n++] = (char)name.data[i];
+    plain[n] = '\0';
+    if (n == name.len || strncmp(plain, "ETCD_", 5) != 0)
+        return NULL;
+    for (int i = 0; i < CONFIG_COUNT; i++)
+        if (strcmp(plain, variable_name(self, settings[i].flag)) == 0)
+            return plain;
+    return NULL;
+}
+
+/* Returns false if no older release has such a variable. */
+static bool take_old_variable(struct config *self, struct bytes name, const char *value)
+{
+    for (unsigned i = 0; config_old_name(i); i++) {
+        if (!bytes_equal(name, bytes_str(variable_name(self, config_old_name(i)))))
+            continue;
+        if (value[0])
+            config_old_collect(self, i, value, false);
+        return true;
+    }
+    return false;
+}
+
+/* One ETCD_ variable of the environment. */
+static enum config_outcome take_variable(struct config *self, const char *pair, const bool *by_flag,
+                                         const char **ret_reason)
+{
+    const char *equals = strchr(pair, '=');
+    if (!equals || !strstr(pair, "ETCD_") || strstr(pair, "ETCD_") > equals)
+        return CONFIG_GO;
+    struct bytes name = bytes_of(pair, (size_t)(equals - pair));
+    const char *meant = name_meant(self, name);
+    if (meant) {
+        *ret_reason =
+            arena_printf(&self->arena,
+                         "the variable %s is written with something else around its name: "
+                         "\"%.*s\"",
+                         meant, (int)name.len, pair);
+        return CONFIG_REFUSED;
+    }
+    if (strncmp(pair, "ETCD_", 5) != 0)
+        return CONFIG_GO;
+    for (int i = 0; i < CONFIG_COUNT; i++) {
+        const char *variable = variable_name(self, settings[i].flag);
+        if (!bytes_equal(name, bytes_str(variable)))
+            continue;
+        if (i == CONFIG_version || equals[1] == '\0')
+            return CONFIG_GO;
+        if (by_flag[i]) {
+            *ret_reason = variable;
+            return CONFIG_CLASH;
+        }
+        const char *why = "";
+        const char *remark = config_find_remark(equals + 1);
+        if (remark)
+            why = arena_printf(&self->arena,
+                               "nothing may follow a value; put the remark \"%s\" on a line of its "
+                               "own that begins with #",
+                               remark);
+        if (remark || config_set(self, (enum config_setting)i, bytes_str(equals + 1), &why).code) {
+            *ret_reason = arena_printf(&self->arena, "invalid value \"%s\" for %s: %s", equals + 1,
+                                       variable, why);
+            return CONFIG_REFUSED;
+        }
+        self->is_set[i] = true;
+        return CONFIG_GO;
+    }
+    if (!take_old_variable(self, name, equals + 1) &&
+        !bytes_equal(name, BYTES_LIT("ETCD_VERIFY")) &&
+        !bytes_equal(name, BYTES_LIT("ETCD_UNSUPPORTED_ARCH")))
+        config_notice(self, "unrecognized environment variable", "environment-variable",
+                      arena_copy_str(&self->arena, bytes_str(pair)));
+    return CONFIG_GO;
+}
+
+static void set_defaults(struct config *self)
+{
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
+        config_reset(self, i);
+    self->old_values = NULL;
+}
+
+/* The path may also come from ETCD_CONFIG_FILE. With a file, all settings come from the file. */
+static const char *file_path(const struct config *self, char *const *environment)
+{
+    if (self->config_file[0])
+        return self->config_file;
+    for (; *environment; environment++)
+        if (strncmp(*environment, "ETCD_CONFIG_FILE=", 17) == 0)
+            return *environment + 17;
+    return "";
+}
+
+/* The flag or variable that sets the guard; NULL if none does. */
+static const char *guard_source(struct config *self, enum config_setting which,
+                                char *const *environment)
+{
+    if (!config_is_default(self, which))
+        return arena_printf(&self->arena, "--%s", settings[which].flag);
+    const char *variable = variable_name(self, settings[which].flag), *unused;
+    size_t len = strlen(variable);
+    for (char *const *pair = environment; *pair; pair++) {
+        if (strncmp(*pair, variable, len) != 0 || (*pair)[len] != '=' || !(*pair)[len + 1])
+            continue;
+        if (config_set(self, which, bytes_str(*pair + len + 1), &unused).code ||
+            !config_is_default(self, which))
+            return variable;
+    }
+    return NULL;
+}
+
+static enum config_outcome load_file(struct config *self, const char *path,
+                                     char *const *environment, const char **ret_reason)
+{
+    const char *sources[CONFIG_COUNT];
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
+        sources[i] = config_is_guard(i) ? guard_source(self, i, environment) : NULL;
+    set_defaults(self);
+    self->from_file = true;
+    enum config_outcome outcome = CONFIG_REFUSED;
+    if (config_read_file(self, path, &outcome, ret_reason).code)
+        return outcome;
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++) {
+        if (!sources[i] || config_guard_is_on(self, i))
+            continue;
+        *ret_reason = arena_printf(
+            &self->arena, "%s would be ignored beside a configuration file; set %s in %s instead",
+            sources[i], settings[i].yaml ? settings[i].yaml : settings[i].flag, path);
+        return CONFIG_REFUSED;
+    }
+    return CONFIG_GO;
+}
+
+enum config_outcome config_load(struct config *self, int argc, char *const *argv,
+                                char *const *environment, const char **ret_reason)
+{
+    memset(self, 0, sizeof(*self));
+    arena_init(&self->arena, 16384);
+    set_defaults(self);
+    int at = 0;
+    for (; at < argc; at++) {
+        if (argv[at][0] != '-' || argv[at][1] == '\0')
+            break;
+        if (strcmp(argv[at], "--") == 0) {
+            at++;
+            break;
+        }
+        enum config_outcome outcome = take_flag(self, argc, argv, &at, ret_reason);
+        if (outcome != CONFIG_GO)
+            return outcome;
+    }
+    if (at < argc) {
+        *ret_reason = arena_printf(&self->arena, "\"%s\" is not a valid flag", argv[at]);
+        return CONFIG_REFUSED;
+    }
+    if (self->version)
+        return CONFIG_VERSION;
+    const char *path = file_path(self, environment);
+    enum config_outcome outcome = CONFIG_GO;
+    if (path[0]) {
+        outcome = load_file(self, path, environment, ret_reason);
+    } else {
+        bool by_flag[CONFIG_COUNT];
+        memcpy(by_flag, self->is_set, sizeof(by_flag));
+        for (char *const *pair = environment; *pair && outcome == CONFIG_GO; pair++)
+            outcome = take_variable(self, *pair, by_flag, ret_reason);
+    }
+    if (outcome != CONFIG_GO)
+        return outcome;
+    self->initial_cluster = config_list_text(&self->arena, self->initial_cluster);
+    /* etcd cannot tell this text, which its sample file has, from its default. */
+    if (strcmp(self->initial_cluster, "default=http://localhost:2380") == 0 &&
+        (self->from_file || !config_discovers(self)))
+        self->initial_cluster = "";
+    if (err_ok(config_old_apply(self, ret_reason)) && err_ok(config_verify(self, ret_reason)))
+        return CONFIG_GO;
+    if (self->from_file)
+        *ret_reason = arena_printf(&self->arena, "%s (%s)", *ret_reason, path);
+    return CONFIG_REFUSED;
+}
+
+void config_usage(struct buf *out)
+{
+    /* Only ERR_LIMIT can be missed here, by a caller that chose too small a buffer. */
+    (void)!buf_printf(out,
+                      "Usage:\n\n  etcd [flags]\n  etcd gateway start [flags]\n  etcd grpc-proxy "
+                      "start [flags]\n\nFlags, each also as ETCD_NAME_OF_FLAG in the "
+                      "environment:\n\n")
+        .code;
+    for (int i = 0; i < CONFIG_COUNT; i++) {
+        const char *note =
+            settings[i].standing == STANDING_INERT ? " (accepted; no effect here)" : "";
+        (void)!buf_printf(out, "  --%s '%s'\n        %s%s\n", settings[i].flag,
+                          settings[i].default_text, settings[i].help, note)
+            .code;
+    }
+    (void)!buf_printf(out, "\nFlags of etcd 3.4 to 3.6; the log says what becomes of each:\n\n")
+        .code;
+    for (unsigned i = 0; config_old_name(i); i++)
+        (void)!buf_printf(out, "    --%s\n", config_old_name(i)).code;
+}
