@@ -1,8 +1,20 @@
 /* coraclepb.Inspect: an operator's questions to one member. */
+#include "api/inspect.h"
+
 #include "api/services.h"
 #include "coraclepb.pb-c.h"
 
 static const struct method methods[] = {
+    {.name = "Top",
+     METHOD_TYPES(coraclepb__top_request, coraclepb__top_response, AUTH_RULE_ROOT),
+     .run = inspect_top,
+     .gateway = "/v3/coracle/top",
+     .on_learner = true},
+    {.name = "DiskUsage",
+     METHOD_TYPES(coraclepb__disk_usage_request, coraclepb__disk_usage_response, AUTH_RULE_ROOT),
+     .run = inspect_disk_usage,
+     .gateway = "/v3/coracle/du",
+     .on_learner = true},
     {0},
 };
 

@@ -415,8 +415,11 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
         head.watch_id = WATCH_ID_ALL;
         head.canceled = true;
         head.reason = refusal_text(e);
-    } else if (create->progress_notify) {
-        notify_arm(self);
+        self->request->tab.counts[TOP_ERRORS]++;
+    } else {
+        top_note_watch(self->request, spec.key);
+        if (create->progress_notify)
+            notify_arm(self);
     }
     if (self->request->trace.call)
         trace_watch(self, create, head.watch_id);

@@ -203,6 +203,7 @@ static void send_source(struct request *request, const struct watch_reader *read
     struct rpc_data_source source = {
         .len = self->head_len + bytes, .ops = &source_ops, .ctx = self};
     call_metrics_message(request->method, true);
+    top_note_sent(request, source.len);
     source = store_source_wrap(request->front, &source);
     rpc_call_send_source(request->call, &source);
 }
@@ -332,6 +333,7 @@ static err json_run(struct watch_parts *self, struct request *request, unsigned 
         return ERR_NOT_FOUND; /* fewer than were measured */
     TRY(buf_append(&self->line, BYTES_LIT("]}}\n")));
     call_metrics_message(request->method, true);
+    top_note_sent(request, self->line.len);
     if (request->exchange)
         http_response_body(request->exchange, buf_bytes(&self->line));
     *ret_done = true;

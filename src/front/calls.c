@@ -110,6 +110,10 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
         return;
     call_metrics_message(request->method, false);
     request->message_bytes = raw.len;
+    if (request->method->client_streams) {
+        request->tab.counts[TOP_CALLS]++;
+        top_settle_soon(request);
+    }
     if (request->credit == CREDIT_NONE && !admission_has_credit(request->front)) {
         wait_for_credit(request);
         if (request->raw.data != raw.data)

@@ -5,6 +5,7 @@
 #include "conns/client_conns.h"
 #include "front/front.h"
 #include "front/to_core.h"
+#include "front/top.h"
 #include "mvcc/range.h"
 #include "mvcc/view.h"
 #include "mvcc/view_pin.h"
@@ -19,6 +20,7 @@ struct front_conn {
     struct list requests; /* by conn_node */
     const struct method *last_method;
     char *audit_address;    /* NULL without an audit log */
+    struct top_host host;
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;
     size_t unread_bytes; /* CREDIT_UNREAD */
@@ -62,6 +64,7 @@ struct front {
     const struct replica_view *guard_view; /* NULL: the guard has not needed it yet */
     uint64_t known_index;                  /* no view of this front may have applied less */
     struct identity identity;
+    struct top *top;
     unsigned leader_wishes; /* requests with wants_leader */
     struct mvcc_range_room sort_room;
     unsigned remembering_walks;

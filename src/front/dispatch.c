@@ -170,6 +170,7 @@ static void run(struct request *request, const ProtobufCMessage *message)
 void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
                       request_input_fn *again)
 {
+    top_note_message(request, message);
     if (dispatch_defer(request, input, again))
         return;
     const struct replica_view *view = front_view(request->front);

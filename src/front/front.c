@@ -28,8 +28,9 @@ static void run_jobs(struct front *self)
     struct list round;
     list_init(&round);
     put_first(&round, &self->jobs);
-    self->stage_begin_ns = clock_mono_ns();
-    while (!list_empty(&round) && !front_is_late(self)) {
+    uint64_t now_ns = self->stage_begin_ns = clock_mono_ns();
+    while (!list_empty(&round) && now_ns - self->stage_begin_ns <= FRONT_SLICE_NS) {
+        uint64_t job_begin_ns = now_ns;
         struct request *request = LIST_ENTRY(list_pop(&round), struct request, node);
         list_push(&self->jobs, &request->node);
         request->job_is_new = false;
@@ -37,6 +38,9 @@ static void run_jobs(struct front *self)
             request->job = NULL;
             list_remove(&request->node);
         }
+        now_ns = clock_mono_ns();
+        request->tab.counts[TOP_CPU_NS] += now_ns - job_begin_ns;
+        top_settle_soon(request);
         if (request->credit == CREDIT_TAKEN &&
             (request->state == REQUEST_ANSWERED || !request_writable(request))) {
             /* Credit must not wait for a client. Without credit its connection is not read, so the
@@ -135,10 +139,12 @@ void front_accept(struct front *self, int fd, struct tls_session *session, enum 
     conn->front = self;
     conn->kind = kind;
     list_init(&conn->requests);
-    if (client_conns_adopt(&self->conns, &conn->base, fd, session).code)
+    if (client_conns_adopt(&self->conns, &conn->base, fd, session).code) {
         conn_closed(&conn->base);
-    else
-        audit_connection(conn);
+        return;
+    }
+    top_host_init(&conn->host, &conn->base.socket);
+    audit_connection(conn);
 }
 
 static struct rpc_limits front_limits(const struct front_config *config)
@@ -173,6 +179,11 @@ err front_new(const struct front_config *config, struct front **ret_front)
     struct front *self = calloc(1, sizeof(*self));
     if (!self)
         return ERR_LIMIT;
+    self->top = top_new(config->loop);
+    if (!self->top) {
+        free(self);
+        return ERR_LIMIT;
+    }
     self->config = *config;
     self->sort_room.max_bytes = config->bounds->sort_bytes;
     const struct client_conns_config conns = {
@@ -213,6 +224,7 @@ void front_close(struct front *self)
     front_guard_enter(self);
     client_conns_close(&self->conns);
     requests_done(self);
+    top_free(TAKE(self->top));
     services_close(self);
     identity_done(&self->identity);
     front_guard_leave(self);

@@ -24,6 +24,8 @@ front_src = files(
   'store_source.c',
   'store_switch.c',
   'to_core.c',
+  'top.c',
+  'top_table.c',
 )
 front_lib = static_library('front', front_src, dependencies: front_deps + [front_inc])
 front_dep = declare_dependency(link_with: front_lib, dependencies: front_deps + [front_inc])

@@ -144,6 +144,7 @@ static void serve_page(struct request *request, struct bytes body)
     struct front *front = request->front;
     const struct page *page = page_find(request->path);
     request->fail = page->fail;
+    request->tab.page = page->path;
     if (must_hold(request, page, front_view(front)))
         dispatch_hold(request, body, serve_page);
     else if (rule_of(request, page) == AUTH_RULE_OPEN || !dispatch_defer(request, body, serve_page))

@@ -68,6 +68,7 @@ struct request *request_new(struct front *front, struct front_conn *conn)
     self->begin_ns = clock_mono_ns();
     self->bytes = REQUEST_BYTES;
     self->state = REQUEST_OPEN;
+    self->tab.counts[TOP_CALLS] = 1;
     slot_take(self);
     return self;
 }
@@ -93,6 +94,7 @@ void request_free(struct request *self)
         self->release(self);
     list_remove(&self->node);
     list_remove(&self->conn_node);
+    top_forget(&self->tab);
     request_set_credit(self, CREDIT_NONE);
     if (self->method && self->method->has_password)
         wipe(self);
@@ -129,6 +131,7 @@ static void count_unanswered(struct request *self)
     bool is_late = self->call ? rpc_call_deadline_ms(self->call) <= now_ms
                               : self->deadline && !self->deadline->deadline.armed;
     unsigned code = is_late ? GRPC_DEADLINE_EXCEEDED : GRPC_CANCELLED;
+    self->tab.counts[TOP_ERRORS] += is_late;
     call_metrics_handled(self->method, code, clock_mono_ns() - self->begin_ns);
     if (self->trace.call)
         call_trace_end(self, code);
@@ -138,6 +141,7 @@ void request_lost(struct request *self)
 {
     if (self->method && self->state != REQUEST_ANSWERED && (self->call || self->exchange))
         count_unanswered(self);
+    top_settle(self);
     audit_close(self);
     large_messages_release(&self->large);
     self->call = NULL;

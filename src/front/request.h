@@ -7,6 +7,7 @@
 #include "conns/large_messages.h"
 #include "etcdserverpb.pb-c.h"
 #include "front/access.h"
+#include "front/top.h"
 #include "observe/span.h"
 #include "replica/effects.h"
 #include "replica/view.h"
@@ -86,6 +87,7 @@ struct request {
     const ProtobufCMessage *message;
     struct arena arena;
     struct request_access access;
+    struct top_tab tab;
     struct buf held;              /* input that is judged again after a barrier (dispatch.c) */
     request_input_fn *serve_held; /* set until then */
     struct io_timer *deadline;    /* of an exchange with Grpc-Timeout; else NULL */

@@ -25,8 +25,18 @@ static void tell_slow(const struct request *self, unsigned code, uint64_t took_n
     config->slow(&call);
 }
 
+static size_t parts_bytes(const struct bytes *parts, unsigned part_count)
+{
+    size_t bytes = 0;
+    for (unsigned i = 0; i < part_count; i++)
+        bytes += parts[i].len;
+    return bytes;
+}
+
 static void count_end(struct request *self, unsigned code)
 {
+    if (code != GRPC_OK && self->state != REQUEST_ANSWERED)
+        self->tab.counts[TOP_ERRORS]++;
     if (self->method && self->state != REQUEST_ANSWERED) {
         uint64_t now_ns = clock_mono_ns();
         uint64_t took_ns = now_ns - self->begin_ns;
@@ -185,6 +195,7 @@ void request_answer(struct request *self, const struct bytes *parts, unsigned pa
     count_end(self, GRPC_OK);
     if (self->call) {
         call_metrics_message(self->method, true);
+        self->tab.counts[TOP_SENT_BYTES] += parts_bytes(parts, part_count);
         rpc_call_answer(self->call, parts, part_count);
     } else if (self->exchange) {
         exchange_answer(self, parts, part_count);
@@ -200,6 +211,7 @@ void request_answer_source(struct request *self, const struct rpc_data_source *s
         return;
     }
     call_metrics_message(self->method, true);
+    top_note_sent(self, source->len);
     const struct rpc_data_source wrapped = store_source_wrap(self->front, source);
     rpc_call_answer_source(self->call, &wrapped);
 }
@@ -213,6 +225,7 @@ void request_answer_message(struct request *self, const ProtobufCMessage *messag
 void request_send(struct request *self, const struct bytes *parts, unsigned part_count)
 {
     call_metrics_message(self->method, true);
+    top_note_sent(self, parts_bytes(parts, part_count));
     if (self->call)
         rpc_call_send(self->call, parts, part_count);
     else if (self->exchange)

@@ -169,6 +169,7 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
                                               .until_swept = request->until_swept};
     uint8_t *at = propose(self, &proposal);
     request->question.request_id = request_id;
+    request->tab.counts[TOP_WRITTEN_BYTES] += len;
     if (request->trace.call)
         call_trace_proposal(request);
     wait_for_core(request, REPLY_RESULT, on_reply);

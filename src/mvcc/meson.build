@@ -15,6 +15,8 @@ mvcc_src = files(
   'store_open.c',
   'store_peek.c',
   'store_txn.c',
+  'usage_tally.c',
+  'usage_walk.c',
   'view.c',
   'view_pin.c',
 )

@@ -442,6 +442,11 @@ void http_response(struct http_exchange *self, unsigned status, const char *cont
     http_response_end(self);
 }
 
+uint64_t http_response_body_bytes(const struct http_exchange *self)
+{
+    return self->no_body ? 0 : self->length_put;
+}
+
 void exchange_refuse(struct http_exchange *self, unsigned status)
 {
     if (self->over)

@@ -75,6 +75,8 @@ unsigned http_exchange_status(const struct http_exchange *self);
 void http_response(struct http_exchange *self, unsigned status, const char *content_type,
                    struct bytes body);
 
+/* Bytes of the body that were put so far. */
+uint64_t http_response_body_bytes(const struct http_exchange *self);
 /* Bytes of this response that the socket (HTTP/1.1) or window (HTTP/2) has not taken. */
 size_t http_exchange_unsent_bytes(const struct http_exchange *self);
 /* Below call_unsent_bytes_max; else http_writable comes when half of it is free. */

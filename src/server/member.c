@@ -14,6 +14,7 @@
 #include "server/event_log.h"
 #include "server/fronts.h"
 #include "server/idle_memory.h"
+#include "server/largest_prefixes.h"
 #include "server/life.h"
 #include "server/listeners.h"
 #include "server/member_files.h"
@@ -60,6 +61,7 @@ struct member_run {
     struct member_watch watch;
     struct idle idle;
     struct superseded superseded;
+    struct largest_prefixes largest;
     struct io_timer stop_timer, ready_timer, removed_timer;
     int signal_number;
     bool serves;    /* the start is over */
@@ -96,14 +98,24 @@ static void told_removed(void *ctx)
 
 /* ── Views ───────────────────────────────────────────────────────────────────────────────────── */
 
+static void log_largest_prefixes(struct member_run *self)
+{
+    largest_prefixes_log(&self->largest, (struct usage_job_config){.loop = self->loop,
+                                                                   .workers = self->life->bulk,
+                                                                   .epoch = &self->life->epoch,
+                                                                   .replica = self->life->replica});
+}
+
 static void view_changed(void *ctx)
 {
     struct member_run *self = ctx;
     const struct replica_view *view = replica_view_get(self->life->replica);
-    bool was_ready = self->watch.ready;
+    bool was_ready = self->watch.ready, was_full = self->watch.no_space;
     member_metrics_alarms(view->alarms);
     uint64_t now_ms = io_loop_now_ms(self->loop);
     member_watch_view(&self->watch, view, now_ms);
+    if (self->watch.no_space && !was_full && !self->stopping)
+        log_largest_prefixes(self);
     if (!self->stopping)
         supervisor_view(&self->supervisor, view, self->watch.ready, now_ms);
     if (self->watch.ready != was_ready)
@@ -296,6 +308,7 @@ static void take_down(struct member_run *self)
     listeners_done(&self->listeners);
     idle_stop(&self->idle);
     superseded_stop(&self->superseded);
+    largest_prefixes_stop(&self->largest);
     fronts_stop(&self->fronts);
     life_stop(self->life);
     fronts_close(&self->fronts);
@@ -385,6 +398,7 @@ static void install(struct member_run *self)
     listeners_drop_handshakes(&self->listeners, TLS_SIDE_PEER);
     idle_stop(&self->idle);
     superseded_stop(&self->superseded);
+    largest_prefixes_stop(&self->largest);
     fronts_leave_store(&self->fronts);
     life_stop(self->life);
     life_free(TAKE(self->life));

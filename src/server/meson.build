@@ -9,6 +9,7 @@ server_src = files(
   'event_log.c',
   'fronts.c',
   'idle_memory.c',
+  'largest_prefixes.c',
   'life.c',
   'life_settings.c',
   'listeners.c',

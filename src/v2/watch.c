@@ -107,6 +107,7 @@ static bool told(struct request *request, const struct watch_event *change, err 
     err e = v2_put_event(&out, &event, (int64_t)clock_wall_ns());
     if (err_ok(e))
         http_response_body(request->exchange, buf_bytes(&out));
+    top_settle_soon(request);
     buf_done(&out);
     if (self->params.stream && err_ok(e)) {
         if (http_exchange_unsent_bytes(request->exchange) <= UNSENT_BYTES_MAX)
