@@ -20,9 +20,9 @@ foreach i : range(proto_names.length())
   proto_headers += proto_generated[2 * i]
 endforeach
 
-# The same schema as protobuf describes itself, for the test that compares it with the facts.
+# The same schema as protobuf describes itself, and Coracle's own, for tests.
 proto_descriptor_set = custom_target('proto-descriptors',
-  input: proto_inputs,
+  input: proto_inputs + files('coraclepb.proto'),
   output: 'schema.pb',
   build_by_default: true,
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])

@@ -2,38 +2,19 @@
 #include "api/inspect.h"
 
 #include "api/usage_job.h"
-#include "coraclepb.pb-c.h"
+#include "mvcc/usage_message.h"
 #include "wire/binary.h"
 
 /* Of the process. Each takes memory for its rows, and a share of the workers. */
 #define JOBS_MAX 8
 
-static Coraclepb__DiskUsageRow *row_message(const struct usage_row *row, struct arena *arena)
-{
-    Coraclepb__DiskUsageRow *message = ARENA_NEW(arena, Coraclepb__DiskUsageRow);
-    coraclepb__disk_usage_row__init(message);
-    message->prefix = field_of_bytes(row->name);
-    message->cut = row->cut;
-    message->keys = row->usage.keys;
-    message->live_bytes = row->usage.live_bytes;
-    message->history_bytes = row->usage.history_bytes;
-    return message;
-}
-
 static void answer(struct request *request, struct usage_tally *tally)
 {
-    struct arena *arena = &request->arena;
-    struct usage_result result = usage_tally_finish(tally, arena);
-    const struct usage_row total = {.name = usage_tally_prefix(tally), .usage = result.total};
     Coraclepb__DiskUsageResponse response = CORACLEPB__DISK_USAGE_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
     request_set_header(request, &header, front_view(request->front)->mvcc->revision);
     response.header = &header;
-    response.rows = ARENA_ARRAY(arena, Coraclepb__DiskUsageRow *, result.row_count);
-    for (size_t i = 0; i < result.row_count; i++)
-        response.rows[response.n_rows++] = row_message(&result.rows[i], arena);
-    response.total = row_message(&total, arena);
-    response.omitted_rows = result.omitted_rows;
+    usage_message_fill(tally, &request->arena, &response);
     request_answer_message(request, &response.base);
 }
 

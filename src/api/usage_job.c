@@ -29,7 +29,7 @@ static void run_slice(struct io_job *job)
 {
     struct usage_job *self = LIST_ENTRY(job, struct usage_job, job);
     struct epoch_slot *slot = epoch_thread_slot(self->config.epoch);
-    uint64_t end_ns = clock_mono_ns() + SLICE_MS * UINT64_C(1000000);
+    uint64_t end_ns = clock_mono_ns() + SLICE_MS * NS_PER_MS;
     uint64_t seq_before = self->seen_seq;
     do {
         unsigned budget = GUARD_BUDGET;

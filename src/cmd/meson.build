@@ -19,6 +19,7 @@ tool_dep = declare_dependency(dependencies: tool_deps, link_with: static_library
   'tool/prompt.c',
   'tool/srv_endpoints.c',
   'tool/table.c',
+  'tool/unreachable.c',
 ), dependencies: tool_deps))
 
 # etcdctl with ETCDCTL_API=2.
@@ -51,6 +52,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_defrag.c',
   'etcdctl/cmd_del.c',
   'etcdctl/cmd_downgrade.c',
+  'etcdctl/cmd_du.c',
   'etcdctl/cmd_elect.c',
   'etcdctl/cmd_endpoint_hashkv.c',
   'etcdctl/cmd_endpoint_health.c',
@@ -68,6 +70,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_snapshot_restore.c',
   'etcdctl/cmd_snapshot_save.c',
   'etcdctl/cmd_snapshot_status.c',
+  'etcdctl/cmd_top.c',
   'etcdctl/cmd_txn.c',
   'etcdctl/cmd_user.c',
   'etcdctl/cmd_version.c',
@@ -88,6 +91,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/snapshot_lineage.c',
   'etcdctl/snapshot_output.c',
   'etcdctl/txn_text.c',
+  'etcdctl/usage_print.c',
   'etcdctl/watch_args.c',
 ), dependencies: etcdctl_deps, include_directories: etcdctl_inc)
 etcdctl_dep = declare_dependency(link_with: etcdctl_lib, dependencies: etcdctl_deps,

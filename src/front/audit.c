@@ -12,10 +12,10 @@
 
 /* A method that is not named here is recorded. A snapshot changes nothing, but takes all data. */
 static const char *const reading_methods[] = {
-    "Range",       "RangeStream", "Watch",    "LeaseKeepAlive", "LeaseTimeToLive",
-    "LeaseLeases", "MemberList",  "Status",   "Hash",           "HashKV",
-    "AuthStatus",  "UserGet",     "UserList", "RoleGet",        "RoleList",
-    "Leader",      "Observe",     "Check",    "List", "Top", "DiskUsage",
+    "Range",      "RangeStream", "Watch",     "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases",
+    "MemberList", "Status",      "Hash",      "HashKV",         "AuthStatus",      "UserGet",
+    "UserList",   "RoleGet",     "RoleList",  "Leader",         "Observe",         "Check",
+    "List",       "Top",         "DiskUsage",
 };
 
 static const char *const recorded_fields[] = {

@@ -19,7 +19,7 @@ struct front_conn {
     enum front_kind kind;
     struct list requests; /* by conn_node */
     const struct method *last_method;
-    char *audit_address;    /* NULL without an audit log */
+    char *audit_address; /* NULL without an audit log */
     struct top_host host;
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/seed.h"
 #include "front/service.h"
-#include "mvcc/key_prefix.h"
+#include "index/key_prefix.h"
 #include "v3electionpb.pb-c.h"
 #include "v3lockpb.pb-c.h"
 #include "wire/binary.h"

@@ -1,5 +1,5 @@
 mvcc_inc = declare_dependency(compile_args: '-I' + inc_root / 'mvcc')
-mvcc_deps = [revlog_dep]
+mvcc_deps = [revlog_dep, coracle_proto_dep]
 mvcc_src = files(
   'dump.c',
   'hash.c',
@@ -15,6 +15,7 @@ mvcc_src = files(
   'store_open.c',
   'store_peek.c',
   'store_txn.c',
+  'usage_message.c',
   'usage_tally.c',
   'usage_walk.c',
   'view.c',

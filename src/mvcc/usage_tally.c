@@ -1,7 +1,7 @@
 #include "mvcc/usage_tally.h"
 
 #include "base/check.h"
-#include "mvcc/key_prefix.h"
+#include "index/key_prefix.h"
 
 #include <stdlib.h>
 

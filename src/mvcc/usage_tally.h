@@ -1,8 +1,8 @@
 /* Adds up keys by their prefixes, and keeps the largest rows. Its memory does not depend on the
  * number of keys.
  *
- * Keys are read as paths. Below the tally's prefix, each of a key's first `depth` parts names a row,
- * and a row includes the rows below it. With depth 2:
+ * Keys are read as paths. Below the tally's prefix, each of a key's first `depth` parts names a
+ * row, and a row includes the rows below it. With depth 2:
  *
  *     /registry/pods/default/web   counts for   /registry/   and   /registry/pods/
  *     /registry/health             counts for   /registry/   and   /registry/health

@@ -47,7 +47,9 @@ static void call_begin(void *ctx, struct rpc_call *rpc)
 {
     struct proxy_conn *conn = ctx;
     const struct proxy_method *method = proxy_method_find(rpc_call_path(rpc));
-    if (!method || conn->pages_only) {
+    bool is_hidden =
+        method && (method->flags & PROXY_NAMES_ANY) && conn->proxy->config.namespace.len;
+    if (!method || is_hidden || conn->pages_only) {
         rpc_call_finish_unknown(rpc, false);
         return;
     }

@@ -34,7 +34,7 @@ static const struct proxy_method methods[] = {
     {"/v3electionpb.Election/Observe", PROXY_READS | PROXY_STREAMS | PROXY_WAITS},
     {"/v3electionpb.Election/Leader", PROXY_READS},
     {"/v3electionpb.Election/", PROXY_WRITES_ANY},
-    {"/coraclepb.Inspect/", PROXY_READS},
+    {"/coraclepb.Inspect/", PROXY_READS | PROXY_NAMES_ANY},
     {"/grpc.health.v1.Health/Watch", PROXY_READS | PROXY_STREAMS | PROXY_WAITS},
     {"/grpc.health.v1.Health/", PROXY_READS},
 };

@@ -10,6 +10,8 @@ except ImportError:
     skip("python3-protobuf is not installed")
 
 FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "facts")
+OWN_SERVICE = "coraclepb.Inspect"
+OWN_PATHS = {"Top": "/v3/coracle/top", "DiskUsage": "/v3/coracle/du"}  # at the gateway; "-" for none
 
 
 def facts(name):
@@ -32,12 +34,22 @@ class Method:
         self.gateway_paths = [path for path in (row["path"], row["alternative_path"]) if path != "-"]
 
 
-def methods(descriptor_set):
-    """By name; those of gRPC's health service are HealthCheck, HealthList and HealthWatch."""
+def own_rows(pool):
+    """As those of services.tsv."""
+    return [{"service": OWN_SERVICE, "method": method.name, "request": method.input_type.full_name,
+             "response": method.output_type.full_name, "client_stream": "0", "server_stream": "0",
+             "path": OWN_PATHS[method.name], "alternative_path": "-"}
+            for method in pool.FindServiceByName(OWN_SERVICE).methods]
+
+
+def methods(descriptor_set, own=False):
+    """By name; those of gRPC's health service are HealthCheck, HealthList and HealthWatch. With `own`, also those
+    of Coracle's own service."""
     pool = descriptor_pool.DescriptorPool()
     with open(descriptor_set, "rb") as f:
         for file in descriptor_pb2.FileDescriptorSet.FromString(f.read()).file:
             pool.Add(file)
     make = getattr(message_factory, "GetMessageClass", None) or message_factory.MessageFactory(pool).GetPrototype
-    every = [Method(row, lambda name: make(pool.FindMessageTypeByName(name))) for row in facts("services.tsv")]
+    rows = facts("services.tsv") + (own_rows(pool) if own else [])
+    every = [Method(row, lambda name: make(pool.FindMessageTypeByName(name))) for row in rows]
     return {method.name: method for method in every}

@@ -70,8 +70,9 @@ int command_run_endpoint_hashkv(struct ctl *ctl, const void *opaque, struct stri
         if (hash_of(&round.answers[i]))
             continue;
         failed = &round.answers[i];
-        (void)fprintf(stderr, "Failed to get the hash of endpoint %s (%s)\n", failed->endpoint,
-                      ctl_error_text(ctl, &failed->result));
+        if (!failed->is_told)
+            (void)fprintf(stderr, "Failed to get the hash of endpoint %s (%s)\n", failed->endpoint,
+                          ctl_error_text(ctl, &failed->result));
     }
     if (ctl->format == FORMAT_PROTOBUF)
         return ctl_format_unsupported(ctl);
@@ -81,8 +82,8 @@ int command_run_endpoint_hashkv(struct ctl *ctl, const void *opaque, struct stri
         print_fields(&round);
     else
         print_rows(&round);
-    if (!failed)
-        return CTL_OK;
+    if (!failed || failed->is_told)
+        return failed ? CTL_ERROR : CTL_OK;
     (void)fflush(stdout);
     return ctl_fail(CTL_ERROR, "%s", ctl_error_text(ctl, &failed->result));
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 struct health {
+    const struct endpoint_answer *answer;
     const char *endpoint;
     const char *took;
     const char *error; /* "": healthy */
@@ -30,6 +31,7 @@ static void conclude(struct endpoint_answer *answer, const char *error)
     char took[DURATION_TEXT_MAX];
     (void)duration_text((int64_t)answer->took_ns, took);
     check->healths[check->count++] = (struct health){
+        .answer = answer,
         .endpoint = answer->endpoint,
         .took = arena_copy_str(arena, bytes_str(took)),
         .error = error,
@@ -87,6 +89,8 @@ static void print_simple(const struct check *self)
 {
     for (unsigned i = 0; i < self->count; i++) {
         const struct health *health = &self->healths[i];
+        if (health->answer->is_told)
+            continue;
         if (*health->error)
             (void)fprintf(stderr, "%s is unhealthy: failed to commit proposal: %s\n",
                           health->endpoint, health->error);
@@ -179,12 +183,13 @@ int command_run_endpoint_health(struct ctl *ctl, const void *options, struct str
     endpoint_wait(&check.round);
     for (unsigned i = 0; i < check.round.count; i++)
         if (check.round.answers[i].result.local)
-            ctl_log_failure(ctl, client_kv_range.path, &check.round.answers[i].result);
+            endpoint_log_failure(&check.round.answers[i], &client_kv_range);
     code = print_health(ctl, &check);
     for (unsigned i = 0; i < check.count && !code; i++)
         if (*check.healths[i].error) {
             (void)fflush(stdout);
-            code = ctl_fail(CTL_ERROR, "unhealthy cluster");
+            code = check.healths[i].answer->is_told ? CTL_ERROR
+                                                    : ctl_fail(CTL_ERROR, "unhealthy cluster");
         }
     return code;
 }

@@ -148,8 +148,10 @@ int command_run_endpoint_status(struct ctl *ctl, const void *options, struct str
     endpoint_ask_all(&round, &client_maintenance_status, &request.base);
     for (unsigned i = 0; i < round.count; i++)
         if (!status_of(&round.answers[i])) {
-            (void)fprintf(stderr, "Failed to get the status of endpoint %s (%s)\n",
-                          round.answers[i].endpoint, ctl_error_text(ctl, &round.answers[i].result));
+            if (!round.answers[i].is_told)
+                (void)fprintf(stderr, "Failed to get the status of endpoint %s (%s)\n",
+                              round.answers[i].endpoint,
+                              ctl_error_text(ctl, &round.answers[i].result));
             code = CTL_ERROR;
         }
     if (ctl->format == FORMAT_PROTOBUF)

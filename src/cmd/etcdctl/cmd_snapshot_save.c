@@ -59,6 +59,8 @@ static const char *receive(struct saving *self)
         .ctx = self,
     };
     int code = ctl_connect(ctl, ctl->options.endpoints);
+    if (!code && request.timeout_ms == CLIENT_NO_TIMEOUT)
+        ctl_tell_outages(ctl);
     if (!code)
         code = ctl_try(ctl, &request, &response, &error);
     if (code)

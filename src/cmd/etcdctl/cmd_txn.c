@@ -171,8 +171,11 @@ int command_run_txn(struct ctl *ctl, const void *options, struct strings args)
     if (args.count > 0)
         return ctl_fail(CTL_BAD_ARGS, "txn command does not accept argument");
     int code = txn_read(ctl, options, &txn);
+    if (!code)
+        code = ctl_client(ctl);
     if (code)
         return code;
+    ctl_tell_outages(ctl);
     const struct client_request request = {
         .method = &client_kv_txn,
         .message = &txn.base,

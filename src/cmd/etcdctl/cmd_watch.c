@@ -262,6 +262,7 @@ int command_run_watch(struct ctl *ctl, const void *opaque, struct strings args)
     int code = ctl_client(ctl);
     if (code)
         return code;
+    ctl_tell_outages(ctl);
     arena_init(&self.told, 4096);
     io_loop_refresh(ctl->loop);
     self.stream = client_watch_stream_new(ctl->client, true);

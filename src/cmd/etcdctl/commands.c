@@ -8,6 +8,7 @@
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
 #include "etcdctl/snapshot.h"
+#include "etcdctl/usage.h"
 
 #include <string.h>
 
@@ -329,6 +330,27 @@ static const struct command commands[] = {
      .options_bytes = sizeof(struct endpoint_options),
      .children = endpoint_commands,
      .child_count = COUNT(endpoint_commands)},
+    {.name = "top",
+     .use = "top [options] [flags]",
+     .brief = "Shows which clients, prefixes or methods have caused the last minute's load",
+     .more =
+         "On a terminal the list refreshes until you press Ctrl-C. CPU is an estimate for "
+         "comparing rows.\n"
+         "With very many names, a row may lack some of its load: at most as much as MISSED says.",
+     .group = GROUP_CLUSTER,
+     .flags = top_flags,
+     .options_bytes = sizeof(struct top_options),
+     .run = command_run_top,
+     .yields = true},
+    {.name = "du",
+     .use = "du [options] [key or prefix] [flags]",
+     .brief = "Shows which prefixes take the most space",
+     .more = "A row includes the rows below it. A compaction frees what HISTORY shows.",
+     .group = GROUP_CLUSTER,
+     .flags = du_flags,
+     .options_bytes = sizeof(struct du_options),
+     .run = command_run_du,
+     .yields = true},
     {.name = "move-leader",
      .use = "move-leader <transferee-member-id> [flags]",
      .brief = "Hands leadership to another member",

@@ -25,11 +25,9 @@ static int cluster_endpoints(struct ctl *ctl, struct strings *ret_endpoints)
     if (code)
         return code;
     struct client_result result = client_call_wait(ctl->client, &request);
-    if (result.status != GRPC_OK) {
-        ctl_log_failure(ctl, request.method->path, &result);
+    if (result.status != GRPC_OK)
         return ctl_fail(CTL_ERROR, "failed to fetch endpoints from etcd cluster member list: %s",
-                        ctl_error_text(ctl, &result));
-    }
+                        ctl_failure(ctl, request.method, request.endpoint, &result));
     const Etcdserverpb__MemberListResponse *list =
         (const Etcdserverpb__MemberListResponse *)result.response;
     size_t room = 0;
@@ -115,16 +113,35 @@ static void on_answer(void *ctx, const struct client_result *result)
     endpoint_over(answer);
 }
 
-void endpoint_ask_all(struct endpoint_round *round, const struct client_method *method,
-                      const ProtobufCMessage *message)
+void endpoint_ask_all_quietly(struct endpoint_round *round, const struct client_method *method,
+                              const ProtobufCMessage *message)
 {
     io_loop_refresh(round->ctl->loop);
+    round->left = round->count;
     for (unsigned i = 0; i < round->count; i++)
         endpoint_ask(&round->answers[i], method, message, on_answer);
     endpoint_wait(round);
+}
+
+void endpoint_log_failure(struct endpoint_answer *answer, const struct client_method *method)
+{
+    struct ctl *ctl = answer->round->ctl;
+    const char *plain =
+        unreachable_text(ctl->client, (int)answer->index, &answer->result, &ctl->arena);
+    answer->is_told = plain != NULL;
+    if (plain)
+        (void)ctl_fail(CTL_ERROR, "%s", plain);
+    else
+        ctl_log_failure(ctl, method->path, &answer->result);
+}
+
+void endpoint_ask_all(struct endpoint_round *round, const struct client_method *method,
+                      const ProtobufCMessage *message)
+{
+    endpoint_ask_all_quietly(round, method, message);
     for (unsigned i = 0; i < round->count; i++)
         if (round->answers[i].result.status != GRPC_OK)
-            ctl_log_failure(round->ctl, method->path, &round->answers[i].result);
+            endpoint_log_failure(&round->answers[i], method);
 }
 
 void endpoint_print_json(const struct endpoint_round *round, const char *name)

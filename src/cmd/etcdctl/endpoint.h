@@ -10,6 +10,7 @@ struct endpoint_answer {
     const char *endpoint;
     unsigned index;
     bool over;
+    bool is_told; /* a terminal has got a plain line, and needs no other about this failure */
     struct client_result result;
     uint64_t begun_ns, took_ns;
     struct endpoint_round *round;
@@ -39,7 +40,12 @@ void endpoint_ask(struct endpoint_answer *answer, const struct client_method *me
 void endpoint_over(struct endpoint_answer *answer);
 /* Until all are. */
 void endpoint_wait(struct endpoint_round *round);
-/* Asks all the same question, and waits. */
+/* Writes the log line of a failed call, or on a terminal that the endpoint cannot be reached. */
+void endpoint_log_failure(struct endpoint_answer *answer, const struct client_method *method);
+/* Asks all the same question, and waits. It may be called again. */
+void endpoint_ask_all_quietly(struct endpoint_round *round, const struct client_method *method,
+                              const ProtobufCMessage *message);
+/* The same, and logs the failures. */
 void endpoint_ask_all(struct endpoint_round *round, const struct client_method *method,
                       const ProtobufCMessage *message);
 /* [{"Endpoint":"…",NAME:{…}},…] of those that answered; null of none. */

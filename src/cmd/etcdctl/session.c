@@ -115,6 +115,7 @@ int session_begin(struct session *self, struct ctl *ctl, int64_t ttl_s)
     int code = ctl_client(ctl);
     if (code)
         return code;
+    ctl_tell_outages(ctl);
     if (!err_ok(io_loop_signal_add(ctl->loop, SIGINT, on_signal, self)) ||
         !err_ok(io_loop_signal_add(ctl->loop, SIGTERM, on_signal, self)))
         return ctl_fail(CTL_ERROR, "signals cannot be caught");

@@ -17,22 +17,20 @@ const struct command *command_program(void)
 
 const struct command *command_find(const struct command *self, const char *name)
 {
-    const struct command *found = NULL;
+    const struct command *found[2] = {0}; /* by `yields` */
+    unsigned counts[2] = {0};
     size_t len = strlen(name);
     for (unsigned i = 0; i < self->child_count; i++) {
         const struct command *child = &self->children[i];
         if (strcmp(child->name, name) == 0)
             return child;
+        if (len > 0 && strncmp(child->name, name, len) == 0) {
+            found[child->yields] = child;
+            counts[child->yields]++;
+        }
     }
-    for (unsigned i = 0; i < self->child_count; i++) {
-        const struct command *child = &self->children[i];
-        if (len == 0 || strncmp(child->name, name, len) != 0)
-            continue;
-        if (found)
-            return NULL;
-        found = child;
-    }
-    return found;
+    bool yields = counts[false] == 0;
+    return counts[yields] == 1 ? found[yields] : NULL;
 }
 
 /* The steps between two names: changed, added and left out letters. */
@@ -58,14 +56,17 @@ static unsigned distance(const char *a, const char *b)
     return row[n];
 }
 
-static int unknown_command(const char *name)
+/* parent: the root or a group. */
+static void tell_unknown(const struct command *parent, const char *name)
 {
     bool any = false;
-    (void)fprintf(stderr, "Error: unknown command \"%s\" for \"%s\"\n", name, root->name);
-    if (root->explain_unknown)
-        root->explain_unknown(name);
-    for (unsigned i = 0; i < root->child_count; i++) {
-        const struct command *child = &root->children[i];
+    const char *space = parent == root ? "" : " ", *group = parent == root ? "" : parent->name;
+    (void)fprintf(stderr, "Error: unknown command \"%s\" for \"%s%s%s\"\n", name, root->name, space,
+                  group);
+    if (parent->explain_unknown)
+        parent->explain_unknown(name);
+    for (unsigned i = 0; i < parent->child_count; i++) {
+        const struct command *child = &parent->children[i];
         if (!child->run && !child->children)
             continue;
         if (distance(name, child->name) > 2 && strncmp(child->name, name, strlen(name)) != 0)
@@ -73,8 +74,8 @@ static int unknown_command(const char *name)
         (void)fprintf(stderr, "%s\t%s\n", any ? "" : "\nDid you mean this?\n", child->name);
         any = true;
     }
-    (void)fprintf(stderr, "%sRun '%s --help' for usage.\n", any ? "\n" : "", root->name);
-    return CTL_ERROR;
+    (void)fprintf(stderr, "%sRun '%s%s%s --help' for usage.\n", any ? "\n" : "", root->name, space,
+                  group);
 }
 
 /* ---- helping ---------------------------------------------------------------------------- */
@@ -219,6 +220,27 @@ static int usage_error(const struct command *self, const char *why)
     return CTL_ERROR;
 }
 
+/* Within a group, etcd's tool prints the group's help and succeeds. Scripts still get both. */
+static int unknown_command(const struct command *parent, const char *name, bool flags_are_good)
+{
+    bool succeeds = parent != root && flags_are_good;
+    if (succeeds)
+        command_help(stdout, parent);
+    (void)fflush(stdout);
+    tell_unknown(parent, name);
+    return succeeds ? CTL_OK : CTL_ERROR;
+}
+
+/* Where no command comes before it, --version stands for the command `version`. */
+static struct strings version_as_command(struct ctl *ctl, struct strings args)
+{
+    unsigned command_at = flags_first_argument(&ctl->flags, 1, args);
+    for (unsigned i = 0; i < command_at; i++)
+        if (strcmp(args.items[i], "--version") == 0)
+            return strings_split("version", &ctl->arena);
+    return args;
+}
+
 static int run(struct ctl *ctl, const struct command *self, const void *options,
                struct strings args)
 {
@@ -241,6 +263,7 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
     struct strings rest;
     bool help = false;
     const char *why = NULL;
+    const char *unknown = NULL; /* the word that names no command */
     const char *partial = NULL; /* the word that a shell wants completed */
     if (args.count >= 2 && strcmp(args.items[0], "__complete") == 0) {
         partial = args.items[args.count - 1];
@@ -249,13 +272,13 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
     root = program;
     flag_set_init(&ctl->flags, root->flags, &ctl->options, &ctl->arena);
     sets[0] = ctl->flags;
+    args = version_as_command(ctl, args);
     /* Down the tree; the flags of a group are known only once it was named. */
     while (self->children) {
         unsigned at = flags_first_argument(sets, set_count, args);
         const struct command *child = at < args.count ? command_find(self, args.items[at]) : NULL;
         if (!child) {
-            if (self == root && at < args.count)
-                return unknown_command(args.items[at]);
+            unknown = at < args.count && !partial ? args.items[at] : NULL;
             break;
         }
         args = without(args, at, &ctl->arena);
@@ -270,6 +293,8 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
         flag_set_init(&sets[i], sets[i].flags, options, &ctl->arena);
     err e = flags_parse(sets, set_count, args, &ctl->arena, &rest, &ctl->dash, &help, &why);
     ctl->flags = sets[0];
+    if (unknown)
+        return unknown_command(self, unknown, err_ok(e));
     if (!err_ok(e))
         return usage_error(self, why);
     if (partial)

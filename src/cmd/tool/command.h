@@ -32,6 +32,9 @@ struct command {
     /* Of a program: completes the values of a command's argument for a shell; NULL. */
     int (*complete)(struct ctl *ctl, const struct command *command, unsigned position,
                     const char *partial);
+    /* Of a command that was added later: a shortened name that also fits an older command means
+     * the older one, as it did before. */
+    bool yields;
     bool offline; /* asks no server: the environment is not looked at */
 };
 

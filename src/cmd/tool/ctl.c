@@ -114,6 +114,22 @@ void ctl_log_failure(struct ctl *self, const char *method, const struct client_r
     log_done();
 }
 
+const char *ctl_failure(struct ctl *self, const struct client_method *method, int endpoint,
+                        const struct client_result *result)
+{
+    const char *plain = unreachable_text(self->client, endpoint, result, &self->arena);
+    if (plain)
+        return plain;
+    ctl_log_failure(self, method->path, result);
+    return ctl_error_text(self, result);
+}
+
+void ctl_tell_outages(struct ctl *self)
+{
+    unreachable_notice_stop(&self->notice);
+    unreachable_notice_start(&self->notice, self->loop, self->client);
+}
+
 /* ---- the environment -------------------------------------------------------------------- */
 
 #define ENV_PREFIX "ETCDCTL_"
@@ -290,6 +306,7 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
         .send_bytes_max = o->request_bytes_max > 0 ? (size_t)o->request_bytes_max : 0,
         .receive_bytes_max = o->receive_bytes_max > 0 ? (size_t)o->receive_bytes_max : 0,
     };
+    unreachable_notice_stop(&self->notice);
     client_free(TAKE(self->client));
     err e = self->loop ? OK : io_loop_new(&self->loop);
     if (err_ok(e))
@@ -301,6 +318,7 @@ void ctl_done(struct ctl *self)
 {
     if (self->client && client_looking_up(self->client))
         return;
+    unreachable_notice_stop(&self->notice);
     client_free(TAKE(self->client));
     tls_context_free(TAKE(self->tls));
     if (self->loop) {
@@ -316,8 +334,8 @@ int ctl_log_in(struct ctl *self)
     struct client_result login = client_login_wait(self->client, timeout_ms, &self->arena);
     if (login.status == GRPC_OK)
         return CTL_OK;
-    ctl_log_failure(self, client_auth_authenticate.path, &login);
-    return ctl_fail(CTL_BAD_CONNECTION, "%s", ctl_error_text(self, &login));
+    return ctl_fail(CTL_BAD_CONNECTION, "%s",
+                    ctl_failure(self, &client_auth_authenticate, CLIENT_ANY_ENDPOINT, &login));
 }
 
 int ctl_client(struct ctl *self)
@@ -341,8 +359,7 @@ int ctl_try(struct ctl *self, const struct client_request *request,
         *ret_response = result.response;
         return CTL_OK;
     }
-    ctl_log_failure(self, whole.method->path, &result);
-    *ret_error = ctl_error_text(self, &result);
+    *ret_error = ctl_failure(self, whole.method, whole.endpoint, &result);
     return CTL_ERROR;
 }
 

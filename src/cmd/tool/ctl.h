@@ -5,6 +5,7 @@
 #include "cli/flags.h"
 #include "client/client.h"
 #include "tls/context.h"
+#include "tool/unreachable.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -47,6 +48,7 @@ struct ctl {
     struct arena arena;
     struct io_loop *loop;
     struct client *client;
+    struct unreachable_notice notice;
     struct tls_context *tls; /* after ctl_tls; NULL: no option asks for TLS */
     unsigned dash;           /* how many of the command's arguments stood before "--"; DASH_NONE */
 };
@@ -91,7 +93,14 @@ int ctl_try(struct ctl *self, const struct client_request *request,
 int ctl_log_in(struct ctl *self);
 /* Makes the client and logs in, unless there is a client already. */
 int ctl_client(struct ctl *self);
+/* For a command that waits for a connection without limit, once it has its client: says on a
+ * terminal when it cannot connect. */
+void ctl_tell_outages(struct ctl *self);
 /* What etcdctl says of a failed call. */
 const char *ctl_error_text(struct ctl *self, const struct client_result *result);
 /* The log line that precedes it on stderr. */
 void ctl_log_failure(struct ctl *self, const char *method, const struct client_result *result);
+/* Both: writes the log line and returns the text. On a terminal, a call that found no connection
+ * has a plain text and no log line. `endpoint` is that of the call's request. */
+const char *ctl_failure(struct ctl *self, const struct client_method *method, int endpoint,
+                        const struct client_result *result);

@@ -42,9 +42,8 @@ static void line(FILE *to, const size_t *widths, unsigned columns, const char *c
     (void)fputs("│\n", to);
 }
 
-void table_print(FILE *to, const struct table *self)
+static void measure(const struct table *self, size_t widths[TABLE_COLUMNS_MAX])
 {
-    size_t widths[TABLE_COLUMNS_MAX] = {0};
     unsigned n = self->columns;
     CHECK(n > 0 && n <= TABLE_COLUMNS_MAX);
     for (unsigned c = 0; c < n; c++) {
@@ -55,6 +54,31 @@ void table_print(FILE *to, const struct table *self)
                 widths[c] = width;
         }
     }
+}
+
+static void plain_line(FILE *to, const size_t *widths, unsigned columns, const char *const *cells)
+{
+    for (unsigned c = 0; c + 1 < columns; c++) {
+        repeat(to, " ", widths[c] - text_width(cells[c]));
+        (void)fprintf(to, "%s  ", cells[c]);
+    }
+    (void)fprintf(to, "%s\n", cells[columns - 1]);
+}
+
+void table_print_plain(FILE *to, const struct table *self)
+{
+    size_t widths[TABLE_COLUMNS_MAX] = {0};
+    measure(self, widths);
+    plain_line(to, widths, self->columns, self->headers);
+    for (size_t r = 0; r < self->row_count; r++)
+        plain_line(to, widths, self->columns, self->rows[r].cells);
+}
+
+void table_print(FILE *to, const struct table *self)
+{
+    size_t widths[TABLE_COLUMNS_MAX] = {0};
+    unsigned n = self->columns;
+    measure(self, widths);
     rule(to, widths, n, "┌", "┬", "┐");
     line(to, widths, n, self->headers, true);
     if (self->row_count > 0)

@@ -20,3 +20,5 @@ struct table {
 };
 
 void table_print(FILE *to, const struct table *self);
+/* Without a box. The last column is set to the left, and may be of any length. */
+void table_print_plain(FILE *to, const struct table *self);

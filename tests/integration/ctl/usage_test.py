@@ -43,7 +43,18 @@ compaction x | 1 | Error: strconv.ParseInt: parsing "x": invalid syntax
 member list --consistency=q | 4 | Error: unknown consistency flag "q"
 nosuch | 1 | Error: unknown command "nosuch" for "etcdctl"
 c | 1 | Error: unknown command "c" for "etcdctl"
---version | 1 | Error: unknown flag: --version
+get a --version | 1 | Error: unknown flag: --version
+member lst | 0 | Error: unknown command "lst" for "etcdctl member"
+member lst --consistency=s | 1 | Error: unknown command "lst" for "etcdctl member"
+t a | 128 | Error: txn command does not accept argument
+to a | 128 | Error: top takes no arguments
+top --by=user | 128 | Error: --by must be client, prefix or method
+top --limit=0 | 128 | Error: --limit must be from 1 to 1000
+top --interval=0s | 128 | Error: --interval must be at least 100ms
+top -w fields | 4 | Error: fields not supported as output format
+du a b | 128 | Error: du takes at most one argument, a prefix
+du --depth=17 | 128 | Error: --depth must be from 1 to 16
+du --limit=-1 | 128 | Error: --limit must be from 1 to 1000
 help nosuch | 0 | Unknown help topic [`nosuch`]
 --endpoints= get a | 2 | Error: etcdclient: no available endpoints
 --cert=x get a | 128 | Error: KeyFile and CertFile must both be present[key: , cert: x]
@@ -93,7 +104,7 @@ SETTINGS = [
 ]
 
 # Asked for: on stdout, with success.
-HELP = ["", "help", "--help", "get --help", "help member list", "member", "member nosuch", "endpoint",
+HELP = ["", "help", "--help", "get --help", "help member list", "member", "endpoint",
         "options", "version", "version extra"]
 
 
@@ -143,8 +154,11 @@ def main():
     for line in HELP:
         got = ctl.run(line)
         ctl.expect(line, got[0] == 0 and got[1] and not got[2], got)
-    got = ctl.run("version")
-    ctl.expect("version", got[1] == "etcdctl version: 3.7.5\nAPI version: 3.7\n", got)
+    for line in "version", "--version", "--endpoints x:1 --version":
+        got = ctl.run(line)
+        ctl.expect(line, got == (0, "etcdctl version: 3.7.5\nAPI version: 3.7\n", ""), got)
+    got = ctl.run("snapshot sve file")
+    ctl.expect("snapshot sve", got[1] == ctl.run("snapshot")[1] and "Did you mean this?\n\tsave\n" in got[2], got)
     got = ctl.run("--version", {"ETCDCTL_API": "2"})
     ctl.expect("--version", got[1] == "etcdctl version: 3.7.5\nAPI version: 2\n", got)
     check_unreachable(ctl)

@@ -68,7 +68,7 @@ def by_http(member, verb, path, body, timeout_s):
             return "no answer: %r" % e
 
 
-METHODS = [method for method in schema.methods(sys.argv[2]).values() if method.name not in OPEN]
+METHODS = [method for method in schema.methods(sys.argv[2], own=True).values() if method.name not in OPEN]
 HTTP_ROUTES = PAGES + [("POST", path, json.dumps(MESSAGES.get(method.name, {})))
                        for method in METHODS for path in method.gateway_paths]
 POOL = concurrent.futures.ThreadPoolExecutor(2 * (len(METHODS) + len(HTTP_ROUTES)))

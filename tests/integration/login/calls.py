@@ -15,8 +15,8 @@ Answer = collections.namedtuple("Answer", "code text message")
 METHODS = {}
 
 
-def load_schema(descriptor_set):
-    METHODS.update(schema.methods(descriptor_set))
+def load_schema(descriptor_set, own=False):
+    METHODS.update(schema.methods(descriptor_set, own))
 
 
 def to_json(message):

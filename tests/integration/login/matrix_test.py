@@ -13,7 +13,7 @@ import tempfile
 
 from harness import foreign
 from harness.cluster import Cluster
-from harness.schema import facts, name_of
+from harness.schema import OWN_SERVICE, facts, name_of
 from harness.verdict import leave, skip_part
 
 from calls import METHODS, Gateway, Grpc, load_schema
@@ -66,6 +66,8 @@ def expired_jwt(revision):
 class Matrix:
     def __init__(self, cluster, kind):
         self.kind = kind
+        self.methods = [name for name, row in EXPECTED.items()
+                        if row["service"] != OWN_SERVICE or not cluster.members[0].theirs]
         self.requests = requests(cluster)
         self.outcomes = {}
         self.failures = []
@@ -121,7 +123,7 @@ class Matrix:
             self.enable()
 
     def try_all(self, enabled):
-        for method in EXPECTED:
+        for method in self.methods:
             for where, door in sorted(self.doors.items()):
                 for caller in list(self.tokens) if door.serves(method) else []:
                     self.try_case(enabled, method, caller, where)
@@ -148,7 +150,7 @@ def run(program):
 
 def main():
     program, schema = sys.argv[1:]
-    load_schema(schema)
+    load_schema(schema, own=True)
     equal(sorted(EXPECTED), sorted(METHODS), "each method needs a row in auth_matrix.tsv")
     ours = run(program)
     try:
@@ -159,7 +161,7 @@ def main():
     differences = ["%s: ours %s, etcd's %s" % (case, ours[case], theirs[case])
                    for case in theirs if ours[case] != theirs[case]]
     assert not differences, "\n".join(differences)
-    print(len(ours), "cases, the same as in etcd 3.7")
+    print(len(ours), "cases;", len(theirs), "of them the same as in etcd 3.7, which lacks the others")
 
 
 if __name__ == "__main__":
