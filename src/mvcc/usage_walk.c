@@ -20,6 +20,13 @@ void usage_walk_done(struct usage_walk *self)
     buf_done(&self->next_key);
 }
 
+/* The tail may still hold a change that cleaning has dropped, and does not know that it is dead. */
+static bool is_dropped(const struct mvcc_view *view, uint64_t seq)
+{
+    return seq <= view->compact_seq && seq <= revlog_written_seq(view->log) &&
+           revlog_place(view->log, seq).len == 0;
+}
+
 /* Moves on from the change at older_seq. A sweep marks a key's changes oldest first, so the history
  * ends at the first one that is dead or dropped. */
 static err step_back(struct usage_walk *self, const struct mvcc_view *view, bool is_history,
@@ -29,7 +36,7 @@ static err step_back(struct usage_walk *self, const struct mvcc_view *view, bool
     err e = revlog_row(view->log, self->older_seq, &row, NULL);
     budget_spend(budget, ROW_COST);
     self->older_seq = 0;
-    if (e.code || row.dead)
+    if (e.code || row.dead || is_dropped(view, row.seq))
         return err_is(e, ERR_NOT_FOUND) ? OK : e;
     if (row.prev >= row.seq)
         return ERR_CORRUPT;
