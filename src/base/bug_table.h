@@ -25,6 +25,18 @@ X(silence_counts_as_gone, "a broken connection hastens an election as a refused 
 X(link_handover_unpaced, "leadership moves for a bad link as often as one is seen")
 X(link_handover_unprobed, "a follower asks to lead for a cut link though it reaches no quorum")
 
+/* replacing a lost member */
+X(replace_keeps_id, "a member that has lost its log comes back under its old ID")
+X(replace_without_call, "a claim is believed although another process has the member's URLs")
+X(replace_connected, "a member is replaced while it is connected")
+X(replace_uncertified, "with authentication on, a claim needs no peer certificate")
+X(replace_removed, "a member that an operator has removed has itself added again")
+X(replace_without_place, "a member is removed although no learner can be added for it")
+X(replace_founds, "an empty member founds the cluster while another founder is silent")
+X(replace_forgets_mark, "a replacement is not resumed after a crash")
+X(replace_deletes, "the files of a replaced member are deleted")
+X(replace_unpaced, "a member has itself replaced more than once an hour")
+
 /* changes of members */
 X(change_before_commit, "a change of members counts once it is proposed, and stays if it is lost")
 X(change_unflushed, "the store's frames keep the members of before a change")

@@ -46,6 +46,7 @@ struct boot {
     struct origin log_origin;             /* and this too */
     struct origin origin;                 /* of the store (lineage.h) */
     bool is_new;                          /* made by this start */
+    bool meets_damage;                    /* at this point, ERR_CORRUPT means lost data of ours */
     const char *made_dirs[BOOT_DIRS_MAX]; /* by this start too, parents first */
     unsigned made_count;
     struct membership *initial; /* of --initial-cluster, or of the cluster that is joined */

@@ -32,7 +32,7 @@ static void done(void *ctx, err error, const struct peer_fetch_result *result)
     struct answer *self = ctx;
     self->error = error;
     self->result = *result;
-    if (err_ok(error) && self->what == PEER_FETCH_MEMBERS)
+    if (err_ok(error) && (self->what == PEER_FETCH_MEMBERS || self->what == PEER_FETCH_CLAIM))
         self->members = membership_new();
     for (size_t i = 0; i < result->member_count; i++) {
         struct membership *next = membership_with_member(self->members, &result->members[i]);
@@ -56,6 +56,7 @@ static err ask(const struct join *self, enum peer_fetch_what what, struct text_l
                                             .workers = self->workers,
                                             .dialer = self->dialer,
                                             .what = what,
+                                            .claim = self->claim,
                                             .urls = urls.items,
                                             .url_count = urls.count,
                                             .timeout_ms = timeout_ms,
@@ -249,11 +250,28 @@ static uint64_t patient_ms(const struct join *self, uint64_t timeout_ms)
     return timeout_ms + SLOW_HEARTBEATS * self->config->heartbeat_interval_ms;
 }
 
+err join_ask(const struct join *self, enum peer_fetch_what what, const char *url,
+             uint64_t timeout_ms, struct join_answer *ret_answer)
+{
+    struct answer answer = {0};
+    err e = ask(self, what, (struct text_list){&url, 1}, patient_ms(self, timeout_ms), &answer);
+    *ret_answer = (struct join_answer){answer.members, answer.result};
+    return e;
+}
+
+const struct member *join_find_own(const struct join *self, const struct membership *members)
+{
+    for (size_t i = 0; i < members->count; i++)
+        if (urls_equal(self->arena, own_urls(self), members->members[i].peer_urls))
+            return &members->members[i];
+    return NULL;
+}
+
 /* ── Does our version fit? ──────────────────────────────────────────────────────────────────── */
 
 /* We may join a cluster whose version is not above ours, or is on its way down to ours. A cluster
  * whose version is not decided yet lets every member in, because it must hear of all of them. */
-static err check_version(const struct join *self, const struct membership *members, uint64_t own_id)
+err join_check_version(const struct join *self, const struct membership *members, uint64_t own_id)
 {
     struct cluster_version low = {3, 0}, high = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
     uint64_t timeout_ms = 5000 + 2 * self->config->election_timeout_ms;
@@ -335,7 +353,7 @@ static err check_members(const struct join *self, const struct answer *answer,
                          cluster_text(self->arena, answer->result.cluster_id, members), why);
         return ERR_MISMATCH;
     }
-    if (!err_ok(check_version(self, members, id))) {
+    if (!err_ok(join_check_version(self, members, id))) {
         *ret_reason = "incompatible with current running cluster";
         return ERR_MISMATCH;
     }

@@ -19,7 +19,7 @@
 #include "state/members.h"
 
 /* Replaces the network in the simulator. The questions are those of peer/fetch.h. For
- * PEER_FETCH_MEMBERS the caller owns *ret_members. Fails: ERR_UNREACHABLE. */
+ * a list of members the caller owns *ret_members. Fails: as a fetch. */
 struct join_wire {
     err (*ask)(void *ctx, enum peer_fetch_what what, struct text_list urls, uint64_t timeout_ms,
                struct peer_fetch_result *ret_result, struct membership **ret_members);
@@ -33,6 +33,7 @@ struct join {
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     struct arena *arena;              /* of reasons */
     const struct config *config;
+    const struct replace_claim *claim; /* for PEER_FETCH_CLAIM */
     /* One of the two is set. */
     const struct cluster_list *list; /* --initial-cluster */
     const struct url_list *seeds;    /* --join; this member's own URLs may be among them */
@@ -49,3 +50,19 @@ MUST err join_existing(const struct join *self, struct membership **ret_members,
 /* For a new cluster: checks that this member has not been started before and lost its disk.
  * Fails: ERR_EXISTS. */
 MUST err join_check_new(const struct join *self, uint64_t member_id, const char **ret_reason);
+
+/* ── Parts of the above, for replacement_ask.c. They need neither list nor seeds. ── */
+
+struct join_answer {
+    struct membership *members;      /* the caller's; NULL after a failure */
+    struct peer_fetch_result result; /* its pointers are not valid */
+};
+
+/* One question for a list of members, with extra time for slow networks. Fails: as a fetch. */
+MUST err join_ask(const struct join *self, enum peer_fetch_what what, const char *url,
+                  uint64_t timeout_ms, struct join_answer *ret_answer);
+/* The member that has our peer URLs; NULL if there is none. */
+const struct member *join_find_own(const struct join *self, const struct membership *members);
+/* Fails: ERR_MISMATCH if our version does not fit the cluster's, or no other member tells it. */
+MUST err join_check_version(const struct join *self, const struct membership *members,
+                            uint64_t own_id);

@@ -11,6 +11,7 @@
 #include "datadir/namesake.h"
 #include "datadir/placeholder.h"
 #include "datadir/remedy.h"
+#include "datadir/replacement.h"
 #include "wal/start.h"
 
 /* ── Directories ────────────────────────────────────────────────────────────────────────────── */
@@ -193,6 +194,7 @@ static err refuse_without_log(struct boot *self, const struct startup_config *co
     const char *inside = arena_printf(&self->arena, "%s/member/wal", data);
     bool is_inside = false;
     (void)wal_log_exists(config->boot.fs, inside, &is_inside).code;
+    self->meets_damage &= !is_inside;
     const char *remedy =
         is_inside ? arena_printf(&self->arena,
                                  "a log lies in %s, as after a restore without --wal-dir: move its "
@@ -206,10 +208,22 @@ static err refuse_without_log(struct boot *self, const struct startup_config *co
     return ERR_CORRUPT;
 }
 
+/* The cluster has added this member in place of its former self. */
+static void adopt_successor(struct boot *self, struct replacement *replacement)
+{
+    self->initial = TAKE(replacement->members);
+    self->member_id = replacement->mark.new_id;
+    self->cluster_id = replacement->mark.cluster_id;
+    self->log_origin = replacement->origin;
+}
+
 static err find_log(struct boot *self, const struct startup_config *config, const char **ret_reason)
 {
     const struct config *settings = config->config;
-    bool exists;
+    struct replacement *replacement = config->replacement;
+    bool exists, is_successor = replacement && replacement->stage == STAGE_ADDED;
+    if (is_successor)
+        adopt_successor(self, replacement);
     err e = wal_log_exists(config->boot.fs, self->log_dir, &exists);
     if (e.code)
         return boot_refuse(self, ret_reason, e, "cannot access the WAL directory", self->log_dir);
@@ -219,7 +233,12 @@ static err find_log(struct boot *self, const struct startup_config *config, cons
     }
     if (self->has_store || has_foreign_store(self, config))
         return refuse_without_log(self, config, ret_reason);
-    bool joins = settings->join.count || strcmp(settings->initial_cluster_state, "existing") == 0;
+    if (is_successor)
+        return create_log(self, config, true, ret_reason);
+    if (replacement)
+        TRY(replacement_found_empty(replacement, settings));
+    bool joins = settings->join.count || strcmp(settings->initial_cluster_state, "existing") == 0 ||
+                 (replacement && replacement->must_join);
     struct startup_config found = *config;
     if (!settings->join.count)
         TRY(discover_cluster(settings, &self->arena, &found.config, ret_reason));
@@ -298,7 +317,11 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     const struct boot_config *boot = &config->boot;
     bool forced = config->config->force_new_cluster;
     TRY(make_dirs(self, config, ret_reason));
+    if (config->replacement)
+        TRY(replacement_resume(config->replacement, self, boot, config->config, ret_reason));
     TRY(boot_find_store(self, boot, ret_reason));
+    /* A directory of etcd that cannot be taken over is left to its owner. */
+    self->meets_damage = self->has_store || !has_foreign_store(self, config);
     TRY(find_log(self, config, ret_reason));
     TRY(boot_load(self, boot, ret_reason));
     TRY(lineage_check_contents(self, boot, ret_reason));
@@ -315,13 +338,19 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
         TRY(boot_force_new_cluster(self, boot->log_completions, ret_reason));
     if (!config->is_tool)
         TRY(force_mark_set(self, boot, forced, ret_reason));
-    return boot_fill_start(self, ret_reason);
+    TRY(boot_fill_start(self, ret_reason));
+    self->meets_damage = false;
+    return config->replacement ? replacement_opened(config->replacement, self, boot, ret_reason)
+                               : OK;
 }
 
 err startup_open(struct boot *self, const struct startup_config *config, const char **ret_reason)
 {
     boot_init(self, &config->boot);
     err e = open_all(self, config, ret_reason);
+    if (err_is(e, ERR_CORRUPT) && self->meets_damage && config->replacement &&
+        replacement_found_damage(config->replacement, self, config->config, *ret_reason))
+        e = ERR_AGAIN;
     /* After a failed start, remove the directories that it created, if they are empty. */
     for (unsigned i = self->made_count; e.code && i > 0; i--)
         (void)io_rmdir(config->boot.fs, IO_CWD, self->made_dirs[i - 1]).code;

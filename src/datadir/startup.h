@@ -9,6 +9,7 @@
 
 struct join_wire;
 struct peer_dialer;
+struct replacement;
 
 struct startup_config {
     const struct config *config;
@@ -17,9 +18,11 @@ struct startup_config {
     bool may_ask; /* may ask other members before it has a log (datadir/join.h) */
     bool is_tool; /* no member will run, so the settings hold only the directories */
     const struct join_wire *join_wire; /* for the simulator; NULL: over the network */
+    struct replacement *replacement;   /* borrowed; NULL: for tools */
 };
 
 /* Fails: any; *ret_reason (the boot's arena) is for people, in etcd's words where etcd has some.
+ * After ERR_AGAIN the replacement has questions to ask (replacement.h); then try with a new boot.
  * boot_done is to be called whatever the outcome. */
 MUST err startup_open(struct boot *self, const struct startup_config *config,
                       const char **ret_reason);

@@ -2,6 +2,7 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
+#include "peer/claim.h"
 
 #include <stdlib.h>
 
@@ -54,10 +55,17 @@ static void on_opened(void *ctx, struct peer_conn *conn)
     struct peer_fetch *self = ctx;
     static const char *const paths[] = {[PEER_FETCH_MEMBERS] = "/members",
                                         [PEER_FETCH_VERSION] = "/version",
-                                        [PEER_FETCH_DOWNGRADE] = "/downgrade/enabled"};
+                                        [PEER_FETCH_DOWNGRADE] = "/downgrade/enabled",
+                                        [PEER_FETCH_CLAIM] = CLAIM_PATH};
+    struct http_header headers[CLAIM_HEADERS];
+    bool claims = self->config.what == PEER_FETCH_CLAIM;
+    if (claims)
+        claim_write(self->config.claim, &self->arena, headers);
     buf_clear(&self->answer);
     err e = peer_conn_fetch(
-        conn, &(struct http_fetch_start){.method = BYTES_LIT("GET"),
+        conn, &(struct http_fetch_start){.method = bytes_str(claims ? "POST" : "GET"),
+                                         .headers = headers,
+                                         .header_count = claims ? CLAIM_HEADERS : 0,
                                          .target = bytes_str(paths[self->config.what]),
                                          .timeout_ms = self->config.timeout_ms});
     CHECK(err_ok(e)); /* it has just been opened */
@@ -84,8 +92,11 @@ uint64_t peer_index_parse(struct bytes text)
 
 static err parse(struct peer_fetch *self, struct peer_conn *conn, struct peer_fetch_result *result)
 {
-    if (peer_conn_status(conn) != 200)
-        return ERR_MISMATCH;
+    unsigned status = peer_conn_status(conn);
+    if (status != 200 && self->config.what == PEER_FETCH_CLAIM)
+        return claim_refusal_read(status, buf_bytes(&self->answer));
+    if (status != 200)
+        return peer_conn_header(conn, EMPTY_HEADER).data ? ERR_NOT_FOUND : ERR_MISMATCH;
     if (self->config.what == PEER_FETCH_VERSION)
         return peer_version_parse(buf_bytes(&self->answer), result);
     if (self->config.what == PEER_FETCH_DOWNGRADE) {

@@ -13,10 +13,13 @@
 #include "state/members.h"
 #include "state/origin.h"
 
+struct replace_claim;
+
 enum peer_fetch_what {
     PEER_FETCH_MEMBERS,   /* GET /members */
     PEER_FETCH_VERSION,   /* GET /version */
     PEER_FETCH_DOWNGRADE, /* GET /downgrade/enabled */
+    PEER_FETCH_CLAIM,     /* POST /members/replace (claim.h); answered as PEER_FETCH_MEMBERS */
 };
 
 struct peer_fetch_result {
@@ -37,12 +40,14 @@ struct peer_fetch_config {
     struct io_workers *workers;
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     enum peer_fetch_what what;
-    const char *const *urls; /* asked in this order; copied */
+    const struct replace_claim *claim; /* of PEER_FETCH_CLAIM; borrowed until `done` */
+    const char *const *urls;           /* asked in this order; copied */
     size_t url_count;
     uint64_t timeout_ms; /* of each URL; etcd: 1 s + election timeout */
     /* Called once, later, from the loop. The result is valid during the call.
      * OK; ERR_UNREACHABLE nobody answered; ERR_SYNTAX, ERR_MISMATCH: what
-     * the last one did, if all answered wrongly. */
+     * the last one did, if all answered wrongly; ERR_NOT_FOUND: it waits without any data
+     * (lobby.h). A claim also fails as claim_refusal_read. */
     void (*done)(void *ctx, err error, const struct peer_fetch_result *result);
     void *ctx;
 };

@@ -140,6 +140,7 @@ err peers_new(const struct peers_config *config, const struct peers_handler *han
     self->bulk = config->bulk;
     self->leases = peer_leases_new(self);
     self->questions = peer_questions_new(self);
+    peer_claims_init(self);
     self->hashes = peer_hashes_new(self);
     io_timer_init(&self->heartbeat_timer, beat, self);
     io_loop_timer_lazy(self->loop, &self->heartbeat_timer, self->read_timeout_ms / 3);
@@ -160,6 +161,7 @@ void peers_free(struct peers *self)
     io_loop_timer_stop(self->loop, &self->heartbeat_timer);
     peer_leases_free(self->leases);
     peer_questions_free(self->questions);
+    peer_claims_done(self);
     peer_hashes_free(self->hashes);
     peer_conn_net_done(&self->net);
     free(self->urls_text);

@@ -35,7 +35,7 @@
 #include "io/worker.h"
 #include "peer/dialer.h"
 #include "peer/fetch.h"
-#include "replica/replica.h"
+#include "replica/replacing.h"
 
 /* Stages of a pass: members' bytes come in before the core runs, what is left to write goes after
  * it; peers_send itself writes what the sockets take. */
@@ -153,6 +153,9 @@ struct peers_handler {
     void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id, struct bytes token,
                             bool is_certified);
     void (*read_asked)(void *ctx, uint64_t number);
+    /* As replica_replace_member, after a read_asked with the same number. Answer with
+     * peers_question_reply. claim is valid during the call. NULL: claims are not served. */
+    void (*replacement_asked)(void *ctx, uint64_t number, const struct replace_claim *claim);
     /* As replica_promotion_answered. Called in the input stage only. */
     void (*promotion_answered)(void *ctx, uint64_t ask, err error);
     /* A member asks for the hash of a revision (0: the current one): peers_hash_reply answers,
@@ -244,7 +247,7 @@ void peers_lease_reply(struct peers *self, uint64_t number, err error,
 /* The same for promotions; answered by promotion_answered. */
 void peers_ask_promotions(struct peers *self, const struct replica_promote_forward *asks,
                           size_t count);
-/* Answers promotion_asked or read_asked, from the newest view. */
+/* Answers promotion_asked, read_asked or replacement_asked, from the newest view. */
 void peers_question_reply(struct peers *self, uint64_t number, err error);
 /* Asks a member, whatever it is to us yet, for the hash of a revision; answered once by
  * hash_answered with number: OK; ERR_COMPACTED, ERR_FUTURE_REV; ERR_REFUSED, ERR_SYNTAX;

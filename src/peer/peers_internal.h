@@ -10,6 +10,7 @@
  *     snapshot_in.c   receives a state; snapshot_out.c sends one
  *     leases.c        lease requests forwarded to the leader
  *     questions.c     promotions and downgrades
+ *     claims.c        members that ask to be replaced
  *     hashes.c        hashes for the corruption check
  *     pages.c         /members and /version */
 #pragma once
@@ -176,6 +177,7 @@ struct peers {
     size_t incoming_bytes;
     struct peer_leases *leases;
     struct peer_questions *questions;
+    struct served_list claims;
     struct peer_hashes *hashes;
     struct refusals refusals;
     bool reports_due;
@@ -335,6 +337,15 @@ void peer_questions_free(struct peer_questions *self);
 void peer_questions_deliver(struct peer_questions *self);
 bool peer_questions_serve(struct peers *self, const struct peer_conn *conn,
                           struct http_exchange *exchange, struct bytes path);
+
+/* ── claims.c ── */
+void peer_claims_init(struct peers *self);
+void peer_claims_done(struct peers *self);
+/* A request at its path; false: another path. */
+bool peer_claims_serve(struct peers *self, const struct peer_conn *conn,
+                       struct http_exchange *exchange, struct bytes path);
+/* As peers_question_reply; false: the number is no claim's. */
+bool peer_claims_reply(struct peers *self, uint64_t number, err error);
 
 /* ── hashes.c ── */
 struct peer_hashes *peer_hashes_new(struct peers *peers);

@@ -288,6 +288,8 @@ static void answer_downgrade(struct peers *self, struct http_exchange *exchange,
 
 void peers_question_reply(struct peers *self, uint64_t number, err error)
 {
+    if (peer_claims_reply(self, number, error))
+        return;
     struct served *served = served_take(&self->questions->served, number);
     if (!served)
         return;

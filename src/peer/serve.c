@@ -266,6 +266,7 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
         serve_probe(self, exchange);
     else if (!peer_leases_serve(self, exchange, path, body) &&
              !peer_questions_serve(self, ctx, exchange, path) &&
+             !peer_claims_serve(self, ctx, exchange, path) &&
              !peer_hashes_serve(self, exchange, path, body))
         peer_pages_serve(self, exchange, path);
 }

@@ -45,6 +45,16 @@ static err may_add(const struct replica *self, const struct member *member)
     return OK;
 }
 
+err members_may_add_learner_for(const struct replica *self, const struct member *member)
+{
+    const struct membership *members = state_members(self->state);
+    size_t left = membership_voter_count(members) - !member->learner;
+    size_t connected =
+        connected_voters(self, members) - (!member->learner && member->id == self->member_id);
+    size_t needed = member->learner && left == 1 ? 1 : quorum(left + 1);
+    return connected >= needed ? OK : ERR_UNHEALTHY;
+}
+
 static err may_remove(const struct replica *self, uint64_t id)
 {
     const struct membership *members = state_members(self->state);

@@ -16,6 +16,9 @@ struct promotions {
 
 /* The caller of a promotion has given up. Any other token is ignored. */
 void members_withdraw(struct replica *self, uint64_t token);
+/* Whether a learner could be added once this member is removed, whatever the setting for strict
+ * checks. Fails: ERR_UNHEALTHY. */
+MUST err members_may_add_learner_for(const struct replica *self, const struct member *member);
 void members_run(struct replica *self);
 /* Hands out a promote_forward for this member, once. There must be a leader. */
 void members_ask_own_promotion(struct replica *self);

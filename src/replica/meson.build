@@ -20,6 +20,7 @@ replica_src = files(
   'peer_health.c',
   'proposals.c',
   'publish.c',
+  'replacing.c',
   'replica.c',
   'snapshots.c',
   'stop.c',

@@ -180,6 +180,7 @@ static err open_peer_bridge(struct life *self)
                                               .cluster_id = self->boot.cluster_id,
                                               .front = self->config.front_count,
                                               .removed = self->config.removed,
+                                              .lost_entries = self->config.lost_entries,
                                               .ctx = self->config.ctx};
     return peer_bridge_open(&self->bridge, &bridge);
 }

@@ -29,6 +29,9 @@ struct life_config {
     void (*stopped)(void *ctx);
     /* As in peer_bridge_config. */
     void (*removed)(void *ctx);
+    void (*lost_entries)(void *ctx);
+    /* Stored bytes of the log are damaged. */
+    void (*log_damaged)(void *ctx);
     void *ctx;
 };
 

@@ -211,12 +211,15 @@ static err start_tls(struct listeners *self, struct listener *listener,
     return OK;
 }
 
-err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
-                    const char **ret_reason)
+err listeners_start_side(struct listeners *self, enum tls_side side,
+                         struct tls_monitor *const monitors[TLS_SIDES], const char **ret_reason)
 {
     for (unsigned i = 0; i < self->count; i++) {
         struct listener *listener = &self->items[i];
-        err e = listener->secure ? start_tls(self, listener, monitors[listener->how.side]) : OK;
+        if (listener->listens || listener->how.side != side)
+            continue;
+        listener->listens = true;
+        err e = listener->secure ? start_tls(self, listener, monitors[side]) : OK;
         if (err_ok(e))
             e = io_listener_start(listener->socket);
         if (e.code) {
@@ -225,6 +228,13 @@ err listeners_start(struct listeners *self, struct tls_monitor *const monitors[T
         }
     }
     return OK;
+}
+
+err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
+                    const char **ret_reason)
+{
+    TRY(listeners_start_side(self, TLS_SIDE_PEER, monitors, ret_reason));
+    return listeners_start_side(self, TLS_SIDE_CLIENT, monitors, ret_reason);
 }
 
 void listeners_drop_handshakes(struct listeners *self, enum tls_side side)

@@ -27,6 +27,7 @@ struct listen_how {
 struct listener {
     struct io_listener *socket;
     struct listen_how how;
+    bool listens;
     bool plain, secure; /* both, if an http and an https URL name its address */
     struct tls_port port;
     struct tls_acceptor *acceptor; /* of its side */
@@ -49,6 +50,10 @@ MUST err listeners_add(struct listeners *self, const struct url_list *urls,
  * Fails: as io_listener_start and tls_acceptor_new, with *ret_reason. */
 MUST err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
                          const char **ret_reason);
+/* The same for one side, ahead of the others. */
+MUST err listeners_start_side(struct listeners *self, enum tls_side side,
+                              struct tls_monitor *const monitors[TLS_SIDES],
+                              const char **ret_reason);
 /* Lets the process have as many descriptors as it may: the soft limit of 1,024 that shells and
  * services begin with is there for programs that use select(2). */
 void listeners_raise_limit(void);

@@ -21,6 +21,7 @@
 #include "server/member_metrics.h"
 #include "server/member_tls.h"
 #include "server/process_exit.h"
+#include "server/replacer.h"
 #include "server/services.h"
 #include "server/superseded.h"
 #include "server/supervisor.h"
@@ -62,11 +63,13 @@ struct member_run {
     struct idle idle;
     struct superseded superseded;
     struct largest_prefixes largest;
+    struct replacer replacer;
     struct io_timer stop_timer, ready_timer, removed_timer;
     int signal_number;
     bool serves;    /* the start is over */
     bool installed; /* a received snapshot waits for the next life */
     bool stopping, drained, core_stopped;
+    bool restarts;             /* after the stop, to be replaced */
     uint64_t stop_deadline_ms; /* of the present step */
     uint64_t leave_at_ms;      /* it was removed from the cluster; 0: it was not */
 };
@@ -116,8 +119,10 @@ static void view_changed(void *ctx)
     member_watch_view(&self->watch, view, now_ms);
     if (self->watch.no_space && !was_full && !self->stopping)
         log_largest_prefixes(self);
+    replacer_view_changed(&self->replacer, view);
+    bool lacks_vote = replacement_wants_vote(&self->replacer.replacement);
     if (!self->stopping)
-        supervisor_view(&self->supervisor, view, self->watch.ready, now_ms);
+        supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, now_ms);
     if (self->watch.ready != was_ready)
         fronts_wake(&self->fronts);
     fronts_view_changed(&self->fronts, view);
@@ -160,7 +165,10 @@ static void accepted_metrics(void *ctx, int fd, struct tls_session *session)
 static void accepted_peer(void *ctx, int fd, struct tls_session *session)
 {
     struct member_run *self = ctx;
-    peers_accept(self->life->bridge.peers, fd, session);
+    if (self->replacer.lobby)
+        peer_lobby_accept(self->replacer.lobby, fd, session);
+    else
+        peers_accept(self->life->bridge.peers, fd, session);
 }
 
 static err open_listeners(struct member_run *self, const char **ret_reason)
@@ -245,7 +253,8 @@ static void stop_timer_fired(void *ctx)
 static void begin_stop(struct member_run *self)
 {
     self->stopping = true;
-    supervisor_stopping(&self->supervisor);
+    if (!self->restarts)
+        supervisor_stopping(&self->supervisor);
     uint64_t now_ms = io_loop_now_ms(self->loop);
     LOGI("closing etcd server", LOG_STR("name", self->config->name),
          LOG_STR("data-dir", self->config->data_dir));
@@ -286,6 +295,15 @@ static void removed_timer_fired(void *ctx)
     begin_stop(self);
 }
 
+static void restart(void *ctx)
+{
+    struct member_run *self = ctx;
+    if (self->stopping)
+        return;
+    self->restarts = true;
+    begin_stop(self);
+}
+
 static uint64_t stop_extra_ms(const struct member_run *self)
 {
     uint64_t keys =
@@ -306,6 +324,7 @@ static void end_in_time(struct member_run *self, int result)
 static void take_down(struct member_run *self)
 {
     listeners_done(&self->listeners);
+    replacer_done(&self->replacer);
     idle_stop(&self->idle);
     superseded_stop(&self->superseded);
     largest_prefixes_stop(&self->largest);
@@ -340,6 +359,19 @@ static void core_installed(void *ctx)
     io_loop_stop(self->loop);
 }
 
+static void lost_entries(void *ctx)
+{
+    struct member_run *self = ctx;
+    if (!self->signal_number)
+        replacer_log_lost_entries(&self->replacer);
+}
+
+static void log_damaged(void *ctx)
+{
+    struct member_run *self = ctx;
+    replacer_log_damaged(&self->replacer);
+}
+
 static err make_life(struct member_run *self)
 {
     const struct life_config life = {.settings = &self->settings,
@@ -353,6 +385,8 @@ static err make_life(struct member_run *self)
                                      .installed = core_installed,
                                      .stopped = core_has_stopped,
                                      .removed = told_removed,
+                                     .lost_entries = lost_entries,
+                                     .log_damaged = log_damaged,
                                      .ctx = self};
     return life_new(&life, &self->life);
 }
@@ -412,13 +446,47 @@ static void install(struct member_run *self)
 
 /* ── Once ────────────────────────────────────────────────────────────────────────────────────── */
 
-static err open_directory(struct member_run *self, const char **ret_reason)
+static const struct replica *current_replica(void *ctx)
 {
+    const struct member_run *self = ctx;
+    return self->life->replica;
+}
+
+static err try_directory(struct member_run *self, const char **ret_reason)
+{
+    *ret_reason = "out of descriptors or threads";
+    TRY(make_life(self));
     const struct startup_config startup = {.config = self->config,
                                            .boot = self->life->boot_config,
                                            .dialer = &self->tls.dialer,
-                                           .may_ask = true};
+                                           .may_ask = true,
+                                           .replacement = &self->replacer.replacement};
     return startup_open(&self->life->boot, &startup, ret_reason);
+}
+
+static err open_directory(struct member_run *self, const char **ret_reason)
+{
+    replacer_init(&self->replacer, &(struct replacer_config){.config = self->config,
+                                                             .fs = &self->fs,
+                                                             .loop = self->loop,
+                                                             .listeners = &self->listeners,
+                                                             .tls = &self->tls,
+                                                             .supervisor = &self->supervisor,
+                                                             .replica = current_replica,
+                                                             .restart = restart,
+                                                             .ctx = self});
+    err e = try_directory(self, ret_reason);
+    while (err_is(e, ERR_AGAIN) && replacement_has_questions(&self->replacer.replacement)) {
+        life_stop(self->life);
+        life_free(TAKE(self->life));
+        TRY(replacer_wait(&self->replacer, ret_reason));
+        e = try_directory(self, ret_reason);
+    }
+    TRY(e);
+    replacer_opened(&self->replacer);
+    if (replacement_wants_vote(&self->replacer.replacement))
+        self->settings.replica.learner_role = LEARNER_PROMOTE;
+    return OK;
 }
 
 static err make_fronts(struct member_run *self)
@@ -458,8 +526,6 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(open_listeners(self, ret_reason));
     TRY(member_tls_open(&self->tls, self->config, ret_reason));
     fronts_init(&self->fronts, self->config);
-    *ret_reason = "out of descriptors or threads";
-    TRY(make_life(self));
     TRY(open_directory(self, ret_reason));
     request_ids_init(&self->ids, self->life->boot.member_id, clock_wall_ns() / 1000000);
     TRY(life_assemble(self->life, ret_reason));
@@ -499,7 +565,7 @@ static int serve(struct member_run *self)
     bool to_hear_it = left && !self->watch.had_leader; /* restarted only to hear of it */
     if (to_hear_it)
         LOGF("listener failed", LOG_STR("error", "server is stopping"));
-    int result = to_hear_it ? -1 : self->signal_number;
+    int result = self->restarts ? MEMBER_RESTARTS : to_hear_it ? -1 : self->signal_number;
     end_in_time(self, result);
     return result;
 }

@@ -14,6 +14,8 @@
 
 #include "config/config.h"
 
-/* Runs the member. Returns the number of the signal that ended it, or -1 after a failure that was
- * logged. */
+#define MEMBER_RESTARTS (-2)
+
+/* Runs the member. Returns the number of the signal that ended it, -1 after a failure that was
+ * logged, or MEMBER_RESTARTS if process_restart is to follow. */
 int member_run(const struct config *config);

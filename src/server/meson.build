@@ -21,6 +21,7 @@ server_src = files(
   'peer_bridge.c',
   'plain_passwords.c',
   'process_exit.c',
+  'replacer.c',
   'services.c',
   'snapshot_receiver.c',
   'snapshot_sender.c',

@@ -14,6 +14,7 @@ static uint64_t now_ms(const struct peer_bridge *self)
 /* This member may also have forgotten votes, so it must not take part in the next election. */
 static void end_as_older_copy(const struct peer_bridge *self, const struct raft_message *heartbeat)
 {
+    self->lost_entries(self->ctx);
     char what[640];
     (void)snprintf(
         what, sizeof(what),
@@ -127,6 +128,13 @@ static void read_asked(void *ctx, uint64_t number)
     core_wake(self->core);
 }
 
+static void replacement_asked(void *ctx, uint64_t number, const struct replace_claim *claim)
+{
+    struct peer_bridge *self = ctx;
+    replica_replace_member(self->replica, token_of(self, number), claim, now_ms(self));
+    core_wake(self->core);
+}
+
 static void promotion_answered(void *ctx, uint64_t ask, err error)
 {
     struct peer_bridge *self = ctx;
@@ -193,6 +201,7 @@ static const struct peers_handler handler = {.step = step,
                                              .lease_answered = lease_answered,
                                              .promotion_asked = promotion_asked,
                                              .read_asked = read_asked,
+                                             .replacement_asked = replacement_asked,
                                              .promotion_answered = promotion_answered,
                                              .hash_asked = hash_asked,
                                              .hash_answered = hash_answered,
@@ -214,6 +223,7 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
                                  .fatal = config->build->fatal,
                                  .fatal_ctx = config->build->fatal_ctx,
                                  .removed = config->removed,
+                                 .lost_entries = config->lost_entries,
                                  .ctx = config->ctx};
     identity_init(&self->identity, config->identity);
     snapshot_sender_init(&self->snapshot_sender, config->replica, config->epoch, config->pins);

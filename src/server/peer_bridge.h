@@ -25,6 +25,7 @@ struct peer_bridge {
     void (*fatal)(void *ctx, const char *what, const char *file, err e); /* as the stores have it */
     void *fatal_ctx;
     void (*removed)(void *ctx);
+    void (*lost_entries)(void *ctx);
     void *ctx;
 };
 
@@ -44,6 +45,8 @@ struct peer_bridge_config {
     unsigned front;
     /* A peer reports that this member has been removed from the cluster. */
     void (*removed)(void *ctx);
+    /* The log has lost entries that this member acknowledged. If it returns, the process ends. */
+    void (*lost_entries)(void *ctx);
     void *ctx;
 };
 

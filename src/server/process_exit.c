@@ -1,10 +1,16 @@
 #include "server/process_exit.h"
 
+#include "base/check.h"
+
 #include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 static volatile sig_atomic_t result_at_limit;
+static char **first_arguments, **first_environment;
 
 void ending_by_signal(int number)
 {
@@ -50,4 +56,25 @@ void ending_after(unsigned limit_ms, int result)
     result_at_limit = result;
     (void)signal(SIGALRM, limit_reached);
     (void)setitimer(ITIMER_REAL, &limit, NULL);
+}
+
+void process_remember(char **argv)
+{
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    first_arguments = argv;
+    first_environment = calloc(count + 1, sizeof(*first_environment));
+    CHECK(first_environment);
+    memcpy(first_environment, environ, count * sizeof(*first_environment));
+}
+
+/* Not /proc/self/exe, which would rename the process to "exe". */
+void process_restart(void)
+{
+    (void)setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL); /* it would outlast the exec */
+    const char *path = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
+    if (path && first_arguments)
+        (void)execve(path, first_arguments, first_environment);
+    _exit(1);
 }

@@ -19,3 +19,9 @@ void ending_restore(const struct ending_handlers *handlers);
 /* Ends the process after this time: by the signal `result`, with 0 if that is 0, or with 1 if it is
  * negative. */
 void ending_after(unsigned limit_ms, int result);
+
+/* Notes arguments and environment for process_restart, before anything changes them. */
+void process_remember(char **argv);
+/* Runs the program anew in this process, as it was started. Exits with 1 if that fails, which
+ * leaves the restart to the service manager. The caller has flushed the log. */
+__attribute__((noreturn)) void process_restart(void);

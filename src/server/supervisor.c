@@ -126,6 +126,16 @@ static void tell_ready(struct supervisor *self)
     pthread_mutex_unlock(&self->lock);
 }
 
+static void tell_status(struct supervisor *self, const char status[SUPERVISOR_STATUS_MAX])
+{
+    if (strcmp(status, self->status) == 0)
+        return;
+    char message[SUPERVISOR_STATUS_MAX + sizeof("STATUS=")];
+    (void)snprintf(message, sizeof(message), "STATUS=%s", status);
+    if (tell(self, message)) /* else with the next call */
+        memcpy(self->status, status, SUPERVISOR_STATUS_MAX);
+}
+
 static const char *name_of(const struct replica_view *view, uint64_t id, char text[ID_TEXT_MAX])
 {
     const struct member *member = membership_find(view->members, id);
@@ -180,12 +190,16 @@ void supervisor_view(struct supervisor *self, const struct replica_view *view, b
         tell_ready(self);
     char status[SUPERVISOR_STATUS_MAX];
     supervisor_describe(view, serving, status);
-    if (strcmp(status, self->status) == 0)
-        return;
-    char message[SUPERVISOR_STATUS_MAX + sizeof("STATUS=")];
-    (void)snprintf(message, sizeof(message), "STATUS=%s", status);
-    if (tell(self, message)) /* else with the next view */
-        memcpy(self->status, status, sizeof(status));
+    tell_status(self, status);
+}
+
+void supervisor_waiting(struct supervisor *self, const char *reason, uint64_t now_ms)
+{
+    if (supervisor_waits(self) && now_ms - self->begin_ms >= SUPERVISOR_PATIENCE_MS)
+        tell_ready(self);
+    char status[SUPERVISOR_STATUS_MAX];
+    (void)snprintf(status, sizeof(status), "waiting: %.*s", (int)strcspn(reason, "\n"), reason);
+    tell_status(self, status);
 }
 
 void supervisor_stopping(struct supervisor *self)

@@ -55,6 +55,8 @@ void supervisor_done(struct supervisor *self);
 /* What the view says of the member; serving: clients are served. */
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
                      uint64_t now_ms);
+/* The start waits for other members, for this reason. */
+void supervisor_waiting(struct supervisor *self, const char *reason, uint64_t now_ms);
 /* Whether READY is still to be said. Time alone may make it due. */
 bool supervisor_waits(const struct supervisor *self);
 /* For a proxy, which has no view: it serves. */

@@ -8,7 +8,7 @@
 
 /* --- copying ----------------------------------------------------------------------------- */
 
-static struct text_list text_list_copy(struct arena *arena, struct text_list from)
+struct text_list text_list_copy(struct arena *arena, struct text_list from)
 {
     const char **items = ARENA_ARRAY(arena, const char *, from.count);
     for (size_t i = 0; i < from.count; i++)

@@ -23,6 +23,9 @@ struct text_list {
     size_t count;
 };
 
+/* A deep copy in the arena. */
+struct text_list text_list_copy(struct arena *arena, struct text_list from);
+
 struct member {
     uint64_t id;
     bool learner;

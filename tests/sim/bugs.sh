@@ -20,6 +20,7 @@ esac
 case $1 in
 restored_* | origins_*) kind=--restores ;;
 link_handover_*) kind="--profile links" ;;
+replace_*) kind="--profile losses" ;;
 forces_again) kind="--profile forced" ;;
 held_without_end | named_term_ignored | repeated_without_promise) kind="--profile handover" ;;
 checkpoint_in_a_cleaning) kind="--profile clean" ;;

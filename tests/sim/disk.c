@@ -475,7 +475,6 @@ static err fs_rename(void *ctx, int from_dir, const char *from, int to_dir, cons
 {
     struct disk *self = ctx;
     int dir = disk_dir_of(self, from_dir);
-    CHECK(dir == disk_dir_of(self, to_dir));
     struct directory *d = self->nodes[dir].directory;
     struct row *row = disk_row_find(d->rows, d->row_count, from);
     if (!row)
@@ -483,7 +482,7 @@ static err fs_rename(void *ctx, int from_dir, const char *from, int to_dir, cons
     int node = row->node;
     if (!begin(self, "rename", to, false))
         return ERR_IO;
-    disk_change_add(self, dir, to, from, node);
+    disk_rename(self, dir, from, disk_dir_of(self, to_dir), to, node);
     return OK;
 }
 

@@ -91,5 +91,8 @@ struct row *disk_row_find(struct row *rows, unsigned count, const char *name);
 void disk_name_copy(char to[NAME_BYTES], const char *from);
 void disk_directory_sync(struct directory *dir, unsigned changes);
 void disk_change_add(struct disk *self, int dir, const char *name, const char *from, int node);
+/* Between two directories, a power cut may leave both names, but never neither. */
+void disk_rename(struct disk *self, int from_dir, const char *from, int to_dir, const char *to,
+                 int node);
 int disk_dir_of(struct disk *self, int dir);
 bool disk_walk(struct disk *self, int dir, const char *path, int *ret_dir, char name[NAME_BYTES]);

@@ -218,6 +218,19 @@ void disk_change_add(struct disk *self, int dir, const char *name, const char *f
     change_apply(d->rows, &d->row_count, change);
 }
 
+void disk_rename(struct disk *self, int from_dir, const char *from, int to_dir, const char *to,
+                 int node)
+{
+    if (from_dir == to_dir) {
+        disk_change_add(self, to_dir, to, from, node);
+        return;
+    }
+    struct directory *target = self->nodes[to_dir].directory;
+    disk_change_add(self, to_dir, to, NULL, node);
+    disk_directory_sync(target, target->change_count);
+    disk_change_add(self, from_dir, from, NULL, -1);
+}
+
 int disk_dir_of(struct disk *self, int dir)
 {
     return dir == IO_CWD ? ROOT : self->handles[dir].node;

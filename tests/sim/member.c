@@ -12,6 +12,7 @@
 #include "sim.h"
 
 #include "base/check.h"
+#include "losses.h"
 #include "member_internal.h"
 
 #include <stdlib.h>
@@ -151,6 +152,7 @@ static void boot_refused(struct node *self, struct life *life, err e, const char
     bool asks = self->joins && (err_is(e, ERR_MISMATCH) || err_is(e, ERR_UNREACHABLE) ||
                                 (self->same_url && err_is(e, ERR_EXISTS)));
     bool is_due = sim->restores && restores_refused(sim, self, e);
+    asks = asks || (sim->losses && losses_excuse(self, e));
     bool excused = asks || is_due || self->suspect || self->error_hit ||
                    disk_has_told(self->disk) || (self->full && err_is(e, ERR_DISK_FULL));
     sim->counts->joins_refused += asks;
@@ -589,6 +591,8 @@ static void pass(struct node *self)
     else
         oracle_look(sim->oracle, self);
     member_look_removed(self);
+    if (sim->losses)
+        losses_look(self);
     bool again = more || deadline_ms <= member_ms(self);
     uint64_t applied = member_view_enter(self)->applied_index;
     member_view_leave(self);

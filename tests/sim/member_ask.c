@@ -2,6 +2,7 @@
 #include "sim.h"
 
 #include "base/check.h"
+#include "losses.h"
 #include "member_internal.h"
 
 #include <stdlib.h>
@@ -73,7 +74,7 @@ static uint64_t serve(struct node *self, struct served_ask ask)
 void member_serve_lease(struct node *self, unsigned from, uint64_t from_life, uint64_t ask,
                         enum replica_lease_kind kind, int64_t lease_id)
 {
-    struct served_ask served = {from, from_life, ask, false};
+    struct served_ask served = {.from = from, .from_life = from_life, .ask = ask};
     struct replica_lease_ask question = {
         .token = serve(self, served), .kind = kind, .lease_id = lease_id, .from_member = true};
     replica_ask_leases(self->life->replica, &question, 1, member_ms(self));
@@ -108,10 +109,21 @@ void member_change(struct node *self, uint64_t token, const struct member_change
 void member_serve_promotion(struct node *self, unsigned from, uint64_t from_life, uint64_t ask,
                             uint64_t member_id)
 {
-    struct served_ask served = {from, from_life, ask, true};
+    struct served_ask served = {
+        .from = from, .from_life = from_life, .ask = ask, .is_promotion = true};
     const struct member_change change = {MEMBER_PROMOTE, {.id = member_id}};
     replica_change_members(self->life->replica, serve(self, served), &change, true,
                            member_ms(self));
+    member_wake(self);
+}
+
+void member_serve_claim(struct node *self, uint64_t serial, const struct replace_claim *claim)
+{
+    const uint64_t token = serve(self, (struct served_ask){.ask = serial, .is_claim = true});
+    if (claim)
+        replica_replace_member(self->life->replica, token, claim, member_ms(self));
+    else
+        replica_read(self->life->replica, &token, 1, member_ms(self));
     member_wake(self);
 }
 

@@ -4,6 +4,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "datadir/startup.h"
+#include "losses.h"
 #include "raft/borrowed.h"
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
@@ -53,6 +54,7 @@ static void load_config(struct node *self, struct life *life)
                           url,
                           self->is_forced ? "--force-new-cluster=true"
                                           : "--force-new-cluster=false",
+                          self->sim->losses ? "--auto-repair=all" : "--auto-repair=store",
                           self->flags.pre_vote ? "--pre-vote=true" : "--pre-vote=false"};
     char *argv[24];
     int argc = 0;
@@ -124,7 +126,10 @@ static void core_member_replies(void *ctx, const struct replica_replies *replies
         size_t at = (size_t)(reply->token & TOKEN_REST);
         CHECK(at > 0 && at <= self->served_count);
         const struct served_ask *served = &self->served[at - 1];
-        network_answer(self, served, reply->result.error, &reply->lease);
+        if (served->is_claim)
+            losses_replied(self->sim, served->ask, reply->result.error);
+        else
+            network_answer(self, served, reply->result.error, &reply->lease);
     }
 }
 
@@ -215,6 +220,8 @@ static err make_replica(struct node *self, struct life *life)
         .epoch = &life->epoch,
         .trace = sim->options.verbose ? raft_trace : NULL,
         .trace_ctx = self};
+    if (losses_wants_vote(self))
+        replica.learner_role = LEARNER_PROMOTE;
     TRY(replica_new(&replica, &life->replica));
     boot_handed_on(&life->boot);
     return OK;
@@ -250,9 +257,10 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .tail.mass_keys = self->flags.mass_keys,
                                .now_ns = now_ns,
                                .now_ctx = self};
-    const struct startup_config startup = {
+    struct startup_config startup = {
         .config = &life->config, .boot = boot, .may_ask = self->joins, .join_wire = &join};
     TRY(reopens && !BUG(forces_again) ? boot_reopen(&life->boot, &boot, ret_reason)
+        : sim->losses                 ? losses_open(self, &startup, ret_reason)
                                       : startup_open(&life->boot, &startup, ret_reason));
     if (self->id && self->id != life->boot.member_id)
         sim_fail(sim, "m%u takes itself for another", self->at);

@@ -168,7 +168,7 @@ void network_links(struct sim *sim)
             if (a == b || !member_runs(from))
                 continue;
             bool up = member_runs(to) && !sim->cut[a][b] && !sim->cut[b][a];
-            if (sim->changes && !dials(from, to, up))
+            if ((sim->changes || sim->losses) && !dials(from, to, up))
                 continue;
             if (up == sim->linked[a][b])
                 continue;

@@ -2,6 +2,7 @@
 #include "tls_links.h"
 
 #include "base/check.h"
+#include "losses.h"
 #include "model_auth.h"
 #include "roster.h"
 
@@ -134,6 +135,8 @@ static void check_end(struct sim *sim)
     clients_check_last(sim->clients);
     uint64_t leader = 0;
     changes_check_last(sim);
+    if (sim->losses)
+        losses_check_last(sim);
     for (unsigned i = 0; i < sim->slots; i++) {
         struct node *member = sim->members[i];
         if (member->suspect || !roster_has(oracle_roster(sim->oracle), member->id) ||
@@ -185,6 +188,8 @@ static void start(struct sim *sim)
         crash_plan(sim);
     if (sim->plan.profile == PROFILE_forced)
         forced_plan(sim);
+    if (sim->plan.profile == PROFILE_losses)
+        losses_plan(sim);
     if (sim->plan.profile == PROFILE_links)
         failover_plan(sim);
     if (sim->options.restores)
@@ -200,6 +205,8 @@ static void start(struct sim *sim)
     }
     sim->clients = clients_new(sim);
     changes_start(sim);
+    if (sim->plan.profile == PROFILE_losses)
+        losses_start(sim);
     if (sim->options.restores)
         restores_start(sim);
     nemesis_start(sim);
@@ -254,7 +261,10 @@ static void happen(struct sim *sim, const struct event *event)
         changes_event(sim, event->who);
         break;
     case EVENT_OPERATOR:
-        restores_event(sim);
+        if (sim->losses)
+            losses_event(sim);
+        else
+            restores_event(sim);
         break;
     case EVENT_CLIENT:
         clients_event(sim->clients, event->who, event->life);
@@ -296,6 +306,7 @@ static void finish(struct sim *sim)
         member_free(sim->members[i]);
     streams_free(sim);
     changes_free(sim);
+    losses_free(sim);
     restores_free(sim);
     clients_free(sim->clients);
     oracle_free(sim->oracle);

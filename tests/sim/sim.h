@@ -14,6 +14,7 @@
  *     client.c    clients and what they may see; client_*.c: one kind of request each
  *     change.c    members that are added, promoted, replaced, removed
  *     forced.c    a lost majority, and --force-new-cluster
+ *     losses.c    members that lose their logs, and have themselves replaced
  *     restores.c  with --restores, instead of clients and oracle: a cluster goes back to snapshots
  *     oracle.c    what every member must agree on
  *     quorum.c    by whom it is decided
@@ -118,6 +119,7 @@
     X(member_promoted)    \
     X(member_replaced)    \
     X(disk_lost)          \
+    X(struck_in_repair)   \
     X(left_started)       \
     X(client_gave_up)
 
@@ -155,6 +157,7 @@
     X(cleanings)       \
     X(overlaps)        \
     X(forced_installs) \
+    X(self_replaced)   \
     X(restores)        \
     X(old_logs_left)   \
     X(origins_refused) \
@@ -209,6 +212,7 @@ struct event {
 struct sim;
 struct changes;
 struct failover;
+struct losses;
 struct restores;
 struct quorum;
 struct roster;
@@ -296,6 +300,7 @@ struct sim_crash {
     X(handover) /* leaders are cut off while they hand over, with others' requests */           \
     X(clean)    /* compactions, checkpoints and ends come within long cleanings */              \
     X(links)    /* only if asked for: see failover.c */                                         \
+    X(losses)   /* only if asked for: see losses.c */                                           \
     X(forced)   /* only if asked for: see forced.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,
@@ -398,6 +403,7 @@ struct sim {
     struct stream *streams;
     struct failover *failover;
     struct changes *changes;   /* NULL: members stay */
+    struct losses *losses;     /* NULL in other profiles */
     struct restores *restores; /* NULL without --restores */
     unsigned slots;            /* places that may be taken */
 };
@@ -521,7 +527,7 @@ struct life;
 struct served_ask {
     unsigned from;
     uint64_t from_life, ask;
-    bool is_promotion;
+    bool is_promotion, is_claim;
 };
 struct node {
     struct sim *sim;

@@ -130,6 +130,7 @@ int main(int argc, char **argv)
     if (proxy)
         return proxy_command_main(
             proxy, (struct strings){(const char *const *)argv + 2, (unsigned)argc - 2});
+    process_remember(argv);
     struct config config;
     const char *reason = "";
     enum config_outcome outcome = config_load(&config, argc - 1, argv + 1, environ, &reason);
@@ -150,6 +151,8 @@ int main(int argc, char **argv)
         log_first_lines(&config, argc, argv);
         int result = run_member(&config);
         log_outputs_stop();
+        if (result == MEMBER_RESTARTS)
+            process_restart();
         code = result < 0 ? 1 : 0;
         if (result > 0) {
             /* As etcd: a clean stop, then the signal takes its course, so that the shell sees it.

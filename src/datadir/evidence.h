@@ -1,0 +1,18 @@
+/* Moves the files of a member that is to be replaced out of its successor's way. Nothing is
+ * deleted.
+ *
+ *     DATA/member/store, snap   ─>  DATA/member.damaged/OLD-ID/store, snap
+ *     the log's segments        ─>  DATA/member.damaged/OLD-ID/wal/
+ *                                   WAL-DIR/member.damaged/OLD-ID/wal/, with --wal-dir
+ *
+ * The log's directory stays, because it may be a mount point. Each rename is one step, so the move
+ * can be repeated after a crash.
+ * Thread: the starting one. */
+#pragma once
+
+#include "datadir/boot.h"
+
+/* The folder of that member's files below DATA or WAL-DIR, in the arena. */
+const char *evidence_path(struct arena *arena, const char *below, uint64_t member_id);
+/* Durable on return. Fails: ERR_LOCKED if a process uses the log; errors of files. */
+MUST err evidence_keep(struct boot *boot, const struct boot_config *config, uint64_t member_id);

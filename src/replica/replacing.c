@@ -1,0 +1,101 @@
+#include "replica/replacing.h"
+
+#include "base/bug.h"
+#include "replica/replica_internal.h"
+
+static bool has_urls(const struct member *member, struct text_list urls)
+{
+    if (member->peer_urls.count != urls.count)
+        return false;
+    for (size_t i = 0; i < urls.count; i++) {
+        size_t at = 0;
+        while (at < urls.count && strcmp(member->peer_urls.items[at], urls.items[i]) != 0)
+            at++;
+        if (at == urls.count)
+            return false;
+    }
+    return true;
+}
+
+err replacing_admit(const struct replica_view *view, const struct replace_claim *claim)
+{
+    if (claim->cluster_id != view->cluster_id)
+        return ERR_CLUSTER_ID_MISMATCH;
+    if (view->auth.enabled && !claim->is_certified && !BUG(replace_uncertified))
+        return ERR_PEER_UNCERTIFIED;
+    const struct member *old = membership_find(view->members, claim->old_id);
+    if (old)
+        return has_urls(old, claim->peer_urls) ? OK : ERR_MEMBER_ELSEWHERE;
+    return membership_was_removed(view->members, claim->old_id) ? OK : ERR_AGAIN;
+}
+
+/* Whether the cluster would take a learner once this member is gone. */
+static err may_spare(const struct replica *self, const struct member *member)
+{
+    if (learners_limits_differ(self))
+        return ERR_LEARNER_LIMITS_DIFFER;
+    if (!member->learner && !learners_places(self) && !BUG(replace_without_place))
+        return ERR_TOO_MANY_LEARNERS;
+    return members_may_add_learner_for(self, member);
+}
+
+static err may_remove(const struct replica *self, const struct member *old)
+{
+    bool is_connected =
+        old->id == self->member_id || peer_connected_since(self, old->id, self->now_ms);
+    return is_connected && !BUG(replace_connected) ? ERR_MEMBER_CONNECTED : may_spare(self, old);
+}
+
+/* Leaves ret_change->member.id at 0 if there is nothing to change. */
+static err next_step(const struct replica *self, const struct replace_claim *claim,
+                     struct member_change *ret_change)
+{
+    const struct replica_view *view = replica_view_get(self);
+    TRY(replacing_admit(view, claim));
+    if (!claim->is_called_back && !BUG(replace_without_call))
+        return ERR_MEMBER_ELSEWHERE;
+    if (membership_find(view->members, claim->new_id))
+        return OK;
+    if (membership_was_removed(view->members, claim->new_id))
+        return ERR_MEMBER_NOT_FOUND;
+    const struct member *old = membership_find(view->members, claim->old_id);
+    if (old)
+        TRY(may_remove(self, old));
+    if (!claim->new_id)
+        return old || BUG(replace_removed) ? OK : ERR_MEMBER_NOT_FOUND;
+    const struct member successor = {
+        .id = claim->new_id, .learner = true, .name = "", .peer_urls = claim->peer_urls};
+    *ret_change = old ? (struct member_change){MEMBER_REMOVE, {.id = old->id, .name = ""}}
+                      : (struct member_change){MEMBER_ADD, successor};
+    return OK;
+}
+
+void replica_replace_member(struct replica *self, uint64_t token, const struct replace_claim *claim,
+                            uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    struct member_change change = {0};
+    err e = next_step(self, claim, &change);
+    if (change.member.id)
+        replica_change_members(self, token, &change, true, now_ms);
+    else
+        publish_error(self, token, REPLY_MEMBER, e);
+}
+
+/* Members that report a limit of learners are those that know claims too. */
+static bool has_helper(const struct replica *self)
+{
+    for (size_t i = 0; i < self->peers.count; i++)
+        if (self->peers.items[i].active_since_ms && self->peers.items[i].learners.has_limit)
+            return true;
+    return false;
+}
+
+err replica_check_replaceable(const struct replica *self)
+{
+    const struct member *own = membership_find(state_members(self->state), self->member_id);
+    if (!own || self->leader == RAFT_NONE)
+        return ERR_UNHEALTHY;
+    TRY(may_spare(self, own));
+    return has_helper(self) ? OK : ERR_UNSUPPORTED;
+}

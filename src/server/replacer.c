@@ -1,0 +1,172 @@
+#include "server/replacer.h"
+
+#include "base/chronicle.h"
+#include "base/clock.h"
+#include "base/crc.h"
+#include "base/metrics.h"
+#include "base/seed.h"
+#include "datadir/repair_record.h"
+#include "server/process_exit.h"
+
+#define PAUSE_MS 500
+#define SAY_MS   60000
+
+static struct metric replaced_at = {
+    .name = "coracle_member_replaced_timestamp_seconds",
+    .help = "When this process started as the successor of a lost member; 0 if it did not.",
+    .kind = METRIC_GAUGE};
+
+static uint64_t wall_s(void)
+{
+    return clock_wall_ns() / (uint64_t)NS_PER_S;
+}
+
+/* Logs a new reason at once, and an old one now and then. */
+static void say_waiting(struct replacer *self, const char *message, const char *reason)
+{
+    uint32_t crc = crc32c(0, bytes_str(reason));
+    uint64_t now_ms = io_loop_now_ms(self->config.loop);
+    if (crc == self->said_crc && now_ms < self->said_ms + SAY_MS)
+        return;
+    self->said_crc = crc;
+    self->said_ms = now_ms;
+    LOGW(message, LOG_STR("reason", reason), LOG_STR("cause", self->replacement.cause));
+}
+
+/* ── At a start ─────────────────────────────────────────────────────────────────────────────── */
+
+static void pause_ended(void *loop)
+{
+    io_loop_stop(loop);
+}
+
+static err ask_until_done(struct replacer *self, struct io_workers *workers,
+                          const char **ret_reason)
+{
+    const struct replacer_config *config = &self->config;
+    const struct join join = {.loop = config->loop,
+                              .workers = workers,
+                              .dialer = &config->tls->dialer,
+                              .config = config->config};
+    for (;;) {
+        io_loop_refresh(config->loop);
+        err e = replacement_ask(&self->replacement, join, config->fs, wall_s(), ret_reason);
+        if (!err_is(e, ERR_AGAIN))
+            return e;
+        say_waiting(self, "this member cannot start yet, and waits", *ret_reason);
+        supervisor_waiting(config->supervisor, *ret_reason, io_loop_now_ms(config->loop));
+        io_loop_timer_after(config->loop, &self->pause_timer, PAUSE_MS);
+        io_loop_run(config->loop);
+    }
+}
+
+err replacer_wait(struct replacer *self, const char **ret_reason)
+{
+    const struct replacer_config *config = &self->config;
+    if (!self->lobby)
+        self->lobby = peer_lobby_new(config->loop, &self->replacement.facts);
+    TRY(listeners_start_side(config->listeners, TLS_SIDE_PEER, config->tls->sides, ret_reason));
+    struct io_workers *workers;
+    *ret_reason = "out of threads";
+    TRY(io_workers_new(2, &workers));
+    err e = ask_until_done(self, workers, ret_reason);
+    io_workers_free(workers);
+    io_loop_run_tasks(config->loop); /* cancelled lookups of names */
+    return e;
+}
+
+void replacer_opened(struct replacer *self)
+{
+    peer_lobby_free(TAKE(self->lobby));
+    if (self->replacement.stage == STAGE_JOINED)
+        metric_set(&replaced_at, (int64_t)wall_s());
+}
+
+/* ── While the member runs ──────────────────────────────────────────────────────────────────── */
+
+void replacer_view_changed(struct replacer *self, const struct replica_view *view)
+{
+    replacement_finish(&self->replacement, self->config.fs, self->config.config->data_dir, view);
+}
+
+static err write_doubt(struct replacer *self)
+{
+    const struct replacer_config *config = &self->config;
+    return replacement_doubt(&self->replacement, config->fs, config->config->data_dir,
+                             replica_view_get(config->replica(config->ctx)));
+}
+
+/* Members have equal settings for TLS, so this member's own tell what the others will verify. */
+static bool shows_certificate(const struct config *config)
+{
+    return url_is_secure(&config->advertise_peer_urls.items[0]) &&
+           (config->peer_client_cert_auth || config->peer_trusted_ca_file[0]);
+}
+
+/* Why a stop now would only cost the cluster a member; NULL if it would not. */
+static const char *obstacle_of(const struct replacer *self)
+{
+    const struct replacer_config *config = &self->config;
+    const struct replica *replica = config->replica(config->ctx);
+    if (repair_record_wait_s(config->fs, config->config->data_dir, wall_s()))
+        return "this member has repaired itself less than an hour ago";
+    if (replica_view_get(replica)->auth.enabled && !shows_certificate(config->config))
+        return err_text(ERR_PEER_UNCERTIFIED);
+    err e = replica_check_replaceable(replica);
+    return e.code ? replacement_refusal_text(e) : NULL;
+}
+
+static void damage_timer_fired(void *ctx)
+{
+    struct replacer *self = ctx;
+    const char *obstacle = obstacle_of(self);
+    if (!obstacle && write_doubt(self).code)
+        obstacle = "member/" REPLACEMENT_MARK_NAME " cannot be written";
+    if (obstacle) {
+        say_waiting(self, "this member cannot be replaced yet, and serves on", obstacle);
+        io_loop_timer_lazy(self->config.loop, &self->damage_timer, 2 * PAUSE_MS);
+        return;
+    }
+    CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "restarting to be replaced",
+              LOG_STR("cause", self->replacement.cause));
+    self->config.restart(self->config.ctx);
+}
+
+void replacer_log_damaged(struct replacer *self)
+{
+    if (self->is_damaged || !replacement_is_allowed(self->config.config))
+        return;
+    self->is_damaged = true;
+    self->replacement.cause = "the write-ahead log is damaged";
+    io_loop_timer_after(self->config.loop, &self->damage_timer, 0);
+}
+
+void replacer_log_lost_entries(struct replacer *self)
+{
+    if (!replacement_is_allowed(self->config.config) || write_doubt(self).code)
+        return;
+    LOGW("restarting to be replaced",
+         LOG_STR("cause", "the write-ahead log has lost entries that this member acknowledged"));
+    log_done();
+    process_restart();
+}
+
+/* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
+
+void replacer_init(struct replacer *self, const struct replacer_config *config)
+{
+    *self = (struct replacer){.config = *config};
+    replacement_init(&self->replacement, seed_new());
+    io_timer_init(&self->pause_timer, pause_ended, config->loop);
+    io_timer_init(&self->damage_timer, damage_timer_fired, self);
+    metric_register(&replaced_at);
+}
+
+void replacer_done(struct replacer *self)
+{
+    if (!self->config.loop)
+        return;
+    io_loop_timer_stop(self->config.loop, &self->damage_timer);
+    peer_lobby_free(self->lobby);
+    replacement_done(&self->replacement);
+}

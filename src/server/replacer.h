@@ -1,0 +1,56 @@
+/* What the process does around a replacement (datadir/replacement.h): it waits at a start, and it
+ * ends a running member whose log is in doubt.
+ *
+ *     running ── log damaged ──> serves on ── the others can spare it ──> mark, stop, new process
+ *     running ── log has lost entries ──────────────────────────────────> mark, new process
+ *
+ * The member's ID is in every front, metric and connection, so a new ID takes a new process.
+ * Thread: the core's.  Owns: the replacement, and the lobby while it waits. */
+#pragma once
+
+#include "datadir/replacement.h"
+#include "server/listeners.h"
+#include "server/member_tls.h"
+#include "server/supervisor.h"
+
+/* All of it is borrowed. */
+struct replacer_config {
+    const struct config *config;
+    const struct io_fs *fs;
+    struct io_loop *loop;
+    struct listeners *listeners;
+    struct member_tls *tls;
+    struct supervisor *supervisor;
+    const struct replica *(*replica)(void *ctx);
+    /* Stop in good order, and start a new process. */
+    void (*restart)(void *ctx);
+    void *ctx;
+};
+
+struct replacer {
+    struct replacer_config config;
+    struct replacement replacement;
+    struct peer_lobby *lobby; /* takes the peer port's connections; NULL: the member does */
+    struct io_timer pause_timer, damage_timer;
+    bool is_damaged;
+    uint32_t said_crc; /* of the reason for waiting that was logged last, */
+    uint64_t said_ms;  /* and when */
+};
+
+void replacer_init(struct replacer *self, const struct replacer_config *config);
+/* Harmless on a zeroed struct. */
+void replacer_done(struct replacer *self);
+
+/* After startup_open has failed with ERR_AGAIN: runs the loop until it may be called again.
+ * Fails: as replacement_ask, except with ERR_AGAIN. */
+MUST err replacer_wait(struct replacer *self, const char **ret_reason);
+/* The start has succeeded: the peer port is the member's from here on. */
+void replacer_opened(struct replacer *self);
+void replacer_view_changed(struct replacer *self, const struct replica_view *view);
+
+/* Bytes of the running member's log are damaged. What it holds in memory is still right, so it
+ * serves until it can be replaced. Does nothing without --auto-repair=all. */
+void replacer_log_damaged(struct replacer *self);
+/* The member has lost entries that it acknowledged, and must not take another step. Returns only if
+ * it is not to be replaced. */
+void replacer_log_lost_entries(struct replacer *self);

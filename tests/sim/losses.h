@@ -1,0 +1,27 @@
+/* The profile `losses`: see losses.c. Except where it says so, sim->losses must be set. */
+#pragma once
+
+#include "datadir/replacement.h"
+#include "datadir/startup.h"
+#include "sim.h"
+
+void losses_plan(struct sim *sim);
+void losses_start(struct sim *sim);
+/* Also in other profiles. */
+void losses_free(struct sim *sim);
+void losses_event(struct sim *sim);
+void losses_check_last(struct sim *sim);
+
+/* As the server's try to start: one round of questions if any are due, then startup_open. The
+ * member may have a new ID afterwards. */
+MUST err losses_open(struct node *member, struct startup_config *startup, const char **ret_reason);
+/* Whether a start may fail so, and is to be tried again. */
+bool losses_excuse(const struct node *member, err e);
+/* Also in other profiles. */
+bool losses_wants_vote(const struct node *member);
+/* After each pass. */
+void losses_look(struct node *member);
+
+/* In member_ask.c: a claim's barrier, or with `claim` its judgement. losses_replied answers. */
+void member_serve_claim(struct node *self, uint64_t serial, const struct replace_claim *claim);
+void losses_replied(struct sim *sim, uint64_t serial, err error);
