@@ -120,6 +120,13 @@ groups:
         annotations:
           summary: "The data of member {{ $labels.server_id }} differs from the majority's."
 
+      - alert: EtcdMemberReplaced
+        expr: time() - coracle_member_replaced_timestamp_seconds{job=~".*etcd.*"} < 3600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost its data, and has rejoined under a new ID."
+
       - alert: EtcdClockDrift
         expr: abs(coracle_peer_clock_offset_seconds{job=~".*etcd.*"}) > 1
         for: 10m

@@ -2,6 +2,8 @@
 process_tests += [
   ['damage-member', 'ordinary', [files('member_test.py'), etcd_exe]],
   ['damage-cluster', 'ordinary', [files('cluster_test.py'), etcd_exe]],
+  ['damage-replace', 'ordinary', [files('replace_test.py'), etcd_exe, etcdutl_exe]],
+  ['damage-replace-files', 'long-faults', [files('replace_files_test.py'), etcd_exe]],
   ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '1', '24']],
   ['damage-flips-long', 'long-faults', [files('flips_test.py'), etcd_exe, '2', '600']],
   ['damage-flips-one-thread', 'long-faults', [files('flips_test.py'), etcd_exe, '3', '200'], {'fronts': 0}],

@@ -21,6 +21,7 @@ from harness.cluster import Cluster, free_ports, http_get
 from harness.damage import damage_value
 from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
 from harness.programs import need
+from harness.replacing import ALL, lose_disk
 from harness.waiting import wait_for
 
 from listeners import add_tls_listener, certificate
@@ -171,6 +172,10 @@ def data_rots(cluster, prometheus):
         ctl(follower, "put", "victim", "value-07")
         follower.stop()
         damage_value(follower.dir, b"victim", b"value-07", b"VALUE-07")
+        follower.start()
+    with prometheus.fires("EtcdMemberReplaced"):
+        lose_disk(follower)
+        follower.flags.append(ALL)
         follower.start()
 
 

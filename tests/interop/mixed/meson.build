@@ -3,6 +3,9 @@ process_tests += [
   ['mixed-upkeep-3.6', 'long-versions', [files('upkeep_test.py'), etcd_exe, '3.6']],
   ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7'], {'fronts': 2}],
 ]
+foreach other : ['etcd-3.7', 'coracle-8ee299e']
+  process_tests += [['mixed-replace-' + other, 'long-versions', [files('replace_test.py'), etcd_exe, other]]]
+endforeach
 foreach kinds, tier : {'3.4,ours,ours': 'ordinary', '3.5,ours,ours': 'long-versions',
                        '3.6,3.7,ours': 'long-versions', '3.7,ours,ours': 'ordinary'}
   process_tests += [

@@ -1,0 +1,99 @@
+#!/usr/bin/python3
+"""Each kind of file is flipped, cut and deleted on a stopped leader and a stopped follower, under writers. With
+--auto-repair=all the member comes back whole and as a voter, under whichever ID, and no acknowledged write is lost.
+
+    replace_files_test.py ETCD [SEED [EVERY]]
+
+EVERY runs only each n-th of the damages.
+"""
+import glob
+import itertools
+import os
+import random
+import sys
+
+from harness import rot
+from harness.client import Client, attempt, wait_leader, wait_same
+from harness.cluster import Cluster
+from harness.load import Load
+from harness.replacing import ALL, forget_last_repair, id_at, is_ready, listed
+from harness.verdict import leave
+from harness.waiting import wait_for
+
+ETCD = sys.argv[1]
+SEED, EVERY = (int(word) for word in (sys.argv[2:] + ["1", "1"])[:2])
+STORE = "store/" + "[0-9a-f]" * 16
+KINDS = ["wal/*.wal", STORE + "/*.seg", STORE + "/*.row", STORE + "/*.checkpoint", STORE + "/*.dead", STORE + "/origin"]
+LARGE = {b"large/%02d" % i: bytes([i + 1]) * 1000000 for i in range(14)}  # so that segments are sealed
+
+
+def used_bytes(path):
+    with open(path, "rb") as f:
+        return len(f.read().rstrip(b"\0"))
+
+
+def flip(path, rng):
+    rot.flip(path, rng.randrange(used_bytes(path)), rng.randrange(8))
+
+
+def cut(path, rng):
+    os.truncate(path, rng.randrange(used_bytes(path)))
+
+
+def delete(path, rng):
+    os.unlink(path)
+
+
+def renew_history(member):
+    """Leaves sealed segments with dead changes in them, also in a store that came as a snapshot."""
+    client = Client(member)
+    for key, value in LARGE.items():
+        wait_for(lambda key=key, value=value: attempt(client.put, key, value)[0], "a put")
+    for value in (b"dead", b"alive"):
+        put = wait_for(lambda value=value: attempt(client.put, b"twice", value)[0], "a put")
+    attempt(client.compact, put.header.revision, physical=True)
+
+
+def is_whole(member):
+    """It votes, and a scrub that has begun since then has found nothing."""
+    assert member.alive(), member.log_tail()
+    if not is_ready(member):
+        return False
+    client = Client(member)
+    for key, value in LARGE.items():
+        got = attempt(client.get, key)[0]
+        if not got:
+            return False
+        assert got.kvs[0].value == value
+    return True
+
+
+def main():
+    rng = random.Random(SEED)
+    damages = list(itertools.product(KINDS, (flip, cut, delete), ("leader", "follower")))
+    with Cluster(ETCD, 3, [ALL]) as cluster, cluster.logs_on_failure():
+        load = Load(cluster.members, threads=2, pause_s=0.05).start()
+        for kind, damage, role in damages[SEED % EVERY::EVERY]:
+            leader = wait_leader(cluster.members)
+            member = leader if role == "leader" else rng.choice([m for m in cluster.members if m is not leader])
+            renew_history(member)
+            old_id = id_at(member, member)
+            member.stop()
+            paths = [path for path in sorted(glob.glob(member.dir + "/member/" + kind)) if used_bytes(path)]
+            assert paths, "no file is " + kind
+            path = rng.choice(paths)
+            damage(path, rng)
+            forget_last_repair(member)
+            member.start()
+            wait_for(lambda member=member: is_whole(member), lambda: "%s is whole" % path, 180)  # noqa: B023
+            members = listed(member)
+            assert len(members) == 3 and not any(is_learner for _, is_learner in members.values()), members
+            print(role, damage.__name__, os.path.basename(path),
+                  "same ID" if members[member.peer_url][0] == old_id else "new ID", flush=True)
+            load.wait_more(5)
+        load.finish(cluster.members[0])
+        wait_same(cluster.members)
+
+
+main()
+leave(0)
