@@ -77,6 +77,7 @@ ssl_dep = dependency('libssl', static: static)
 jsonc_dep = dependency('json-c', static: static)
 yaml_dep = dependency('yaml-0.1', static: static)
 cares_dep = dependency('libcares', static: static)
+zstd_dep = dependency('libzstd', static: static)
 deflate_dep = cc.find_library('deflate', static: static)
 # Only etcd-backup links these.
 expat_dep = dependency('expat', static: static)

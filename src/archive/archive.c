@@ -1,0 +1,164 @@
+#include "archive/archive.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+void archive_init(struct archive *self, const char *place, const struct objects_settings *settings)
+{
+    *self = (struct archive){.objects = objects_new(place, settings), .readers = 1};
+}
+
+void archive_done(struct archive *self)
+{
+    objects_free(TAKE(self->objects));
+}
+
+err archive_fail(struct archive *self, err e, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(self->failure, sizeof(self->failure), format, args);
+    va_end(args);
+    return e;
+}
+
+err archive_blame(struct archive *self, err e, const struct archive_name *name, const char *why)
+{
+    char text[ARCHIVE_NAME_BYTES];
+    return archive_fail(self, e, "%s/%s %s", objects_place(self->objects),
+                        archive_name_text(name, text), why);
+}
+
+bool archive_is_unusable(err e)
+{
+    return err_is(e, ERR_NOT_FOUND) || err_is(e, ERR_CORRUPT) || err_is(e, ERR_MISMATCH) ||
+           err_is(e, ERR_UNSUPPORTED);
+}
+
+static err from_objects(struct archive *self, err e)
+{
+    return e.code ? archive_fail(self, e, "%s", objects_failure(self->objects)) : OK;
+}
+
+err archive_open(struct archive *self)
+{
+    return from_objects(self, objects_open(self->objects));
+}
+
+/* ── Single objects ─────────────────────────────────────────────────────────────────────────── */
+
+err archive_put(struct archive *self, const struct archive_name *name, struct bytes object)
+{
+    char text[ARCHIVE_NAME_BYTES];
+    err e = objects_put(self->objects, archive_name_text(name, text), object);
+    return err_is(e, ERR_EXISTS) && name->kind != ARCHIVE_START ? OK : from_objects(self, e);
+}
+
+err archive_get(struct archive *self, const struct archive_name *name, struct buf *content,
+                struct archive_head *ret_head)
+{
+    char text[ARCHIVE_NAME_BYTES];
+    const char *why;
+    AUTO(buf_done) struct buf object = {.limit = ARCHIVE_OBJECT_BYTES_MAX};
+    err e = objects_get_all(self->objects, archive_name_text(name, text), &object);
+    if (err_is(e, ERR_LIMIT))
+        return archive_blame(self, ERR_MISMATCH, name, "is too large for an object of an archive");
+    TRY(from_objects(self, e));
+    e = archive_object_decode(name, buf_bytes(&object), content, ret_head, &why);
+    return e.code ? archive_blame(self, e, name, why) : OK;
+}
+
+err archive_delete(struct archive *self, const struct archive_name *name)
+{
+    char text[ARCHIVE_NAME_BYTES];
+    return from_objects(self, objects_delete(self->objects, archive_name_text(name, text)));
+}
+
+/* ── Listings ───────────────────────────────────────────────────────────────────────────────── */
+
+struct walk {
+    struct archive *archive;
+    const char *folder;
+    uint32_t timeline; /* 0: the walk is over the timelines */
+    enum archive_kind kind;
+    err (*visit)(void *ctx, const struct archive_name *name);
+    void *ctx;
+    err visited; /* the last visit's result */
+};
+
+static err parse_entry(const struct walk *self, const struct objects_entry *entry,
+                       struct archive_name *ret_name)
+{
+    if (entry->is_folder != (self->timeline == 0))
+        return ERR_SYNTAX;
+    if (self->timeline)
+        return archive_name_parse(self->timeline, self->kind, entry->name, ret_name);
+    *ret_name = (struct archive_name){.kind = ARCHIVE_START};
+    return archive_name_parse_timeline(entry->name, &ret_name->timeline);
+}
+
+static err visit_entry(void *ctx, const struct objects_entry *entry)
+{
+    struct walk *self = ctx;
+    struct archive *archive = self->archive;
+    struct archive_name name;
+    if (err_ok(parse_entry(self, entry, &name))) {
+        self->visited = self->visit(self->ctx, &name);
+    } else if (archive->on_foreign) {
+        char path[PATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s/%s/%s", objects_place(archive->objects),
+                       self->folder, entry->name);
+        archive->on_foreign(archive->ctx, path);
+    }
+    return self->visited;
+}
+
+static err walk_run(struct walk *self, const char *after)
+{
+    err e = objects_list(self->archive->objects, self->folder, after, visit_entry, self);
+    if (err_is(self->visited, ARCHIVE_ENOUGH))
+        return OK;
+    return self->visited.code ? self->visited : from_objects(self->archive, e);
+}
+
+err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind, int64_t from,
+                 err (*visit)(void *ctx, const struct archive_name *name), void *ctx)
+{
+    char folder[ARCHIVE_NAME_BYTES], after[24] = "";
+    struct walk walk = {self, archive_name_folder(timeline, kind, folder), timeline, kind, visit,
+                        ctx};
+    if (from > 0)
+        (void)snprintf(after, sizeof(after), ARCHIVE_REVISION_FORMAT, from);
+    return walk_run(&walk, after);
+}
+
+static err add_name(void *names, const struct archive_name *name)
+{
+    archive_names_add(names, name);
+    return OK;
+}
+
+err archive_list(struct archive *self, uint32_t timeline, enum archive_kind kind,
+                 struct archive_names *names)
+{
+    return archive_walk(self, timeline, kind, 0, add_name, names);
+}
+
+static int compare_timelines(const void *a, const void *b)
+{
+    const struct archive_name *left = a, *right = b;
+    return (left->timeline > right->timeline) - (left->timeline < right->timeline);
+}
+
+err archive_timelines(struct archive *self, struct archive_names *starts)
+{
+    struct walk walk = {
+        .archive = self, .folder = ARCHIVE_TIMELINES, .visit = add_name, .ctx = starts};
+    TRY(walk_run(&walk, ""));
+    if (starts->count) /* 10000 lists before 9999 */
+        qsort(starts->items, starts->count, sizeof(*starts->items), compare_timelines);
+    return OK;
+}

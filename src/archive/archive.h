@@ -1,0 +1,56 @@
+/* An archive in a folder or a bucket: its objects by name.
+ *
+ * Errors: those of objects/objects.h and archive/object.h. After any of them, and after those of
+ * every other function that takes an archive, `failure` says what went wrong with which object.
+ * Thread: one at a time, so each thread needs a handle of its own. Every call blocks. */
+#pragma once
+
+#include "archive/object.h"
+#include "objects/objects.h"
+
+#define ARCHIVE_FAILURE_BYTES 1024
+
+struct archive {
+    struct objects *objects;
+    /* More than 1: archive_read fetches so many objects ahead, each with a thread and 8 MiB. */
+    unsigned readers;
+    /* Hears of each name that does not belong into the archive; NULL: they are passed over. */
+    void (*on_foreign)(void *ctx, const char *path);
+    void *ctx;
+    char failure[ARCHIVE_FAILURE_BYTES];
+};
+
+void archive_init(struct archive *self, const char *place, const struct objects_settings *settings);
+void archive_done(struct archive *self);
+/* Comes before all calls below, and may be repeated. */
+MUST err archive_open(struct archive *self);
+
+/* Each sets `failure` and returns e. archive_blame puts the object's path before `why`. */
+err archive_fail(struct archive *self, err e, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+err archive_blame(struct archive *self, err e, const struct archive_name *name, const char *why);
+
+/* Whether a read has failed because of the object itself, so that trying again would not help. */
+bool archive_is_unusable(err e);
+
+/* Fails with ERR_EXISTS only for a start: every other name is random, so it is taken only if an
+ * earlier attempt has succeeded unnoticed. */
+MUST err archive_put(struct archive *self, const struct archive_name *name, struct bytes object);
+/* One object, without its parts. Replaces the bytes in `content`. */
+MUST err archive_get(struct archive *self, const struct archive_name *name, struct buf *content,
+                     struct archive_head *ret_head);
+MUST err archive_delete(struct archive *self, const struct archive_name *name);
+
+/* The names of all timelines' starts, ascending. Not all of these objects need to exist. */
+MUST err archive_timelines(struct archive *self, struct archive_names *starts);
+
+/* What a visit returns to end a walk, which then succeeds. */
+#define ARCHIVE_ENOUGH ERR_AGAIN
+
+/* Visits the names whose `last` is at least `from`, in order and in bounded memory. `visit` may
+ * use the archive; its error is the result. */
+MUST err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind, int64_t from,
+                      err (*visit)(void *ctx, const struct archive_name *name), void *ctx);
+/* Appends all of them. */
+MUST err archive_list(struct archive *self, uint32_t timeline, enum archive_kind kind,
+                      struct archive_names *names);

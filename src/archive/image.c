@@ -1,0 +1,303 @@
+#include "archive/image.h"
+
+#include "archive/read.h"
+#include "base/check.h"
+#include "io/file.h"
+#include "leasepb.pb-c.h"
+#include "revlog/key_value.h"
+#include "state/snapshot.h"
+#include "state/snapshot_load.h"
+#include "wire/decode.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define REVISION_BYTES    17 /* main, '_', sub; a tombstone adds 't' */
+#define ARENA_BLOCK_BYTES 1024
+
+void archive_image_init(struct archive_image *self, int64_t goal)
+{
+    *self = (struct archive_image){.goal = goal};
+    list_init(&self->entries);
+    map_init(&self->keys);
+    map_init(&self->leases);
+}
+
+void archive_image_done(struct archive_image *self)
+{
+    LIST_FOREACH_SAFE (node, after, &self->entries)
+        free(LIST_ENTRY(node, struct archive_entry, node));
+    MAP_FOREACH (slot, &self->leases)
+        free(slot->value);
+    map_done(&self->keys);
+    map_done(&self->leases);
+    if (self->mapped.data)
+        io_unmap(&io_fs_real, (void *)(uintptr_t)self->mapped.data, self->mapped.len);
+}
+
+/* ── Leases ─────────────────────────────────────────────────────────────────────────────────── */
+
+static struct archive_lease *lease_of(struct archive_image *self, int64_t id)
+{
+    struct archive_lease *lease = map_get(&self->leases, (uint64_t)id);
+    if (!lease) {
+        lease = calloc(1, sizeof(*lease));
+        CHECK(lease);
+        (void)map_put(&self->leases, (uint64_t)id, lease);
+    }
+    return lease;
+}
+
+/* A watch does not tell when a lease ends, so a lease goes with its last key. */
+static void lease_detach(struct archive_image *self, int64_t id)
+{
+    if (id && --lease_of(self, id)->keys == 0)
+        free(map_remove(&self->leases, (uint64_t)id));
+}
+
+uint64_t archive_image_unknown_leases(const struct archive_image *self)
+{
+    uint64_t count = 0;
+    MAP_FOREACH (slot, &self->leases)
+        count += ((const struct archive_lease *)slot->value)->ttl_s == 0;
+    return count;
+}
+
+/* ── Keys ───────────────────────────────────────────────────────────────────────────────────── */
+
+/* Takes the key out of the image, and returns the version that it had; 0 if it was not there. */
+static int64_t key_remove(struct archive_image *self, struct bytes key, uint64_t hash)
+{
+    struct archive_entry *first = map_get(&self->keys, hash), **link = &first;
+    while (*link && !bytes_equal((*link)->key, key))
+        link = &(*link)->next;
+    struct archive_entry *entry = *link;
+    if (!entry)
+        return 0;
+    *link = entry->next;
+    (void)(first ? map_put(&self->keys, hash, first) : map_remove(&self->keys, hash));
+    list_remove(&entry->node);
+    lease_detach(self, entry->lease);
+    self->key_count--;
+    int64_t version = entry->version;
+    free(entry);
+    return version;
+}
+
+static struct archive_entry *entry_add(struct archive_image *self,
+                                       const struct archive_change *change,
+                                       const struct mvcc_kv *kv, bool copies)
+{
+    struct archive_entry *entry = malloc(sizeof(*entry) + (copies ? change->blob.len : 0));
+    CHECK(entry);
+    *entry = (struct archive_entry){
+        .change = *change, .key = kv->key, .version = kv->version, .lease = kv->lease};
+    if (copies) {
+        memcpy(entry->copy, change->blob.data, change->blob.len);
+        entry->change.blob.data = entry->copy;
+        entry->key.data = entry->copy + (kv->key.data - change->blob.data);
+    }
+    list_push(&self->entries, &entry->node);
+    return entry;
+}
+
+/* Returns the key's version before the change. */
+static int64_t apply(struct archive_image *self, const struct archive_change *change,
+                     const struct mvcc_kv *kv, bool copies)
+{
+    uint64_t hash = bolt_fnv(kv->key);
+    if (!change->deleted && kv->lease)
+        lease_of(self, kv->lease)->keys++;
+    int64_t version = key_remove(self, kv->key, hash);
+    if (!change->deleted) {
+        struct archive_entry *entry = entry_add(self, change, kv, copies);
+        entry->next = map_put(&self->keys, hash, entry);
+        self->key_count++;
+    } else if (change->revision == self->goal) { /* a watch may begin at the compacted revision */
+        (void)entry_add(self, change, kv, copies);
+    }
+    return version;
+}
+
+int64_t archive_image_last_change(const struct archive_image *self)
+{
+    if (list_empty(&self->entries))
+        return 0;
+    return LIST_ENTRY(self->entries.prev, struct archive_entry, node)->change.revision;
+}
+
+/* ── The base ───────────────────────────────────────────────────────────────────────────────── */
+
+static err take_stored_change(struct archive_image *self, struct bytes key, struct bytes value)
+{
+    struct mvcc_kv kv;
+    bool deleted = key.len == REVISION_BYTES + 1 && key.data[REVISION_BYTES] == 't';
+    if ((key.len != REVISION_BYTES && !deleted) || bytes_get_be64(key.data) > INT64_MAX)
+        return ERR_CORRUPT;
+    TRY(mvcc_kv_decode(value, &kv));
+    const struct archive_change change = {(int64_t)bytes_get_be64(key.data),
+                                          bytes_get_be64(key.data + 9), deleted, value};
+    self->base_revision = change.revision;
+    if (kv.key.len) /* the change with which a restore bumps the revision has no key */
+        (void)apply(self, &change, &kv, false);
+    return OK;
+}
+
+static err take_stored_lease(struct archive_image *self, struct bytes key, struct bytes value)
+{
+    Leasepb__Lease *lease;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    if (wire_decode(&leasepb__lease__descriptor, value, &arena, NULL, WIRE_OUT(&lease), NULL).code)
+        return ERR_CORRUPT;
+    lease_of(self, lease->id)->ttl_s = lease->ttl;
+    return OK;
+}
+
+static err take_bucket(struct archive_image *self, const char *name,
+                       err (*take)(struct archive_image *, struct bytes key, struct bytes value))
+{
+    struct bolt_cursor at;
+    if (bolt_cursor_open(&at, &self->base, bytes_str(name), NULL).code)
+        return ERR_CORRUPT;
+    while (true) {
+        struct bytes key, value;
+        bool found;
+        TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
+        if (!found)
+            return OK;
+        TRY(take(self, key, value));
+    }
+}
+
+static int64_t max_of(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+err archive_image_take_base(struct archive_image *self, struct bytes store)
+{
+    struct snapshot_facts facts;
+    TRY(bolt_file_open(&self->base, store, NULL));
+    TRY(bolt_file_check(&self->base, NULL));
+    TRY(snapshot_facts_read(&self->base, &facts, NULL));
+    TRY(take_bucket(self, "key", take_stored_change));
+    TRY(take_bucket(self, "lease", take_stored_lease));
+    /* A compaction may have removed the last change, if that was a deletion. */
+    self->base_revision =
+        max_of(max_of(self->base_revision, 1), max_of(facts.scheduled, facts.finished));
+    return OK;
+}
+
+struct download {
+    struct archive_image *image;
+    struct archive *archive;
+    const char *folder;
+    int file;
+    uint64_t bytes;
+};
+
+static err download_fail(struct download *self, err e)
+{
+    /* The caller takes these to mean that the base is at fault. */
+    if (err_is(e, ERR_NOT_FOUND) || err_is(e, ERR_CORRUPT))
+        return archive_fail(self->archive, ERR_IO, "there is no folder %s", self->folder);
+    return archive_fail(self->archive, e, "cannot write a temporary file in %s: %s", self->folder,
+                        err_text(e));
+}
+
+static err download_content(void *ctx, const struct archive_name *name, struct bytes piece)
+{
+    struct download *self = ctx;
+    err e = piece.len ? io_write_bytes(&io_fs_real, self->file, piece, self->bytes) : OK;
+    self->bytes += piece.len;
+    return e.code ? download_fail(self, e) : OK;
+}
+
+static err download_end(void *ctx, const struct archive_name *name, const struct archive_head *head)
+{
+    struct download *self = ctx;
+    void *address;
+    if (self->bytes <= SNAPSHOT_DIGEST_BYTES)
+        return archive_blame(self->archive, ERR_CORRUPT, name, "holds no snapshot");
+    err e = io_map(&io_fs_real, self->file, IO_MAP_READ, 0, self->bytes, &address);
+    if (e.code)
+        return download_fail(self, e);
+    self->image->mapped = bytes_of(address, self->bytes);
+    self->image->base_head = *head;
+    return OK;
+}
+
+static err download_run(struct download *self, const struct archive_name *name)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/.etcd-backup-base-XXXXXX", self->folder);
+    self->file = mkostemp(path, O_CLOEXEC);
+    if (self->file < 0)
+        return download_fail(self, err_from_errno(errno));
+    (void)unlink(path);
+    const struct archive_visitor visitor = {
+        .content = download_content, .end = download_end, .ctx = self};
+    err e = archive_read(self->archive, name, 1, &visitor);
+    io_close(&io_fs_real, self->file);
+    return e;
+}
+
+err archive_image_load(struct archive_image *self, struct archive *archive,
+                       const struct archive_name *base, const char *folder)
+{
+    CHECK(base->kind == ARCHIVE_BASE && base->last <= self->goal);
+    self->base_name = *base;
+    TRY(download_run(&(struct download){self, archive, folder}, base));
+    uint8_t digest[SNAPSHOT_DIGEST_BYTES];
+    struct bytes store = bytes_of(self->mapped.data, self->mapped.len - sizeof(digest));
+    CHECK(EVP_Digest(store.data, store.len, digest, NULL, EVP_sha256(), NULL));
+    if (memcmp(digest, bytes_end(store), sizeof(digest)) != 0 ||
+        archive_image_take_base(self, store).code)
+        return archive_blame(archive, ERR_CORRUPT, base, "holds a damaged snapshot");
+    if (self->base_revision < base->after || self->base_revision > base->last)
+        return archive_blame(archive, ERR_MISMATCH, base, "holds a snapshot of another revision");
+    return OK;
+}
+
+/* ── The changes ────────────────────────────────────────────────────────────────────────────── */
+
+static void on_change(void *ctx, const struct archive_change *change)
+{
+    struct archive_image *self = ctx;
+    struct mvcc_kv kv;
+    if (change->revision <= self->base_revision)
+        return;
+    CHECK(err_ok(mvcc_kv_decode(change->blob, &kv))); /* the parser has read it */
+    int64_t before = apply(self, change, &kv, true);
+    bool fits = change->deleted ? before > 0 : kv.version > 0 && kv.version - 1 == before;
+    if (!fits && !self->misfit_revision)
+        self->misfit_revision = change->revision;
+    self->applied++;
+}
+
+static void on_lease(void *ctx, int64_t id, int64_t ttl_s)
+{
+    struct archive_image *self = ctx;
+    struct archive_lease *lease = map_get(&self->leases, (uint64_t)id);
+    if (lease)
+        lease->ttl_s = ttl_s;
+}
+
+struct archive_hooks archive_image_hooks(struct archive_image *self)
+{
+    return (struct archive_hooks){.change = on_change, .lease = on_lease, .ctx = self};
+}
+
+err archive_image_replay(struct archive_image *self, struct archive *archive,
+                         const struct archive_path *path, uint64_t until_ms)
+{
+    CHECK(path->after <= self->base_revision && path->goal == self->goal);
+    const struct archive_hooks hooks = archive_image_hooks(self);
+    return archive_replay(archive, path, until_ms, &hooks, &self->auth);
+}

@@ -1,0 +1,73 @@
+/* The store at one revision: a base, with the archived changes applied to it.
+ *
+ *     archive_image_init ──> archive_image_load ──> archive_image_replay ──> archive_image_write
+ *
+ * The base lies in a file without a name, and is mapped. Memory: about 150 bytes for each key that
+ * exists, and the newest value of each key that has changed since the base.
+ *
+ * Thread: the archive's. */
+#pragma once
+
+#include "archive/replay.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "bolt/reader.h"
+
+/* A key's newest put, or a deletion of the goal's own revision. */
+struct archive_entry {
+    struct list node;           /* in the order of revisions */
+    struct archive_entry *next; /* with the same hash */
+    struct archive_change change;
+    struct bytes key;
+    int64_t version, lease;
+    uint8_t copy[]; /* of the blob, unless that lies in the base */
+};
+
+struct archive_lease {
+    int64_t ttl_s; /* 0: not known */
+    uint64_t keys;
+};
+
+struct archive_image {
+    int64_t goal;
+    struct archive_name base_name;
+    struct archive_head base_head;
+    int64_t base_revision;
+    struct bytes mapped;
+    struct bolt_file base;
+
+    struct list entries;
+    struct map keys;   /* hash -> struct archive_entry */
+    struct map leases; /* ID -> struct archive_lease */
+    uint64_t key_count;
+    uint64_t applied; /* changes since the base */
+    uint64_t auth;    /* the highest that the path has recorded */
+    /* The first revision with a change that does not follow from the key's version before it; 0 if
+     * there is none. Then a server has left out an event. */
+    int64_t misfit_revision;
+};
+
+void archive_image_init(struct archive_image *self, int64_t goal);
+void archive_image_done(struct archive_image *self);
+
+/* Fetches the base into `folder`, and checks all its pages. Its `last` must not be above the goal.
+ * Fails: as archive_get; ERR_DISK_FULL and the like, for the folder. */
+MUST err archive_image_load(struct archive_image *self, struct archive *archive,
+                            const struct archive_name *base, const char *folder);
+/* The same for a snapshot in memory, which must outlive the image. Fails: ERR_CORRUPT. */
+MUST err archive_image_take_base(struct archive_image *self, struct bytes store);
+/* `path` leads from the base's `after` to the goal. until_ms and errors: as archive_replay. */
+MUST err archive_image_replay(struct archive_image *self, struct archive *archive,
+                              const struct archive_path *path, uint64_t until_ms);
+/* What archive_image_replay does with each change and lease. */
+struct archive_hooks archive_image_hooks(struct archive_image *self);
+
+uint64_t archive_image_unknown_leases(const struct archive_image *self);
+/* The revision of the last change in the snapshot, from which --bump-revision counts. */
+int64_t archive_image_last_change(const struct archive_image *self);
+
+/* Writes a snapshot with its SHA-256: compacted at the goal, without alarms, and with the base's
+ * users and roles. Each lease gets its full TTL, or unknown_ttl_s.
+ * Fails: as `sink`; ERR_LIMIT or ERR_CORRUPT if the base holds what no snapshot may. */
+MUST err archive_image_write(const struct archive_image *self, int64_t unknown_ttl_s,
+                             err (*sink)(void *ctx, struct bytes piece), void *ctx);

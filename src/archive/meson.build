@@ -1,0 +1,17 @@
+archive_inc = declare_dependency(compile_args: '-I' + inc_root / 'archive')
+archive_deps = [objects_dep, state_dep, crypto_dep, zstd_dep]
+archive_src = files(
+  'archive.c',
+  'catalog.c',
+  'changes.c',
+  'image.c',
+  'image_write.c',
+  'name.c',
+  'object.c',
+  'prune.c',
+  'read.c',
+  'replay.c',
+  'writer.c',
+)
+archive_lib = static_library('archive', archive_src, dependencies: archive_deps + [archive_inc])
+archive_dep = declare_dependency(link_with: archive_lib, dependencies: archive_deps + [archive_inc])

@@ -1,0 +1,59 @@
+/* The names of an archive's objects. They say enough to plan a restore without reading any object.
+ *
+ *     timelines/0001/start
+ *     timelines/0001/bases/LAST-AFTER-TIME-ID
+ *     timelines/0001/changes/LAST-AFTER-TIME-ID[-late]
+ *     timelines/0001/gaps/LAST-AFTER-TIME-ID
+ *     timelines/0001/parts/LAST-AFTER-TIME-ID-NUMBER
+ *
+ * Numbers have a fixed width, so a folder lists in the order of LAST. docs/internals/archive.md has
+ * the whole format. Thread: any. */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/err.h"
+
+#define ARCHIVE_TIMELINES       "timelines"
+#define ARCHIVE_NAME_BYTES      128
+#define ARCHIVE_REVISION_FORMAT "%019" PRId64
+#define ARCHIVE_TIME_MS_MAX     UINT64_C(8999999999999) /* in the year 2255 */
+
+enum archive_kind {
+    ARCHIVE_START,   /* a timeline begins; its name has only the timeline */
+    ARCHIVE_BASE,    /* a snapshot of some revision from `after` to `last` */
+    ARCHIVE_CHANGES, /* the revisions after `after` up to `last`; if there are none, a note */
+    ARCHIVE_GAP,     /* those revisions were compacted before a follower saw them */
+    ARCHIVE_PART,    /* content that does not fit into the base or changes with the same ID */
+};
+
+struct archive_name {
+    uint32_t timeline; /* from 1 */
+    enum archive_kind kind;
+    int64_t after, last;
+    uint64_t time_ms; /* since 1970, by the follower's clock; of changes: when the last arrived */
+    uint64_t id;      /* random, so that two followers never write one name */
+    uint32_t number;  /* of a part, from 0 */
+    bool late;        /* of changes: some arrived seconds or more after they were made */
+};
+
+/* Each returns `text`. */
+const char *archive_name_text(const struct archive_name *self, char text[ARCHIVE_NAME_BYTES]);
+const char *archive_name_folder(uint32_t timeline, enum archive_kind kind,
+                                char text[ARCHIVE_NAME_BYTES]);
+
+/* Take the last part of a name, and accept only what the functions above write.
+ * Fail: ERR_SYNTAX. */
+MUST err archive_name_parse(uint32_t timeline, enum archive_kind kind, const char *text,
+                            struct archive_name *ret_name);
+MUST err archive_name_parse_timeline(const char *text, uint32_t *ret_timeline);
+
+/* The present, as names hold it. */
+uint64_t archive_now_ms(void);
+
+struct archive_names {
+    struct archive_name *items;
+    size_t count, cap;
+};
+
+void archive_names_add(struct archive_names *self, const struct archive_name *name);
+void archive_names_done(struct archive_names *self);

@@ -1,0 +1,158 @@
+/* Objects go before those that they need: bases, gaps, changes, parts. So an archive has no holes
+ * while it is pruned, or if a run is interrupted. */
+#include "archive/prune.h"
+
+#include "archive/read.h"
+#include "archive/replay.h"
+#include "base/map.h"
+#include "base/units.h"
+
+/* Parts whose owner has not appeared within this time belong to a follower that was killed. */
+#define ORPHAN_AGE_MS ((uint64_t)24 * 60 * 60 * MS_PER_S)
+
+struct pruning {
+    struct archive *archive;
+    uint32_t timeline;
+    uint64_t cutoff_ms;
+    const atomic_bool *stop;
+    uint64_t *deleted;
+    struct archive_names bases;
+    const struct archive_name *keeper;
+    int64_t floor; /* changes up to this revision are not needed */
+    bool has_work;
+    struct map dead; /* the IDs of parts that will be deleted */
+    struct map seen; /* the IDs of all parts */
+};
+
+static err check_stop(struct pruning *self)
+{
+    return atomic_load(self->stop) ? archive_fail(self->archive, ERR_CANCELED, "stopped") : OK;
+}
+
+static err delete_object(struct pruning *self, const struct archive_name *name)
+{
+    TRY(check_stop(self));
+    TRY(archive_delete(self->archive, name));
+    ++*self->deleted;
+    if (map_get(&self->seen, name->id))
+        (void)map_put(&self->dead, name->id, self);
+    return OK;
+}
+
+/* ── Bases ──────────────────────────────────────────────────────────────────────────────────── */
+
+static bool is_obsolete(const struct pruning *self, const struct archive_name *base)
+{
+    return base < self->keeper && base->time_ms <= self->cutoff_ms;
+}
+
+static void choose_keeper(struct pruning *self)
+{
+    for (size_t i = 0; i < self->bases.count; i++)
+        if (self->bases.items[i].time_ms <= self->cutoff_ms)
+            self->keeper = &self->bases.items[i];
+    self->floor = INT64_MAX;
+    for (size_t i = 0; self->keeper && i < self->bases.count; i++) {
+        const struct archive_name *base = &self->bases.items[i];
+        /* The object that ends at `after` stays: a follower may have to resume from it. */
+        if (is_obsolete(self, base))
+            self->has_work = true;
+        else if (base->after - 1 < self->floor)
+            self->floor = base->after - 1;
+    }
+}
+
+static err note_oldest_changes(void *ctx, const struct archive_name *name)
+{
+    struct pruning *self = ctx;
+    self->has_work |= name->last <= self->floor;
+    return ARCHIVE_ENOUGH;
+}
+
+static err on_keeper_content(void *ctx, const struct archive_name *name, struct bytes piece)
+{
+    return check_stop(ctx);
+}
+
+static err verify_keeper(struct pruning *self)
+{
+    const struct archive_name *keeper = self->keeper;
+    const struct archive_visitor visitor = {.content = on_keeper_content, .ctx = self};
+    uint64_t auth;
+    AUTO(archive_path_done)
+    struct archive_path path = archive_path_begin(keeper->after, keeper->last);
+    TRY(archive_read(self->archive, keeper, 1, &visitor));
+    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, keeper->after,
+                     archive_path_offer, &path));
+    return archive_replay(self->archive, &path, UINT64_MAX, &(struct archive_hooks){0}, &auth);
+}
+
+static err prune_bases(struct pruning *self)
+{
+    for (size_t i = 0; i < self->bases.count; i++) {
+        const struct archive_name *base = &self->bases.items[i];
+        if (is_obsolete(self, base))
+            TRY(delete_object(self, base));
+        else
+            (void)map_remove(&self->dead, base->id);
+    }
+    return OK;
+}
+
+/* ── Changes, gaps and parts ────────────────────────────────────────────────────────────────── */
+
+/* An old part counts as an orphan until the walks meet its owner. */
+static err note_part(void *ctx, const struct archive_name *part)
+{
+    struct pruning *self = ctx;
+    (void)map_put(&self->seen, part->id, self);
+    if (part->after <= self->keeper->after && part->time_ms + ORPHAN_AGE_MS < self->keeper->time_ms)
+        (void)map_put(&self->dead, part->id, self);
+    return OK;
+}
+
+static err prune_range(void *ctx, const struct archive_name *name)
+{
+    struct pruning *self = ctx;
+    if (name->last <= self->floor)
+        return delete_object(self, name);
+    (void)map_remove(&self->dead, name->id);
+    return check_stop(self);
+}
+
+static err prune_part(void *ctx, const struct archive_name *part)
+{
+    struct pruning *self = ctx;
+    return map_get(&self->dead, part->id) ? delete_object(self, part) : OK;
+}
+
+static err prune(struct pruning *self)
+{
+    TRY(archive_list(self->archive, self->timeline, ARCHIVE_BASE, &self->bases));
+    choose_keeper(self);
+    if (self->keeper)
+        TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, note_oldest_changes,
+                         self));
+    if (!self->has_work)
+        return OK;
+    TRY(verify_keeper(self));
+    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_PART, 0, note_part, self));
+    TRY(prune_bases(self));
+    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_GAP, 0, prune_range, self));
+    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, prune_range, self));
+    return archive_walk(self->archive, self->timeline, ARCHIVE_PART, 0, prune_part, self);
+}
+
+err archive_prune(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
+                  const atomic_bool *stop, uint64_t *deleted)
+{
+    struct pruning self = {archive, timeline, cutoff_ms, stop};
+    self.deleted = deleted;
+    map_init(&self.dead);
+    map_init(&self.seen);
+    err e = prune(&self);
+    map_done(&self.dead);
+    map_done(&self.seen);
+    archive_names_done(&self.bases);
+    return e;
+}
