@@ -112,12 +112,26 @@ etcdutl_exe = executable('etcdutl', files(
   'etcdutl/main.c',
 ), dependencies: etcdutl_deps, include_directories: include_directories('.'), install: true)
 
-backup_deps = [etcdctl_dep]
+backup_deps = [etcdctl_dep, archive_dep, conns_dep]
 backup_exe = executable('etcd-backup', files(
+  'backup/cmd_follow.c',
+  'backup/cmd_list.c',
+  'backup/cmd_snapshot.c',
+  'backup/cmd_verify.c',
   'backup/cmd_version.c',
   'backup/commands.c',
+  'backup/days.c',
+  'backup/follow.c',
+  'backup/follow_bases.c',
+  'backup/follow_leases.c',
+  'backup/follow_link.c',
   'backup/follow_metrics.c',
+  'backup/follow_resume.c',
+  'backup/follow_watch.c',
   'backup/main.c',
+  'backup/metrics_server.c',
+  'backup/reading.c',
+  'backup/snapshot_goal.c',
 ), dependencies: backup_deps, include_directories: include_directories('.'), install: false)
 
 etcd_deps = [cli_dep, proxy_dep, server_dep]

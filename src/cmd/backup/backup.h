@@ -5,4 +5,25 @@
 
 extern const struct command backup_root;
 
+struct follow_options {
+    const char *keep, *base_interval, *interval, *metrics_addr;
+};
+extern const struct flag follow_flags[];
+int backup_run_follow(struct ctl *ctl, const void *options, struct strings args);
+
+int backup_run_list(struct ctl *ctl, const void *options, struct strings args);
+
+struct verify_options {
+    const char *temp_dir;
+};
+extern const struct flag verify_flags[];
+int backup_run_verify(struct ctl *ctl, const void *options, struct strings args);
+
+struct snapshot_options {
+    int64_t revision, timeline;
+    const char *time, *lease_ttl;
+};
+extern const struct flag snapshot_flags[];
+int backup_run_snapshot(struct ctl *ctl, const void *options, struct strings args);
+
 int backup_run_version(struct ctl *ctl, const void *options, struct strings args);

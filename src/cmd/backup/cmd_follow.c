@@ -1,0 +1,118 @@
+/* The main thread only checks the settings, serves the metrics and waits for a signal. Failures of
+ * the cluster or the target do not end the program: it tries again, and the archive's age tells. */
+#include "backup/backup.h"
+#include "backup/days.h"
+#include "backup/follow.h"
+#include "backup/follow_metrics.h"
+#include "backup/metrics_server.h"
+#include "base/check.h"
+#include "base/url.h"
+#include "tool/tool_log.h"
+
+#include <malloc.h>
+#include <signal.h>
+
+#define DRAIN_MS             10000
+#define INTERVAL_MS_MIN      10
+#define MMAP_THRESHOLD_BYTES (256 << 10)
+
+#define O struct follow_options
+const struct flag follow_flags[] = {
+    STRING_FLAG(O, keep, "keep", "7d",
+                "how far back every moment stays restorable; 0 deletes nothing"),
+    STRING_FLAG(O, base_interval, "base-interval", "1d", "time between two bases"),
+    STRING_FLAG(O, interval, "interval", "1s", "time between two objects of changes"),
+    STRING_FLAG(O, metrics_addr, "metrics-addr", "", "IP:PORT at which to serve /metrics"),
+    {0},
+};
+#undef O
+
+static int settings_take(struct ctl *ctl, const struct follow_options *options,
+                         struct follow_settings *settings)
+{
+    if (days_or_duration("--keep", options->keep, 0, &settings->keep_ms) ||
+        days_or_duration("--base-interval", options->base_interval, INTERVAL_MS_MIN,
+                         &settings->base_interval_ms) ||
+        days_or_duration("--interval", options->interval, INTERVAL_MS_MIN, &settings->interval_ms))
+        return CTL_BAD_ARGS;
+    AUTO(archive_done) struct archive archive;
+    archive_init(&archive, settings->place, &(struct objects_settings){0});
+    if (err_is(archive_open(&archive), ERR_USAGE))
+        return ctl_fail(CTL_BAD_ARGS, "%s", archive.failure);
+    /* Asks for a password, checks endpoints and certificates, and makes the loop. */
+    return ctl_connect(ctl, ctl->options.endpoints);
+}
+
+static int metrics_listen(struct ctl *ctl, const char *text, struct metrics_server **ret_server)
+{
+    struct url url;
+    struct io_address address;
+    const char *why;
+    if (url_parse(&ctl->arena, bytes_str(arena_printf(&ctl->arena, "http://%s", text)), &url, &why)
+            .code)
+        return ctl_fail(CTL_BAD_ARGS, "--metrics-addr must be IP:PORT, not \"%s\"", text);
+    const char *host = strcmp(url.host, "localhost") == 0 ? "127.0.0.1" : url.host;
+    if (!*host)
+        host = io_address_has_ipv6() ? "::" : "0.0.0.0";
+    if (io_address_parse(host, url.port, &address).code)
+        return ctl_fail(CTL_BAD_ARGS, "--metrics-addr must be IP:PORT, not \"%s\"", text);
+    err e = metrics_server_new(ctl->loop, &address, ret_server);
+    if (e.code)
+        return ctl_fail(CTL_ERROR, "cannot listen at %s: %s", text,
+                        err_is(e, ERR_EXISTS) ? "the address is in use" : err_text(e));
+    return CTL_OK;
+}
+
+static void on_signal(void *loop, int number)
+{
+    io_loop_stop(loop);
+}
+
+/* Returns false if changes that had arrived could not be stored. */
+static bool follow_until_signal(struct io_loop *loop, const struct follow_settings *settings)
+{
+    struct follow follow;
+    pthread_t watcher, writer, keeper;
+    follow_init(&follow, settings);
+    CHECK(pthread_create(&writer, NULL, follow_writer_main, &follow) == 0 &&
+          pthread_create(&watcher, NULL, follow_watcher_main, &follow) == 0 &&
+          pthread_create(&keeper, NULL, follow_keeper_main, &follow) == 0);
+    io_loop_run(loop);
+
+    follow_end(&follow, &follow.stopping);
+    CHECK(pthread_join(watcher, NULL) == 0 && pthread_join(keeper, NULL) == 0);
+    bool is_drained = follow_drains(&follow, DRAIN_MS);
+    follow_end(&follow, &follow.abandoning);
+    CHECK(pthread_join(writer, NULL) == 0);
+    if (is_drained)
+        LOGI("stopped", LOG_INT("revision", follow.stored.position.revision));
+    else
+        LOGE("stopped with changes that are not in the archive");
+    follow_done(&follow);
+    return is_drained;
+}
+
+int backup_run_follow(struct ctl *ctl, const void *options_ptr, struct strings args)
+{
+    const struct follow_options *options = options_ptr;
+    if (args.count != 1)
+        return ctl_fail(CTL_BAD_ARGS, "follow expects one argument <archive>");
+    struct follow_settings settings = {.place = args.items[0], .connection = &ctl->options};
+    struct metrics_server *server = NULL;
+    int code = settings_take(ctl, options, &settings);
+    if (code)
+        return code;
+    if (io_loop_signal_add(ctl->loop, SIGINT, on_signal, ctl->loop).code ||
+        io_loop_signal_add(ctl->loop, SIGTERM, on_signal, ctl->loop).code)
+        return ctl_fail(CTL_ERROR, "signals cannot be caught");
+    if (*options->metrics_addr && (code = metrics_listen(ctl, options->metrics_addr, &server)))
+        return code;
+    /* Otherwise malloc raises this threshold, and each thread keeps its largest buffers. */
+    (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
+    follow_metrics_begin();
+    tool_log_begin(LOG_JSON);
+    bool is_complete = follow_until_signal(ctl->loop, &settings);
+    log_done();
+    metrics_server_free(server);
+    return is_complete ? CTL_OK : CTL_ERROR;
+}

@@ -1,0 +1,127 @@
+/* One row for each span. A span that can be restored is split where changes arrived late. */
+#include "backup/backup.h"
+#include "backup/reading.h"
+#include "base/array.h"
+#include "tool/table.h"
+
+#include <inttypes.h>
+
+struct listing {
+    struct reading reading;
+    struct table_row *rows;
+    size_t count, cap;
+};
+
+enum column { TIMELINE, STATE, FIRST, LAST, FROM, TO, COLUMNS };
+
+static const char *const states[] = {
+    [ARCHIVE_SPAN_RESTORABLE] = "restorable",
+    [ARCHIVE_SPAN_GAP] = "gap",
+    [ARCHIVE_SPAN_MISSING] = "missing",
+    [ARCHIVE_SPAN_NO_BASE] = "no base",
+};
+
+static void add_row(struct listing *self, uint32_t timeline, const struct archive_span *span,
+                    bool late)
+{
+    struct arena *arena = self->reading.arena;
+    self->rows = array_grow(self->rows, self->count, &self->cap, sizeof(*self->rows));
+    self->rows[self->count++] = (struct table_row){{
+        [TIMELINE] = arena_printf(arena, "%" PRIu32, timeline),
+        [STATE] = late ? "late" : states[span->kind],
+        [FIRST] = arena_printf(arena, "%" PRId64, span->first),
+        [LAST] = arena_printf(arena, "%" PRId64, span->last),
+        [FROM] = reading_time(&self->reading, span->first_ms),
+        [TO] = reading_time(&self->reading, span->last_ms),
+    }};
+}
+
+/* A revision is late only if no follower has seen it in time. */
+static void add_restorable(struct listing *self, const struct archive_timeline *timeline,
+                           const struct archive_span *span)
+{
+    struct archive_span row = {span->kind, span->first, span->first, span->first_ms,
+                               span->first_ms};
+    for (size_t i = 0; i < timeline->changes.count && row.last < span->last; i++) {
+        const struct archive_name *name = &timeline->changes.items[i];
+        if (name->late || name->last <= row.last || name->last > span->last ||
+            name->after == name->last)
+            continue;
+        if (name->after > row.last) {
+            add_row(self, timeline->number, &row, false);
+            add_row(self, timeline->number,
+                    &(struct archive_span){span->kind, row.last + 1, name->after, row.last_ms,
+                                           name->time_ms},
+                    true);
+            row.first = name->after + 1;
+            row.first_ms = name->time_ms;
+        }
+        row.last = name->last;
+        row.last_ms = name->time_ms;
+    }
+    if (row.last == span->last)
+        row.last_ms = span->last_ms;
+    add_row(self, timeline->number, &row, false);
+    if (row.last < span->last)
+        add_row(self, timeline->number,
+                &(struct archive_span){span->kind, row.last + 1, span->last, row.last_ms,
+                                       span->last_ms},
+                true);
+}
+
+/* No cell needs escaping. */
+static void print_json(const struct listing *self)
+{
+    (void)putchar('[');
+    for (size_t i = 0; i < self->count; i++) {
+        const char *const *cells = self->rows[i].cells;
+        (void)printf(
+            "%s{\"timeline\":%s,\"state\":\"%s\",\"first_revision\":%s,"
+            "\"last_revision\":%s,\"from\":\"%s\",\"to\":\"%s\"}",
+            i ? "," : "", cells[TIMELINE], cells[STATE], cells[FIRST], cells[LAST], cells[FROM],
+            cells[TO]);
+    }
+    (void)puts("]");
+}
+
+static void print_rows(const struct listing *self, enum ctl_format format)
+{
+    static const char *const headers[] = {"TIMELINE",      "STATE", "FIRST REVISION",
+                                          "LAST REVISION", "FROM",  "TO"};
+    if (format == FORMAT_JSON)
+        print_json(self);
+    if (format == FORMAT_TABLE)
+        table_print(stdout, &(struct table){headers, COLUMNS, self->rows, self->count});
+    for (size_t i = 0; format == FORMAT_SIMPLE && i < self->count; i++) {
+        const char *const *cells = self->rows[i].cells;
+        (void)printf("timeline %s, %s, revisions %s to %s, %s to %s\n", cells[TIMELINE],
+                     cells[STATE], cells[FIRST], cells[LAST], cells[FROM], cells[TO]);
+    }
+}
+
+int backup_run_list(struct ctl *ctl, const void *options, struct strings args)
+{
+    if (args.count != 1)
+        return ctl_fail(CTL_BAD_ARGS, "list expects one argument <archive>");
+    int code = ctl_format_take(ctl);
+    if (code)
+        return code;
+    if (ctl->format == FORMAT_FIELDS || ctl->format == FORMAT_PROTOBUF)
+        return ctl_format_unsupported(ctl);
+    struct listing self = {0};
+    code = reading_open(&self.reading, ctl, args.items[0]);
+    for (size_t i = 0; !code && i < self.reading.catalog.count; i++) {
+        const struct archive_timeline *timeline = &self.reading.catalog.timelines[i];
+        for (size_t j = 0; j < timeline->span_count; j++) {
+            if (timeline->spans[j].kind == ARCHIVE_SPAN_RESTORABLE)
+                add_restorable(&self, timeline, &timeline->spans[j]);
+            else
+                add_row(&self, timeline->number, &timeline->spans[j], false);
+        }
+    }
+    if (!code)
+        print_rows(&self, ctl->format);
+    free(self.rows);
+    reading_done(&self.reading);
+    return code;
+}

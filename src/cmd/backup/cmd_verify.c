@@ -1,0 +1,141 @@
+/* Replays each base up to the next one, as a restore would, and then reads the objects that no such
+ * path has needed. It goes on after a fault, so that one run names them all. */
+#include "archive/image.h"
+#include "backup/backup.h"
+#include "backup/reading.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define O struct verify_options
+const struct flag verify_flags[] = {
+    STRING_FLAG(O, temp_dir, "temp-dir", "",
+                "folder with room for one base; by default $TMPDIR, or else /var/tmp"),
+    {0},
+};
+#undef O
+
+struct verifying {
+    struct reading reading;
+    const char *temp_dir;
+    struct map read;   /* IDs of the objects that were found intact */
+    struct map faults; /* hashes of the texts that were printed */
+    bool gave_up;      /* the fault is not one of a single object */
+};
+
+static void report(struct verifying *self, const char *fault)
+{
+    if (!map_put(&self->faults, bolt_fnv(bytes_str(fault)), self))
+        (void)ctl_fail(CTL_ERROR, "%s", fault);
+}
+
+static bool check(struct verifying *self, err e)
+{
+    if (e.code)
+        report(self, self->reading.archive.failure);
+    self->gave_up |= e.code && !archive_is_unusable(e) && !err_is(e, ERR_IO);
+    return err_ok(e);
+}
+
+static void verify_base(struct verifying *self, const struct archive_timeline *timeline,
+                        size_t index)
+{
+    struct archive *archive = &self->reading.archive;
+    const struct archive_name *base = &timeline->bases.items[index];
+    const struct archive_span *span = archive_timeline_span(timeline, base->last);
+    int64_t goal = span && span->kind == ARCHIVE_SPAN_RESTORABLE ? span->last : base->last;
+    if (index + 1 < timeline->bases.count && base[1].last < goal)
+        goal = base[1].last;
+    AUTO(archive_path_done)
+    struct archive_path path = archive_timeline_path(timeline, base->after, goal);
+    AUTO(archive_image_done) struct archive_image image;
+    archive_image_init(&image, goal);
+    if (!check(self, archive_image_load(&image, archive, base, self->temp_dir)) ||
+        !check(self, archive_image_replay(&image, archive, &path, UINT64_MAX)))
+        return;
+    if (image.misfit_revision)
+        report(self, arena_printf(self->reading.arena,
+                                  "revision %" PRId64 " of timeline %" PRIu32
+                                  " does not follow from the changes before it",
+                                  image.misfit_revision, timeline->number));
+    for (size_t i = 0; i < path.names.count; i++)
+        (void)map_put(&self->read, path.names.items[i].id, self);
+}
+
+static void verify_small(struct verifying *self, const struct archive_name *name)
+{
+    struct archive_head head;
+    AUTO(buf_done) struct buf content = {0};
+    if (!self->gave_up)
+        (void)check(self, archive_get(&self->reading.archive, name, &content, &head));
+}
+
+static void verify_spans(struct verifying *self, const struct archive_timeline *timeline,
+                         bool is_newest)
+{
+    for (size_t i = 0; i < timeline->span_count; i++) {
+        const struct archive_span *span = &timeline->spans[i];
+        if (span->kind == ARCHIVE_SPAN_RESTORABLE)
+            continue;
+        const char *text = reading_hole(&self->reading, timeline, span);
+        if (span->kind == ARCHIVE_SPAN_MISSING || (is_newest && i + 1 == timeline->span_count))
+            report(self, text);
+        else
+            (void)fprintf(stderr, "Warning: %s\n", text);
+    }
+    if (is_newest && timeline->span_count == 0)
+        report(self, arena_printf(self->reading.arena, "timeline %" PRIu32 " has no base",
+                                  timeline->number));
+}
+
+static void verify_timeline(struct verifying *self, const struct archive_timeline *timeline)
+{
+    verify_small(self, &(struct archive_name){timeline->number, ARCHIVE_START});
+    for (size_t i = 0; i < timeline->gaps.count; i++)
+        verify_small(self, &timeline->gaps.items[i]);
+    for (size_t i = 0; i < timeline->bases.count && !self->gave_up; i++)
+        verify_base(self, timeline, i);
+    for (size_t i = 0; i < timeline->changes.count && !self->gave_up; i++)
+        if (!map_get(&self->read, timeline->changes.items[i].id))
+            (void)check(self,
+                        archive_replay_one(&self->reading.archive, &timeline->changes.items[i],
+                                           &(struct archive_hooks){0}));
+}
+
+static int verify_all(struct verifying *self)
+{
+    const struct archive_catalog *catalog = &self->reading.catalog;
+    size_t bases = 0, changes = 0;
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct archive_timeline *timeline = &catalog->timelines[i];
+        verify_spans(self, timeline, i + 1 == catalog->count);
+        verify_timeline(self, timeline);
+        bases += timeline->bases.count;
+        changes += timeline->changes.count;
+    }
+    size_t faults = self->faults.count + self->reading.foreign_count;
+    if (faults)
+        return ctl_fail(CTL_ERROR, "found %zu %s%s", faults, faults == 1 ? "fault" : "faults",
+                        self->gave_up ? ", and could not check the rest" : "");
+    (void)printf("The archive is intact. Timelines: %zu, bases: %zu, objects of changes: %zu\n",
+                 catalog->count, bases, changes);
+    return CTL_OK;
+}
+
+int backup_run_verify(struct ctl *ctl, const void *options_ptr, struct strings args)
+{
+    const struct verify_options *options = options_ptr;
+    if (args.count != 1)
+        return ctl_fail(CTL_BAD_ARGS, "verify expects one argument <archive>");
+    const char *temp_dir = *options->temp_dir ? options->temp_dir : getenv("TMPDIR");
+    struct verifying self = {.temp_dir = temp_dir && *temp_dir ? temp_dir : "/var/tmp"};
+    map_init(&self.read);
+    map_init(&self.faults);
+    int code = reading_open(&self.reading, ctl, args.items[0]);
+    if (!code)
+        code = verify_all(&self);
+    map_done(&self.read);
+    map_done(&self.faults);
+    reading_done(&self.reading);
+    return code;
+}

@@ -1,0 +1,38 @@
+/* A client whose calls all go to one member: the first that answers. After a failure the follower
+ * makes a new link, which reads the certificates again and compares the history again.
+ *
+ * Errors: ERR_UNREACHABLE, whatever the cause; `failure` has the text.
+ * Thread: one.  Owns: its client and loop. */
+#pragma once
+
+#include "tool/ctl.h"
+
+struct link {
+    struct ctl ctl;
+    int endpoint;
+    char failure[512];
+};
+
+/* Where the cluster stands, by a linearizable read. */
+struct link_probe {
+    uint64_t cluster_id;
+    int64_t revision;
+    uint64_t index;    /* committed by raft */
+    uint64_t asked_ms; /* monotonic */
+};
+
+/* link_done is due also after a failure. */
+MUST err link_open(struct link *self, const struct ctl_options *options,
+                   struct link_probe *ret_probe);
+void link_done(struct link *self);
+
+MUST err link_probe(struct link *self, struct link_probe *ret_probe);
+/* As archive_position.auth. etcd 3.4 does not tell it. */
+MUST err link_auth(struct link *self, uint64_t *ret_auth);
+
+/* To this member, which must have a leader, with --command-timeout. */
+struct client_request link_request(struct link *self, const struct client_method *method,
+                                   const ProtobufCMessage *message, struct arena *arena);
+/* Each keeps the first failure only. */
+err link_fail(struct link *self, const char *format, ...) __attribute__((format(printf, 2, 3)));
+err link_fail_call(struct link *self, const char *what, const struct client_result *result);

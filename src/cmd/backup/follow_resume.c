@@ -1,0 +1,175 @@
+#include "backup/follow_resume.h"
+
+#include "archive/writer.h"
+#include "backup/follow_metrics.h"
+#include "base/log.h"
+
+/* An attempt is repeated only if another follower or a restore has come in between. */
+#define ATTEMPTS_MAX 5
+
+void follow_resume_init(struct follow_resume *self, struct follow *follow)
+{
+    *self = (struct follow_resume){.follow = follow};
+    archive_init(&self->archive, follow->settings.place,
+                 &(struct objects_settings){.for_writing = true, .stop = &follow->stopping});
+}
+
+void follow_resume_done(struct follow_resume *self)
+{
+    archive_done(&self->archive);
+}
+
+const char *follow_resume_doubt(const struct archive_position *position,
+                                const struct link_probe *probe)
+{
+    if (probe->cluster_id != position->cluster_id)
+        return "the cluster has another ID";
+    if (probe->revision < position->revision)
+        return "the revision went back";
+    return probe->index < position->index ? "the raft index went back" : NULL;
+}
+
+void follow_resume_leave(struct follow_resume *self, const char *why)
+{
+    LOGW("the cluster does not continue the timeline", LOG_UINT("timeline", self->mark.timeline),
+         LOG_INT("revision", self->mark.position.revision), LOG_STR("reason", why));
+    self->left_timeline = self->mark.timeline;
+    self->mark.timeline = 0;
+    self->has_gap = false;
+}
+
+static void begin_run(struct follow_resume *self, uint32_t timeline, int64_t run_after,
+                      const struct archive_position *position)
+{
+    self->mark = (struct follow_mark){self->mark.run + 1, timeline, run_after, *position};
+    self->has_gap = false;
+}
+
+static struct archive_position position_of(const struct link_probe *probe)
+{
+    return (struct archive_position){
+        .cluster_id = probe->cluster_id, .revision = probe->revision, .index = probe->index};
+}
+
+/* ── Timelines in the archive ───────────────────────────────────────────────────────────────── */
+
+static err read_position(struct follow_resume *self, const struct archive_name *name,
+                         struct archive_position *ret_position)
+{
+    struct archive_head head;
+    AUTO(buf_done) struct buf content = {0};
+    TRY(archive_get(&self->archive, name, &content, &head));
+    *ret_position = head.position;
+    return OK;
+}
+
+static err keep_name(void *newest, const struct archive_name *name)
+{
+    *(struct archive_name *)newest = *name;
+    return OK;
+}
+
+/* Goes to the end of the timeline, if that is this cluster's. */
+static err try_timeline(struct follow_resume *self, const struct archive_name *start,
+                        uint64_t cluster_id)
+{
+    struct archive_position position;
+    struct archive_name base = {0}, gap = {0}, changes = {0};
+    uint32_t timeline = start->timeline;
+    TRY(read_position(self, start, &position));
+    if (position.cluster_id != cluster_id)
+        return OK;
+    int64_t run_after = position.revision;
+    TRY(archive_walk(&self->archive, timeline, ARCHIVE_BASE, 0, keep_name, &base));
+    TRY(archive_walk(&self->archive, timeline, ARCHIVE_CHANGES, base.after, keep_name, &changes));
+    TRY(archive_walk(&self->archive, timeline, ARCHIVE_GAP, 0, keep_name, &gap));
+    const struct archive_name *end = gap.last > changes.last ? &gap : &changes;
+    end = base.last > end->last ? &base : end;
+    if (end->timeline)
+        TRY(read_position(self, end, &position));
+    /* If the changes that a base needs have disappeared, no earlier base counts for this run. */
+    if (end == &base && base.after < base.last)
+        run_after = base.last;
+    begin_run(self, timeline, gap.last > run_after ? gap.last : run_after, &position);
+    LOGI("resuming a timeline", LOG_UINT("timeline", timeline),
+         LOG_INT("revision", position.revision));
+    return OK;
+}
+
+/* Of two followers that begin a timeline at once, one finds the name taken and joins the other. */
+static err begin_timeline(struct follow_resume *self, uint32_t timeline,
+                          const struct link_probe *probe)
+{
+    const struct archive_name name = {.timeline = timeline, .kind = ARCHIVE_START};
+    const struct archive_head head = {.position = position_of(probe)};
+    AUTO(buf_done) struct buf object = {0};
+    archive_object_encode(&name, &head, BYTES_NONE, &object);
+    err e = archive_put(&self->archive, &name, buf_bytes(&object));
+    if (e.code)
+        return err_is(e, ERR_EXISTS) ? OK : e;
+    begin_run(self, timeline, probe->revision, &head.position);
+    metric_add(&follow_metrics.timelines, timeline > 1);
+    LOGI("began a timeline", LOG_UINT("timeline", timeline), LOG_INT("revision", probe->revision),
+         LOG_HEX("cluster-id", probe->cluster_id));
+    return OK;
+}
+
+static err find_timeline(struct follow_resume *self, const struct link_probe *probe)
+{
+    AUTO(archive_names_done) struct archive_names starts = {0};
+    TRY(archive_open(&self->archive));
+    TRY(archive_timelines(&self->archive, &starts));
+    for (size_t i = starts.count; i-- > 0 && starts.items[i].timeline > self->left_timeline;) {
+        err e = try_timeline(self, &starts.items[i], probe->cluster_id);
+        if (archive_is_unusable(e)) {
+            LOGW("cannot resume a timeline", LOG_STR("error", self->archive.failure));
+            break;
+        }
+        if (e.code || self->mark.timeline)
+            return e;
+    }
+    uint32_t newest = starts.count ? starts.items[starts.count - 1].timeline : 0;
+    return begin_timeline(self, (newest > self->left_timeline ? newest : self->left_timeline) + 1,
+                          probe);
+}
+
+/* ── Gaps ───────────────────────────────────────────────────────────────────────────────────── */
+
+static err record_gap(struct follow_resume *self, const struct link_probe *probe)
+{
+    const struct archive_position position = position_of(probe);
+    AUTO(archive_writer_done)
+    struct archive_writer writer = {.emit = follow_enqueue, .ctx = self->follow};
+    archive_writer_begin(&writer, self->mark.timeline, ARCHIVE_GAP, self->mark.position.revision);
+    writer.name.last = position.revision;
+    TRY(archive_writer_finish(&writer, &position, 0));
+    metric_add(&follow_metrics.gaps, 1);
+    LOGW("recorded a gap: a compaction has removed changes that were not archived",
+         LOG_UINT("timeline", self->mark.timeline), LOG_INT("after", writer.name.after),
+         LOG_INT("revision", position.revision));
+    begin_run(self, self->mark.timeline, position.revision, &position);
+    return OK;
+}
+
+err follow_resume_settle(struct follow_resume *self, struct link *link, struct link_probe *probe)
+{
+    for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        if (!self->mark.timeline) {
+            TRY(find_timeline(self, probe));
+            /* Another follower may have gone past the probe meanwhile. */
+            TRY(link_probe(link, probe));
+        }
+        if (!self->mark.timeline)
+            continue;
+        const char *doubt = follow_resume_doubt(&self->mark.position, probe);
+        /* An empty gap would let a restore pass from the old changes to unchecked new ones. */
+        if (!doubt && self->has_gap && probe->revision == self->mark.position.revision)
+            doubt = "the last archived revision cannot be compared";
+        if (!doubt)
+            return self->has_gap ? record_gap(self, probe) : OK;
+        follow_resume_leave(self, doubt);
+        if (probe->cluster_id != self->mark.position.cluster_id)
+            self->left_timeline = 0; /* the other cluster may have an earlier one */
+    }
+    return link_fail(link, "the cluster's history keeps changing");
+}

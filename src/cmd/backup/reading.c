@@ -1,0 +1,65 @@
+#include "backup/reading.h"
+
+#include "base/time_text.h"
+#include "base/units.h"
+#include "cli/text.h"
+
+#include <inttypes.h>
+
+#define READERS 16
+
+static void on_foreign(void *ctx, const char *path)
+{
+    struct reading *self = ctx;
+    self->foreign_count++;
+    (void)fputs("Warning: ", stderr);
+    text_quote(stderr, bytes_str(path));
+    (void)fputs(" does not belong to the archive\n", stderr);
+}
+
+int reading_open(struct reading *self, struct ctl *ctl, const char *place)
+{
+    *self = (struct reading){.arena = &ctl->arena};
+    archive_init(&self->archive, place, &(struct objects_settings){0});
+    self->archive.readers = READERS;
+    self->archive.on_foreign = on_foreign;
+    self->archive.ctx = self;
+    err e = archive_open(&self->archive);
+    if (err_ok(e))
+        e = archive_catalog_load(&self->catalog, &self->archive);
+    if (e.code)
+        return ctl_fail(err_is(e, ERR_USAGE) ? CTL_BAD_ARGS : CTL_ERROR, "%s",
+                        self->archive.failure);
+    return CTL_OK;
+}
+
+void reading_done(struct reading *self)
+{
+    archive_catalog_done(&self->catalog);
+    archive_done(&self->archive);
+}
+
+const char *reading_time(struct reading *self, uint64_t time_ms)
+{
+    char text[TIME_TEXT_BYTES];
+    return arena_copy_str(self->arena, bytes_of(text, time_text_format(time_ms * NS_PER_MS, text)));
+}
+
+const char *reading_hole(struct reading *self, const struct archive_timeline *timeline,
+                         const struct archive_span *span)
+{
+    char folder[ARCHIVE_NAME_BYTES];
+    const char *why = "because they lie in a gap: a compaction came before the follower";
+    if (span->kind == ARCHIVE_SPAN_NO_BASE)
+        why = "because the timeline has no base";
+    if (span->kind == ARCHIVE_SPAN_MISSING)
+        why = arena_printf(self->arena, "because %s/%s lacks the object with revision %" PRId64,
+                           objects_place(self->archive.objects),
+                           archive_name_folder(timeline->number, ARCHIVE_CHANGES, folder),
+                           span->first);
+    return arena_printf(self->arena,
+                        "revisions %" PRId64 " to %" PRId64 " of timeline %" PRIu32
+                        " (%s to %s) cannot be restored, %s",
+                        span->first, span->last, timeline->number,
+                        reading_time(self, span->first_ms), reading_time(self, span->last_ms), why);
+}

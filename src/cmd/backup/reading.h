@@ -1,0 +1,23 @@
+/* What list, verify and snapshot share: an archive with its catalog, and words for its spans.
+ * Thread: the program's. */
+#pragma once
+
+#include "archive/catalog.h"
+#include "tool/ctl.h"
+
+struct reading {
+    struct arena *arena;
+    struct archive archive;
+    struct archive_catalog catalog;
+    unsigned foreign_count; /* names that do not belong there; each was reported on stderr */
+};
+
+/* Returns an exit code. reading_done is due either way. */
+int reading_open(struct reading *self, struct ctl *ctl, const char *place);
+void reading_done(struct reading *self);
+
+/* In RFC 3339, as --time takes it. */
+const char *reading_time(struct reading *self, uint64_t time_ms);
+/* "revisions 5 to 9 of timeline 1 are a gap: …", for a span that cannot be restored. */
+const char *reading_hole(struct reading *self, const struct archive_timeline *timeline,
+                         const struct archive_span *span);

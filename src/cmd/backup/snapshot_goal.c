@@ -1,0 +1,146 @@
+#include "backup/snapshot_goal.h"
+
+#include "base/time_text.h"
+#include "base/units.h"
+
+#include <inttypes.h>
+
+static bool is_allowed(const struct archive_timeline *timeline,
+                       const struct snapshot_options *options)
+{
+    return options->timeline == 0 || options->timeline == timeline->number;
+}
+
+static int refuse_span(struct reading *reading, const struct archive_timeline *timeline,
+                       const struct archive_span *span)
+{
+    const char *hole = reading_hole(reading, timeline, span);
+    if (span == timeline->spans)
+        return ctl_fail(CTL_ERROR, "%s", hole);
+    return ctl_fail(CTL_ERROR, "%s. Revision %" PRId64 " is the last before them", hole,
+                    span[-1].last);
+}
+
+static int choose_by_revision(struct snapshot_goal *self, struct reading *reading,
+                              const struct snapshot_options *options)
+{
+    const struct archive_span *found = NULL;
+    for (size_t i = 0; i < reading->catalog.count; i++) {
+        const struct archive_timeline *timeline = &reading->catalog.timelines[i];
+        const struct archive_span *span = archive_timeline_span(timeline, options->revision);
+        if (!span || !is_allowed(timeline, options))
+            continue;
+        if (found)
+            return ctl_fail(CTL_ERROR,
+                            "timelines %" PRIu32 " and %" PRIu32 " both have a revision %" PRId64
+                            ": choose one with --timeline",
+                            self->timeline->number, timeline->number, options->revision);
+        found = span;
+        self->timeline = timeline;
+    }
+    if (!found)
+        return ctl_fail(CTL_ERROR, "the archive has no revision %" PRId64 "; see etcd-backup list",
+                        options->revision);
+    self->revision = options->revision;
+    return found->kind == ARCHIVE_SPAN_RESTORABLE ? CTL_OK
+                                                  : refuse_span(reading, self->timeline, found);
+}
+
+/* The timeline that was being written at that time. */
+static const struct archive_timeline *active_timeline(const struct archive_catalog *catalog,
+                                                      const struct snapshot_options *options,
+                                                      uint64_t until_ms)
+{
+    const struct archive_timeline *active = NULL;
+    uint64_t active_ms = 1;
+    for (size_t i = 0; i < catalog->count; i++) {
+        uint64_t time_ms = archive_timeline_active_ms(&catalog->timelines[i], until_ms);
+        if (is_allowed(&catalog->timelines[i], options) && time_ms >= active_ms) {
+            active = &catalog->timelines[i];
+            active_ms = time_ms;
+        }
+    }
+    return active;
+}
+
+static void warn_of_end(struct reading *reading, const struct archive_span *span)
+{
+    (void)fprintf(stderr,
+                  "Warning: the timeline ends at %s. If the cluster changed after that, the "
+                  "snapshot lacks those changes.\n",
+                  reading_time(reading, span->last_ms));
+}
+
+static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
+                          const struct snapshot_options *options)
+{
+    int64_t time_ns;
+    bool next_is_late;
+    if (time_text_parse(bytes_str(options->time), &time_ns).code || time_ns < 0)
+        return ctl_fail(CTL_BAD_ARGS,
+                        "--time must look like 2026-03-01T14:30:00Z or "
+                        "2026-03-01T15:30:00+01:00");
+    self->until_ms = (uint64_t)(time_ns / NS_PER_MS);
+    self->timeline = active_timeline(&reading->catalog, options, self->until_ms);
+    const struct archive_timeline *timeline = self->timeline;
+    if (timeline && archive_timeline_revision_at(timeline, &reading->archive, self->until_ms,
+                                                 &self->revision, &next_is_late)
+                        .code)
+        return ctl_fail(CTL_ERROR, "%s", reading->archive.failure);
+    const struct archive_span *span =
+        timeline ? archive_timeline_span(timeline, self->revision) : NULL;
+    if (!span || (span == timeline->spans && self->until_ms < span->first_ms))
+        return ctl_fail(CTL_ERROR, "the archive begins after that time; see etcd-backup list");
+    if (span->kind != ARCHIVE_SPAN_RESTORABLE)
+        return refuse_span(reading, timeline, span);
+    if (self->until_ms < span->first_ms)
+        return refuse_span(reading, timeline, span - 1);
+    bool is_past_span = self->revision == span->last && self->until_ms > span->last_ms;
+    if (is_past_span && span + 1 < timeline->spans + timeline->span_count)
+        return refuse_span(reading, timeline, span + 1);
+    if (is_past_span)
+        warn_of_end(reading, span);
+    if (next_is_late)
+        (void)fputs(
+            "Warning: the next changes arrived late. The snapshot lacks them, although "
+            "some may have been made before that time.\n",
+            stderr);
+    return CTL_OK;
+}
+
+static int choose_newest(struct snapshot_goal *self, struct reading *reading,
+                         const struct snapshot_options *options)
+{
+    const struct archive_timeline *timeline =
+        active_timeline(&reading->catalog, options, UINT64_MAX);
+    if (!timeline)
+        return ctl_fail(CTL_ERROR, "there is nothing to restore; see etcd-backup list");
+    const struct archive_span *span = archive_timeline_newest(timeline);
+    const struct archive_span *last = &timeline->spans[timeline->span_count - 1];
+    if (span != last)
+        return refuse_span(reading, timeline, last);
+    /* A cluster that has lost its data is archived like any other. */
+    for (size_t i = 0; i < reading->catalog.count; i++) {
+        const struct archive_timeline *other = &reading->catalog.timelines[i];
+        const struct archive_span *its = archive_timeline_newest(other);
+        if (is_allowed(other, options) && its && its->last > span->last)
+            return ctl_fail(CTL_ERROR,
+                            "timeline %" PRIu32 " is the newest, but timeline %" PRIu32
+                            " reaches a higher revision: choose one with --timeline",
+                            timeline->number, other->number);
+    }
+    self->timeline = timeline;
+    self->revision = span->last;
+    warn_of_end(reading, span);
+    return CTL_OK;
+}
+
+int snapshot_goal_choose(struct snapshot_goal *self, struct reading *reading,
+                         const struct snapshot_options *options)
+{
+    *self = (struct snapshot_goal){.until_ms = UINT64_MAX};
+    if (options->revision)
+        return choose_by_revision(self, reading, options);
+    return *options->time ? choose_by_time(self, reading, options)
+                          : choose_newest(self, reading, options);
+}

@@ -1,0 +1,18 @@
+/* Which revision of which timeline the flags of `etcd-backup snapshot` ask for. If they could mean
+ * two histories, or a moment that is not known, it refuses and says what can be restored instead.
+ *
+ * Thread: the program's. */
+#pragma once
+
+#include "backup/backup.h"
+#include "backup/reading.h"
+
+struct snapshot_goal {
+    const struct archive_timeline *timeline;
+    int64_t revision;  /* it can be restored */
+    uint64_t until_ms; /* no base may be newer; UINT64_MAX without --time */
+};
+
+/* Returns an exit code. Warnings go to stderr. */
+int snapshot_goal_choose(struct snapshot_goal *self, struct reading *reading,
+                         const struct snapshot_options *options);
