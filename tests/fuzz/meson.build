@@ -37,6 +37,7 @@ fuzz_targets += {'state_apply': [files('state_apply.c'), [state_dep]]}
 fuzz_targets += {'state_token': [files('state_token.c'), [state_dep]]}
 fuzz_targets += {'state_v2_store': [files('state_v2_store.c'), [state_dep]]}
 fuzz_targets += {'bolt_file': [files('bolt_file.c'), [bolt_dep]]}
+fuzz_targets += {'archive_read': [files('archive_read.c'), [archive_dep], 3000]}
 fuzz_targets += {'state_snapshot_load': [files('state_snapshot_load.c'), [state_dep]]}
 foreach name : ['mvcc_checkpoint', 'mvcc_rows', 'mvcc_segment']
   fuzz_targets += {name: [files(name + '.c'), [mvcc_dep]]}

@@ -1,4 +1,5 @@
 # Our programs at work. ../meson.build describes the rows.
+subdir('archive')
 subdir('article')
 subdir('auth')
 subdir('clients')

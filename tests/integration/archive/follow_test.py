@@ -1,0 +1,289 @@
+"""What a follower does about gaps, other histories, old objects, a target that is away, and users.
+
+    follow_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CASE...]
+"""
+import errno
+import os
+import random
+import re
+import shutil
+import sys
+
+from harness.archives import ALL, Archive, History, check_restore, keys_of, moment
+from harness.certificates import make_certificates
+from harness.client import Client, rpc
+from harness.cluster import Cluster
+from harness.faults import WRITE, Orders
+from harness.programs import etcdctl, run
+from harness.snapshots import Restored, Tools
+from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
+
+ETCD, CTL, UTL, BACKUP, LIBRARY = sys.argv[1:6]
+TOOLS = Tools(ETCD, CTL, UTL)
+MINUTE_NS = 60 * 10**9
+DAY_NS = 24 * 60 * MINUTE_NS
+
+
+def orders_for(archive):
+    return Orders(os.path.join(archive.scratch, "orders"), LIBRARY, "/target")
+
+
+def moment_between():
+    """A moment that lies at least a millisecond away from all that happens before and after the call."""
+    def next_millisecond():
+        now = moment()[:23]
+        return wait_for(lambda: moment()[:23] > now and moment(), "the clock")
+    found = next_millisecond()
+    next_millisecond()
+    return found
+
+
+def archive_some(archive, cluster, history, revisions=5):
+    """Returns the follower, which has stopped."""
+    follower = archive.follow(cluster.endpoints())
+    follower.wait_revision(history.revision)
+    follower.wait_revision(history.write(revisions))
+    follower.stop()
+    return follower
+
+
+def times_and_gaps():
+    archive, before = Archive(BACKUP), moment_between()
+    with Cluster(ETCD) as cluster:
+        history = History(cluster.members, random.Random(1))
+        follower = archive.follow(cluster.endpoints())
+        follower.wait_revision(1)
+        follower.wait_revision(early := history.write(10))
+        then = moment_between()
+        follower.wait_revision(timely := history.write(10))
+        follower.stop()
+
+        late = history.write(5)
+        away = moment_between()
+        archive_some(archive, cluster, history)
+        last = history.revision
+
+        history.compact(history.write(5))
+        in_gap = moment_between()
+        follower = archive.follow(cluster.endpoints())
+        follower.wait_revision(base := history.revision)
+        follower.wait_revision(history.write(5))
+        assert follower.metric("gaps_total") == 1 and follower.metric("timelines_total") == 0
+        follower.stop()
+    assert archive.spans() == [(1, "restorable", 1, last), (1, "gap", last + 1, base - 1),
+                               (1, "restorable", base, history.revision)]
+    assert any(row["state"] == "late" and row["first_revision"] <= late <= row["last_revision"] for row in archive.rows())
+    assert "lie in a gap" in archive.run("verify").stderr
+    assert "│" in archive.run("list", "-w", "table").stdout
+
+    check_restore(TOOLS, archive, early, history.ranges[early], "--time", then)
+    assert "arrived late" in check_restore(TOOLS, archive, timely, history.ranges[timely], "--time", away)
+    assert "the timeline ends at" in check_restore(TOOLS, archive, history.revision, history.ranges[history.revision])
+    for flags in ("--rev", last + 1), ("--rev", base - 1), ("--time", in_gap):
+        assert "Revision %d is the last before them" % last in archive.refusal(*flags)
+    assert "begins after that time" in archive.refusal("--time", before)
+    assert "has no revision" in archive.refusal("--rev", history.revision + 1)
+
+
+def another_history_with_the_same_id():
+    """The cluster is emptied while the follower is away, and passes its old revision and raft index."""
+    archive = Archive(BACKUP)
+    with Cluster(ETCD) as cluster:
+        old = History(cluster.members, random.Random(2))
+        archive_some(archive, cluster, old, 10)
+        cluster.members[0].kill()
+        shutil.rmtree(cluster.members[0].dir)
+        new = History(cluster.start().members, random.Random(3))
+        fork = new.write(old.revision + 20)
+        assert archive_some(archive, cluster, new).log_lines("has other changes")
+        assert archive_some(archive, cluster, new).log_lines("resuming a timeline", '"timeline":2')
+    assert archive.spans() == [(1, "restorable", 1, old.revision), (2, "restorable", fork, new.revision)]
+
+    # Objects that are moved into the other timeline are found out.
+    shutil.copy(archive.files("changes", 2)[-1], os.path.dirname(archive.files("changes")[0]))
+    assert "was written under another name" in archive.run("verify", status=1).stderr
+
+
+def pruning():
+    archive = Archive(BACKUP)
+    clock = orders_for(archive)
+    with Cluster(ETCD) as cluster:
+        history, bases = History(cluster.members, random.Random(4)), []
+        follower = archive.follow(cluster.endpoints(), "--keep=36h", environment=clock.environment)
+
+        def pass_a_day():
+            count = len(follower.log_lines("took a base"))
+            clock.set(clock_ns=clock.get("clock_ns") + DAY_NS)
+            follower.wait_for_log("took a base", count=count + 1)
+            bases.append(history.revision)
+            follower.wait_revision(history.write(5))
+
+        follower.wait_for_log("took a base")
+        follower.wait_revision(history.write(5))
+        pass_a_day()
+        pass_a_day()
+        with open(archive.files("bases")[1], "r+b") as keeper:
+            keeper.write(b"rot")
+        pass_a_day()
+        follower.wait_for_log("cannot prune", os.path.basename(keeper.name))
+        assert len(archive.files("bases")) == 4 and archive.spans()[0][2] == 1
+        # The base before the damaged one still leads there.
+        said = check_restore(TOOLS, archive, bases[0] + 1, history.ranges[bases[0] + 1], "--rev", bases[0] + 1)
+        assert os.path.basename(keeper.name) in said
+
+        pass_a_day()
+        wait_for(lambda: archive.spans() == [(1, "restorable", bases[1], history.revision)], archive.spans)
+        last = history.revision
+
+        # An emptied cluster does not push the good one out, however long it runs.
+        cluster.members[0].kill()
+        shutil.rmtree(cluster.members[0].dir)
+        cluster.start()
+        follower.wait_for_log("took a base", '"timeline":2')
+        assert follower.metric("timelines_total") == 1
+        for count in 2, 3, 4:
+            clock.set(clock_ns=clock.get("clock_ns") + 30 * DAY_NS)
+            follower.wait_for_log("took a base", '"timeline":2', count=count)
+        follower.stop()
+    assert archive.spans() == [(1, "restorable", bases[-1], last), (2, "restorable", 1, 1)]
+    assert len(archive.files("bases")) == 1
+    archive.run("verify")
+    assert "timeline 1 reaches a higher revision" in archive.refusal()
+    check_restore(TOOLS, archive, last, history.ranges[last], "--timeline", 1)
+
+
+def target_away():
+    """More is written meanwhile than the follower may hold."""
+    archive, rng = Archive(BACKUP), random.Random(5)
+    disk = orders_for(archive)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        follower = archive.follow(cluster.endpoints(), environment=disk.environment)
+        follower.wait_revision(1)
+        disk.set(fail_with=errno.ENOSPC, fail=WRITE)
+        client.put(b"k")
+        follower.wait_for_log("cannot write to the archive", archive.place, "no space left")
+        os.rename(archive.place, archive.place + ".away")
+        disk.clear()
+        is_plain = not cluster.members[0].sanitized()
+        for _ in range(100 if is_plain else 20):
+            revision = client.put(b"k", rng.randbytes(1 << 20)).header.revision
+        follower.wait_for_log("cannot write to the archive", archive.place, "does not exist")
+        wait_for(lambda: follower.metric("age_seconds") > 1, "the archive ages")
+        assert follower.metric('errors_total{side="target"}') > 0 and follower.metric("revision") < revision
+
+        os.rename(archive.place + ".away", archive.place)
+        follower.wait_revision(revision)
+        wait_for(lambda: follower.metric("age_seconds") < 1, "the archive is current")
+        assert not is_plain or follower.peak_kib() * 1024 <= 64e6, follower.peak_kib()
+        follower.stop()
+        assert archive.spans() == [(1, "restorable", 1, revision)]
+        check_restore(TOOLS, archive, revision, keys_of(client.get(**ALL)))
+
+
+def large_revisions():
+    """A base and a deletion, each larger than an object and than a fragment of a watch."""
+    archive, rng = Archive(BACKUP), random.Random(6)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        for _ in range(5):
+            client.txn(*(rpc.RequestOp(request_put=rpc.PutRequest(key=b"k" + rng.randbytes(10000))) for _ in range(100)))
+        full = client.get(**ALL)
+        follower = archive.follow(cluster.endpoints())
+        follower.wait_revision(full.header.revision)
+        parts = len(archive.files("parts"))
+        follower.wait_revision(emptied := client.delete(**ALL).header.revision)
+        follower.stop()
+        assert 0 < parts < len(archive.files("parts"))
+        follower = archive.follow(cluster.endpoints())
+        follower.wait_revision(client.put(b"k").header.revision)
+        follower.stop()
+    assert archive.spans() == [(1, "restorable", full.header.revision, emptied + 1)]
+    check_restore(TOOLS, archive, full.header.revision, keys_of(full), "--rev", full.header.revision)
+    said = check_restore(TOOLS, archive, emptied, [], "--rev", emptied)
+
+    bump = re.search(r"--bump-revision \d+ --mark-compacted", said)[0].split()
+    with Restored(TOOLS, archive.output, more=bump) as cluster, Client(cluster.members[0]) as client:
+        assert client.get(b"k").header.revision == emptied + 1 + 10**9
+    os.remove(part := archive.files("parts")[0])
+    assert part in archive.run("verify", status=1).stderr
+
+
+def leases():
+    archive = Archive(BACKUP)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        client.put(b"in base", lease=client.grant(1000, 1))
+        follower = archive.follow(cluster.endpoints())
+        follower.wait_revision(2)
+        follower.wait_revision(client.put(b"followed", lease=client.grant(2000, -2)).header.revision)
+        follower.stop()
+        revision = client.put(b"ended unseen", lease=client.grant(3000, 3)).header.revision
+        client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=3))
+        follower = archive.follow(cluster.endpoints())
+        follower.wait_revision(revision + 1)
+        follower.stop()
+    assert "the TTL of" not in archive.snapshot()
+    assert "the TTL of 1 leases, which get 300 seconds" in archive.snapshot("--rev", revision, "--unknown-lease-ttl=5m")
+    with Restored(TOOLS, archive.output) as cluster, Client(cluster.members[0]) as client:
+        answers = [client.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=lease))[0] for lease in (1, -2, 3)]
+        assert [answer.grantedTTL for answer in answers] == [1000, 2000, 300]
+
+
+def tls_and_users():
+    archive, folder = Archive(BACKUP), make_certificates(UTL)
+    clock = orders_for(archive)
+    tls = ["--cacert", folder + "/ca.crt", "--cert", folder + "/root.crt", "--key", folder + "/root.key"]
+
+    def as_root(member, *words, **more):
+        return etcdctl(CTL, member, "--user=root:secret", "--command-timeout=60s", "--dial-timeout=60s", *words, **more)
+
+    def users_at(*flags):
+        said = archive.snapshot(*flags)
+        with Restored(TOOLS, archive.output) as restored:
+            assert "user name is empty" in etcdctl(CTL, restored.members[0], "get", "k", status=1).stderr
+            assert "k" in as_root(restored.members[0], "role", "get", "reader").stdout
+            return as_root(restored.members[0], "user", "list").stdout.split(), "changes of users" in said
+
+    with Cluster(ETCD, flags=["--bcrypt-cost=4"], tls=folder) as cluster:
+        member = cluster.members[0]
+        for words in ("user add root:secret", "user add eve:secret", "role add reader", "user grant-role eve reader",
+                      "role grant-permission reader read k", "auth enable"):
+            as_root(member, *words.split())
+        endpoint = "https://" + member.secure_client
+        for user, why in ("root:wrong", "authentication failed"), ("eve:secret", "permission denied"):
+            follower = archive.follow(endpoint, *tls, "--user", user)
+            follower.wait_for_log("cannot follow the cluster", why)
+            assert follower.metric('errors_total{side="cluster"}') > 0 and follower.metric("revision") == 0
+            follower.stop()
+
+        follower = archive.follow(endpoint, *tls, environment=clock.environment | {"ETCDCTL_USER": "root:secret"})
+        follower.wait_revision(1)
+        as_root(member, "put", "k", "v")
+        follower.wait_revision(2)
+        before = moment_between()
+        as_root(member, "user", "delete", "eve")
+        wait_for(lambda: "changes of users" in archive.snapshot(), "the follower notices")
+        assert users_at() == (["eve", "root"], True) and len(archive.files("bases")) == 1
+        clock.set(clock_ns=10 * MINUTE_NS)
+        follower.wait_for_log("took a base", count=2)
+        follower.stop()
+        assert "secret" not in follower.log_text()
+    assert users_at() == (["root"], False)
+    assert users_at("--time", before) == (["eve", "root"], False)
+    for at, folders, files in os.walk(archive.place):
+        assert not any(os.stat(os.path.join(at, name)).st_mode & 0o077 for name in [".", *folders, *files])
+
+
+def wrong_arguments():
+    place = Archive(BACKUP).place
+    for words, why in ((["follow"], "one argument"), (["follow", place, "--keep=7"], "--keep must be a duration"),
+                       (["follow", place, "--interval=0"], "at least"), (["follow", "ftp://host/x"], "a folder or s3"),
+                       (["follow", place, "--metrics-addr=nowhere"], "IP:PORT"), (["snapshot", place], "two arguments"),
+                       (["snapshot", place, "f", "--rev=1", "--time=now"], "exclude")):
+        assert why in run(BACKUP, *words, status=128).stderr, words
+    assert place in run(BACKUP, "list", place, status=1).stderr and not os.path.exists(place)
+
+
+if __name__ == "__main__":
+    run_cases([times_and_gaps, another_history_with_the_same_id, pruning, target_away, large_revisions, leases,
+               tls_and_users, wrong_arguments], only=sys.argv[6:])
+    leave()

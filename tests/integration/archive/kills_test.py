@@ -1,0 +1,68 @@
+"""Kills the follower before and behind each call on files and sockets, from its first start to its first pruning.
+The next follower must go on in the same timeline, and the archive must be whole.
+
+    kills_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [KILLS]
+
+With KILLS, only so many of the early calls are chosen at random.
+"""
+import itertools
+import os
+import random
+import sys
+
+from harness.archives import Archive, History, check_restore
+from harness.cluster import Cluster
+from harness.faults import KILLS_BEFORE, KILLS_BEHIND, Orders
+from harness.snapshots import Tools
+from harness.verdict import leave
+from harness.waiting import wait_for
+
+FILE_CALLS = ["openat64", "mkdirat", "pwritev64", "fsync", "pread64", "unlinkat"]
+SOCKET_CALLS = ["connect", "sendmsg", "recv"]
+# The first two bases come at once, and the second replaces the first.
+HASTY = ["--base-interval=100ms", "--keep=1ms"]
+
+
+def survives(tools, program, library, cluster, history, call, how, spare):
+    """Returns False if the follower has pruned without making that call."""
+    archive = Archive(program)
+    orders = Orders(os.path.join(archive.scratch, "orders"), library, "/target")
+    orders.strike(call, how, spare=spare)
+    follower = archive.follow(cluster.endpoints(), *HASTY, environment=orders.environment).expect_kill()
+
+    def is_over():
+        history.write(1)
+        return not follower.alive() or follower.log_lines("took a base")[1:] and follower.log_lines("pruned")
+    wait_for(is_over, follower.log_text)
+    follower.kill()
+
+    follower = archive.follow(cluster.endpoints())
+    follower.wait_revision(history.write(3))
+    follower.stop()
+    (timeline, state, first, last), = archive.spans()
+    assert (timeline, state, last) == (1, "restorable", history.revision), (call, how, spare, archive.spans())
+    archive.run("verify")
+    revision = history.rng.randint(first, last)
+    check_restore(tools, archive, revision, history.ranges[revision], "--rev", revision)
+    return orders.get("blow_struck") > 0
+
+
+def main(etcd, ctl, utl, program, library, kills=None):
+    rng, struck = random.Random(1), 0
+    places = list(itertools.product(FILE_CALLS + SOCKET_CALLS, (KILLS_BEFORE, KILLS_BEHIND)))
+    with Cluster(etcd) as cluster:
+        common = Tools(etcd, ctl, utl), program, library, cluster, History(cluster.members, rng)
+        if kills:
+            for call, how in rng.choices(places, k=int(kills)):
+                struck += survives(*common, call, how, rng.randrange(2 if call in ("connect", "unlinkat") else 8))
+        for call, how in [] if kills else places:
+            count = next(spare for spare in itertools.count() if not survives(*common, call, how, spare))
+            assert count, "the follower never calls " + call
+            print(call, how, count, flush=True)
+            struck += count
+    assert struck
+    print("killed the follower at %d calls" % struck)
+
+
+if __name__ == "__main__":
+    leave(main(*sys.argv[1:]))

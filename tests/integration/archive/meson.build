@@ -1,0 +1,13 @@
+# The continuous backup: etcd-backup follow, list, verify and snapshot.
+archive_programs = [etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe]
+process_tests += [
+  ['archive-kept', 'ordinary', [files('kept_test.py'), archive_programs], {'fronts': 0}],
+  ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault], {'fronts': 1}],
+  ['archive-history', 'ordinary', [files('history_test.py'), archive_programs, '--revisions=150', '--restores=2']],
+  ['archive-history-1000', 'long-seeds', [files('history_test.py'), archive_programs], {'build': 'plain'}],
+  ['archive-kills', 'long-kills', [files('kills_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
+]
+foreach version : ['3.4', '3.5', '3.6', '3.7']
+  process_tests += [['archive-history-etcd-' + version, 'long-versions',
+    [files('history_test.py'), archive_programs, '--etcd', version, '--restores=50'], {'build': 'plain'}]]
+endforeach
