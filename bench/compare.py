@@ -17,6 +17,7 @@ import statistics
 import subprocess
 import sys
 
+import archive
 import availability
 import clients
 import failover
@@ -40,6 +41,7 @@ MODULES = [
     watches,
     footprint,
     live,
+    archive,
     failover,
     availability,
     large,
@@ -54,7 +56,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
-                "watches", "users", "churn", *availability.GROUPS}
+                "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS}
 
 
 def first_line(command: list[str]) -> str:

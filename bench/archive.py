@@ -1,0 +1,120 @@
+"""The continuous backup, into a folder on the members' disk. The follower is ours in front of both servers."""
+import os
+import time
+
+from large import fill
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, post, wait_for_disk
+
+from harness.archives import Archive, Follower
+
+ROWS = [
+    Row("archive_lost", "Cluster and follower are killed at 10,000 Puts a second: writes missing, at worst", "s",
+        limit=2),
+    Row("archive_moved", "p99 of 2,000 Puts a second beside a follower / without", "×", limit=1.1),
+    Row("archive_memory", "The follower's peak memory, through a base of 1,000,000 keys", "MB", limit=64),
+    Row("archive_away_memory", "… and with its target away until it stops reading", "MB", limit=64),
+    Row("archive_replay", "Replay of 200,000 changes into a snapshot", "/s", limit=200000, more_is_better=True),
+    Row("archive_replay_growth", "… time a change, at ten times as many / before", "×", limit=1.2),
+]
+
+BIG_QUOTA = ["--quota-backend-bytes", str(8 << 30)]
+PUTS = {"kind": "put", "connections": 9, "streams": 11, "key_space": 100000, "key_bytes": 64, "value_bytes": 256}
+TURNS = 5
+AWAY_S = 60  # CORACLE_AWAY_S=3600 gives the whole hour; the memory is bounded once the queue is full
+
+
+def new_archive(bench: Bench) -> Archive:
+    return Archive(os.path.join(os.path.dirname(bench.ctl), "etcd-backup"))
+
+
+def revision_of(member: Member) -> int:
+    return int(post(member, "kv/range", key=b"none")["header"]["revision"])
+
+
+def follow(archive: Archive, cluster: Cluster) -> Follower:
+    follower: Follower = archive.follow(cluster.endpoints(), "--interval=1s")
+    follower.wait_revision(revision_of(cluster.members[0]), timeout_s=600)
+    return follower
+
+
+def lost_seconds(binary: str, bench: Bench, after_s: float) -> float:
+    """The revision is read after the follower's death, so nothing that it has missed is left out."""
+    archive = new_archive(bench)
+    with Cluster(binary, 3, flags=BIG_QUOTA) as cluster:
+        follower = follow(archive, cluster)
+        load = bench.begin(cluster.members, rate=10000, duration=120, warm_up=0, **PUTS)
+        time.sleep(after_s)
+        follower.kill()
+        revision = revision_of(cluster.members[0])
+        rate = bench.end(load)["per_second"]
+        for member in cluster.members:
+            member.kill()
+    return float(revision - archive.spans()[-1][3]) / rate
+
+
+def group_loss(binary: str, bench: Bench, quick: bool) -> Figures:
+    """The kills fall at different points of the follower's second."""
+    return {"archive_lost": max(lost_seconds(binary, bench, 3 + turn / TURNS) for turn in range(1 if quick else TURNS))}
+
+
+def group_writers(binary: str, bench: Bench, quick: bool) -> Figures:
+    """Stalls of a virtual machine only ever add, so each p99 is that of the calmest turn."""
+    alone, beside = [], []
+    with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
+        archive = new_archive(bench)
+        for _ in range(1 if quick else TURNS):
+            wait_for_disk()
+            alone.append(bench.run(cluster.members, rate=2000, **PUTS)["p99_us"])
+            follower = follow(archive, cluster)
+            wait_for_disk()
+            beside.append(bench.run(cluster.members, rate=2000, **PUTS)["p99_us"])
+            follower.stop()
+    return {"archive_moved": min(beside) / min(alone)}
+
+
+def group_memory(binary: str, bench: Bench, quick: bool) -> Figures:
+    archive = new_archive(bench)
+    with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
+        member = cluster.members[0]
+        fill(member, bench, 0, 50000 if quick else 1000000, 256)
+        follower = follow(archive, cluster)
+        figures = {"archive_memory": follower.peak_kib() / MEGABYTE_KIB}
+        os.rename(archive.place, archive.place + ".away")
+        for _ in range(100):  # bytes that do not compress
+            post(member, "kv/put", key=b"large", value=os.urandom(1 << 20))
+        away_s = int(os.environ.get("CORACLE_AWAY_S", 2 if quick else AWAY_S))
+        for begin_s in range(0, away_s, AWAY_S):
+            bench.run([member], rate=2000, duration=min(AWAY_S, away_s - begin_s), warm_up=0, **PUTS)
+        os.rename(archive.place + ".away", archive.place)
+        follower.wait_revision(revision_of(member), timeout_s=600)
+        figures["archive_away_memory"] = follower.peak_kib() / MEGABYTE_KIB
+        follower.stop()
+    return figures
+
+
+def group_replay(binary: str, bench: Bench, quick: bool) -> Figures:
+    """Each change makes a new key, so the snapshot grows with the changes."""
+    count = 10000 if quick else 200000
+    archive, revisions = new_archive(bench), []
+    with Cluster(binary, 1, flags=BIG_QUOTA) as cluster:
+        follower = follow(archive, cluster)
+        for first, keys in (0, count), (count, 9 * count):
+            fill(cluster.members[0], bench, first, keys, 256)
+            revisions.append(revision_of(cluster.members[0]))
+        follower.wait_revision(revisions[-1], timeout_s=600)
+        follower.stop()
+
+    def seconds(revision: int) -> float:
+        wait_for_disk()
+        begin = time.monotonic()
+        archive.snapshot("--rev", revision)
+        took_s = time.monotonic() - begin
+        os.remove(archive.output)
+        return took_s
+
+    small_s, large_s = (min(seconds(revision) for _ in range(1 if quick else 3)) for revision in revisions)
+    return {"archive_replay": count / small_s, "archive_replay_growth": large_s / 10 / small_s}
+
+
+GROUPS: dict[str, Group] = {"archive_loss": group_loss, "archive_writers": group_writers,
+                            "archive_memory": group_memory, "archive_replay": group_replay}
