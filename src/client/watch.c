@@ -76,6 +76,10 @@ static void send_create(struct client_watch_stream *self, struct client_watch *w
     create.start_revision = watch->next;
     create.prev_kv = watch->request.prev_kv;
     create.progress_notify = watch->request.progress_notify;
+    Etcdserverpb__WatchCreateRequest__FilterType no_puts =
+        ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
+    create.filters = &no_puts;
+    create.n_filters = watch->request.only_deletions;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
     list_remove(&watch->node);

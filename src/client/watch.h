@@ -46,6 +46,7 @@ struct client_watch_request {
     int64_t start_revision;      /* 0: from now on */
     bool prev_kv;
     bool progress_notify;
+    bool only_deletions;
     /* Events, progress (no events), and last of all the cancellation, where the server sent one.
      * The answer lives for this event. */
     void (*told)(void *ctx, const Etcdserverpb__WatchResponse *response);

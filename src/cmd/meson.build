@@ -72,6 +72,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_snapshot_status.c',
   'etcdctl/cmd_top.c',
   'etcdctl/cmd_txn.c',
+  'etcdctl/cmd_undelete.c',
   'etcdctl/cmd_user.c',
   'etcdctl/cmd_version.c',
   'etcdctl/cmd_watch.c',
@@ -91,6 +92,10 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/snapshot_lineage.c',
   'etcdctl/snapshot_output.c',
   'etcdctl/txn_text.c',
+  'etcdctl/undelete_history.c',
+  'etcdctl/undelete_keys.c',
+  'etcdctl/undelete_snapshot.c',
+  'etcdctl/undelete_write.c',
   'etcdctl/usage_print.c',
   'etcdctl/watch_args.c',
 ), dependencies: etcdctl_deps, include_directories: etcdctl_inc)

@@ -108,6 +108,7 @@ err snapshot_file_verify(const struct snapshot_file *self, struct arena *arena,
 struct changes {
     struct bolt_cursor at;
     struct bytes key, value; /* as stored */
+    struct mvcc_kv kv;
     int64_t main;
     bool tombstone;
     uint64_t user_key; /* hash of the key that changed */
@@ -124,7 +125,6 @@ static err changes_begin(struct changes *self, const struct snapshot_file *file,
 
 static err changes_next(struct changes *self, bool *ret_found, const char **ret_reason)
 {
-    struct mvcc_kv kv;
     *ret_reason = "the bucket key holds what is no change of a key";
     TRY(bolt_cursor_next(&self->at, &self->key, &self->value, ret_found, NULL));
     if (!*ret_found)
@@ -133,9 +133,25 @@ static err changes_next(struct changes *self, bool *ret_found, const char **ret_
     if ((self->key.len != 17 && !self->tombstone) || bytes_get_be64(self->key.data) > INT64_MAX)
         return ERR_CORRUPT;
     self->main = (int64_t)bytes_get_be64(self->key.data);
-    TRY(mvcc_kv_decode(self->value, &kv));
-    self->user_key = bolt_fnv(kv.key);
+    TRY(mvcc_kv_decode(self->value, &self->kv));
+    self->user_key = bolt_fnv(self->kv.key);
     return OK;
+}
+
+err snapshot_file_changes(const struct snapshot_file *self,
+                          void (*visit)(void *ctx, const struct snapshot_change *change), void *ctx,
+                          const char **ret_reason)
+{
+    struct changes at;
+    TRY(changes_begin(&at, self, ret_reason));
+    while (true) {
+        bool found;
+        TRY(changes_next(&at, &found, ret_reason));
+        if (!found)
+            return OK;
+        visit(ctx, &(struct snapshot_change){at.main, at.tombstone, at.kv.key, at.kv.value,
+                                             at.kv.lease});
+    }
 }
 
 /* ── Status ─────────────────────────────────────────────────────────────────────────────────── */

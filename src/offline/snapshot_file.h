@@ -43,6 +43,18 @@ MUST err snapshot_file_status(const struct snapshot_file *self, struct snapshot_
 /* The last change's alone; safe after a glance. 0: none. Fails: ERR_CORRUPT. */
 MUST err snapshot_file_revision(const struct snapshot_file *self, int64_t *ret_revision);
 
+/* A put or a deletion. Its bytes live as long as the file is open. */
+struct snapshot_change {
+    int64_t revision;
+    bool is_deletion;
+    struct bytes key, value;
+    int64_t lease;
+};
+/* Visits the history that the file holds, oldest first. Fails: ERR_CORRUPT. */
+MUST err snapshot_file_changes(const struct snapshot_file *self,
+                               void (*visit)(void *ctx, const struct snapshot_change *change),
+                               void *ctx, const char **ret_reason);
+
 struct snapshot_hashkv {
     uint32_t hash;
     int64_t revision;

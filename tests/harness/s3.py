@@ -16,6 +16,7 @@ import threading
 import time
 import urllib.parse
 import urllib.request
+from pathlib import Path
 from xml.sax.saxutils import escape
 
 from harness import foreign
@@ -246,6 +247,8 @@ class Seaweed:
             self.process = subprocess.Popen([weed, "server", *("-%s=%s" % flag for flag in flags.items())], cwd=self.dir,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=clean_environment(HOME=self.dir, TMPDIR=self.dir))
+        self.sockets = [Path("/tmp/seaweedfs-%s-grpc-%d.sock" % (name.split(".")[0], port))  # no flag moves them
+                        for name, port in ports.items() if name.endswith(".grpc")]
         atexit.register(self.stop)
         self.host = "127.0.0.1:%d" % ports["s3.port"]
         self.secure_endpoint = "https://localhost:%d" % secure_port
@@ -270,3 +273,5 @@ class Seaweed:
         self.process.kill()
         self.process.wait()
         shutil.rmtree(self.dir, ignore_errors=True)
+        for path in self.sockets:
+            path.unlink(missing_ok=True)

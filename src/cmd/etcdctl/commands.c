@@ -8,6 +8,7 @@
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
 #include "etcdctl/snapshot.h"
+#include "etcdctl/undelete.h"
 #include "etcdctl/usage.h"
 
 #include <string.h>
@@ -286,6 +287,18 @@ static const struct command commands[] = {
      .flags = del_flags,
      .options_bytes = sizeof(struct del_options),
      .run = command_run_del},
+    {.name = "undelete",
+     .use = "undelete [options] <key> [range_end] [flags]",
+     .brief = "Shows the newest deletion in a range of keys, and brings those keys back",
+     .more =
+         "It changes nothing without --apply. It never overwrites a key that exists, and leaves "
+         "out keys\n"
+         "whose lease has ended. After a compaction, name a snapshot with --from.",
+     .group = GROUP_KV,
+     .flags = undelete_flags,
+     .options_bytes = sizeof(struct undelete_options),
+     .run = command_run_undelete,
+     .yields = true},
     {.name = "txn",
      .use = "txn [options] [flags]",
      .brief = "Runs a transaction: checks conditions, then runs one of two lists of requests",
