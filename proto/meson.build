@@ -22,7 +22,7 @@ endforeach
 
 # The same schema as protobuf describes itself, and Coracle's own, for tests.
 proto_descriptor_set = custom_target('proto-descriptors',
-  input: proto_inputs + files('coraclepb.proto'),
+  input: proto_inputs + files('doctorpb.proto', 'coraclepb.proto'),
   output: 'schema.pb',
   build_by_default: true,
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
@@ -48,13 +48,13 @@ proto_descriptor_list = custom_target('proto-descriptor-list',
 
 # Coracle's own service, which is no part of etcd's schema.
 coracle_proto = custom_target('coracle-proto',
-  input: 'coraclepb.proto',
-  output: ['coraclepb.pb-c.h', 'coraclepb.pb-c.c'],
+  input: ['coraclepb.proto', 'doctorpb.proto'],
+  output: ['coraclepb.pb-c.h', 'doctorpb.pb-c.h', 'coraclepb.pb-c.c', 'doctorpb.pb-c.c'],
   command: [protoc_c, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 coracle_proto_dep = declare_dependency(
   link_with: static_library('coracle_proto', coracle_proto, dependencies: proto_dep,
     c_args: ['-w']),
-  sources: coracle_proto[0],
+  sources: [coracle_proto[0], coracle_proto[1]],
   dependencies: proto_dep)
 
 # The formats of profiles and traces, which are no part of etcd's schema.

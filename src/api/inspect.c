@@ -1,6 +1,7 @@
 /* coraclepb.Inspect: an operator's questions to one member. */
 #include "api/inspect.h"
 
+#include "api/examine.h"
 #include "api/services.h"
 #include "coraclepb.pb-c.h"
 
@@ -14,6 +15,11 @@ static const struct method methods[] = {
      METHOD_TYPES(coraclepb__disk_usage_request, coraclepb__disk_usage_response, AUTH_RULE_ROOT),
      .run = inspect_disk_usage,
      .gateway = "/v3/coracle/du",
+     .on_learner = true},
+    {.name = "Examine",
+     METHOD_TYPES(coraclepb__examine_request, coraclepb__examine_response, AUTH_RULE_ROOT),
+     .run = inspect_examine,
+     .gateway = "/v3/coracle/examine",
      .on_learner = true},
     {0},
 };

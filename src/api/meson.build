@@ -8,6 +8,7 @@ api_src = files(
   'cluster.c',
   'debug_pages.c',
   'election.c',
+  'examine.c',
   'health.c',
   'info_pages.c',
   'inspect.c',

@@ -31,6 +31,7 @@ X(maintenance_move_leader, "/etcdserverpb.Maintenance/MoveLeader",
   etcdserverpb__move_leader_response, false)
 X(maintenance_downgrade, "/etcdserverpb.Maintenance/Downgrade", etcdserverpb__downgrade_response,
   false)
+X(inspect_examine, "/coraclepb.Inspect/Examine", coraclepb__examine_response, true)
 X(inspect_top, "/coraclepb.Inspect/Top", coraclepb__top_response, true)
 X(inspect_disk_usage, "/coraclepb.Inspect/DiskUsage", coraclepb__disk_usage_response, true)
 X(auth_enable, "/etcdserverpb.Auth/AuthEnable", etcdserverpb__auth_enable_response, false)

@@ -40,7 +40,7 @@ ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_lib
 
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')
-etcdctl_deps = [tool_dep, ctl_v2_dep, offline_dep, m_dep]
+etcdctl_deps = [doctor_dep, tool_dep, ctl_v2_dep, offline_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
@@ -51,6 +51,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_compaction.c',
   'etcdctl/cmd_defrag.c',
   'etcdctl/cmd_del.c',
+  'etcdctl/cmd_doctor.c',
   'etcdctl/cmd_downgrade.c',
   'etcdctl/cmd_du.c',
   'etcdctl/cmd_elect.c',
@@ -139,9 +140,10 @@ backup_exe = executable('etcd-backup', files(
   'backup/snapshot_goal.c',
 ), dependencies: backup_deps, include_directories: include_directories('.'), install: false)
 
-etcd_deps = [cli_dep, proxy_dep, server_dep]
+etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep]
 etcd_exe = executable('etcd', files(
   'etcd/allocator.c',
+  'etcd/cmd_doctor.c',
   'etcd/cmd_gateway.c',
   'etcd/cmd_grpc_proxy.c',
   'etcd/main.c',

@@ -47,6 +47,16 @@ void jwt_free(struct jwt *self)
     free(self);
 }
 
+const char *jwt_method(const struct jwt *self)
+{
+    return jwt_key_method(&self->key);
+}
+
+bool jwt_put_public_key(const struct jwt *self, struct buf *out)
+{
+    return jwt_key_put_public(&self->key, out);
+}
+
 /* ---- signing ---------------------------------------------------------------------------- */
 
 bool jwt_can_sign(const struct jwt *self)

@@ -23,6 +23,11 @@ MUST err jwt_new(const struct token_options *options, struct buf *why, struct jw
 /* NULL is fine. */
 void jwt_free(struct jwt *self);
 
+/* As a token's header names it: "RS256". */
+const char *jwt_method(const struct jwt *self);
+/* Appends the public key in DER. False for a shared secret, which has none. */
+bool jwt_put_public_key(const struct jwt *self, struct buf *out);
+
 /* False if there is only a public key. */
 bool jwt_can_sign(const struct jwt *self);
 /* Appends a token, followed by a NUL that is not counted. `now_s` is Unix time. A large RSA key

@@ -253,6 +253,17 @@ void jwt_key_done(struct jwt_key *self)
     EVP_PKEY_free(TAKE(self->key));
 }
 
+bool jwt_key_put_public(const struct jwt_key *self, struct buf *out)
+{
+    if (self->method->family == FAMILY_HMAC)
+        return false;
+    uint8_t *der = NULL;
+    int len = i2d_PUBKEY(self->key, &der);
+    bool put = len > 0 && err_ok(buf_append(out, bytes_of(der, (size_t)len)));
+    OPENSSL_free(der);
+    return put;
+}
+
 const char *jwt_key_method(const struct jwt_key *self)
 {
     return self->method->name;

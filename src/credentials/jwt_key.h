@@ -24,5 +24,7 @@ MUST err jwt_key_init(struct jwt_key *self, const struct token_options *options,
 void jwt_key_done(struct jwt_key *self);
 /* As a token's header names it: "RS256". */
 const char *jwt_key_method(const struct jwt_key *self);
+/* Appends the public key in DER. False for a shared secret, which has none. */
+bool jwt_key_put_public(const struct jwt_key *self, struct buf *out);
 bool jwt_key_sign(const struct jwt_key *self, struct bytes text, struct jwt_signature *signature);
 bool jwt_key_verify(const struct jwt_key *self, struct bytes text, struct bytes signature);

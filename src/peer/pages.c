@@ -74,6 +74,8 @@ void peer_pages_serve(struct peers *self, struct http_exchange *exchange, struct
     bool version = bytes_equal(path, BYTES_LIT("/version"));
     if (serve_missing(self, exchange, path))
         return;
+    if (self->examiner && peer_examiner_serve(self->examiner, exchange, path))
+        return;
     if (!members && !version) {
         peer_serve_text(self, exchange, 404, "404 page not found");
         return;

@@ -238,6 +238,8 @@ void peer_update_active(struct peer *self, enum peer_direction changed, err why)
                                  .error = why};
     self->active = active;
     self->active_since_ms = io_loop_now_ms(peers->loop);
+    if (active && peers->examiner)
+        peer_examiner_greet(peers->examiner, self->id);
     metric_set(&self->metrics->active, active);
     fitness_update(peers);
     if (!active)

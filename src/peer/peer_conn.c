@@ -124,7 +124,11 @@ static struct peer_conn *conn_new(struct peer_conn_net *net)
 static void tell_tls_failure(const struct peer_conn *self, const char *reason)
 {
     const struct peer_dialer *dialer = self->net->dialer;
-    if (reason && self->url.is_secure && dialer && dialer->tls_failed)
+    if (!reason || !self->url.is_secure)
+        return;
+    if (self->owner && self->owner->tls_failed)
+        self->owner->tls_failed(self->ctx, reason);
+    else if (dialer && dialer->tls_failed)
         dialer->tls_failed(dialer->ctx, self->url.authority, reason);
 }
 
@@ -514,6 +518,11 @@ bool peer_conn_is_certified(const struct peer_conn *self)
 bool peer_conn_usable(const struct peer_conn *self)
 {
     return self->state == PEER_CONN_OPEN && self->client && rpc_client_usable(self->client);
+}
+
+bool peer_conn_is_looking_up(const struct peer_conn *self)
+{
+    return self->lookup != NULL;
 }
 
 err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start)

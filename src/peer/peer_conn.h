@@ -32,6 +32,8 @@ struct peer_conn_owner {
     void (*writable)(void *ctx, struct peer_conn *conn);
     /* The fetch is over; the next may begin if peer_conn_usable. */
     void (*fetched)(void *ctx, struct peer_conn *conn, err result);
+    /* TLS has failed; closed follows. If this is set, the dialer is not told. */
+    void (*tls_failed)(void *ctx, const char *reason);
     /* It could not be opened or is gone, an open fetch with it (fetched came before). Last. */
     void (*closed)(void *ctx, struct peer_conn *conn, err why);
 };
@@ -85,6 +87,8 @@ void peer_conn_active(void *conn, struct rpc_conn *http);
 bool peer_conn_is_certified(const struct peer_conn *self);
 /* Connected, and a fetch may begin. */
 bool peer_conn_usable(const struct peer_conn *self);
+/* It still waits for the addresses of its host. */
+bool peer_conn_is_looking_up(const struct peer_conn *self);
 /* Fails: ERR_CLOSED. */
 MUST err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start);
 /* More of the body of a fetch that was begun with HTTP_LENGTH_UNKNOWN, copied; and its end. */

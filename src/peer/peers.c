@@ -170,6 +170,21 @@ void peers_free(struct peers *self)
 
 /* ---- Looking in ------------------------------------------------------------------------- */
 
+struct origin peers_origin(const struct peers *self)
+{
+    return self->origin;
+}
+
+struct peer_conn_net *peers_net(struct peers *self)
+{
+    return &self->net;
+}
+
+void peers_set_examiner(struct peers *self, struct peer_examiner *examiner)
+{
+    self->examiner = examiner;
+}
+
 bool peers_status(const struct peers *self, uint64_t id, struct peer_status *ret_status)
 {
     const struct peer *peer = peers_find(self, id);

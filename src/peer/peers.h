@@ -258,6 +258,16 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
  */
 void peers_hash_reply(struct peers *self, uint64_t number, err error, const struct peer_hash *hash);
 
+/* As it was configured. */
+struct origin peers_origin(const struct peers *self);
+
+struct peer_examiner;
+struct peer_conn_net;
+/* For an examiner (examiner.h) that shares these connections. */
+struct peer_conn_net *peers_net(struct peers *self);
+/* From now on the examiner serves its pages, and greets each peer that connects. NULL: none. */
+void peers_set_examiner(struct peers *self, struct peer_examiner *examiner);
+
 struct peer_status {
     bool receiving[2]; /* msgapp, message */
     bool sending[2];

@@ -12,10 +12,12 @@
  *     questions.c     promotions and downgrades
  *     claims.c        members that ask to be replaced
  *     hashes.c        hashes for the corruption check
+ *     examiner.c      the doctor's pages; survey.c and visit.c dial for them
  *     pages.c         /members and /version */
 #pragma once
 
 #include "peer/auth_report.h"
+#include "peer/examiner.h"
 #include "peer/fitness.h"
 #include "peer/learner_report.h"
 #include "peer/peer_conn.h"
@@ -179,6 +181,7 @@ struct peers {
     struct peer_questions *questions;
     struct served_list claims;
     struct peer_hashes *hashes;
+    struct peer_examiner *examiner; /* borrowed; may be NULL */
     struct refusals refusals;
     bool reports_due;
     bool shut_down;

@@ -12,6 +12,7 @@
 #include "server/constant_metrics.h"
 #include "server/defragment.h"
 #include "server/event_log.h"
+#include "server/examination.h"
 #include "server/fronts.h"
 #include "server/idle_memory.h"
 #include "server/largest_prefixes.h"
@@ -60,6 +61,7 @@ struct member_run {
     struct fronts fronts;
     struct life *life;
     struct member_watch watch;
+    struct examination examination;
     struct idle idle;
     struct superseded superseded;
     struct largest_prefixes largest;
@@ -325,6 +327,7 @@ static void take_down(struct member_run *self)
 {
     listeners_done(&self->listeners);
     replacer_done(&self->replacer);
+    examination_stop(&self->examination);
     idle_stop(&self->idle);
     superseded_stop(&self->superseded);
     largest_prefixes_stop(&self->largest);
@@ -405,6 +408,7 @@ static err run_life(struct member_run *self)
 {
     member_metrics_use(self->life->replica, self->life->pins);
     life_start(self->life, self->fronts.inboxes);
+    examination_start(&self->examination, self->life);
     idle_start(&self->idle, self->loop, self->life->replica, &self->fronts);
     superseded_start(&self->superseded, self->loop, self->life->replica, &self->fs, self->config);
     return fronts_start(&self->fronts);
@@ -430,6 +434,7 @@ static void install(struct member_run *self)
     self->installed = false;
     LOGI("applying snapshot");
     listeners_drop_handshakes(&self->listeners, TLS_SIDE_PEER);
+    examination_stop(&self->examination);
     idle_stop(&self->idle);
     superseded_stop(&self->superseded);
     largest_prefixes_stop(&self->largest);
@@ -523,6 +528,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);
+    examination_init(&self->examination, self->config, self->auth.jwt, self->loop);
     TRY(open_listeners(self, ret_reason));
     TRY(member_tls_open(&self->tls, self->config, ret_reason));
     fronts_init(&self->fronts, self->config);

@@ -8,5 +8,7 @@ disk_fault = shared_module('disk_fault', 'disk_fault.c', kwargs: preloaded,
   c_args: ['-D_FILE_OFFSET_BITS=64', '-Wno-missing-prototypes'])
 clock_shift = shared_module('clock_shift', 'clock_shift.c', kwargs: preloaded,
   c_args: '-Wno-missing-prototypes')
+sound_host = shared_module('sound_host', 'sound_host.c', kwargs: preloaded,
+  c_args: ['-D_FILE_OFFSET_BITS=64', '-Wno-missing-prototypes'])
 fault_switch = executable('fault_switch', 'fault_switch.c', c_args: '-Wno-missing-prototypes',
   override_options: ['b_sanitize=none'])

@@ -11,7 +11,8 @@ except ImportError:
 
 FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "facts")
 OWN_SERVICE = "coraclepb.Inspect"
-OWN_PATHS = {"Top": "/v3/coracle/top", "DiskUsage": "/v3/coracle/du"}  # at the gateway; "-" for none
+OWN_PATHS = {"Top": "/v3/coracle/top", "DiskUsage": "/v3/coracle/du",
+             "Examine": "/v3/coracle/examine"}  # at the gateway; "-" for none
 
 
 def facts(name):

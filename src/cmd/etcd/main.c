@@ -5,6 +5,7 @@
 #include "cli/version.h"
 #include "config/config.h"
 #include "config/service_checks.h"
+#include "etcd/cmd_doctor.h"
 #include "etcd/proxy_command.h"
 #include "io/standard_files.h"
 #include "observe/audit_log.h"
@@ -126,6 +127,8 @@ static const struct proxy_command *proxy_command_find(const char *name)
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
+    if (argc > 1 && strcmp(argv[1], "doctor") == 0)
+        return doctor_command_main(argc - 2, argv + 2);
     const struct proxy_command *proxy = argc > 1 ? proxy_command_find(argv[1]) : NULL;
     if (proxy)
         return proxy_command_main(

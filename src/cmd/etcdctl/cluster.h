@@ -38,6 +38,7 @@ int command_run_member_update(struct ctl *ctl, const void *options, struct strin
 int command_run_member_promote(struct ctl *ctl, const void *options, struct strings args);
 int command_run_alarm_list(struct ctl *ctl, const void *options, struct strings args);
 int command_run_alarm_disarm(struct ctl *ctl, const void *options, struct strings args);
+int command_run_doctor(struct ctl *ctl, const void *options, struct strings args);
 int command_run_defrag(struct ctl *ctl, const void *options, struct strings args);
 int command_run_move_leader(struct ctl *ctl, const void *options, struct strings args);
 int command_run_downgrade_validate(struct ctl *ctl, const void *options, struct strings args);

@@ -335,6 +335,14 @@ static const struct command commands[] = {
      .flags = defrag_flags,
      .options_bytes = sizeof(struct endpoint_options),
      .run = command_run_defrag},
+    {.name = "doctor",
+     .use = "doctor [flags]",
+     .brief = "Checks the cluster, and says what to do about each fault",
+     .more =
+         "Checks settings, ports, clocks, disks and upkeep of all members, and changes nothing. "
+         "Needs the role root. Exits with 1 if a check fails.",
+     .group = GROUP_CLUSTER,
+     .run = command_run_doctor},
     {.name = "endpoint",
      .use = "endpoint [command]",
      .brief = "Shows the health, status or hash of each endpoint",

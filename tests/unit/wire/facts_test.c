@@ -229,8 +229,8 @@ static void describe_schema(struct setup *setup, bool messages)
     struct wire_field file;
     while (wire_field_iter_next(&files, &file)) {
         const char *package = one_text(setup, file.bytes, 2);
-        if (strcmp(package, "coraclepb") == 0) /* no part of etcd's interface */
-            continue;
+        if (strcmp(package, "coraclepb") == 0 || strcmp(package, "doctorpb") == 0)
+            continue; /* no part of etcd's interface */
         const char *syntax = one_text(setup, file.bytes, 12);
         syntax = *syntax ? syntax : "proto2";
         struct wire_field_iter iter = wire_field_iter_of(file.bytes);

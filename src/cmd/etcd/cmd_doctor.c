@@ -1,0 +1,142 @@
+#include "etcd/cmd_doctor.h"
+
+#include "base/check.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "cli/flags.h"
+#include "doctor/stand_in.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+enum { EXIT_SOUND, EXIT_FAILED, EXIT_USAGE };
+
+struct options {
+    int64_t wait_ns;
+    const char *settings, *user, *write_out;
+};
+
+static const struct flag flags[] = {
+    DURATION_FLAG(struct options, wait_ns, "wait", "0s",
+                  "take the member's ports, and wait so long for the other hosts' doctors"),
+    STRING_FLAG(struct options, settings, "settings", "", "file of ETCD_ variables"),
+    STRING_FLAG(struct options, user, "user", "", "user who will run the member"),
+    FLAG_ROW_(FLAG_STRING, const char *, struct options, write_out, "write-out", 'w', "simple",
+              "output format: simple or json"),
+    {0},
+};
+
+static void print_usage(FILE *to)
+{
+    struct flag_set set = flag_set_of(flags);
+    (void)fprintf(to,
+                  "Checks this host and its links to the other members. Changes nothing.\n"
+                  "Without the server's flags or variables it reads " HOST_PACKAGED_SETTINGS
+                  ".\n\n"
+                  "Usage:\n  etcd doctor [flags] [the server's flags]\n\nFlags:\n");
+    flags_print(to, &set, 1, "doctor");
+}
+
+/* How many words the doctor's own flag at this word takes; 0 if it is the server's. */
+static int own_words(const char *word)
+{
+    if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0)
+        return 1;
+    if (strcmp(word, "-w") == 0)
+        return 2;
+    if (strcmp(word, "-wjson") == 0 || bytes_has_prefix(bytes_str(word), BYTES_LIT("-w=")))
+        return 1;
+    size_t len = strcspn(word, "=");
+    for (const struct flag *flag = flags; flag->name && strncmp(word, "--", 2) == 0; flag++)
+        if (bytes_equal(bytes_of(word + 2, len - 2), bytes_str(flag->name)))
+            return word[len] ? 1 : 2;
+    return 0;
+}
+
+/* Leaves the server's flags in argv, and returns the doctor's. */
+static struct strings take_own_flags(int *argc, char **argv, struct arena *arena)
+{
+    const char **own = ARENA_ARRAY(arena, const char *, (size_t)*argc + 1);
+    unsigned own_count = 0;
+    int kept = 0;
+    for (int i = 0; i < *argc;) {
+        int words = own_words(argv[i]);
+        if (words == 0)
+            argv[kept++] = argv[i++];
+        for (; words > 0 && i < *argc; words--)
+            own[own_count++] = argv[i++];
+    }
+    *argc = kept;
+    return (struct strings){own, own_count};
+}
+
+static int refuse(const char *reason)
+{
+    (void)fprintf(stderr, "Error: %s\n", reason);
+    return EXIT_USAGE;
+}
+
+static void say_waiting(const char *names)
+{
+    (void)fprintf(stderr, "waiting for %s\n", names);
+}
+
+static int report(struct host *host, const struct charts *charts, bool as_json)
+{
+    struct findings findings = {.arena = &host->arena};
+    struct buf AUTO(buf_done) out = {0};
+    doctor_judge(charts, &host->facts, &findings);
+    CHECK(
+        err_ok(as_json ? findings_put_json(&findings, &out) : findings_put_text(&findings, &out)));
+    bool is_written = fwrite(out.data, 1, out.len, stdout) == out.len && fflush(stdout) == 0;
+    return findings_have_failure(&findings) || !is_written ? EXIT_FAILED : EXIT_SOUND;
+}
+
+static int examine(const struct host_options *how, const struct options *options)
+{
+    struct host AUTO(host_done) host;
+    struct stand_in *stand_in = NULL;
+    struct charts charts = {0};
+    const char *reason;
+    if (host_open(&host, how, &reason).code)
+        return refuse(reason);
+    if (host.has_config && stand_in_new(&host, &stand_in).code)
+        return refuse("out of descriptors or threads");
+    if (stand_in)
+        stand_in_collect(stand_in, duration_ms(options->wait_ns), say_waiting, &charts);
+    int code = report(&host, &charts, strcmp(options->write_out, "json") == 0);
+    if (stand_in)
+        stand_in_linger(stand_in);
+    stand_in_free(stand_in);
+    return code;
+}
+
+int doctor_command_main(int argc, char **argv)
+{
+    struct arena AUTO(arena_done) arena;
+    struct options options;
+    struct flag_set set;
+    struct strings rest;
+    unsigned dash;
+    bool help = false;
+    const char *why;
+    arena_init(&arena, 1024);
+    flag_set_init(&set, flags, &options, &arena);
+    struct strings own = take_own_flags(&argc, argv, &arena);
+    if (flags_parse(&set, 1, own, &arena, &rest, &dash, &help, &why).code)
+        return refuse(why);
+    if (help) {
+        print_usage(stdout);
+        return EXIT_SOUND;
+    }
+    if (strcmp(options.write_out, "simple") != 0 && strcmp(options.write_out, "json") != 0)
+        return refuse("unsupported output format");
+    (void)signal(SIGPIPE, SIG_IGN);
+    log_set_level(LOG_FATAL); /* the checks of a start would log what the findings say */
+    const struct host_options how = {.argc = argc,
+                                     .argv = argv,
+                                     .environment = environ,
+                                     .settings_path = options.settings[0] ? options.settings : NULL,
+                                     .user = options.user[0] ? options.user : NULL};
+    return examine(&how, &options);
+}

@@ -1,0 +1,295 @@
+/* etcdctl doctor. It asks the given endpoints, and then the other client URLs of the member list:
+ *
+ *     Status ─> Examine ─┬─ all members' charts
+ *                        └─ Unimplemented (etcd) ─> MemberList, and its metrics at the end
+ *
+ * Status has the short deadline of a dial, so that a dead endpoint costs little. */
+#include "etcdctl/cluster.h"
+
+#include "base/check.h"
+#include "base/duration.h"
+#include "coraclepb.pb-c.h"
+#include "doctor/etcd_metrics.h"
+#include "doctor/judge.h"
+
+/* Beyond --dial-timeout: for a login and the first answer. */
+#define STATUS_MS 1000
+/* Beyond --command-timeout: a member waits so long for the others. */
+#define EXAMINE_MS 9000
+
+struct doctor {
+    struct ctl *ctl;
+    struct charts charts;
+    Doctorpb__Chart *own;
+    unsigned open_count;
+};
+
+/* The calls to one endpoint. */
+struct inquiry {
+    struct doctor *doctor;
+    unsigned index;
+    Doctorpb__Link *link;
+    const Etcdserverpb__StatusResponse *status;
+};
+
+static void call(struct inquiry *self, const struct client_method *method,
+                 const ProtobufCMessage *message, uint64_t timeout_ms,
+                 void (*done)(void *ctx, const struct client_result *result))
+{
+    struct ctl *ctl = self->doctor->ctl;
+    (void)client_call_start(ctl->client, &(struct client_request){.method = method,
+                                                                  .message = message,
+                                                                  .timeout_ms = timeout_ms,
+                                                                  .endpoint = (int)self->index,
+                                                                  .arena = &ctl->arena,
+                                                                  .done = done,
+                                                                  .ctx = self});
+}
+
+static Doctorpb__Outcome outcome_of(const struct client_result *result, const char *failure)
+{
+    if (result->tls_failed)
+        return DOCTORPB__OUTCOME__TLS;
+    if (!failure[0])
+        return result->status == GRPC_DEADLINE_EXCEEDED ? DOCTORPB__OUTCOME__MUTE
+                                                        : DOCTORPB__OUTCOME__DENIED;
+    if (strstr(failure, "lookup "))
+        return DOCTORPB__OUTCOME__NO_NAME;
+    if (strstr(failure, "refused") || strstr(failure, "no such file"))
+        return DOCTORPB__OUTCOME__REFUSED;
+    if (strstr(failure, "timeout"))
+        return strstr(failure, "dial ") ? DOCTORPB__OUTCOME__SILENT : DOCTORPB__OUTCOME__MUTE;
+    return strstr(failure, "dial ") ? DOCTORPB__OUTCOME__NO_ROUTE : DOCTORPB__OUTCOME__CLOSED;
+}
+
+static void finish(struct inquiry *self, const struct client_result *result)
+{
+    struct ctl *ctl = self->doctor->ctl;
+    if (result->status != GRPC_OK) {
+        const char *failure = client_endpoint_failure(ctl->client, self->index);
+        Doctorpb__Outcome outcome = outcome_of(result, failure);
+        self->link->outcome = outcome;
+        if (outcome == DOCTORPB__OUTCOME__TLS || outcome == DOCTORPB__OUTCOME__DENIED)
+            self->link->detail = arena_copy_str(
+                &ctl->arena, outcome == DOCTORPB__OUTCOME__TLS ? result->detail : result->text);
+    }
+    if (--self->doctor->open_count == 0)
+        io_loop_stop(ctl->loop);
+}
+
+/* ── A member that runs etcd ────────────────────────────────────────────────────────────────── */
+
+static Doctorpb__Chart *chart_of_status(const Etcdserverpb__StatusResponse *status,
+                                        const Etcdserverpb__MemberListResponse *list,
+                                        struct arena *arena)
+{
+    Doctorpb__Chart *chart = CHART_NEW(arena, Chart, chart);
+    chart->kind = DOCTORPB__KIND__OTHER;
+    chart->member_id = status->header->member_id;
+    chart->cluster_id = status->header->cluster_id;
+    chart->version = status->version;
+    chart->has_data = true;
+    for (size_t i = 0; i < list->n_members && i < MEMBERS_MAX; i++) {
+        const Etcdserverpb__Member *from = list->members[i];
+        const struct member member = {
+            .id = from->id,
+            .learner = from->islearner,
+            .name = from->name,
+            .peer_urls = {(const char *const *)from->peerurls, from->n_peerurls},
+            .client_urls = {(const char *const *)from->clienturls, from->n_clienturls}};
+        chart_add_members(chart, arena, &member, 1);
+        if (from->id == chart->member_id)
+            chart->name = chart_member_name(chart->members[i], arena);
+    }
+    return chart;
+}
+
+static void on_members(void *ctx, const struct client_result *result)
+{
+    struct inquiry *self = ctx;
+    struct arena *arena = &self->doctor->ctl->arena;
+    if (result->status == GRPC_OK)
+        (void)charts_add(&self->doctor->charts,
+                         chart_of_status(self->status, (const void *)result->response, arena));
+    /* etcd refuses this call on a learner, which has answered all the same. */
+    finish(self, &(struct client_result){.status = GRPC_OK});
+}
+
+static void complete_etcd_chart(struct inquiry *self)
+{
+    static const char *const alarms[] = {"NOSPACE", "CORRUPT"};
+    struct ctl *ctl = self->doctor->ctl;
+    const Etcdserverpb__StatusResponse *status = self->status;
+    Doctorpb__Chart *chart = status ? charts_target(&self->doctor->charts, self->link) : NULL;
+    if (!chart || chart->kind != DOCTORPB__KIND__OTHER || chart->syncs)
+        return;
+    chart->is_leaderless = status->leader == 0;
+    for (size_t a = 0; a < COUNT(alarms); a++) {
+        bool is_raised = false;
+        for (size_t i = 0; i < status->n_errors; i++)
+            is_raised |= strstr(status->errors[i], alarms[a]) != NULL;
+        if (is_raised)
+            CHART_ADD(&ctl->arena, chart, alarms, chart_text(&ctl->arena, alarms[a]));
+    }
+    etcd_metrics_fetch(chart, self->link->url, ctl->tls, &ctl->arena);
+}
+
+/* ── The calls ──────────────────────────────────────────────────────────────────────────────── */
+
+static void on_examined(void *ctx, const struct client_result *result)
+{
+    static const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    struct inquiry *self = ctx;
+    const Coraclepb__ExamineResponse *response = (const void *)result->response;
+    /* etcd's learners refuse every call that they do not know to be harmless. */
+    if (result->status == GRPC_UNIMPLEMENTED || (!response && self->status->islearner)) {
+        call(self, &client_cluster_member_list, &list.base, ctl_timeout_ms(self->doctor->ctl),
+             on_members);
+        return;
+    }
+    for (size_t i = 0; response && i < response->n_charts; i++)
+        if (response->charts[i]->kind != DOCTORPB__KIND__CLIENT)
+            (void)charts_add(&self->doctor->charts, response->charts[i]);
+    finish(self, result);
+}
+
+static void on_status(void *ctx, const struct client_result *result)
+{
+    static const Coraclepb__ExamineRequest examine = CORACLEPB__EXAMINE_REQUEST__INIT;
+    struct inquiry *self = ctx;
+    const Etcdserverpb__StatusResponse *status = (const void *)result->response;
+    if (!status || !status->header) {
+        finish(self, result);
+        return;
+    }
+    self->status = status;
+    self->link->member_id = status->header->member_id;
+    const Doctorpb__Chart *known = charts_target(&self->doctor->charts, self->link);
+    if (known && known->is_examined)
+        finish(self, result);
+    else
+        call(self, &client_inspect_examine, &examine.base,
+             ctl_timeout_ms(self->doctor->ctl) + EXAMINE_MS, on_examined);
+}
+
+/* Asks at all links from `first` on. Returns an exit code. */
+static int ask(struct doctor *self, size_t first)
+{
+    static const Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    struct ctl *ctl = self->ctl;
+    unsigned count = (unsigned)(self->own->n_links - first);
+    const char **urls = ARENA_ARRAY(&ctl->arena, const char *, count + 1);
+    struct inquiry *inquiries = ARENA_ARRAY(&ctl->arena, struct inquiry, count);
+    for (unsigned i = 0; i < count; i++) {
+        inquiries[i] = (struct inquiry){self, i, self->own->links[first + i]};
+        urls[i] = inquiries[i].link->url;
+    }
+    int code = ctl_connect(ctl, (struct strings){urls, count});
+    if (code)
+        return code;
+    io_loop_refresh(ctl->loop);
+    self->open_count = count;
+    for (unsigned i = 0; i < count; i++)
+        call(&inquiries[i], &client_maintenance_status, &status.base,
+             duration_ms(ctl->options.dial_timeout_ns) + STATUS_MS, on_status);
+    while (self->open_count > 0)
+        io_loop_run(ctl->loop);
+    for (unsigned i = 0; i < count; i++)
+        complete_etcd_chart(&inquiries[i]);
+    return CTL_OK;
+}
+
+/* ── Where to ask ───────────────────────────────────────────────────────────────────────────── */
+
+static Doctorpb__Link *add_link(struct doctor *self, const char *url)
+{
+    struct arena *arena = &self->ctl->arena;
+    Doctorpb__Link *link = CHART_NEW(arena, Link, link);
+    link->url = chart_text(arena, url);
+    CHART_ADD(arena, self->own, links, link);
+    return link;
+}
+
+/* An endpoint may be given without its scheme. */
+static Doctorpb__Link *find_link(const struct doctor *self, const char *url)
+{
+    const char *slashes = strstr(url, "://");
+    for (size_t i = 0; i < self->own->n_links; i++) {
+        Doctorpb__Link *link = self->own->links[i];
+        if (strcmp(link->url, url) == 0 || (slashes && strcmp(link->url, slashes + 3) == 0))
+            return link;
+    }
+    return NULL;
+}
+
+static bool is_secure(const char *url)
+{
+    return bytes_has_prefix(bytes_str(url), BYTES_LIT("https://")) ||
+           bytes_has_prefix(bytes_str(url), BYTES_LIT("unixs://"));
+}
+
+/* A password that was meant for TLS must not follow the list to a plain URL. And "localhost" in the
+ * list is this host only if the whole cluster is here. */
+static bool may_follow(const struct doctor *self, const Doctorpb__Member *member, const char *url)
+{
+    struct ctl *ctl = self->ctl;
+    const char *first = ctl->options.endpoints.items[0];
+    if (!strstr(first, "://"))
+        first = arena_printf(&ctl->arena, "%s://%s", ctl->tls ? "https" : "http", first);
+    if (is_secure(first) && !is_secure(url))
+        return false;
+    return chart_url_scope(url) == CHART_SCOPE_NETWORK ||
+           (chart_url_scope(first) != CHART_SCOPE_NETWORK &&
+            !chart_urls_leave_host(member->peer_urls, member->n_peer_urls));
+}
+
+static void follow_list(struct doctor *self, const Doctorpb__Chart *list)
+{
+    for (size_t m = 0; m < list->n_members; m++) {
+        const Doctorpb__Member *member = list->members[m];
+        for (size_t i = 0; i < member->n_client_urls && i < CHART_DIALS_MAX; i++) {
+            char *url = member->client_urls[i];
+            Doctorpb__Link *link = find_link(self, url);
+            if (!link && !may_follow(self, member, url))
+                continue;
+            link = link ? link : add_link(self, url);
+            link->url = url;
+            link->name = chart_member_name(member, &self->ctl->arena);
+            link->member_id = member->id;
+        }
+    }
+}
+
+static int report(struct doctor *self)
+{
+    struct findings findings = {.arena = &self->ctl->arena};
+    struct buf AUTO(buf_done) out = {0};
+    doctor_judge(&self->charts, NULL, &findings);
+    CHECK(err_ok(self->ctl->format == FORMAT_JSON ? findings_put_json(&findings, &out)
+                                                  : findings_put_text(&findings, &out)));
+    (void)fwrite(out.data, 1, out.len, stdout);
+    return findings_have_failure(&findings) ? CTL_ERROR : CTL_OK;
+}
+
+int command_run_doctor(struct ctl *ctl, const void *options, struct strings args)
+{
+    struct doctor self = {.ctl = ctl, .own = CHART_NEW(&ctl->arena, Chart, chart)};
+    const struct strings given = ctl->options.endpoints;
+    if (args.count)
+        return ctl_fail(CTL_BAD_ARGS, "doctor takes no arguments");
+    if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON)
+        return ctl_format_unsupported(ctl);
+    self.own->kind = DOCTORPB__KIND__CLIENT;
+    self.own->name = chart_text(&ctl->arena, "etcdctl");
+    self.own->is_examined = true;
+    CHECK(charts_add(&self.charts, self.own));
+    for (unsigned i = 0; i < given.count; i++)
+        add_link(&self, given.items[i])->is_given = true;
+    int code = ask(&self, 0);
+    const Doctorpb__Chart *list = charts_authority(&self.charts);
+    if (list)
+        follow_list(&self, list);
+    if (!code && self.own->n_links > given.count)
+        code = ask(&self, given.count);
+    return code ? code : report(&self);
+}

@@ -1,0 +1,8 @@
+/* The age of the newest snapshot that etcd-backup has made on this host. */
+#pragma once
+
+#include "doctor/judge.h"
+
+/* Looks into the folder that the settings of etcd-backup name. It forks, so call it before the
+ * first thread starts. */
+struct host_backups backups_look(const char *settings_path, struct arena *arena);

@@ -1,0 +1,80 @@
+#include "doctor/charts.h"
+
+static bool is_same_member(const Doctorpb__Chart *a, const Doctorpb__Chart *b)
+{
+    if (a->kind == DOCTORPB__KIND__CLIENT || b->kind == DOCTORPB__KIND__CLIENT)
+        return false;
+    if (a->kind == DOCTORPB__KIND__OTHER || b->kind == DOCTORPB__KIND__OTHER)
+        return a->member_id == b->member_id || strcmp(a->name, b->name) == 0;
+    return a->member_id == b->member_id && a->cluster_id == b->cluster_id &&
+           strcmp(a->name, b->name) == 0 && a->n_peer_urls == b->n_peer_urls &&
+           (a->n_peer_urls == 0 || strcmp(a->peer_urls[0], b->peer_urls[0]) == 0);
+}
+
+static int worth(const Doctorpb__Chart *self)
+{
+    return 4 * (self->kind != DOCTORPB__KIND__OTHER) + 2 * self->is_examined +
+           (self->n_members > 0);
+}
+
+Doctorpb__Chart *charts_add(struct charts *self, Doctorpb__Chart *chart)
+{
+    if (!chart_is_bounded(chart))
+        return NULL;
+    for (size_t i = 0; i < self->count; i++) {
+        if (!is_same_member(self->items[i], chart))
+            continue;
+        if (worth(chart) > worth(self->items[i]))
+            self->items[i] = chart;
+        return self->items[i];
+    }
+    if (self->count == CHARTS_MAX)
+        return NULL;
+    size_t at = self->count++;
+    for (; at > 0 && strcmp(self->items[at - 1]->name, chart->name) > 0; at--)
+        self->items[at] = self->items[at - 1];
+    self->items[at] = chart;
+    return chart;
+}
+
+bool chart_runs(const Doctorpb__Chart *self)
+{
+    return self->kind == DOCTORPB__KIND__MEMBER || self->kind == DOCTORPB__KIND__OTHER;
+}
+
+bool chart_is_target(const Doctorpb__Chart *self, const Doctorpb__Link *link)
+{
+    return self->kind != DOCTORPB__KIND__CLIENT &&
+           ((link->member_id && link->member_id == self->member_id) ||
+            (link->name[0] && strcmp(link->name, self->name) == 0));
+}
+
+const Doctorpb__Member *chart_find_listed(const Doctorpb__Chart *self, const Doctorpb__Chart *other)
+{
+    for (size_t m = 0; m < self->n_members; m++)
+        for (size_t i = 0; i < self->members[m]->n_peer_urls; i++)
+            for (size_t j = 0; j < other->n_peer_urls; j++)
+                if (strcmp(self->members[m]->peer_urls[i], other->peer_urls[j]) == 0)
+                    return self->members[m];
+    return NULL;
+}
+
+Doctorpb__Chart *charts_target(const struct charts *self, const Doctorpb__Link *link)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (chart_is_target(self->items[i], link))
+            return self->items[i];
+    return NULL;
+}
+
+const Doctorpb__Chart *charts_authority(const struct charts *self)
+{
+    const Doctorpb__Chart *best = NULL;
+    for (size_t i = 0; i < self->count; i++) {
+        const Doctorpb__Chart *chart = self->items[i];
+        if (chart_runs(chart) && chart->n_members &&
+            (!best || (best->is_leaderless && !chart->is_leaderless)))
+            best = chart;
+    }
+    return best;
+}

@@ -1,0 +1,14 @@
+/* What the metrics of an etcd member add to its chart: quota, size, leader and syncs.
+ * Thread: any.  Owns: nothing. */
+#pragma once
+
+#include "peer/chart.h"
+
+struct tls_context;
+
+/* Takes Prometheus' text form. Lines that make no sense are passed over. */
+void etcd_metrics_read(Doctorpb__Chart *chart, struct bytes page, struct arena *arena);
+/* Fetches the page from a client URL, and blocks meanwhile. If that fails, the chart stays as it
+ * is. tls may be NULL. */
+void etcd_metrics_fetch(Doctorpb__Chart *chart, const char *url, struct tls_context *tls,
+                        struct arena *arena);

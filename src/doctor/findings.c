@@ -1,0 +1,101 @@
+#include "doctor/findings.h"
+
+#include "wire/json.h"
+#include "wire/utf8.h"
+
+#define TEXT_BYTES_MAX 1000
+
+static const char *const level_names[] = {[FINDING_OK] = "ok",
+                                          [FINDING_UNKNOWN] = "unknown",
+                                          [FINDING_WARN] = "warn",
+                                          [FINDING_FAIL] = "fail"};
+
+/* Control codes, line separators, and the marks that change the direction of writing. */
+static bool is_obeyed(uint32_t rune)
+{
+    return rune < ' ' || (rune >= 0x7f && rune < 0xa0) || rune == 0x61c || rune == 0x200e ||
+           rune == 0x200f || (rune >= 0x2028 && rune <= 0x202e) ||
+           (rune >= 0x2066 && rune <= 0x2069);
+}
+
+const char *findings_tame(struct arena *arena, const char *text)
+{
+    char out[TEXT_BYTES_MAX + 4];
+    size_t len = 0;
+    struct bytes rest = bytes_str(text ? text : "");
+    while (rest.len && len < TEXT_BYTES_MAX) {
+        uint32_t rune;
+        unsigned step = utf8_next(rest, &rune);
+        len += utf8_put((uint8_t *)out + len, step && !is_obeyed(rune) ? rune : '?');
+        rest = bytes_skip(rest, step ? step : 1);
+    }
+    return arena_printf(arena, "%.*s%s", (int)len, out, rest.len ? "…" : "");
+}
+
+static bool is_known(const struct findings *self, const struct finding *finding)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (strcmp(self->items[i]->subject, finding->subject) == 0 &&
+            strcmp(self->items[i]->text, finding->text) == 0)
+            return true;
+    return false;
+}
+
+void findings_add(struct findings *self, struct finding finding)
+{
+    if (!self->items)
+        self->items = ARENA_ARRAY(self->arena, struct finding *, FINDINGS_MAX);
+    if (self->count == FINDINGS_MAX) {
+        struct finding *last = self->items[FINDINGS_MAX - 1];
+        *last = (struct finding){finding.level > last->level ? finding.level : last->level, "more",
+                                 "doctor", "further findings are left out", ""};
+        return;
+    }
+    finding.subject = findings_tame(self->arena, finding.subject);
+    finding.text = findings_tame(self->arena, finding.text);
+    finding.remedy = findings_tame(self->arena, finding.remedy);
+    if (is_known(self, &finding))
+        return;
+    self->items[self->count] = ARENA_NEW(self->arena, struct finding);
+    *self->items[self->count++] = finding;
+}
+
+bool findings_have_failure(const struct findings *self)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->items[i]->level == FINDING_FAIL)
+            return true;
+    return false;
+}
+
+err findings_put_text(const struct findings *self, struct buf *out)
+{
+    for (size_t i = 0; i < self->count; i++) {
+        const struct finding *finding = self->items[i];
+        TRY(buf_printf(out, "%-4s  %s  %s%s%s\n", level_names[finding->level], finding->subject,
+                       finding->text, finding->remedy[0] ? ". " : "", finding->remedy));
+    }
+    return OK;
+}
+
+static err put_field(struct buf *out, const char *before, const char *text)
+{
+    TRY(buf_append(out, bytes_str(before)));
+    return wire_json_write_string(bytes_str(text), WIRE_JSON_GO, out);
+}
+
+err findings_put_json(const struct findings *self, struct buf *out)
+{
+    TRY(buf_printf(out, "{\"failed\":%s,\"findings\":[",
+                   findings_have_failure(self) ? "true" : "false"));
+    for (size_t i = 0; i < self->count; i++) {
+        const struct finding *finding = self->items[i];
+        TRY(put_field(out, i ? ",{\"level\":" : "{\"level\":", level_names[finding->level]));
+        TRY(put_field(out, ",\"rule\":", finding->rule));
+        TRY(put_field(out, ",\"subject\":", finding->subject));
+        TRY(put_field(out, ",\"text\":", finding->text));
+        TRY(put_field(out, ",\"remedy\":", finding->remedy));
+        TRY(buf_printf(out, "}"));
+    }
+    return buf_printf(out, "]}\n");
+}

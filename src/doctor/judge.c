@@ -1,0 +1,20 @@
+#include "doctor/judge_internal.h"
+
+static const struct {
+    const char *name;
+    const char *(*run)(const struct judge *self);
+} subjects[] = {{"settings", judge_settings},   {"ports", judge_ports},
+                {"agreement", judge_agreement}, {"clocks", judge_clocks},
+                {"disk", judge_disk},           {"upkeep", judge_upkeep}};
+
+void doctor_judge(const struct charts *charts, const struct host_facts *host, struct findings *out)
+{
+    const struct judge self = {.charts = charts, .host = host, .out = out, .arena = out->arena};
+    for (size_t i = 0; i < sizeof(subjects) / sizeof(subjects[0]); i++) {
+        size_t before = out->count;
+        const char *name = subjects[i].name, *sound = subjects[i].run(&self);
+        if (out->count == before)
+            judge_say(&self, sound ? FINDING_OK : FINDING_UNKNOWN, name, name,
+                      sound ? sound : "not checked", NULL);
+    }
+}

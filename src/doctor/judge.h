@@ -1,0 +1,48 @@
+/* Turns facts into findings. These rules use no clock, file or socket.
+ * Thread: any.  Owns: nothing. */
+#pragma once
+
+#include "doctor/charts.h"
+#include "doctor/findings.h"
+
+#define HOST_NOTES_MAX 16
+
+struct host_notes {
+    const char *items[HOST_NOTES_MAX];
+    size_t count;
+};
+
+enum host_clock { HOST_CLOCK_UNKNOWN, HOST_CLOCK_SYNCHRONISED, HOST_CLOCK_ADRIFT };
+
+struct host_backups {
+    const char *folder; /* NULL: nobody has looked */
+    bool is_unreadable;
+    bool has_snapshot;
+    int64_t age_s, age_max_s; /* of the newest one */
+};
+
+/* What only `etcd doctor` can know: the facts of its own host that no chart has. A text is NULL if
+ * there is nothing to say. */
+struct host_facts {
+    const char *name;
+    const char *source;          /* of the settings, for remedies */
+    const char *user;            /* as whom files were opened */
+    struct host_notes refusals;  /* with which a start would end */
+    struct host_notes notices;   /* of which a start would warn */
+    struct host_notes unchecked; /* why a check of a start could not be made */
+    /* What the settings say. NULL if they cannot be used. */
+    const Doctorpb__Chart *planned;
+    const Doctorpb__Chart *running; /* the member that runs here */
+    const char *busy_port;          /* why the doctor cannot have a port, if no member answers */
+    const char *blocked_path;       /* that the user cannot write */
+    const char *untried_disk;       /* why no trial file was synced */
+    const char *uncertified_url;    /* advertised to clients, and not in the certificate */
+    bool is_log_locked;             /* a member runs, whether it answers or not */
+    bool has_waited;                /* --wait: the other hosts should have answered */
+    enum host_clock clock;
+    struct host_backups backups;
+};
+
+/* Adds findings, subject by subject, and one `ok` for each subject that has none. Charts must have
+ * come through charts_add. host is NULL for `etcdctl doctor`. */
+void doctor_judge(const struct charts *charts, const struct host_facts *host, struct findings *out);

@@ -1,0 +1,216 @@
+/* What must be equal on all members. */
+#include "doctor/judge_internal.h"
+
+#include "state/origin.h"
+
+#include <inttypes.h>
+
+/* What a difference leads to. Any other setting of a chart gets a plain warning. */
+static const struct {
+    const char *flag;
+    enum finding_level level;
+    const char *harm;
+} harms[] = {
+    {"heartbeat-interval", FINDING_WARN, "a member may give up a sound leader"},
+    {"election-timeout", FINDING_WARN, "a member may give up a sound leader"},
+    {"quota-backend-bytes", FINDING_WARN, "the smallest quota stops all writes"},
+    {"max-request-bytes", FINDING_WARN, "a request may pass at one member and fail at another"},
+    {"max-txn-ops", FINDING_WARN, "a request may pass at one member and fail at another"},
+    {"max-learners", FINDING_FAIL, "the members may disagree on a new learner"},
+    {"auto-compaction-retention", FINDING_WARN, "the history depends on who leads"},
+    {"auth-token", FINDING_FAIL, "a login at one member is not valid at another"},
+    {"client-cert-auth", FINDING_WARN, "a certificate names a user only at some members"},
+};
+
+/* NULL: the chart does not say. */
+typedef const char *value_fn(const struct judge *self, const Doctorpb__Chart *chart,
+                             const char *flag);
+
+static const char *setting_of(const struct judge *self, const Doctorpb__Chart *chart,
+                              const char *flag)
+{
+    if (strcmp(flag, "quota-backend-bytes") == 0) /* etcd tells this one too */
+        return chart->quota_bytes ? TEXT(self, "%" PRId64, chart->quota_bytes) : NULL;
+    return chart_setting(chart, flag);
+}
+
+/* Major and minor. */
+static const char *version_of(const struct judge *self, const Doctorpb__Chart *chart,
+                              const char *unused)
+{
+    const char *dot = strchr(chart->version, '.');
+    return dot ? TEXT(self, "%.*s", (int)(dot + 1 - chart->version + strcspn(dot + 1, ".")),
+                      chart->version)
+               : NULL;
+}
+
+/* "1000 on etcd1, etcd2; 5000 on etcd3", or NULL if all that say have the same value. */
+static const char *difference(const struct judge *self, value_fn *value_of, const char *flag)
+{
+    const char *values[CHARTS_MAX], *owners[CHARTS_MAX], *text = "";
+    size_t count = 0;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        const char *value = value_of(self, chart, flag);
+        size_t at = 0;
+        if (!value)
+            continue;
+        while (at < count && strcmp(values[at], value) != 0)
+            at++;
+        owners[at] = judge_list(self, at < count ? owners[at] : NULL, chart->name);
+        values[at] = value;
+        count += at == count;
+    }
+    for (size_t i = 0; i < count; i++)
+        text = TEXT(self, "%.1000s%s%.200s on %s", text, i ? "; " : "", values[i], owners[i]);
+    return count > 1 ? text : NULL;
+}
+
+static void judge_setting(const struct judge *self, const char *flag)
+{
+    const char *text = difference(self, setting_of, flag);
+    enum finding_level level = FINDING_WARN;
+    if (!text)
+        return;
+    for (size_t i = 0; i < sizeof(harms) / sizeof(harms[0]); i++) {
+        if (strcmp(harms[i].flag, flag) == 0) {
+            level = harms[i].level;
+            text = TEXT(self, "%s, so %s", text, harms[i].harm);
+        }
+    }
+    judge_say(self, level, "differs", TEXT(self, "--%s", flag), text,
+              "Set the same value on all members.");
+}
+
+/* ── One cluster ────────────────────────────────────────────────────────────────────────────── */
+
+/* A chart of the cluster that most members belong to. One with a leader wins a tie. */
+static const Doctorpb__Chart *main_chart(const struct charts *charts)
+{
+    const Doctorpb__Chart *best = NULL;
+    size_t best_weight = 0;
+    for (size_t i = 0; i < charts->count; i++) {
+        const Doctorpb__Chart *chart = charts->items[i];
+        size_t weight = chart_runs(chart) + (chart_runs(chart) && !chart->is_leaderless);
+        for (size_t j = 0; j < charts->count; j++)
+            if (charts->items[j]->cluster_id == chart->cluster_id &&
+                !origins_differ(origin_parse(bytes_str(charts->items[j]->origin)),
+                                origin_parse(bytes_str(chart->origin))))
+                weight += 3;
+        if (chart->cluster_id && weight > best_weight) {
+            best = chart;
+            best_weight = weight;
+        }
+    }
+    return best;
+}
+
+static bool differ(const char *a, const char *b)
+{
+    return a[0] && b[0] && strcmp(a, b) != 0;
+}
+
+static void judge_other_cluster(const struct judge *self, const Doctorpb__Chart *chart,
+                                const Doctorpb__Chart *most)
+{
+    const char *cause = chart->has_data ? "its data directory comes from another first start"
+                                        : "that cluster was founded with other settings";
+    const char *remedy = "Check --data-dir.";
+    if (differ(chart->token_fingerprint, most->token_fingerprint)) {
+        cause = "--initial-cluster-token differs";
+        remedy = "Set the same token on all members.";
+    } else if (differ(chart->initial_cluster, most->initial_cluster)) {
+        cause = TEXT(self, "--initial-cluster is %s, and on %s it is %s", chart->initial_cluster,
+                     most->name, most->initial_cluster);
+        remedy = "Set the same list on all members.";
+    } else if (!chart->has_data) {
+        remedy = "To join it, run `etcdctl member add`.";
+    }
+    if (chart->has_data)
+        remedy = TEXT(self,
+                      "%s If %s holds no data that you need, stop it, move its data directory "
+                      "away, and start it.",
+                      remedy, chart->name);
+    judge_say(self, FINDING_FAIL, "cluster-id", chart->name,
+              TEXT(self, "%s another cluster than %s: %s",
+                   chart->has_data ? "belongs to" : "would found", most->name, cause),
+              remedy);
+}
+
+static void judge_cluster(const struct judge *self, const Doctorpb__Chart *chart,
+                          const Doctorpb__Chart *most)
+{
+    struct origin ours = origin_parse(bytes_str(chart->origin));
+    struct origin theirs = origin_parse(bytes_str(most->origin));
+    char a[ORIGIN_TEXT_BYTES], b[ORIGIN_TEXT_BYTES];
+    if (chart->cluster_id && chart->cluster_id != most->cluster_id)
+        judge_other_cluster(self, chart, most);
+    else if (origins_differ(ours, theirs))
+        judge_say(self, FINDING_FAIL, "origin", chart->name,
+                  TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
+                       origin_describe(theirs, b)),
+                  "Restore all members from one file, or replace this member.");
+}
+
+/* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
+
+static void judge_gaps(const struct judge *self)
+{
+    const char *others = NULL, *secrets = NULL, *absent = NULL;
+    const Doctorpb__Chart *list = charts_authority(self->charts);
+    size_t secret_count = 0;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        const char *token = chart_setting(chart, "auth-token");
+        if (chart->kind == DOCTORPB__KIND__OTHER)
+            others = judge_list(self, others, chart->name);
+        if (token && bytes_has_prefix(bytes_str(token), BYTES_LIT("jwt HS"))) {
+            secrets = judge_list(self, secrets, chart->name);
+            secret_count++;
+        }
+        if (!list && chart->kind == DOCTORPB__KIND__STAND_IN)
+            list = chart;
+    }
+    for (size_t i = 0; list && i < list->n_members; i++) {
+        const Doctorpb__Link link = {.member_id = list->members[i]->id,
+                                     .name = chart_member_name(list->members[i], self->arena)};
+        if (!charts_target(self->charts, &link))
+            absent = judge_list(self, absent, link.name);
+    }
+    if (absent)
+        judge_say(self, FINDING_UNKNOWN, "unheard", absent,
+                  "no answer, so settings, clock and disk are not checked", NULL);
+    if (others)
+        judge_say(self, FINDING_UNKNOWN, "etcd", others,
+                  "etcd and older releases do not tell their settings, disks and certificates",
+                  "Compare the settings by hand.");
+    if (secret_count > 1)
+        judge_say(self, FINDING_UNKNOWN, "shared-secret", secrets,
+                  "the tokens' shared secret is never sent, so it is not compared",
+                  "Compare the key files by hand.");
+}
+
+const char *judge_agreement(const struct judge *self)
+{
+    const Doctorpb__Chart *most = main_chart(self->charts), *fullest = NULL;
+    size_t member_count = 0;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        if (most)
+            judge_cluster(self, chart, most);
+        if (!fullest || chart->n_settings > fullest->n_settings)
+            fullest = chart;
+        member_count += chart->kind != DOCTORPB__KIND__CLIENT;
+    }
+    judge_setting(self, "quota-backend-bytes");
+    for (size_t i = 0; fullest && i < fullest->n_settings; i++)
+        judge_setting(self, fullest->settings[i]->flag);
+    const char *versions = difference(self, version_of, NULL);
+    if (versions)
+        judge_say(self, FINDING_WARN, "version", "versions", versions,
+                  "Finish the upgrade; until then the cluster works as the oldest version does.");
+    judge_gaps(self);
+    return member_count > 1 ? TEXT(self, "%zu members have the same settings", member_count)
+           : member_count   ? "there is one member"
+                            : NULL;
+}

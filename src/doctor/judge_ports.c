@@ -1,0 +1,408 @@
+/* Who reaches whom. Members that fail at one URL in the same way share a line. */
+#include "doctor/judge_internal.h"
+
+#include "base/url.h"
+#include "io/address.h"
+#include "peer/visit.h"
+
+#include <inttypes.h>
+
+#define OPEN DOCTORPB__OUTCOME__OPEN
+
+/* All links to one URL that have ended alike. */
+struct fault {
+    const Doctorpb__Link *link;    /* the first */
+    const Doctorpb__Chart *from;   /* its owner */
+    const Doctorpb__Chart *target; /* NULL: it has answered nobody */
+    const char *sources;
+    const char *reached_by; /* NULL: nobody else reaches the URL */
+    const char *host;       /* for people: the member's name */
+    const char *port;
+    bool way_back_works;
+};
+
+static bool parse(const struct judge *self, const char *text, struct url *ret_url)
+{
+    const char *unused;
+    return err_ok(url_parse(self->arena, bytes_str(text), ret_url, &unused));
+}
+
+static const Doctorpb__Link *link_to(const Doctorpb__Chart *chart, const char *url)
+{
+    for (size_t i = 0; i < chart->n_links; i++)
+        if (strcmp(chart->links[i]->url, url) == 0)
+            return chart->links[i];
+    return NULL;
+}
+
+static bool reaches_peer_port(const Doctorpb__Chart *from, const Doctorpb__Chart *to)
+{
+    for (size_t i = 0; i < from->n_links; i++)
+        if (from->links[i]->is_peer && from->links[i]->outcome == OPEN &&
+            chart_is_target(to, from->links[i]))
+            return true;
+    return false;
+}
+
+/* ── Failed links ───────────────────────────────────────────────────────────────────────────── */
+
+/* A member need not reach itself at its public address, as behind NAT. So its own link counts only
+ * if nobody else has tried. */
+static bool counts(const struct judge *self, const Doctorpb__Chart *from,
+                   const Doctorpb__Link *link)
+{
+    if (!chart_is_target(from, link))
+        return true;
+    for (size_t i = 0; i < self->charts->count; i++)
+        if (self->charts->items[i] != from && link_to(self->charts->items[i], link->url))
+            return false;
+    return true;
+}
+
+/* False if an earlier chart has the same fault, and has told it. */
+static bool gather(const struct judge *self, struct fault *fault)
+{
+    const Doctorpb__Link *first = fault->link;
+    fault->way_back_works = fault->target && first->is_peer;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        const Doctorpb__Link *link = link_to(chart, first->url);
+        if (!link || !counts(self, chart, link))
+            continue;
+        if (link->outcome == OPEN)
+            fault->reached_by = judge_list(self, fault->reached_by, chart->name);
+        if (link->outcome != first->outcome || strcmp(link->detail, first->detail) != 0)
+            continue;
+        if (!fault->sources && chart != fault->from)
+            return false;
+        fault->sources = judge_list(self, fault->sources, chart->name);
+        fault->way_back_works = fault->way_back_works && reaches_peer_port(fault->target, chart);
+    }
+    return true;
+}
+
+static bool has_never_started(const struct judge *self, const Doctorpb__Link *link)
+{
+    const Doctorpb__Chart *cluster = charts_authority(self->charts);
+    for (size_t i = 0; cluster && i < cluster->n_members; i++)
+        if (cluster->members[i]->id == link->member_id)
+            return !cluster->members[i]->name[0];
+    return false;
+}
+
+/* Before the first start, and without --wait, nothing is expected to listen. */
+static bool is_too_early(const struct judge *self, const struct fault *fault)
+{
+    const struct host_facts *host = self->host;
+    return fault->link->outcome == DOCTORPB__OUTCOME__REFUSED && !fault->target && host &&
+           !host->has_waited && host->planned && !host->planned->has_data && !host->running &&
+           !charts_authority(self->charts);
+}
+
+static const char *firewall_remedy(const struct judge *self, const struct fault *fault)
+{
+    if (fault->reached_by)
+        return TEXT(self, "Let %s through the firewalls to port %s of %s.", fault->sources,
+                    fault->port, fault->host);
+    if (fault->target)
+        return TEXT(self, "Open port %s on %s.", fault->port, fault->host);
+    return TEXT(self, "Check that %s is up and has this address, and open port %s there.",
+                fault->host, fault->port);
+}
+
+static const char *refusal_remedy(const struct judge *self, const struct fault *fault)
+{
+    if (fault->reached_by)
+        return firewall_remedy(self, fault);
+    if (fault->target)
+        return TEXT(self, "Check the listen URLs of %s, and whether its firewall rejects port %s.",
+                    fault->host, fault->port);
+    if (has_never_started(self, fault->link))
+        return TEXT(self,
+                    "It was added and has never run. Start it, or run `etcdctl member remove "
+                    "%" PRIx64 "`.",
+                    fault->link->member_id);
+    return TEXT(self, "Start the member on %s, or run `etcd doctor` there.", fault->host);
+}
+
+static const char *tls_remedy(const struct judge *self, const struct fault *fault)
+{
+    const char *detail = fault->link->detail;
+    if (strstr(detail, "is valid for") || strstr(detail, "IP SANs") || strstr(detail, "any names"))
+        return TEXT(self, "Give %s a certificate that names this address.", fault->host);
+    if (strstr(detail, "authority"))
+        return "Use certificates of one authority, and trust it on both ends.";
+    if (strstr(detail, "expired") || strstr(detail, "not yet valid"))
+        return "Renew the certificate, or set the clock.";
+    if (strstr(detail, "http://") || strstr(detail, "no peer TLS"))
+        return "Use the same scheme, http or https, on both ends.";
+    return "Compare the TLS settings of both ends: see docs/security.md.";
+}
+
+static const char *closed_remedy(const struct judge *self, const struct fault *fault)
+{
+    if (bytes_has_prefix(bytes_str(fault->link->url), BYTES_LIT("https")))
+        return TEXT(self,
+                    "The certificate of %s must name the address that it dials from; the log "
+                    "of %s says more.",
+                    fault->sources, fault->host);
+    return TEXT(self, "If %s listens on https, put https into this URL.", fault->host);
+}
+
+static struct finding describe(const struct judge *self, const struct fault *fault)
+{
+    const Doctorpb__Link *link = fault->link;
+    const char *host = fault->host;
+    switch (link->outcome) {
+    case DOCTORPB__OUTCOME__REFUSED:
+        return (struct finding){
+            .rule = "refused", .text = "connection refused", .remedy = refusal_remedy(self, fault)};
+    case DOCTORPB__OUTCOME__SILENT:
+        return (struct finding){.rule = "silent",
+                                .text = TEXT(self, "no answer in %u s", VISIT_TIMEOUT_MS / 1000),
+                                .remedy = firewall_remedy(self, fault)};
+    case DOCTORPB__OUTCOME__NO_ROUTE:
+        return (struct finding){.rule = "no-route",
+                                .text = "no route to the host",
+                                .remedy = firewall_remedy(self, fault)};
+    case DOCTORPB__OUTCOME__NO_NAME:
+        return (struct finding){.rule = "no-name",
+                                .text = TEXT(self, "the name in %s has no address", link->url),
+                                .remedy = "Enter it in DNS or /etc/hosts, or use an address."};
+    case DOCTORPB__OUTCOME__TLS:
+        return (struct finding){
+            .rule = "tls", .text = link->detail, .remedy = tls_remedy(self, fault)};
+    case DOCTORPB__OUTCOME__CLOSED:
+        return (struct finding){.rule = "closed",
+                                .text = "connects, and is cut off without an answer",
+                                .remedy = closed_remedy(self, fault)};
+    case DOCTORPB__OUTCOME__MUTE:
+        return (struct finding){
+            .rule = "mute",
+            .text = "connects, and gets no answer",
+            .remedy = TEXT(self, "%s is frozen or overloaded%s. Run `etcd doctor` there.", host,
+                           link->is_peer ? ", or large packets are lost" : ", or has no majority")};
+    case DOCTORPB__OUTCOME__STRANGER:
+        return (struct finding){
+            .rule = "stranger",
+            .text = TEXT(self, "is no member's peer port: %s", link->detail),
+            .remedy = "Check the URL's scheme and port; clients have another port than members."};
+    case DOCTORPB__OUTCOME__DENIED:
+        return (struct finding){
+            .rule = "denied",
+            .text = link->detail,
+            .remedy =
+                "Log in as a user with the role root, or run `etcd doctor` on a member's host."};
+    case DOCTORPB__OUTCOME__STARTING:
+        return (struct finding){.rule = "starting",
+                                .text = "answers that it is no member yet",
+                                .remedy =
+                                    TEXT(self, "The log of %s says what it waits for.", host)};
+    case DOCTORPB__OUTCOME__OPEN:
+    case DOCTORPB__OUTCOME__UNTRIED:
+    case _DOCTORPB__OUTCOME_IS_INT_SIZE:
+        break;
+    }
+    return (struct finding){.rule = "untried", .text = TEXT(self, "not tried: %s", link->detail)};
+}
+
+/* Members need each other's peer ports. A client port matters once nobody reaches it. */
+static enum finding_level level_of(const struct judge *self, const struct fault *fault)
+{
+    const Doctorpb__Link *link = fault->link;
+    if (link->outcome >= DOCTORPB__OUTCOME__UNTRIED)
+        return FINDING_UNKNOWN;
+    if (chart_is_target(fault->from, link))
+        return FINDING_WARN;
+    if (link->is_peer)
+        return fault->target && reaches_peer_port(fault->from, fault->target) ? FINDING_WARN
+                                                                              : FINDING_FAIL;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Link *other = link_to(self->charts->items[i], link->url);
+        if (other && other->is_given && other->outcome == link->outcome)
+            return FINDING_FAIL;
+    }
+    return fault->reached_by ? FINDING_WARN : FINDING_FAIL;
+}
+
+/* One line is enough for a member that is down. A firewall may hide two ports, so both are named.
+ */
+static bool repeats_peer_fault(const struct fault *fault)
+{
+    const Doctorpb__Link *link = fault->link;
+    if (link->is_peer || fault->target || link->outcome == DOCTORPB__OUTCOME__SILENT)
+        return false;
+    for (size_t i = 0; i < fault->from->n_links; i++) {
+        const Doctorpb__Link *peer = fault->from->links[i];
+        if (peer->is_peer && peer->outcome == link->outcome && strcmp(peer->name, link->name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void judge_failed_link(const struct judge *self, const Doctorpb__Chart *from,
+                              const Doctorpb__Link *link)
+{
+    struct fault fault = {.link = link, .from = from, .target = charts_target(self->charts, link)};
+    struct url url;
+    if (!gather(self, &fault) || !fault.sources || repeats_peer_fault(&fault))
+        return;
+    bool has_port = parse(self, link->url, &url) && url.port;
+    fault.host = link->name[0] ? link->name : has_port ? url.host : link->url;
+    fault.port = has_port ? TEXT(self, "%u", url.port) : link->url;
+    struct finding finding = describe(self, &fault);
+    finding.level = level_of(self, &fault);
+    finding.subject = has_port && link->name[0]
+                          ? TEXT(self, "%s → %s:%s", fault.sources, fault.host, fault.port)
+                          : TEXT(self, "%s → %s", fault.sources, link->url);
+    if (fault.reached_by && link->outcome <= DOCTORPB__OUTCOME__NO_NAME)
+        finding.text = TEXT(self, "%s; it is open to %s", finding.text, fault.reached_by);
+    if (fault.way_back_works)
+        finding.text = TEXT(self, "%s; the way back works", finding.text);
+    if (is_too_early(self, &fault))
+        finding = (struct finding){FINDING_UNKNOWN, "refused", finding.subject,
+                                   "nothing listens there yet",
+                                   "Run `etcd doctor --wait 2m` on all hosts at once."};
+    findings_add(self->out, finding);
+}
+
+/* ── Listeners ──────────────────────────────────────────────────────────────────────────────── */
+
+static bool is_other_address(const struct url *listen, const struct url *advertised)
+{
+    struct io_address a, b;
+    return chart_url_scope(listen->text) == CHART_SCOPE_NETWORK &&
+           err_ok(io_address_parse(listen->host, 0, &a)) &&
+           err_ok(io_address_parse(advertised->host, 0, &b)) && !io_address_equal(&a, &b);
+}
+
+/* Why no listener takes what is sent to the URL; NULL if one does. Of several reasons, that of the
+ * listener that comes nearest. */
+static const char *listener_fault(const struct judge *self, const struct url *advertised,
+                                  char *const *listen_urls, size_t count)
+{
+    const char *const faults[] = {
+        "listens on no such port", "listens on loopback only", "listens on another address",
+        url_is_secure(advertised) ? "listens without TLS" : "listens with TLS"};
+    size_t nearest = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct url url;
+        if (!parse(self, listen_urls[i], &url) || url.port != advertised->port)
+            continue;
+        size_t fault = chart_url_scope(url.text) == CHART_SCOPE_OWN_HOST &&
+                               chart_url_scope(advertised->text) == CHART_SCOPE_NETWORK
+                           ? 1
+                       : is_other_address(&url, advertised) ? 2
+                                                            : 3;
+        if (fault == 3 && url_is_secure(&url) == url_is_secure(advertised))
+            return NULL;
+        nearest = fault > nearest ? fault : nearest;
+    }
+    return faults[nearest];
+}
+
+/* A relay or a container's port may stand between the two URLs. So a difference is a fault only
+ * while nobody gets through. */
+static void judge_listener(const struct judge *self, const Doctorpb__Chart *chart, const char *text,
+                           bool is_peer)
+{
+    struct url url;
+    if (!parse(self, text, &url) || !url.port)
+        return;
+    const char *fault =
+        is_peer
+            ? listener_fault(self, &url, chart->listen_peer_urls, chart->n_listen_peer_urls)
+            : listener_fault(self, &url, chart->listen_client_urls, chart->n_listen_client_urls);
+    bool has_failed = false;
+    for (size_t i = 0; fault && i < self->charts->count; i++) {
+        const Doctorpb__Chart *from = self->charts->items[i];
+        const Doctorpb__Link *link = link_to(from, text);
+        if (!link || !counts(self, from, link))
+            continue;
+        /* Members only connect to a client port, and learn nothing of its scheme. */
+        bool proves = is_peer || from->kind == DOCTORPB__KIND__CLIENT || !strstr(fault, "TLS");
+        if (link->outcome == OPEN && proves)
+            return;
+        has_failed |= link->outcome != OPEN;
+    }
+    if (fault)
+        judge_say(self, has_failed ? FINDING_FAIL : FINDING_WARN, "listener", chart->name,
+                  TEXT(self, "advertises %s, and %s", text, fault),
+                  TEXT(self, "Put this URL into --listen-%s-urls.", is_peer ? "peer" : "client"));
+}
+
+/* ── Addresses ──────────────────────────────────────────────────────────────────────────────── */
+
+/* --initial-advertise-peer-urls does not change the member list after the first start. */
+static void judge_moved(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    if (chart->kind != DOCTORPB__KIND__MEMBER || chart_find_listed(chart, chart))
+        return;
+    for (size_t i = 0; i < chart->n_links && chart->n_peer_urls; i++) {
+        const Doctorpb__Link *link = chart->links[i];
+        if (link->is_peer && link->member_id == chart->member_id && link->outcome != OPEN)
+            judge_say(self, FINDING_FAIL, "moved", chart->name,
+                      TEXT(self, "advertises %s, and the member list has %s", chart->peer_urls[0],
+                           link->url),
+                      TEXT(self, "Run `etcdctl member update %" PRIx64 " --peer-urls URL`.",
+                           chart->member_id));
+    }
+}
+
+static size_t judge_links(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    size_t open_count = 0;
+    for (size_t i = 0; i < chart->n_links; i++) {
+        const Doctorpb__Link *link = chart->links[i];
+        if (link->usurper[0])
+            judge_say(self, FINDING_FAIL, "wrong-member", link->url,
+                      TEXT(self, "should be %s, and another member answers, named %s", link->name,
+                           link->usurper),
+                      "Give that host its own --name, address and data directory.");
+        if (!counts(self, chart, link))
+            continue;
+        if (link->outcome == OPEN)
+            open_count++;
+        else
+            judge_failed_link(self, chart, link);
+    }
+    return open_count;
+}
+
+static void judge_own_ports(const struct judge *self, const struct host_facts *host)
+{
+    if (host->busy_port)
+        judge_say(self, FINDING_FAIL, "port-in-use", host->name,
+                  TEXT(self, "%s, and no member answers at its peer URL", host->busy_port),
+                  "Find the process with `ss -tlnp`.");
+    else if (host->planned && host->planned->has_data && !host->running && !host->is_log_locked)
+        judge_say(self, host->has_waited ? FINDING_WARN : FINDING_FAIL, "stopped", host->name,
+                  "has data, and does not run",
+                  "Start it. If it ends again, `journalctl -u etcd` says why.");
+}
+
+const char *judge_ports(const struct judge *self)
+{
+    size_t open_count = 0;
+    const char *unexamined = NULL;
+    if (self->host)
+        judge_own_ports(self, self->host);
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        judge_moved(self, chart);
+        for (size_t u = 0; u < chart->n_peer_urls; u++)
+            judge_listener(self, chart, chart->peer_urls[u], true);
+        for (size_t u = 0; u < chart->n_client_urls; u++)
+            judge_listener(self, chart, chart->client_urls[u], false);
+    }
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        open_count += judge_links(self, chart);
+        if (!chart->is_examined)
+            unexamined = judge_list(self, unexamined, chart->name);
+    }
+    if (unexamined)
+        judge_say(self, FINDING_UNKNOWN, "untried", TEXT(self, "%s → others", unexamined),
+                  "no report on these links", "Run `etcd doctor` there.");
+    return open_count ? TEXT(self, "%s open", judge_count(self, open_count, "link")) : NULL;
+}

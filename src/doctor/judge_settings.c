@@ -1,0 +1,159 @@
+/* Settings that are wrong by themselves, or that do not fit the cluster that runs. */
+#include "doctor/judge_internal.h"
+
+#include <inttypes.h>
+
+#define SEE_REPLACE "Put its data back, or replace the member: see docs/drills.md."
+
+/* ── This host ──────────────────────────────────────────────────────────────────────────────── */
+
+static void judge_start(const struct judge *self, const struct host_facts *host)
+{
+    const char *correct = TEXT(self, "Correct %s.", host->source);
+    for (size_t i = 0; i < host->refusals.count; i++)
+        judge_say(self, FINDING_FAIL, "start", host->name,
+                  TEXT(self, "would not start: %s", host->refusals.items[i]), correct);
+    for (size_t i = 0; i < host->notices.count; i++)
+        judge_say(self, FINDING_WARN, "notice", host->name, host->notices.items[i], correct);
+    for (size_t i = 0; i < host->unchecked.count; i++)
+        judge_say(self, FINDING_UNKNOWN, "start", host->name, host->unchecked.items[i], NULL);
+    if (host->uncertified_url)
+        judge_say(self, FINDING_WARN, "certificate-name", host->name,
+                  TEXT(self, "--cert-file is not valid for the host of %s", host->uncertified_url),
+                  "Make a certificate that names this host, or advertise a name that it has.");
+}
+
+static void judge_restart(const struct judge *self, const struct host_facts *host)
+{
+    for (size_t i = 0; i < host->planned->n_settings; i++) {
+        const Doctorpb__Setting *planned = host->planned->settings[i];
+        const char *value = chart_setting(host->running, planned->flag);
+        if (value && strcmp(value, planned->value) != 0)
+            judge_say(self, FINDING_WARN, "restart", host->name,
+                      TEXT(self, "runs with --%s %s, and the settings say %s", planned->flag, value,
+                           planned->value),
+                      "Restart the member.");
+    }
+}
+
+/* ── Any member ─────────────────────────────────────────────────────────────────────────────── */
+
+static bool has_far_member(const Doctorpb__Chart *chart)
+{
+    for (size_t i = 0; i < chart->n_members; i++)
+        if (chart_urls_leave_host(chart->members[i]->peer_urls, chart->members[i]->n_peer_urls))
+            return true;
+    return false;
+}
+
+static void judge_advertised(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    if (!has_far_member(chart) || !chart->n_peer_urls || !chart->n_client_urls)
+        return;
+    if (!chart_urls_leave_host(chart->peer_urls, chart->n_peer_urls))
+        judge_say(self, FINDING_FAIL, "advertised", chart->name,
+                  TEXT(self, "tells members to dial %s, which leads each to its own host",
+                       chart->peer_urls[0]),
+                  "Put this host's address into --initial-advertise-peer-urls.");
+    if (!chart_urls_leave_host(chart->client_urls, chart->n_client_urls))
+        judge_say(self, FINDING_WARN, "advertised", chart->name,
+                  TEXT(self, "tells clients to dial %s, which leads each to its own host",
+                       chart->client_urls[0]),
+                  "Put this host's address into --advertise-client-urls.");
+}
+
+static void judge_risks(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    if (chart->skips_syncs)
+        judge_say(self, FINDING_WARN, "no-fsync", chart->name,
+                  "--unsafe-no-fsync is set, so a crash of the host can lose acknowledged writes",
+                  "Remove the setting.");
+    if (chart->forces_new_cluster && chart_runs(chart))
+        judge_say(self, FINDING_WARN, "force-new-cluster", chart->name,
+                  "was started with --force-new-cluster",
+                  "Remove the setting, and restart the member before you add others.");
+}
+
+/* A member without data, beside a cluster that runs. */
+static void judge_newcomer(const struct judge *self, const Doctorpb__Chart *chart,
+                           const Doctorpb__Chart *cluster)
+{
+    const Doctorpb__Member *listed = chart_find_listed(cluster, chart);
+    if (listed && listed->n_client_urls)
+        judge_say(self, FINDING_FAIL, "lost-data", chart->name,
+                  "has run in this cluster before, and its data directory is empty",
+                  "Check --data-dir, and that its disk is mounted. " SEE_REPLACE);
+    else if (listed && !listed->name[0] && !chart->joins)
+        judge_say(self, FINDING_FAIL, "join", chart->name,
+                  "was added to a running cluster, and would found a new one",
+                  "Set --initial-cluster-state to existing.");
+    else if (!listed && chart->joins)
+        judge_say(self, FINDING_FAIL, "join", chart->name,
+                  TEXT(self, "wants to join, and the member list of %s lacks its peer URL",
+                       cluster->name),
+                  "Run `etcdctl member add` first.");
+    else if (chart->joins && chart->initial_cluster[0] && chart->n_members != cluster->n_members)
+        judge_say(self, FINDING_FAIL, "join", chart->name,
+                  TEXT(self, "--initial-cluster names %s, and the cluster has %zu",
+                       judge_count(self, chart->n_members, "member"), cluster->n_members),
+                  "Use the line that `etcdctl member add` has printed.");
+}
+
+static void judge_stand_in(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    const Doctorpb__Chart *cluster = charts_authority(self->charts);
+    if (chart->has_data)
+        return;
+    if (cluster)
+        judge_newcomer(self, chart, cluster);
+    else if (chart->joins)
+        judge_say(self, FINDING_FAIL, "join", chart->name,
+                  "wants to join, and no running member answers",
+                  "Start the others. For a first start, set --initial-cluster-state to new.");
+}
+
+/* ── The member list ────────────────────────────────────────────────────────────────────────── */
+
+static void judge_members(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    size_t voters = 0;
+    for (size_t i = 0; i < chart->n_members; i++) {
+        const Doctorpb__Member *member = chart->members[i];
+        voters += !member->is_learner;
+        for (size_t j = 0; j < i; j++)
+            if (member->name[0] && strcmp(member->name, chart->members[j]->name) == 0)
+                judge_say(self, FINDING_WARN, "same-name", member->name,
+                          TEXT(self, "is the name of both %" PRIx64 " and %" PRIx64,
+                               chart->members[j]->id, member->id),
+                          "Give each member its own --name.");
+    }
+    if (voters > 0 && voters % 2 == 0)
+        judge_say(self, FINDING_WARN, "even-voters", "cluster",
+                  TEXT(self, "%zu voters survive no more failures than %zu", voters, voters - 1),
+                  "Add a member, or remove one.");
+}
+
+const char *judge_settings(const struct judge *self)
+{
+    const struct host_facts *host = self->host;
+    const Doctorpb__Chart *list = charts_authority(self->charts);
+    const char *names = NULL;
+    if (host)
+        judge_start(self, host);
+    if (host && host->planned && host->running)
+        judge_restart(self, host);
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        judge_advertised(self, chart);
+        judge_risks(self, chart);
+        if (chart->kind == DOCTORPB__KIND__STAND_IN)
+            judge_stand_in(self, chart);
+        if (chart->kind == DOCTORPB__KIND__STAND_IN && !chart->has_data && !chart->joins && !list)
+            list = chart;
+        if (chart->n_settings)
+            names = judge_list(self, names, chart->name);
+    }
+    if (list)
+        judge_members(self, list);
+    return names ? TEXT(self, "no mistake on %s", names) : NULL;
+}

@@ -1,0 +1,95 @@
+/* What goes wrong with time: leaders, alarms, the quota, certificates, backups. */
+#include "doctor/judge_internal.h"
+
+#include "tls/cert.h"
+
+#include <inttypes.h>
+
+#define QUOTA_PERCENT_MAX 80
+#define HOUR_S            3600
+
+static void judge_alarm(const struct judge *self, const char *alarm)
+{
+    const char *remedy =
+        strcmp(alarm, "NOSPACE") == 0
+            ? "Delete keys, compact and defragment, then run `etcdctl alarm disarm`."
+            : "See \"Corruption checks\" in docs/upkeep.md.";
+    judge_say(self, FINDING_FAIL, "alarm", "cluster", TEXT(self, "the alarm %s is raised", alarm),
+              remedy);
+}
+
+static void judge_quota(const struct judge *self, const Doctorpb__Chart *chart)
+{
+    double percent = 100.0 * (double)chart->used_bytes / (double)chart->quota_bytes;
+    if (percent > QUOTA_PERCENT_MAX)
+        judge_say(self, FINDING_WARN, "quota", chart->name,
+                  TEXT(self, "has used %.0f %% of its quota", percent),
+                  "Delete keys and compact, or raise --quota-backend-bytes on all members.");
+}
+
+static void judge_certificate(const struct judge *self, const Doctorpb__Chart *chart,
+                              const Doctorpb__Certificate *certificate)
+{
+    int64_t left_s = certificate->seconds_left;
+    if (left_s > TLS_EXPIRY_WARNING_S)
+        return;
+    const char *when =
+        left_s <= 0 ? "has expired"
+        : left_s < TLS_DAY_S
+            ? "expires within a day"
+            : TEXT(self, "expires in %s", judge_count(self, (size_t)(left_s / TLS_DAY_S), "day"));
+    judge_say(self, left_s > 0 ? FINDING_WARN : FINDING_FAIL, "certificate", chart->name,
+              TEXT(self, "a certificate in --%s %s", certificate->flag, when),
+              "Replace the file; the member needs no restart.");
+}
+
+/* Another host may make the backups, so to have none is no fault. */
+static void judge_backups(const struct judge *self, const struct host_facts *host)
+{
+    const struct host_backups *backups = &host->backups;
+    if (backups->is_unreadable)
+        judge_say(self, FINDING_UNKNOWN, "backup", host->name,
+                  TEXT(self, "cannot read %s", backups->folder), "Run the doctor as root.");
+    else if (!backups->has_snapshot)
+        judge_say(self, FINDING_UNKNOWN, "backup", host->name,
+                  TEXT(self, "no snapshot of this host in %s", backups->folder),
+                  "Unless backups go elsewhere, run `systemctl enable --now etcd-backup.timer`.");
+    else if (backups->age_s > backups->age_max_s)
+        judge_say(self, FINDING_WARN, "backup", host->name,
+                  TEXT(self, "the newest snapshot in %s is %s old", backups->folder,
+                       judge_count(self, (size_t)(backups->age_s / HOUR_S), "hour")),
+                  "Read `journalctl -u etcd-backup`.");
+}
+
+const char *judge_upkeep(const struct judge *self)
+{
+    const char *leaderless = NULL;
+    size_t told = 0, never_compacted = 0, running = 0;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        if (chart->is_leaderless)
+            leaderless = judge_list(self, leaderless, chart->name);
+        for (size_t a = 0; a < chart->n_alarms; a++)
+            judge_alarm(self, chart->alarms[a]);
+        if (chart->quota_bytes > 0)
+            judge_quota(self, chart);
+        for (size_t c = 0; c < chart->n_certificates; c++)
+            judge_certificate(self, chart, chart->certificates[c]);
+        told += chart->n_settings > 0;
+        running += chart->kind == DOCTORPB__KIND__MEMBER;
+        never_compacted += chart->is_never_compacted;
+    }
+    if (leaderless)
+        judge_say(self, FINDING_FAIL, "no-leader", leaderless, "no leader",
+                  "A majority of the voters must run and reach each other.");
+    if (told && never_compacted == told)
+        judge_say(self, FINDING_WARN, "compaction", "cluster",
+                  "nothing compacts the history, so it will fill the quota",
+                  "Set --auto-compaction-retention to 1h, unless Kubernetes will compact.");
+    if (self->host && self->host->backups.folder)
+        judge_backups(self, self->host);
+    if (!told)
+        return NULL;
+    return running ? "a leader, no alarm, compaction, and no certificate near its end"
+                   : "compaction, and no certificate near its end";
+}

@@ -1,0 +1,21 @@
+doctor_inc = declare_dependency(compile_args: '-I' + inc_root / 'doctor')
+doctor_deps = [server_dep]
+doctor_src = files(
+  'backups.c',
+  'charts.c',
+  'etcd_metrics.c',
+  'findings.c',
+  'host.c',
+  'host_disk.c',
+  'judge.c',
+  'judge_agreement.c',
+  'judge_clocks.c',
+  'judge_disk.c',
+  'judge_ports.c',
+  'judge_settings.c',
+  'judge_upkeep.c',
+  'settings_file.c',
+  'stand_in.c',
+)
+doctor_lib = static_library('doctor', doctor_src, dependencies: doctor_deps + [doctor_inc])
+doctor_dep = declare_dependency(link_with: doctor_lib, dependencies: doctor_deps + [doctor_inc])

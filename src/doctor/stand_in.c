@@ -1,0 +1,488 @@
+#include "doctor/stand_in.h"
+
+#include "base/check.h"
+#include "base/crc.h"
+#include "doctor/etcd_metrics.h"
+#include "peer/examiner.h"
+#include "peer/peers.h"
+#include "peer/served.h"
+#include "server/listeners.h"
+#include "server/member_chart.h"
+
+#include <stdlib.h>
+
+#define ARENA_BLOCK_BYTES 8192
+#define PAUSE_MS          300
+/* A stand-in that cannot be asked counts as finished once it has not asked for so long. */
+#define QUIET_MS       (VISIT_TIMEOUT_MS + 5 * PAUSE_MS)
+#define LINGER_MS_MAX  15000
+#define WORKER_THREADS 4
+
+struct stand_in {
+    struct host *host;
+    struct io_loop *loop;
+    struct io_workers *workers;
+    struct peer_conn_net peer_net, client_net;
+    struct io_stage input_stage, output_stage;
+    struct listeners listeners;
+    struct peer_examiner *examiner;
+    bool listens, is_finished;
+    bool has_failed_links; /* among the charts that were collected last */
+    const char *busy_port;
+    uint32_t visitors[MEMBERS_MAX]; /* checksums of their names */
+    unsigned visitor_count;
+    uint64_t asked_ms;  /* when somebody last asked for the links */
+    struct arena round; /* of the charts that were collected last */
+};
+
+/* ── Answering ──────────────────────────────────────────────────────────────────────────────── */
+
+static Doctorpb__Chart *describe(void *ctx, struct arena *arena)
+{
+    const struct stand_in *self = ctx;
+    Doctorpb__Chart *chart = host_chart(self->host, arena);
+    chart->is_finished = self->is_finished;
+    return chart;
+}
+
+static void add_disks(void *ctx, Doctorpb__Chart *chart, struct arena *arena)
+{
+    const struct stand_in *self = ctx;
+    member_chart_add_disks(chart, &self->host->config, arena);
+}
+
+static bool has_visited(const struct stand_in *self, struct bytes name)
+{
+    for (unsigned i = 0; i < self->visitor_count; i++)
+        if (self->visitors[i] == crc32c(0, name))
+            return true;
+    return false;
+}
+
+static void on_request(void *conn, struct http_exchange *exchange, struct bytes body)
+{
+    struct stand_in *self = peer_conn_net(conn)->ctx;
+    struct bytes path = http_exchange_target(exchange);
+    struct bytes visitor = http_exchange_header(exchange, CHART_VISITOR_HEADER);
+    if (peer_conn_net(conn) != &self->peer_net ||
+        !peer_examiner_serve(self->examiner, exchange, path)) {
+        http_response(exchange, 503, "text/plain; charset=utf-8",
+                      BYTES_LIT("no member runs here yet; this is etcd doctor\n"));
+        return;
+    }
+    if (bytes_equal(path, BYTES_LIT(CHART_LINKS_PATH)))
+        self->asked_ms = io_loop_now_ms(self->loop);
+    if (visitor.len && self->visitor_count < MEMBERS_MAX && !has_visited(self, visitor))
+        self->visitors[self->visitor_count++] = crc32c(0, visitor);
+}
+
+static void on_call(void *conn, struct rpc_call *call)
+{
+    rpc_call_finish(call, GRPC_UNAVAILABLE,
+                    BYTES_LIT("no member runs here yet; this is etcd doctor"));
+}
+
+static void on_closed(void *conn, struct http_exchange *exchange, bool complete)
+{
+    struct serving *serving = http_exchange_data(exchange);
+    if (serving)
+        served_left(serving);
+}
+
+static const struct rpc_handler handler = {.conn_active = peer_conn_active,
+                                           .call_begin = on_call,
+                                           .http_request = on_request,
+                                           .http_closed = on_closed};
+
+static void on_peer(void *ctx, int fd, struct tls_session *session)
+{
+    struct stand_in *self = ctx;
+    (void)peer_conn_accept(&self->peer_net, fd, session);
+}
+
+static void on_client(void *ctx, int fd, struct tls_session *session)
+{
+    struct stand_in *self = ctx;
+    (void)peer_conn_accept(&self->client_net, fd, session);
+}
+
+/* ── Ports ──────────────────────────────────────────────────────────────────────────────────── */
+
+/* A unix socket is left alone, because binding it would replace a file. */
+static void bind_all(struct stand_in *self, const struct url_list *urls,
+                     const struct listen_how *how)
+{
+    struct url_list ports = {ARENA_ARRAY(how->arena, struct url, urls->count), 0};
+    const char *reason;
+    for (size_t i = 0; i < urls->count; i++)
+        if (urls->items[i].port)
+            ports.items[ports.count++] = urls->items[i];
+    err e = listeners_add(&self->listeners, &ports, how, &reason);
+    if (err_is(e, ERR_EXISTS) && !self->busy_port)
+        self->busy_port = reason;
+    else if (e.code && !err_is(e, ERR_EXISTS))
+        host_refuse(self->host, reason);
+}
+
+static void bind_ports(struct stand_in *self)
+{
+    const struct config *config = &self->host->config;
+    struct listen_how how = {.loop = self->loop,
+                             .stage_order = PEERS_STAGE_INPUT - 1,
+                             .side = TLS_SIDE_PEER,
+                             .check_address = !config->peer_skip_san,
+                             .accepted = on_peer,
+                             .ctx = self,
+                             .arena = &self->host->arena};
+    bind_all(self, &config->listen_peer_urls, &how);
+    how.side = TLS_SIDE_CLIENT;
+    how.check_address = false;
+    how.accepted = on_client;
+    bind_all(self, &config->listen_client_urls, &how);
+    bind_all(self, &config->listen_client_http_urls, &how);
+    bind_all(self, &config->listen_metrics_urls, &how);
+}
+
+static void listen_on_ports(struct stand_in *self)
+{
+    const char *reason;
+    self->listens = err_ok(listeners_start(&self->listeners, self->host->tls.sides, &reason));
+    self->busy_port = self->listens ? NULL : reason;
+}
+
+/* ── Asking ─────────────────────────────────────────────────────────────────────────────────── */
+
+struct survey_wait {
+    struct io_loop *loop;
+    struct survey_result result;
+};
+
+static void on_surveyed(void *ctx, const struct survey_result *result)
+{
+    struct survey_wait *self = ctx;
+    self->result = *result;
+    io_loop_stop(self->loop);
+}
+
+static struct survey_result survey(struct stand_in *self, Doctorpb__Chart *chart,
+                                   enum survey_depth depth, struct arena *arena)
+{
+    struct survey_wait wait = {.loop = self->loop};
+    io_loop_refresh(self->loop);
+    (void)survey_start(&(struct survey_config){.net = &self->peer_net,
+                                               .arena = arena,
+                                               .chart = chart,
+                                               .depth = depth,
+                                               .done = on_surveyed,
+                                               .ctx = &wait});
+    io_loop_run(self->loop);
+    return wait.result;
+}
+
+static void stop_loop(void *loop)
+{
+    io_loop_stop(loop);
+}
+
+static void serve_for(struct stand_in *self, uint64_t ms)
+{
+    struct io_timer timer;
+    io_timer_init(&timer, stop_loop, self->loop);
+    io_loop_timer_after(self->loop, &timer, ms);
+    io_loop_run(self->loop);
+}
+
+/* The member that has this host's ports, if it answers at its advertised URL. */
+static const Doctorpb__Chart *find_running(struct stand_in *self)
+{
+    struct arena *arena = &self->host->arena;
+    Doctorpb__Chart *chart = host_chart(self->host, arena);
+    Doctorpb__Member *own = CHART_NEW(arena, Member, member);
+    own->name = chart->name;
+    own->peer_urls = chart->peer_urls;
+    own->n_peer_urls = chart->n_peer_urls;
+    chart->n_members = 0;
+    CHART_ADD(arena, chart, members, own);
+    struct survey_result found = survey(self, chart, SURVEY_CHARTS, arena);
+    for (size_t i = 1; i < found.n_charts; i++)
+        if (chart_runs(found.charts[i]) && strcmp(found.charts[i]->name, chart->name) == 0)
+            return found.charts[i];
+    return NULL;
+}
+
+/* Members come and go, and the settings stay as they were. So the cluster's own list counts. */
+static void learn_members(struct stand_in *self)
+{
+    struct host *host = self->host;
+    const Doctorpb__Chart *source = host->facts.running;
+    if (!source && (host->has_data || host->config.join.count)) {
+        struct charts charts = {0};
+        struct survey_result found =
+            survey(self, host_chart(host, &host->arena), SURVEY_CHARTS, &host->arena);
+        for (size_t i = 1; i < found.n_charts; i++)
+            (void)charts_add(&charts, found.charts[i]);
+        source = charts_authority(&charts);
+    }
+    if (source && source->n_members) {
+        host->expected->members = source->members;
+        host->expected->n_members = source->n_members;
+    }
+}
+
+/* If nothing has this host's ports, there is no use in dialling them. */
+static void leave_out_own(const struct stand_in *self, Doctorpb__Chart *chart, struct arena *arena)
+{
+    const Doctorpb__Member *own = chart_find_listed(chart, chart);
+    Doctorpb__Member **members = chart->members;
+    size_t count = chart->n_members;
+    if (self->listens || self->busy_port || self->host->facts.is_log_locked)
+        return;
+    chart->n_members = 0;
+    for (size_t i = 0; i < count; i++)
+        if (members[i] != own && strcmp(members[i]->name, chart->name) != 0)
+            CHART_ADD(arena, chart, members, members[i]);
+}
+
+/* A running member speaks for itself. If it cannot, as etcd cannot, the doctor adds what it sees
+ * from the same host. */
+static void add_own(struct stand_in *self, Doctorpb__Chart *own, struct charts *charts)
+{
+    const Doctorpb__Chart *running = self->host->facts.running;
+    for (size_t i = 0; running && i < charts->count; i++) {
+        Doctorpb__Chart *chart = charts->items[i];
+        if (!chart_runs(chart) || strcmp(chart->name, running->name) != 0)
+            continue;
+        if (!chart->is_examined) {
+            chart->is_examined = true;
+            chart->links = own->links;
+            chart->n_links = own->n_links;
+            chart->disks = own->disks;
+            chart->n_disks = own->n_disks;
+        }
+        return;
+    }
+    (void)charts_add(charts, own);
+}
+
+/* A member's settings hold no client's certificate, so only plain ports are asked. */
+static void read_etcd_metrics(struct stand_in *self, const Doctorpb__Chart *own,
+                              const struct charts *charts)
+{
+    for (size_t i = 0; i < own->n_links; i++) {
+        const Doctorpb__Link *link = own->links[i];
+        Doctorpb__Chart *target = charts_target(charts, link);
+        if (!link->is_peer && link->outcome == DOCTORPB__OUTCOME__OPEN && target &&
+            target->kind == DOCTORPB__KIND__OTHER && !target->syncs &&
+            bytes_has_prefix(bytes_str(link->url), BYTES_LIT("http://")))
+            etcd_metrics_fetch(target, link->url, NULL, &self->round);
+    }
+}
+
+static void collect_once(struct stand_in *self, struct charts *charts)
+{
+    struct arena *arena = &self->round;
+    arena_reset(arena);
+    *charts = (struct charts){0};
+    Doctorpb__Chart *own = describe(self, arena);
+    add_disks(self, own, arena);
+    own->is_examined = self->host->may_dial;
+    if (self->host->may_dial) {
+        leave_out_own(self, own, arena);
+        struct survey_result found = survey(self, own, SURVEY_DEEP, arena);
+        own->members = self->host->expected->members;
+        own->n_members = self->host->expected->n_members;
+        if (self->listens) /* first, so that it wins over its own page */
+            (void)charts_add(charts, own);
+        for (size_t i = 1; i < found.n_charts; i++)
+            (void)charts_add(charts, found.charts[i]);
+    }
+    add_own(self, own, charts);
+    read_etcd_metrics(self, own, charts);
+}
+
+/* ── Waiting ────────────────────────────────────────────────────────────────────────────────── */
+
+/* Whether anybody has had a sign of life, even a refused certificate. */
+static bool has_shown_itself(const struct stand_in *self, const struct charts *charts,
+                             const Doctorpb__Link *to)
+{
+    for (size_t i = 0; i < charts->count; i++) {
+        for (size_t l = 0; l < charts->items[i]->n_links; l++) {
+            const Doctorpb__Link *link = charts->items[i]->links[l];
+            bool is_dead = link->outcome >= DOCTORPB__OUTCOME__REFUSED &&
+                           link->outcome <= DOCTORPB__OUTCOME__NO_NAME;
+            if (!is_dead && strcmp(link->name, to->name) == 0)
+                return true;
+        }
+    }
+    return charts_target(charts, to) || has_visited(self, bytes_str(to->name));
+}
+
+/* "etcd2, etcd3"; empty if all are there. */
+static const char *missing_names(struct stand_in *self, const struct charts *charts)
+{
+    const Doctorpb__Chart *expected = self->host->expected;
+    const char *names = "";
+    for (size_t i = 0; i < expected->n_members; i++) {
+        const Doctorpb__Link to = {.member_id = expected->members[i]->id,
+                                   .name = chart_member_name(expected->members[i], &self->round)};
+        if (!has_shown_itself(self, charts, &to))
+            names = arena_printf(&self->round, "%s%s%.64s", names, names[0] ? ", " : "", to.name);
+    }
+    return names;
+}
+
+static bool has_failed_link(const struct charts *charts)
+{
+    for (size_t i = 0; i < charts->count; i++)
+        for (size_t l = 0; l < charts->items[i]->n_links; l++)
+            if (charts->items[i]->links[l]->outcome != DOCTORPB__OUTCOME__OPEN)
+                return true;
+    return false;
+}
+
+/* A link may have been tried just before the last member came. So failed links count only in a
+ * round that began with all members there. */
+static void collect_until(struct stand_in *self, uint64_t end_ms,
+                          void (*waiting)(const char *names), struct charts *charts)
+{
+    uint32_t told = 0;
+    for (bool were_all_there = false;;) {
+        collect_once(self, charts);
+        const char *missing = missing_names(self, charts);
+        self->has_failed_links = has_failed_link(charts);
+        if (were_all_there || (!missing[0] && !self->has_failed_links) ||
+            io_loop_now_ms(self->loop) >= end_ms)
+            return;
+        were_all_there = !missing[0];
+        if (missing[0] && crc32c(0, bytes_str(missing)) != told)
+            waiting(findings_tame(&self->round, missing));
+        told = crc32c(0, bytes_str(missing));
+        serve_for(self, PAUSE_MS);
+    }
+}
+
+void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(const char *names),
+                      struct charts *ret_charts)
+{
+    struct host *host = self->host;
+    struct host_facts *facts = &host->facts;
+    uint64_t end_ms = io_loop_now_ms(self->loop) + wait_ms;
+    facts->has_waited = wait_ms > 0;
+    facts->planned = host_chart(host, &host->arena);
+    bind_ports(self);
+    if (host->may_dial && (self->busy_port || facts->is_log_locked))
+        facts->running = find_running(self);
+    if (!self->busy_port && !facts->is_log_locked)
+        host_try_disk(host);
+    else if (!facts->running)
+        facts->untried_disk = "a member may run here";
+    if (host->may_dial)
+        learn_members(self);
+    if (wait_ms && host->may_dial && !self->busy_port && !facts->is_log_locked)
+        listen_on_ports(self);
+    if (!self->listens)
+        listeners_close(&self->listeners);
+    if (!facts->running && !facts->is_log_locked)
+        facts->busy_port = self->busy_port;
+    collect_until(self, wait_ms && host->may_dial ? end_ms : 0, waiting, ret_charts);
+}
+
+static bool is_needed(struct stand_in *self)
+{
+    struct arena AUTO(arena_done) arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    Doctorpb__Chart *own = describe(self, &arena);
+    struct survey_result found = survey(self, own, SURVEY_CHARTS, &arena);
+    for (size_t i = 1; i < found.n_charts; i++)
+        if (found.charts[i]->kind == DOCTORPB__KIND__STAND_IN && !found.charts[i]->is_finished)
+            return true;
+    return self->has_failed_links && io_loop_now_ms(self->loop) < self->asked_ms + QUIET_MS;
+}
+
+void stand_in_linger(struct stand_in *self)
+{
+    io_loop_refresh(self->loop);
+    uint64_t end_ms = io_loop_now_ms(self->loop) + LINGER_MS_MAX;
+    self->is_finished = true;
+    while (self->listens && is_needed(self) && io_loop_now_ms(self->loop) < end_ms)
+        serve_for(self, PAUSE_MS);
+}
+
+/* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
+
+static bool run_input(void *ctx)
+{
+    struct stand_in *self = ctx;
+    bool more = peer_conn_net_input(&self->peer_net);
+    return peer_conn_net_input(&self->client_net) || more;
+}
+
+static bool run_output(void *ctx)
+{
+    struct stand_in *self = ctx;
+    bool more = peer_conn_net_output(&self->peer_net);
+    return peer_conn_net_output(&self->client_net) || more;
+}
+
+static void open_net(struct stand_in *self, struct peer_conn_net *net)
+{
+    struct rpc_limits limits = rpc_limits_default();
+    limits.body_bytes_max = PEER_CONN_READ_BYTES;
+    peer_conn_net_init(net, self->loop, self->workers, &limits);
+    net->dialer = &self->host->tls.dialer;
+    net->handler = &handler;
+    net->ctx = self;
+    net->write_timeout_ms = VISIT_TIMEOUT_MS;
+}
+
+static void add_stage(struct stand_in *self, struct io_stage *stage, int order, bool (*run)(void *))
+{
+    *stage = (struct io_stage){.order = order, .run = run, .ctx = self};
+    list_init(&stage->node);
+    io_loop_stage_add(self->loop, stage);
+}
+
+err stand_in_new(struct host *host, struct stand_in **ret_stand_in)
+{
+    struct stand_in *self = calloc(1, sizeof(*self));
+    CHECK(self);
+    err e = io_loop_new(&self->loop);
+    if (err_ok(e))
+        e = io_workers_new(WORKER_THREADS, &self->workers);
+    if (e.code) {
+        io_loop_free(self->loop);
+        free(self);
+        return e;
+    }
+    self->host = host;
+    arena_init(&self->round, ARENA_BLOCK_BYTES);
+    open_net(self, &self->peer_net);
+    open_net(self, &self->client_net);
+    add_stage(self, &self->input_stage, PEERS_STAGE_INPUT, run_input);
+    add_stage(self, &self->output_stage, PEERS_STAGE_OUTPUT, run_output);
+    self->examiner = peer_examiner_new(&(struct peer_examiner_config){.net = &self->peer_net,
+                                                                      .workers = self->workers,
+                                                                      .describe = describe,
+                                                                      .add_disks = add_disks,
+                                                                      .ctx = self});
+    *ret_stand_in = self;
+    return OK;
+}
+
+void stand_in_free(struct stand_in *self)
+{
+    if (!self)
+        return;
+    listeners_done(&self->listeners);
+    peer_examiner_free(self->examiner);
+    io_loop_stage_remove(self->loop, &self->input_stage);
+    io_loop_stage_remove(self->loop, &self->output_stage);
+    peer_conn_net_done(&self->peer_net);
+    peer_conn_net_done(&self->client_net);
+    io_workers_free(self->workers);
+    io_loop_run_tasks(self->loop);
+    io_loop_free(self->loop);
+    arena_done(&self->round);
+    free(self);
+}

@@ -1,0 +1,24 @@
+/* The part of `etcd doctor` that uses the network. It asks the members for their charts. With
+ * --wait it also takes the ports of the member that does not run yet, and answers in its place:
+ *
+ *     listen ─> survey, until every member has shown itself ─> the charts ─> linger
+ *
+ * It serves only the doctor's pages. All else gets 503, so that no member takes it for a peer.
+ * Thread: the main one.  Owns: a loop, its sockets, and the charts that it has collected. */
+#pragma once
+
+#include "doctor/host.h"
+
+struct stand_in;
+
+/* host must have a configuration, and must outlive the stand-in. Fails: ERR_LIMIT, ERR_IO. */
+MUST err stand_in_new(struct host *host, struct stand_in **ret_stand_in);
+/* NULL is legal. */
+void stand_in_free(struct stand_in *self);
+
+/* Collects the charts, and completes host->facts. With wait_ms it goes on for so long at most, and
+ * calls `waiting` whenever other members are missing than before. Call it once. */
+void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(const char *names),
+                      struct charts *ret_charts);
+/* Goes on answering until the other stand-ins have their findings too. */
+void stand_in_linger(struct stand_in *self);

@@ -1,0 +1,110 @@
+#include "server/examination.h"
+
+#include "api/examine.h"
+#include "base/crc.h"
+#include "base/log.h"
+#include "server/member_chart.h"
+
+#define DIFFERENCES_BYTES_MAX 2048
+
+static Doctorpb__Chart *describe(void *ctx, struct arena *arena)
+{
+    struct examination *self = ctx;
+    char origin[ORIGIN_TEXT_BYTES];
+    Doctorpb__Chart *chart = member_chart_new(self->config, self->jwt, arena);
+    member_chart_add_view(chart, replica_view_get(self->life->replica), arena);
+    chart->origin =
+        chart_text(arena, origin_format(peers_origin(self->life->bridge.peers), origin));
+    return chart;
+}
+
+static void add_disks(void *ctx, Doctorpb__Chart *chart, struct arena *arena)
+{
+    const struct examination *self = ctx;
+    member_chart_add_disks(chart, self->config, arena);
+}
+
+/* ── Settings that differ ───────────────────────────────────────────────────────────────────── */
+
+/* Remembers the text, and says whether it is news. */
+static bool is_news(struct examination *self, uint64_t member_id, struct bytes text)
+{
+    unsigned at = 0;
+    while (at < MEMBERS_MAX && self->told[at].member_id != member_id)
+        at++;
+    uint32_t checksum = crc32c(0, text);
+    if (at < MEMBERS_MAX && self->told[at].checksum == checksum)
+        return false;
+    if (at == MEMBERS_MAX)
+        at = self->told_next++ % MEMBERS_MAX;
+    self->told[at].member_id = member_id;
+    self->told[at].checksum = checksum;
+    return true;
+}
+
+static void greeted(void *ctx, const Doctorpb__Chart *own, const Doctorpb__Chart *theirs)
+{
+    struct examination *self = ctx;
+    struct buf AUTO(buf_done) text = {.limit = DIFFERENCES_BYTES_MAX};
+    for (size_t i = 0; i < own->n_settings; i++) {
+        const Doctorpb__Setting *ours = own->settings[i];
+        const char *value = chart_setting(theirs, ours->flag);
+        if (value && strcmp(value, ours->value) != 0)
+            (void)buf_printf(&text, "%s--%s is %s here and %.64s there", text.len ? "; " : "",
+                             ours->flag, ours->value, value)
+                .code;
+    }
+    if (is_news(self, theirs->member_id, buf_bytes(&text)) && text.len)
+        LOGW("another member has different settings", LOG_HEX("local-member-id", own->member_id),
+             LOG_HEX("remote-peer-id", theirs->member_id),
+             LOG_STR("remote-peer-name", theirs->name), LOG_BYTES("differences", buf_bytes(&text)));
+}
+
+/* ── The call ───────────────────────────────────────────────────────────────────────────────── */
+
+static void examined(void *question, const struct survey_result *result)
+{
+    if (result)
+        examine_question_answer(question, OK, result->charts, result->n_charts);
+    else
+        examine_question_answer(question, ERR_AGAIN, NULL, 0);
+}
+
+static void take_question(void *ctx, struct examine_question *question)
+{
+    struct examination *self = ctx;
+    if (!self->examiner)
+        examined(question, NULL);
+    else if (!err_ok(peer_examiner_ask(self->examiner, examined, question)))
+        examine_question_answer(question, ERR_REQUEST_TOO_MANY_REQUESTS, NULL, 0);
+}
+
+/* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
+
+void examination_init(struct examination *self, const struct config *config, const struct jwt *jwt,
+                      struct io_loop *loop)
+{
+    *self = (struct examination){.config = config, .jwt = jwt};
+    examine_use_desk(&(struct examine_desk){.loop = loop, .take = take_question, .ctx = self});
+}
+
+void examination_start(struct examination *self, struct life *life)
+{
+    const struct peer_examiner_config examiner = {.net = peers_net(life->bridge.peers),
+                                                  .workers = life->transfers,
+                                                  .describe = describe,
+                                                  .add_disks = add_disks,
+                                                  .greeted = greeted,
+                                                  .ctx = self};
+    self->life = life;
+    self->examiner = peer_examiner_new(&examiner);
+    peers_set_examiner(life->bridge.peers, self->examiner);
+}
+
+void examination_stop(struct examination *self)
+{
+    if (!self->examiner)
+        return;
+    peers_set_examiner(TAKE(self->life)->bridge.peers, NULL);
+    peer_examiner_free(TAKE(self->examiner));
+}

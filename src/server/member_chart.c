@@ -1,0 +1,217 @@
+#include "server/member_chart.h"
+
+#include "api/maintenance.h"
+#include "base/check.h"
+#include "base/duration.h"
+#include "base/etcd_version.h"
+#include "base/metrics.h"
+#include "config/cluster_list.h"
+#include "mvcc/view.h"
+#include "tls/expiry.h"
+
+#include <inttypes.h>
+#include <libgen.h>
+#include <openssl/sha.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#define URLS_MAX 64u
+
+static char *fingerprint(struct arena *arena, struct bytes what)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    CHECK(SHA256(what.data, what.len, digest));
+    return arena_printf(arena, "%08" PRIx32, bytes_get_be32(digest));
+}
+
+/* ── Settings ───────────────────────────────────────────────────────────────────────────────── */
+
+static void add_setting(Doctorpb__Chart *self, struct arena *arena, const char *flag,
+                        const char *value)
+{
+    Doctorpb__Setting *setting = CHART_NEW(arena, Setting, setting);
+    setting->flag = chart_text(arena, flag);
+    setting->value = chart_text(arena, value);
+    CHART_ADD(arena, self, settings, setting);
+}
+
+/* A shared secret has no fingerprint here, because a weak one could be guessed from it. */
+static const char *token_text(const struct config *config, const struct jwt *jwt,
+                              struct arena *arena)
+{
+    struct buf AUTO(buf_done) key = {0};
+    if (!jwt)
+        return config->auth_token[0] ? "simple" : "none";
+    if (!jwt_put_public_key(jwt, &key))
+        return arena_printf(arena, "jwt %s", jwt_method(jwt));
+    return arena_printf(arena, "jwt %s key %s", jwt_method(jwt),
+                        fingerprint(arena, buf_bytes(&key)));
+}
+
+static const char *retention_text(const struct config *config, struct arena *arena)
+{
+    int64_t period_ns = 0, revisions = 0;
+    const char *unused;
+    char text[DURATION_TEXT_MAX];
+    (void)config_compaction(config, arena, &period_ns, &revisions, &unused).code;
+    if (!period_ns)
+        return revisions ? arena_printf(arena, "%" PRId64 " revisions", revisions) : "0";
+    (void)duration_text(period_ns, text);
+    return arena_copy_str(arena, bytes_str(text));
+}
+
+static void add_settings(Doctorpb__Chart *self, const struct config *config, const struct jwt *jwt,
+                         struct arena *arena)
+{
+    const struct {
+        const char *flag;
+        int64_t value;
+    } numbers[] = {{"heartbeat-interval", (int64_t)config->heartbeat_interval_ms},
+                   {"election-timeout", (int64_t)config->election_timeout_ms},
+                   {"quota-backend-bytes", self->quota_bytes},
+                   {"max-request-bytes", (int64_t)config->max_request_bytes},
+                   {"max-txn-ops", (int64_t)config->max_txn_ops},
+                   {"max-learners", config->max_learners}};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        add_setting(self, arena, numbers[i].flag,
+                    arena_printf(arena, "%" PRId64, numbers[i].value));
+    const char *retention = retention_text(config, arena);
+    add_setting(self, arena, "auto-compaction-retention", retention);
+    add_setting(self, arena, "auth-token", token_text(config, jwt, arena));
+    add_setting(self, arena, "client-cert-auth", config->client_cert_auth ? "true" : "false");
+    self->is_never_compacted = strcmp(retention, "0") == 0;
+}
+
+static char **texts_of(const struct url_list *urls, struct arena *arena, size_t *ret_count)
+{
+    size_t count = urls->count < URLS_MAX ? urls->count : URLS_MAX;
+    char **texts = ARENA_ARRAY(arena, char *, count);
+    for (size_t i = 0; i < count; i++)
+        texts[i] = chart_text(arena, urls->items[i].text);
+    *ret_count = count;
+    return texts;
+}
+
+static void add_urls(Doctorpb__Chart *self, const struct config *config, struct arena *arena)
+{
+    self->peer_urls = texts_of(&config->advertise_peer_urls, arena, &self->n_peer_urls);
+    self->client_urls = texts_of(&config->advertise_client_urls, arena, &self->n_client_urls);
+    self->listen_peer_urls = texts_of(&config->listen_peer_urls, arena, &self->n_listen_peer_urls);
+    self->listen_client_urls =
+        texts_of(&config->listen_client_urls, arena, &self->n_listen_client_urls);
+    size_t count;
+    char **http = texts_of(&config->listen_client_http_urls, arena, &count);
+    for (size_t i = 0; i < count; i++)
+        CHART_ADD(arena, self, listen_client_urls, http[i]);
+}
+
+static void add_certificates(Doctorpb__Chart *self, struct arena *arena)
+{
+    static const char *const flags[TLS_SIDES][TLS_EXPIRY_REMOTE] = {
+        [TLS_SIDE_CLIENT] = {"cert-file", "client-cert-file", "trusted-ca-file"},
+        [TLS_SIDE_PEER] = {"peer-cert-file", "peer-client-cert-file", "peer-trusted-ca-file"}};
+    for (enum tls_side side = 0; side < TLS_SIDES; side++) {
+        for (enum tls_expiry_kind kind = 0; kind < TLS_EXPIRY_REMOTE; kind++) {
+            int64_t left_s;
+            if (!tls_expiry_get(side, kind, &left_s))
+                continue;
+            Doctorpb__Certificate *certificate = CHART_NEW(arena, Certificate, certificate);
+            certificate->flag = chart_text(arena, flags[side][kind]);
+            certificate->seconds_left = left_s;
+            CHART_ADD(arena, self, certificates, certificate);
+        }
+    }
+}
+
+Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt *jwt,
+                                  struct arena *arena)
+{
+    Doctorpb__Chart *self = CHART_NEW(arena, Chart, chart);
+    struct cluster_list list;
+    const char *unused;
+    self->name = chart_text(arena, config->name);
+    self->version = chart_text(arena, ETCD_VERSION);
+    self->quota_bytes = config_quota_bytes(config) < 0 ? -1 : config_quota_bytes(config);
+    if (!config->join.count &&
+        err_ok(cluster_list_parse(arena, config->initial_cluster, &list, &unused)))
+        self->initial_cluster = chart_text(arena, cluster_list_text(arena, &list));
+    self->token_fingerprint = fingerprint(arena, bytes_str(config->initial_cluster_token));
+    self->joins = config->join.count || strcmp(config->initial_cluster_state, "existing") == 0;
+    self->skips_syncs = config->unsafe_no_fsync;
+    self->forces_new_cluster = config->force_new_cluster;
+    add_urls(self, config, arena);
+    add_settings(self, config, jwt, arena);
+    add_certificates(self, arena);
+    return self;
+}
+
+/* ── A running member ───────────────────────────────────────────────────────────────────────── */
+
+static Doctorpb__Syncs *syncs_of(const struct metric *histogram, struct arena *arena)
+{
+    Doctorpb__Syncs *syncs = CHART_NEW(arena, Syncs, syncs);
+    syncs->slow_ms = MEMBER_SYNC_SLOW_MS;
+    for (unsigned i = 0; i <= histogram->bucket_count; i++) {
+        uint64_t count = atomic_load(&histogram->buckets[i]);
+        syncs->count += count;
+        if (i > 0 && metric_bucket_bound(histogram, i - 1) * 1000 > MEMBER_SYNC_SLOW_MS - 1)
+            syncs->slow_count += count;
+    }
+    return syncs;
+}
+
+static void add_syncs(Doctorpb__Chart *self, struct arena *arena)
+{
+    struct metrics_page AUTO(metrics_page_done) page;
+    metrics_page_begin(&page);
+    for (size_t i = 0; i < page.count && !self->syncs; i++)
+        if (strcmp(page.all[i]->name, MEMBER_SYNC_METRIC) == 0)
+            self->syncs = syncs_of(page.all[i], arena);
+}
+
+void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *view,
+                           struct arena *arena)
+{
+    self->member_id = view->member_id;
+    self->cluster_id = view->cluster_id;
+    self->has_data = true;
+    self->is_leaderless = view->leader_id == 0;
+    self->used_bytes = view->size_in_use_bytes;
+    self->is_never_compacted &= view->mvcc->compact_revision <= 0;
+    chart_add_members(self, arena, view->members->members, view->members->count);
+    for (size_t i = 0; i < view->alarms->count && i < MEMBERS_MAX; i++) {
+        char text[ALARM_TEXT_BYTES];
+        CHART_ADD(arena, self, alarms,
+                  chart_text(arena, alarm_text(view->alarms->items[i].type, text)));
+    }
+    add_syncs(self, arena);
+}
+
+/* ── Disks ──────────────────────────────────────────────────────────────────────────────────── */
+
+const char *member_chart_existing_folder(const char *path, struct arena *arena)
+{
+    char *folder = arena_copy_str(arena, bytes_str(path));
+    while (access(folder, F_OK) != 0 && strcmp(folder, ".") != 0 && strcmp(folder, "/") != 0)
+        folder = dirname(folder);
+    return folder;
+}
+
+static void add_disk(Doctorpb__Chart *self, const char *flag, const char *path, struct arena *arena)
+{
+    struct statfs facts;
+    if (statfs(member_chart_existing_folder(path, arena), &facts) != 0)
+        return;
+    Doctorpb__Disk *disk = CHART_NEW(arena, Disk, disk);
+    disk->flag = chart_text(arena, flag);
+    disk->type = (uint32_t)facts.f_type;
+    disk->free_bytes = (uint64_t)facts.f_bavail * (uint64_t)facts.f_frsize;
+    CHART_ADD(arena, self, disks, disk);
+}
+
+void member_chart_add_disks(Doctorpb__Chart *self, const struct config *config, struct arena *arena)
+{
+    add_disk(self, "data-dir", config->data_dir, arena);
+    if (config->wal_dir[0])
+        add_disk(self, "wal-dir", config->wal_dir, arena);
+}

@@ -1,0 +1,25 @@
+/* Fills in a member's chart for the doctor (peer/chart.h).
+ * Thread: any.  Owns: nothing; all lies in the arena. */
+#pragma once
+
+#include "config/config.h"
+#include "credentials/jwt.h"
+#include "peer/chart.h"
+#include "replica/view.h"
+
+/* What the settings say, and when the certificates in use end. jwt may be NULL. */
+Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt *jwt,
+                                  struct arena *arena);
+/* What only a running member knows. */
+void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *view,
+                           struct arena *arena);
+/* The file systems of the data directory and of the log. Waits for the disk. */
+void member_chart_add_disks(Doctorpb__Chart *self, const struct config *config,
+                            struct arena *arena);
+/* The folder itself, or its nearest parent that exists. */
+const char *member_chart_existing_folder(const char *path, struct arena *arena);
+
+/* The histogram of the log's syncs. Its buckets double, and this is the first bound above the 10 ms
+ * that a sync should take at most. */
+#define MEMBER_SYNC_METRIC  "etcd_disk_wal_fsync_duration_seconds"
+#define MEMBER_SYNC_SLOW_MS 16

@@ -1,0 +1,245 @@
+"""The doctor on loopback: sound clusters, sick members, members that run etcd, and its safety rules.
+
+    cluster_test.py ETCD ETCDCTL ETCDUTL SOUND_HOST [CASE...]
+"""
+import concurrent.futures
+import http.server
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import threading
+
+from harness.certificates import make_certificates
+from harness.cluster import Cluster, debian_etcd, free_ports, http_get
+from harness.membership import enable_users
+from harness.programs import clean_environment, etcdctl, run
+from harness.verdict import run_cases, skip_part
+from harness.waiting import PATIENCE_S, wait_for
+
+from reports import Report
+
+ETCD, ETCDCTL, ETCDUTL, SOUND_HOST = map(os.path.abspath, sys.argv[1:5])
+SOUND = {"LD_PRELOAD": SOUND_HOST, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+# A starved machine makes slow links, which the long timeout excuses.
+FLAGS = ["--auto-compaction-retention=1h", "--heartbeat-interval=100", "--election-timeout=2000"]
+SUBJECTS = ["settings", "ports", "agreement", "clocks", "disk", "upkeep"]
+
+
+def new_cluster(binary=ETCD, members=3, flags=(), **more):
+    cluster = Cluster(binary, members, FLAGS + list(flags), **more)
+    for member in cluster.members:
+        member.environment = SOUND if member.binary == ETCD else {}
+    return cluster
+
+
+def host_command(member, *words):
+    return [ETCD, "doctor", *words, *member.args()[1:]]
+
+
+def on_host(member, *words):
+    done = run(*host_command(member, "-w", "json", *words), status=None, environment=SOUND)
+    return Report(done.returncode, done.stdout, done.stderr)
+
+
+def as_client(endpoints, *words):
+    done = etcdctl(ETCDCTL, endpoints, "doctor", "-w", "json", *words, status=None)
+    return Report(done.returncode, done.stdout, done.stderr)
+
+
+def until(ask, condition):
+    """The doctor gives a link two seconds, and a starved machine may need more. So it is asked again."""
+    last = []
+
+    def holds():
+        last[:] = [ask()]
+        return condition(last[0])
+    wait_for(holds, lambda: "the doctor says\n%s" % last[0], 2 * PATIENCE_S)
+    return last[0]
+
+
+def all_is_well(report):
+    return [(finding["level"], finding["rule"]) for finding in report.findings] == [("ok", name) for name in SUBJECTS]
+
+
+def files_below(folder):
+    return sorted(os.path.join(parent, name) for parent, folders, files in os.walk(folder) for name in folders + files)
+
+
+def all_wait(members):
+    """Runs `etcd doctor --wait` for each at once. Returns the reports if all is well."""
+    with concurrent.futures.ThreadPoolExecutor(len(members)) as pool:
+        return list(pool.map(lambda member: on_host(member, "--wait", "100s"), members))
+
+
+def sound_before_and_after_the_start():
+    cluster = new_cluster()
+    first = cluster.members[0]
+    until(lambda: on_host(first), lambda report: not report.complaints() and report.has("unknown", "refused", "--wait"))
+    until(lambda: all_wait(cluster.members), lambda reports: all(map(all_is_well, reports)))
+    assert files_below(cluster.dir) == []
+    with cluster:
+        until(lambda: as_client(first), all_is_well)
+        until(lambda: on_host(first), all_is_well)
+        text = etcdctl(ETCDCTL, first, "doctor", status=None).stdout
+        assert re.fullmatch(r"((ok  |warn|fail|unknown)  \S.*  \S.*\n)+", text), text
+        assert not first.log_lines("different settings")
+        assert http_get(first.peer_url + "/doctor/other")[0] == 404
+        page = http_get(first.peer_url + "/doctor/links")[1]
+        assert '"links"' in page and cluster.dir not in page and '"%s"' % cluster.token not in page, page
+
+        last = cluster.members[2]
+        last.signal(signal.SIGSTOP)
+        until(lambda: as_client(first), lambda report: report.has("fail", "mute", "m0, m1 → m2:"))
+        # The call waits for the frozen member, and its own member stops meanwhile.
+        asking = subprocess.Popen([ETCDCTL, "--endpoints", cluster.members[1].client, "doctor"],
+                                  stdout=subprocess.DEVNULL, env=clean_environment())
+        wait_for(lambda: asking.poll() is not None or cluster.members[1].metrics().get(
+            'grpc_server_started_total{grpc_method="Examine",grpc_service="coraclepb.Inspect",grpc_type="unary"}', 0) > 0,
+            "the call has begun")
+        cluster.members[1].stop()
+        assert asking.wait() == 1
+        last.kill()
+        until(lambda: on_host(first), lambda report: report.has("fail", "no-leader", "m0") and
+              report.has("fail", "refused", "m0 → m2:", "Start the member") and report.has("unknown", "unheard", "m1, m2"))
+        assert on_host(last).has("fail", "stopped", "m2")
+
+
+def a_stand_in_is_no_member():
+    cluster = new_cluster(members=2)
+    waiting, real = cluster.members
+    doctor = subprocess.Popen(host_command(waiting, "--wait=10m"), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True, env=clean_environment(**SOUND))
+    try:
+        assert doctor.stderr.readline() == "waiting for m1\n"
+        for path in ("/members", "/version", "/raft/probing", "/raft/stream/message/1", "/"):
+            assert http_get(waiting.peer_url + path)[0] == 503, path
+        for path in ("/health", "/doctor"):
+            assert http_get("http://" + waiting.client + path)[0] == 503, path
+        assert "etcd doctor" in etcdctl(ETCDCTL, waiting, "put", "a", "b", "--command-timeout=20s", status=1).stderr
+        real.start()
+        assert "2 voters survive no more failures than 1" in doctor.communicate(timeout=2 * PATIENCE_S)[0]
+    finally:
+        doctor.kill()
+    waiting.start().wait_healthy()
+    cluster.stop()
+
+
+def with_tls_and_users():
+    certificates = make_certificates(ETCDUTL)
+    key = os.path.join(certificates, "member.key")
+    cluster = new_cluster(tls=certificates, flags=["--auth-token=jwt,sign-method=ES256,priv-key=" + key])
+    first = cluster.members[0]
+    until(lambda: all_wait(cluster.members), lambda reports: all(map(all_is_well, reports)))
+    with cluster:
+        root = enable_users(first)
+        etcdctl(ETCDCTL, first, root, "user", "add", "guest:guest", "--command-timeout=20s")
+        until(lambda: as_client(first, root), all_is_well)
+        until(lambda: on_host(first), all_is_well)
+        for login, reason in (([], "user name is empty"), (["--user=guest:guest"], "permission denied")):
+            report = until(lambda: as_client(first, *login), lambda report: report.has("fail", "denied", reason))
+            assert not report.of("ok"), report
+
+
+def with_ipv6_and_automatic_tls():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        skip_part("no IPv6")
+        return
+    cluster = new_cluster(flags=["--peer-auto-tls"])
+    for member in cluster.members:
+        member.client = member.client.replace("127.0.0.1", "[::1]")
+        member.peer_url = member.listen_peer_url = member.peer_url.replace("http://127.0.0.1", "https://[::1]")
+    until(lambda: all_wait(cluster.members), lambda reports: all(map(all_is_well, reports)))
+    assert files_below(cluster.dir) == []
+    with cluster:
+        until(lambda: as_client(cluster.members[0]), all_is_well)
+
+
+def settings_that_differ():
+    cluster = new_cluster()
+    first, _, odd = cluster.members
+    odd.flags = ["--max-request-bytes=1000000", "--quota-backend-bytes=1000000000"]
+    with cluster:
+        line = first.wait_for_log("another member has different settings")
+        assert "--max-request-bytes is 1572864 here and 1000000 there" in line and "--quota-backend-bytes" in line, line
+        until(lambda: as_client(first), lambda report: report.has("warn", "differs", "1572864 on m0, m1; 1000000 on m2"))
+        mark = odd.log_size()
+        odd.stop()
+        odd.start().wait_for_log("another member has different settings", count=2, since=mark)
+        odd.flags = []
+        until(lambda: on_host(odd), lambda report: report.has("warn", "restart", "--max-request-bytes 1000000"))
+        first.stop()
+        assert len(first.log_lines("different settings")) == 1
+
+
+def beside_etcd():
+    cluster = new_cluster([ETCD, debian_etcd(), debian_etcd()])
+    ours, theirs, odd = cluster.members
+    odd.flags = ["--quota-backend-bytes=1000000000"]
+
+    def knows(report):
+        return (report.has("warn", "differs", "2147483648 on m0, m1; 1000000000 on m2") and
+                report.has("warn", "version", "3.7 on m0; 3.4 on m1, m2") and report.has("unknown", "etcd", "m1, m2") and
+                report.has("ok", "clocks") and not report.of("fail"))
+    with cluster:
+        for ask in (lambda: as_client(ours), lambda: as_client(theirs), lambda: on_host(ours), lambda: on_host(theirs)):
+            until(ask, knows)
+        ours.stop()
+        until(lambda: as_client(theirs), lambda report: report.has("fail", "refused", "etcdctl → m0:") and
+              report.has("unknown", "clocks") and report.has("unknown", "untried", "m1, m2"))
+
+
+def a_stranger_at_a_peer_url():
+    """Its words stay text, and it cannot send the doctor to another host."""
+    class Stranger(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        body = b""
+
+        def do_GET(self):
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(self.body)))
+            self.end_headers()
+            self.wfile.write(self.body)
+
+        def log_message(self, *unused):
+            pass
+
+    cluster = new_cluster(members=2)
+    ours, other = cluster.members
+    port, = free_ports(1)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(other.peer_url.rsplit(":", 1)[1])), Stranger)
+    server.handle_error = lambda *unused: None
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    with socket.create_server(("127.0.0.2", port)) as elsewhere:
+        url = "http://127.0.0.2:%d" % port
+        Stranger.body = json.dumps({"version": "3.7.0", "name": "a\x1b[2J\nfail\u202e", "client_urls": [url],
+                                    "members": [{"name": "x", "peer_urls": [url]}]}).encode()
+        until(lambda: on_host(ours), lambda report: report.has("fail", "wrong-member", "named a?[2J?fail?"))
+        for Stranger.body in (b"<html>", b"{}", b"[" * 100000, b" " * 2000000):
+            until(lambda: on_host(ours), lambda report: report.has("fail", "stranger"))
+        elsewhere.setblocking(False)
+        try:
+            elsewhere.accept()
+            raise AssertionError("the doctor has dialled a URL that is in no list of its own")
+        except BlockingIOError:
+            pass
+    server.shutdown()
+    cluster.stop()
+
+
+def wrong_use():
+    assert "--wait" in run(ETCD, "doctor", "--help").stdout
+    for words in (["--wait", "soon"], ["-w", "table"], ["--settings", "/nonexistent"], ["--wait"]):
+        assert run(ETCD, "doctor", *words, status=2).stderr.startswith("Error: "), words
+    assert "would not start: flag provided but not defined: -nmae" in run(ETCD, "doctor", "--nmae=a", status=1).stdout
+    assert as_client("127.0.0.1:%d" % free_ports(1)[0]).has("fail", "refused")
+
+
+if __name__ == "__main__":
+    run_cases([sound_before_and_after_the_start, a_stand_in_is_no_member, with_tls_and_users, with_ipv6_and_automatic_tls,
+               settings_that_differ, beside_etcd, a_stranger_at_a_peer_url, wrong_use], only=sys.argv[5:], at_once=3)

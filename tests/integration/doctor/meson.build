@@ -1,0 +1,4 @@
+# etcd doctor and etcdctl doctor.
+process_tests += [
+  ['doctor-cluster', 'ordinary', [files('cluster_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, sound_host]],
+]
