@@ -91,6 +91,12 @@ cmocka_dep = dependency('cmocka', required: false)
 run_command('scripts/include-paths.sh', meson.project_build_root(), check: true)
 inc_root = meson.project_build_root() / 'inc'
 
+prefix = get_option('prefix')
+settings_dir = prefix / get_option('sysconfdir')
+if settings_dir == '/usr/local/etc'
+  settings_dir = '/etc' # `etcdctl restore` and the manual expect /etc/etcd
+endif
+
 subdir('proto')
 subdir('src')
 if get_option('tests') and cmocka_dep.found()

@@ -24,8 +24,6 @@ sed -i "s|/usr/bin/etcd|@BIN@/etcd|g; s|/usr/libexec/|@LIBEXEC@/|g; s|/usr/share
     s|@BIN@|$bindir|g; s|@LIBEXEC@|$libexecdir|g; s|@DATA@|$datadir|g; s|@PREFIX@|$prefix|g
     s|@ETC@|$sysconfdir|g" "$tree"/usr/lib/systemd/system/* "$tree"/usr/share/coracle/*.service \
     "$tree"/usr/libexec/* "$tree"/etc/etcd/* "$tree/usr/share/doc/coracle/etcd-backup.cron"
-# Neither systemd nor cron has every prefix in its PATH.
-sed -i "s|^set -eu\$|&\nPATH='$bindir':\$PATH|" "$tree/usr/libexec/etcd-backup"
 
 cd "$tree"
 find . ! -type d | sort | while read -r file; do

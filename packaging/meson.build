@@ -1,9 +1,4 @@
 # `meson install`: Meson installs the programs, and install.sh all the rest that the packages hold.
-prefix = get_option('prefix')
-settings_dir = prefix / get_option('sysconfdir')
-if settings_dir == '/usr/local/etc'
-  settings_dir = '/etc' # `etcdctl restore` and the manual expect /etc/etcd
-endif
 if meson.is_cross_build()
   warning('A cross build installs only the programs, because the rest is made by running them')
 else

@@ -108,7 +108,7 @@ refuses "calls: a circle" "in a circle" scripts/calls.sh "$samples/circle"
 rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
     clang-14 -fsyntax-only -Ibuild-clang/inc/base tests/gates/upward/src/base/up.c
-programs="build-test/src/cmd/etcd build-test/src/cmd/etcdctl build-test/src/cmd/etcdutl"
+programs="build-test/src/cmd/etcd build-test/src/cmd/etcdctl build-test/src/cmd/etcdutl build-test/src/cmd/etcd-backup"
 holds "hardening: the programs" sh -c "scripts/build-for-tests.sh plain &&
     scripts/hardening.sh $programs build-test/src/library/libcoracle.so"
 sample=$(mktemp)

@@ -24,7 +24,7 @@ ask() { # tool, arguments; cross-built programs need STAGE_EMULATOR
     ${STAGE_EMULATOR:-} "$program" "$@"
 }
 
-tools="etcd etcdctl etcdutl"
+tools="etcd etcdctl etcdutl etcd-backup"
 for tool in $tools; do
     # The symbol table stays: profiles name functions by it.
     "${STRIP:-strip}" --strip-debug -o "$work/$tool" "$bin/$tool"
@@ -33,7 +33,7 @@ done
 put 755 "$packaging/etcd-backup" /usr/libexec/etcd-backup
 put 755 "$packaging/etcd-setup" /usr/libexec/etcd-setup
 
-for unit in etcd.service etcd-backup.service etcd-backup.timer; do
+for unit in etcd.service etcd-backup.service etcd-backup.timer etcd-archive.service; do
     put 644 "$packaging/systemd/$unit" "$units/$unit"
 done
 put 644 "$packaging/systemd/etcd-219.service" /usr/share/coracle/etcd-219.service
@@ -136,7 +136,8 @@ fill "$packaging/man/etcd.8.in" DATE="$date" ETCD_VERSION="$etcd_version" FLAGS=
 man_page 8 etcd
 fill "$packaging/man/etcd.conf.5.in" DATE="$date"
 man_page 5 etcd.conf
-fill "$packaging/man/etcd-backup.8.in" DATE="$date"
+commands_of etcd-backup >"$work/commands"
+fill "$packaging/man/etcd-backup.8.in" DATE="$date" COMMANDS="@$work/commands"
 man_page 8 etcd-backup
 
 commands_of etcdctl >"$work/commands"
@@ -170,7 +171,7 @@ man_page 1 etcdutl
 
 # ── Completions ──────────────────────────────────────────────────────────────────────────────
 
-for tool in etcdctl etcdutl; do
+for tool in etcdctl etcdutl etcd-backup; do
     ask "$tool" completion bash >"$work/bash"
     put 644 "$work/bash" "/usr/share/bash-completion/completions/$tool"
     ask "$tool" completion zsh >"$work/zsh"

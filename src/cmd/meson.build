@@ -122,6 +122,7 @@ backup_deps = [etcdctl_dep, archive_dep, conns_dep]
 backup_exe = executable('etcd-backup', files(
   'backup/cmd_follow.c',
   'backup/cmd_list.c',
+  'backup/cmd_nightly.c',
   'backup/cmd_snapshot.c',
   'backup/cmd_verify.c',
   'backup/cmd_version.c',
@@ -136,9 +137,14 @@ backup_exe = executable('etcd-backup', files(
   'backup/follow_watch.c',
   'backup/main.c',
   'backup/metrics_server.c',
+  'backup/nightly_copies.c',
+  'backup/nightly_folder.c',
   'backup/reading.c',
+  'backup/settings.c',
+  'backup/settings_file.c',
   'backup/snapshot_goal.c',
-), dependencies: backup_deps, include_directories: include_directories('.'), install: false)
+), dependencies: backup_deps, c_args: '-DSETTINGS_DIR="@0@"'.format(settings_dir),
+  include_directories: include_directories('.'), install: true)
 
 etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep]
 etcd_exe = executable('etcd', files(

@@ -9,6 +9,7 @@ import os
 import re
 import secrets
 import shutil
+import socketserver
 import ssl
 import subprocess
 import tempfile
@@ -112,6 +113,13 @@ class Request(http.server.BaseHTTPRequestHandler):
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
 
 
+class Server(http.server.ThreadingHTTPServer):
+    def server_bind(self):
+        """Without asking a name server for its own name."""
+        socketserver.TCPServer.server_bind(self)
+        self.server_port = self.server_address[1]
+
+
 class Mock:
     """One bucket in memory. `fault(request)` may return an answer to give instead, or:
 
@@ -119,13 +127,13 @@ class Mock:
         "lose"   act, and close without an answer        "cut"    act, and send half of the answer's body
     """
 
-    def __init__(self, certificate=None):
+    def __init__(self, certificate=None, address=("127.0.0.1", 0)):
         self.objects, self.uploads, self.requests = {}, {}, []
         self.secrets = {KEY_ID: SECRET}
         self.page_size = 1000
         self.fault = lambda request: None
         self.lock = threading.Lock()
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Request)
+        self.server = Server(address, Request)
         self.server.mock = self
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

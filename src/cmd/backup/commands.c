@@ -1,11 +1,14 @@
 /* The commands of etcd-backup, and their help texts. */
 #include "backup/backup.h"
+#include "backup/nightly.h"
 
 static const struct command commands[] = {
     {.name = "follow",
      .use = "follow <archive> [flags]",
      .brief = "Writes a base and every later change to an archive, until it is stopped",
-     .more = "The archive is a folder or s3://BUCKET/PATH. With authentication on, log in as root.",
+     .more =
+         "The archive is a folder or s3://BUCKET/PATH. With authentication on, log in as root.\n"
+         "Without any argument, it takes BACKUP_ARCHIVE and the rest from backup.conf.",
      .group = GROUP_CLUSTER,
      .flags = follow_flags,
      .options_bytes = sizeof(struct follow_options),
@@ -34,6 +37,28 @@ static const struct command commands[] = {
      .flags = verify_flags,
      .options_bytes = sizeof(struct verify_options),
      .run = backup_run_verify,
+     .offline = true},
+    {.name = "nightly",
+     .use = "nightly [flags]",
+     .brief = "Saves and verifies a snapshot, copies it to S3, and removes the oldest",
+     .more = "This runs if no command is given. Its settings are in backup.conf.",
+     .group = GROUP_CLUSTER,
+     .flags = nightly_flags,
+     .options_bytes = sizeof(struct nightly_options),
+     .run = backup_run_nightly,
+     .offline = true}, /* it reads the environment under its own time limit */
+    {.name = "copies",
+     .use = "copies <place> [flags]",
+     .brief = "Lists the copies of nightly snapshots",
+     .more = "The place is what BACKUP_COPY_TO names: a folder or s3://BUCKET/PATH.",
+     .group = GROUP_CLUSTER,
+     .run = backup_run_copies,
+     .offline = true},
+    {.name = "download",
+     .use = "download <copy> <filename> [flags]",
+     .brief = "Saves a copy of a nightly snapshot as a file, and verifies it",
+     .group = GROUP_CLUSTER,
+     .run = backup_run_download,
      .offline = true},
     {.name = "completion",
      .use = "completion [bash|zsh|fish|powershell] [flags]",
@@ -65,6 +90,7 @@ const struct command backup_root = {
     .name = "etcd-backup",
     .use = "[command]",
     .brief = "Backs up a cluster, and makes snapshots out of its backups.",
+    .more = "Every command takes --config FILE, with settings as in backup.conf.",
     .flags = ctl_flags,
     .children = commands,
     .child_count = COUNT(commands),

@@ -1,5 +1,6 @@
 /* etcd-backup: results on stdout, everything else on stderr. */
 #include "backup/backup.h"
+#include "backup/settings.h"
 #include "io/standard_files.h"
 
 #include <signal.h>
@@ -10,11 +11,13 @@ int main(int argc, char **argv)
 {
     io_standard_files_ensure();
     static struct ctl ctl; /* outlives main if a lookup, which cannot be cancelled, still runs */
-    const struct strings args = {(const char *const *)argv + (argc > 0),
-                                 (unsigned)(argc > 0 ? argc - 1 : 0)};
+    struct strings args = {(const char *const *)argv + (argc > 0),
+                           (unsigned)(argc > 0 ? argc - 1 : 0)};
     (void)signal(SIGPIPE, SIG_IGN);
     arena_init(&ctl.arena, ARENA_BLOCK_BYTES);
-    int code = command_main(&ctl, &backup_root, args);
+    int code = settings_apply(&args, &ctl.arena);
+    if (!code)
+        code = command_main(&ctl, &backup_root, args);
     /* A result that could not be written whole is no success. */
     if (!code && (fflush(stdout) != 0 || ferror(stdout)))
         code = ctl_fail(CTL_IO, "cannot write to stdout");

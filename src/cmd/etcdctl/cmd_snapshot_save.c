@@ -119,6 +119,27 @@ static void tell(struct saving *self, uint64_t begin_ns)
     log_done();
 }
 
+/* Returns an exit code, and has said its error. */
+static int saving_run(struct saving *self)
+{
+    /* A backup is nobody's hurry: on a member's host the member comes first. */
+    io_background_enter(YIELDING_NICE);
+    err e = snapshot_output_open(&self->output, self->path, &self->ctl->arena);
+    if (e.code)
+        return ctl_fail(CTL_INTERRUPTED, "could not open %s: %s", self->path,
+                        err_is(e, ERR_USAGE) ? "not a plain file" : err_text(e));
+    const char *why = snapshot_digest_init(&self->digest) ? save(self) : "no SHA-256";
+    progress_end();
+    snapshot_output_done(&self->output);
+    snapshot_digest_done(&self->digest);
+    return why ? ctl_fail(CTL_INTERRUPTED, "%s", why) : CTL_OK;
+}
+
+int snapshot_save_quietly(struct ctl *ctl, const char *path)
+{
+    return saving_run(&(struct saving){.ctl = ctl, .path = path});
+}
+
 int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strings args)
 {
     uint64_t begin_ns = clock_mono_ns();
@@ -129,18 +150,9 @@ int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strin
                         "snapshot must be requested to one selected node, not multiple [%s ...]",
                         ctl->options.endpoints.items[0]);
     struct saving saving = {.ctl = ctl, .path = args.items[0]};
-    /* A backup is nobody's hurry: on a member's host the member comes first. */
-    io_background_enter(YIELDING_NICE);
-    err e = snapshot_output_open(&saving.output, saving.path, &ctl->arena);
-    if (e.code)
-        return ctl_fail(CTL_INTERRUPTED, "could not open %s: %s", saving.path,
-                        err_is(e, ERR_USAGE) ? "not a plain file" : err_text(e));
-    const char *why = snapshot_digest_init(&saving.digest) ? save(&saving) : "no SHA-256";
-    progress_end();
-    snapshot_output_done(&saving.output);
-    snapshot_digest_done(&saving.digest);
-    if (why)
-        return ctl_fail(CTL_INTERRUPTED, "%s", why);
+    int code = saving_run(&saving);
+    if (code)
+        return code;
     tell(&saving, begin_ns);
     (void)printf("Snapshot saved at %s\n", saving.path);
     if (saving.version[0])

@@ -5,6 +5,8 @@
 #include "tool/command.h"
 
 int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strings args);
+/* The same from the one endpoint of ctl, without a word unless it fails. */
+int snapshot_save_quietly(struct ctl *ctl, const char *path);
 
 int command_run_snapshot_status(struct ctl *ctl, const void *options, struct strings args);
 

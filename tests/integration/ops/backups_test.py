@@ -9,7 +9,7 @@ from harness.cluster import Cluster
 from harness.verdict import skip_part
 
 from listeners import add_tls_listener
-from ops_common import BIN, ENVIRONMENT, ETCD, ROOT, can_unshare, ctl, enable_auth, run
+from ops_common import ETCD, can_unshare, ctl, enable_auth, run
 
 
 class Backups:
@@ -24,8 +24,8 @@ class Backups:
                                f"ETCDCTL_COMMAND_TIMEOUT=10m\r\nETCDCTL_DIAL_TIMEOUT=10m\r\n"
                                f"ETCDCTL_ENDPOINTS=\\\r\n{member.client}")
 
-    def run(self, *args, status=0, **env):
-        done = run(ROOT / "packaging/etcd-backup", "--config", self.config, *args, status=status, env=env,
+    def run(self, *args, status=0, before=(), **env):
+        done = run(*before, "etcd-backup", "--config", self.config, *args, status=status, env=env,
                    cwd=self.work)
         return done.stdout + done.stderr
 
@@ -54,10 +54,8 @@ def check_failures_keep_the_last(backups, member):
     member.signal(signal.SIGSTOP)
     assert "gave up after 1 seconds" in backups.run(status=1, BACKUP_TIMEOUT="1s")
     member.signal(signal.SIGCONT)
-    damaging = backups.work / "etcdctl"
-    damaging.write_text(f'#!/bin/sh\n"{BIN}/etcdctl" "$@" || exit\n[ "$1" != snapshot ] || truncate -s -1 "$3"\n')
-    damaging.chmod(0o755)
-    assert "no valid snapshot" in backups.run(status=1, PATH=f"{backups.work}:{ENVIRONMENT['PATH']}")
+    small_files = ["sh", "-c", 'trap "" XFSZ; ulimit -f 8; exec "$@"', "sh"]
+    assert "no valid snapshot" in backups.run(status=1, before=small_files)
     assert backups.files() == before
     assert backups.metric("last_run_failed") == 1
     assert backups.metric("last_success_timestamp_seconds") == saved_at

@@ -5,6 +5,7 @@ if get_option('b_sanitize') != 'none'
 endif
 process_tests += [
   ['ops-backups', 'ordinary', [files('backups_test.py'), build_root], {'fronts': 0}],
+  ['ops-copies', 'ordinary', [files('copies_test.py'), build_root], {'fronts': 0}],
   ['ops-completions', 'ordinary', [files('completions_test.py'), build_root, 'bash'], {'fronts': 0}],
   ['ops-completions-others', 'long-clients', [files('completions_test.py'), build_root, 'zsh', 'fish']],
   ['ops-messages', 'ordinary', [files('messages_test.py'), build_root], {'fronts': 2}],

@@ -14,7 +14,7 @@ from harness.programs import need
 from harness.waiting import wait_for
 
 from listeners import add_tls_listener
-from ops_common import ETCD, ROOT, ctl, id_of, run
+from ops_common import BIN, ETCD, ROOT, ctl, id_of, run
 from rules import ALERTS, RULES, dashboard_queries
 
 MANUAL = (ROOT / "docs/monitoring.md").read_text()
@@ -43,7 +43,7 @@ def main():
     add_tls_listener(member)
     with cluster:
         ctl(member, "put", "key", "value")
-        served = http_get(f"http://{member.client}/metrics", 30)[1] + (ROOT / "packaging/etcd-backup").read_text()
+        served = http_get(f"http://{member.client}/metrics", 30)[1] + (BIN / "etcd-backup").read_text("latin-1")
         unknown = metric_names(RULES.read_text() + " ".join(dashboard_queries())) - metric_names(served)
         assert unknown <= NOT_SERVED_YET, unknown
         lag = 'coracle_peer_lag_entries{To="%s"}' % id_of(peer)

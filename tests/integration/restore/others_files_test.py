@@ -24,10 +24,10 @@ def plant(folder, *names):
 
 def check_backup(hosts, folder):
     settings = {"BACKUP_KEEP": "2", "BACKUP_DIR": str(folder), "BACKUP_METRICS": hosts.dir + "/metrics",
-                "ETCDCTL_ENDPOINTS": hosts.endpoints(), "PATH": os.path.dirname(hosts.etcd) + ":" + os.environ["PATH"]}
+                "ETCDCTL_ENDPOINTS": hosts.endpoints()}
 
     def backup(*args, status=0):
-        done = run(ROOT / "packaging/etcd-backup", "--config", os.devnull, *args, status=status, environment=settings)
+        done = run(hosts.etcd + "-backup", "--config", os.devnull, *args, status=status, environment=settings)
         return done.stdout + done.stderr
 
     plant(folder, *["etcd-snapshot-202301%02d.db" % day for day in range(1, 20)], "etcd-snapshot-29990101.db",

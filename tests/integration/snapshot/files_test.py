@@ -181,17 +181,18 @@ def check_time_limit(folder):
 
 
 def check_nightly(member, folder):
-    """The packaged script: of several endpoints the first that answers; only this host's are removed."""
-    script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../packaging/etcd-backup")
+    """etcd-backup: of several endpoints the first that answers; only this host's are removed."""
+    program = os.path.join(os.path.dirname(ETCDCTL), "etcd-backup")
     host = os.uname().nodename
     others = "etcd-snapshot-20230101-another%s.db" % host
     names = ["etcd-snapshot-202301%02d-%s.db" % (day, host) for day in range(1, 12)]
     for name in names + [others]:
         open(os.path.join(folder, name), "w").close()
-    environment = {"PATH": os.path.dirname(ETCDCTL) + ":" + os.environ["PATH"], "BACKUP_DIR": folder,
+    environment = {"BACKUP_DIR": folder, "BACKUP_METRICS": os.path.join(member.cluster.dir, "metrics"),
                    "BACKUP_KEEP": "08", "ETCDCTL_ENDPOINTS": "127.0.0.1:1," + member.client,
                    "ETCDCTL_DIAL_TIMEOUT": "1s"}
-    done = subprocess.run(["sh", script], env=environment, capture_output=True, text=True, timeout=60)
+    done = subprocess.run([program, "--config", os.devnull], env=os.environ | environment, capture_output=True,
+                          text=True, timeout=60)
     assert done.returncode == 0, done.stderr
     kept = sorted(os.listdir(folder))
     assert others in kept and len(kept) == 9 and names[4:] == [n for n in kept if n in names], kept

@@ -1,0 +1,43 @@
+/* The nightly backup: a verified snapshot in a folder, and perhaps a copy of it elsewhere. */
+#pragma once
+
+#include "tool/command.h"
+
+/* A file or an object that is dated further ahead comes from a wrong clock. */
+#define NIGHTLY_FUTURE_S 3600
+
+struct nightly {
+    struct ctl *ctl;
+    const char *dir, *host;
+    const char *copy_to, *metrics; /* may be NULL */
+    const char *unfinished;        /* the path of this run's snapshot until it is verified */
+    uint64_t keep;                 /* 0: all */
+    int64_t timeout_s, max_age_s;
+};
+
+struct nightly_snapshot {
+    const char *path;
+    int64_t revision;
+};
+
+/* Each of these has said why it returns false. */
+
+/* nightly_folder.c */
+/* Saves a snapshot, names it, and removes the oldest. */
+bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved);
+/* Prints the state of the newest snapshot. */
+bool nightly_check(const struct nightly *self);
+/* When the newest snapshot was saved; 0 if there is none. */
+int64_t nightly_saved_at(const struct nightly *self);
+
+/* nightly_copies.c */
+bool nightly_copy(const struct nightly *self, struct nightly_snapshot saved);
+bool nightly_check_copy(const struct nightly *self);
+
+struct nightly_options {
+    bool check;
+};
+extern const struct flag nightly_flags[];
+int backup_run_nightly(struct ctl *ctl, const void *options, struct strings args);
+int backup_run_copies(struct ctl *ctl, const void *options, struct strings args);
+int backup_run_download(struct ctl *ctl, const void *options, struct strings args);

@@ -1,0 +1,296 @@
+/* Copies of nightly snapshots, as the objects
+ *
+ *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db      an ordinary snapshot; the time is UTC
+ *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db.keep  empty; that copy is never removed
+ *
+ * The names hold all that rotation needs, so no old copy has to be downloaded. */
+#include "backup/nightly.h"
+
+#include "backup/settings.h"
+#include "base/check.h"
+#include "base/size.h"
+#include "etcdctl/snapshot_digest.h"
+#include "etcdctl/snapshot_output.h"
+#include "objects/objects.h"
+#include "offline/snapshot_file.h"
+
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define DIGITS_4 "[0-9][0-9][0-9][0-9]"
+#define NAME_PATTERN \
+    "etcd-snapshot-" DIGITS_4 DIGITS_4 "T" DIGITS_4 "[0-9][0-9]Z-revision-+([0-9]).db"
+#define UNTIL_DAY_END  (sizeof "etcd-snapshot-YYYYMMDD" - 1)
+#define UNTIL_REVISION (sizeof "etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-" - 1)
+#define KEEP_SUFFIX    ".keep"
+
+struct copy {
+    const char *name; /* without the host */
+    int64_t revision, modified_s;
+    uint64_t size_bytes;
+    bool is_kept;
+    struct copy *earlier;
+};
+
+/* The copies of one host. */
+struct copies {
+    struct arena *arena;
+    struct objects *objects;
+    const char *host;
+    struct copy *last; /* by name */
+};
+
+static atomic_bool must_stop;
+
+static const char *object_name(const struct copies *self, const char *name)
+{
+    return arena_printf(self->arena, "%s/%s", self->host, name);
+}
+
+static const char *full_name(const struct copies *self, const char *name)
+{
+    return arena_printf(self->arena, "%s/%s/%s", objects_place(self->objects), self->host, name);
+}
+
+static err add_copy(void *ctx, const struct objects_entry *entry)
+{
+    struct copies *self = ctx;
+    if (self->last &&
+        strcmp(entry->name, arena_printf(self->arena, "%s" KEEP_SUFFIX, self->last->name)) == 0)
+        self->last->is_kept = true;
+    if (entry->is_folder || fnmatch(NAME_PATTERN, entry->name, FNM_EXTMATCH) != 0)
+        return OK;
+    struct copy *copy = ARENA_NEW(self->arena, struct copy);
+    *copy = (struct copy){.name = arena_copy_str(self->arena, bytes_str(entry->name)),
+                          .revision = strtoll(entry->name + UNTIL_REVISION, NULL, 10),
+                          .modified_s = entry->modified_s,
+                          .size_bytes = entry->size_bytes,
+                          .earlier = self->last};
+    self->last = copy;
+    return OK;
+}
+
+static err copies_load(struct copies *self)
+{
+    TRY(objects_open(self->objects));
+    return objects_list(self->objects, self->host, "", add_copy, self);
+}
+
+/* ── Copying ── */
+
+static err compare_piece(void *ctx, struct bytes piece)
+{
+    struct bytes *expected = ctx;
+    if (!bytes_has_prefix(*expected, piece))
+        return ERR_MISMATCH;
+    *expected = bytes_skip(*expected, piece.len);
+    return OK;
+}
+
+/* Writes the object and reads it back. A run within the same second may have written it already. */
+static bool upload(const struct copies *self, const char *name, struct bytes content)
+{
+    const char *object = object_name(self, name);
+    err written = objects_put(self->objects, object, content);
+    err result = err_is(written, ERR_EXISTS) ? OK : written;
+    if (err_ok(result))
+        result = objects_get(self->objects, object, compare_piece, &content);
+    if (err_ok(result) && !content.len)
+        return true;
+    if (!err_ok(result) && !err_is(result, ERR_MISMATCH))
+        return backup_say(false, "%s", objects_failure(self->objects));
+    backup_say(0, "%s gives back other bytes than were written", full_name(self, name));
+    if (err_ok(written) && !err_ok(objects_delete(self->objects, object)))
+        backup_say(0, "%s", objects_failure(self->objects));
+    return false;
+}
+
+/* As in the folder: the last copy from before a fall of the revision stays. */
+static err protect_if_higher(const struct copies *self, struct copy *copy, int64_t revision)
+{
+    if (!copy || copy->is_kept || copy->revision <= revision)
+        return OK;
+    const char *mark = arena_printf(self->arena, "%s" KEEP_SUFFIX, object_name(self, copy->name));
+    err result = objects_put(self->objects, mark, BYTES_NONE);
+    TRY(err_is(result, ERR_EXISTS) ? OK : result);
+    copy->is_kept = true;
+    backup_say(0, "the revision went back from %" PRId64 " to %" PRId64 "; keeping %s",
+               copy->revision, revision, full_name(self, copy->name));
+    return OK;
+}
+
+static err protect(const struct copies *self, const char *new_name, int64_t revision)
+{
+    struct copy *newest = self->last;
+    while (newest && strncmp(newest->name, new_name, UNTIL_REVISION) > 0) /* a wrong clock's */
+        newest = newest->earlier;
+    TRY(protect_if_higher(self, newest, revision));
+    return protect_if_higher(self, self->last, revision);
+}
+
+/* Keeps the new copy, and the last copy of each other day until `keep` days have one. */
+static err remove_oldest(const struct copies *self, const char *new_name, uint64_t keep)
+{
+    const char *last_kept = new_name;
+    uint64_t days = 1;
+    for (const struct copy *copy = self->last; keep && copy; copy = copy->earlier) {
+        if (copy->is_kept || strcmp(copy->name, new_name) == 0)
+            continue;
+        bool has_successor = strncmp(copy->name, new_name, UNTIL_DAY_END) == 0 ||
+                             strncmp(copy->name, last_kept, UNTIL_DAY_END) == 0;
+        if (!has_successor && ++days <= keep) {
+            last_kept = copy->name;
+            continue;
+        }
+        TRY(objects_delete(self->objects, object_name(self, copy->name)));
+        backup_say(0, "removed %s: %s", full_name(self, copy->name),
+                   has_successor ? "its day has a later copy"
+                                 : arena_printf(self->arena, "BACKUP_KEEP is %" PRIu64, keep));
+    }
+    return OK;
+}
+
+static const char *name_of_now(struct arena *arena, int64_t revision)
+{
+    struct tm now;
+    char moment[sizeof "YYYYMMDDTHHMMSSZ"];
+    CHECK(gmtime_r(&(time_t){time(NULL)}, &now) &&
+          strftime(moment, sizeof moment, "%Y%m%dT%H%M%SZ", &now));
+    return arena_printf(arena, "etcd-snapshot-%s-revision-%" PRId64 ".db", moment, revision);
+}
+
+static void on_terminate(int number)
+{
+    must_stop = true;
+}
+
+bool nightly_copy(const struct nightly *self, struct nightly_snapshot saved)
+{
+    struct arena *arena = &self->ctl->arena;
+    AUTO(objects_freep)
+    struct objects *objects = objects_new(
+        self->copy_to, &(struct objects_settings){.for_writing = true, .stop = &must_stop});
+    struct copies copies = {arena, objects, self->host};
+    const char *name = name_of_now(arena, saved.revision), *reason;
+    signal(SIGTERM, on_terminate); /* so that S3 is told to drop the parts */
+    /* The mark comes first: once the new copy exists, no later run would see the fall. */
+    if (!err_ok(copies_load(&copies)) || !err_ok(protect(&copies, name, saved.revision)))
+        return backup_say(false, "%s", objects_failure(objects));
+    AUTO(snapshot_file_close) struct snapshot_file file;
+    if (!err_ok(snapshot_file_glance(&file, saved.path, arena, &reason)))
+        return backup_say(false, "cannot read %s: %s", saved.path, reason);
+    if (!upload(&copies, name, bytes_of(file.map, file.map_bytes)))
+        return false;
+    printf("Snapshot copied to %s\n", full_name(&copies, name));
+    return err_ok(remove_oldest(&copies, name, self->keep)) ||
+           backup_say(false, "%s", objects_failure(objects));
+}
+
+bool nightly_check_copy(const struct nightly *self)
+{
+    AUTO(objects_freep)
+    struct objects *objects = objects_new(self->copy_to, &(struct objects_settings){0});
+    struct copies copies = {&self->ctl->arena, objects, self->host};
+    if (!err_ok(copies_load(&copies)))
+        return backup_say(false, "%s", objects_failure(objects));
+    const struct copy *newest = copies.last;
+    if (!newest) {
+        printf("no copy of %s in %s\n", self->host, objects_place(objects));
+        return false;
+    }
+    for (const struct copy *copy = newest; copy; copy = copy->earlier)
+        if (copy->modified_s > newest->modified_s)
+            newest = copy;
+    int64_t age_s = time(NULL) - newest->modified_s;
+    printf("%s: %s, copied %" PRId64 " minutes ago\n", age_s > self->max_age_s ? "too old" : "ok",
+           full_name(&copies, newest->name), age_s / 60);
+    return age_s <= self->max_age_s;
+}
+
+/* ── Getting them back ── */
+
+static err print_host(void *ctx, const struct objects_entry *entry)
+{
+    struct copies copies = *(const struct copies *)ctx;
+    copies.host = entry->name;
+    if (entry->is_folder)
+        TRY(copies_load(&copies));
+    for (const struct copy *copy = copies.last; copy; copy = copy->earlier) {
+        char size[SIZE_TEXT_MAX];
+        size_text(copy->size_bytes, size);
+        printf("%s\t%s%s\n", full_name(&copies, copy->name), size, copy->is_kept ? "\tkept" : "");
+    }
+    return OK;
+}
+
+int backup_run_copies(struct ctl *ctl, const void *options, struct strings args)
+{
+    if (args.count != 1)
+        return ctl_fail(CTL_BAD_ARGS, "copies expects one argument <place>");
+    AUTO(objects_freep)
+    struct objects *objects = objects_new(args.items[0], &(struct objects_settings){0});
+    if (!err_ok(objects_open(objects)) ||
+        !err_ok(objects_list(objects, "", "", print_host, &(struct copies){&ctl->arena, objects})))
+        return ctl_fail(CTL_ERROR, "%s", objects_failure(objects));
+    return CTL_OK;
+}
+
+struct download {
+    struct snapshot_output output;
+    uint64_t size_bytes;
+    err written;
+};
+
+static err write_piece(void *ctx, struct bytes piece)
+{
+    struct download *self = ctx;
+    self->written = io_bulk_write(&io_fs_real, &self->output.file, piece, self->size_bytes);
+    self->size_bytes += piece.len;
+    return self->written;
+}
+
+static int download_run(struct download *self, struct objects *objects, const char *name,
+                        struct arena *arena)
+{
+    err result = objects_open(objects);
+    if (err_ok(result))
+        result = objects_get(objects, name, write_piece, self);
+    if (!err_ok(result) && err_ok(self->written))
+        return ctl_fail(CTL_ERROR, "%s", objects_failure(objects));
+    int64_t revision = 0;
+    if (err_ok(result))
+        result = self->size_bytes <= SNAPSHOT_DIGEST_BYTES
+                     ? ERR_CORRUPT
+                     : snapshot_output_check(&self->output, self->size_bytes, arena, &revision);
+    if (err_is(result, ERR_MISMATCH) || err_is(result, ERR_CORRUPT))
+        return ctl_fail(CTL_ERROR, "%s/%s is damaged, or no snapshot", objects_place(objects),
+                        name);
+    if (err_ok(result))
+        result = snapshot_output_publish(&self->output);
+    if (!err_ok(result))
+        return ctl_fail(CTL_ERROR, "could not save %s: %s", self->output.path, err_text(result));
+    printf("Snapshot of revision %" PRId64 " saved at %s\n", revision, self->output.path);
+    return CTL_OK;
+}
+
+int backup_run_download(struct ctl *ctl, const void *options, struct strings args)
+{
+    const char *slash = args.count == 2 ? strrchr(args.items[0], '/') : NULL;
+    if (!slash)
+        return ctl_fail(CTL_BAD_ARGS, "download expects a copy as `copies` names it, and a file");
+    const struct bytes place = bytes_of(args.items[0], (size_t)(slash + 1 - args.items[0]));
+    AUTO(objects_freep)
+    struct objects *objects =
+        objects_new(arena_copy_str(&ctl->arena, place), &(struct objects_settings){0});
+    struct download self = {0};
+    err result = snapshot_output_open(&self.output, args.items[1], &ctl->arena);
+    if (!err_ok(result))
+        return ctl_fail(CTL_ERROR, "could not open %s: %s", args.items[1],
+                        err_is(result, ERR_USAGE) ? "not a plain file" : err_text(result));
+    int code = download_run(&self, objects, slash + 1, &ctl->arena);
+    snapshot_output_done(&self.output);
+    return code;
+}

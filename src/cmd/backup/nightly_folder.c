@@ -1,0 +1,281 @@
+/* Only the snapshots that this program has made on this host are checked, renamed and removed. A
+ * name without the host, or a link, is somebody else's. */
+#include "backup/nightly.h"
+
+#include "backup/settings.h"
+#include "etcdctl/snapshot.h"
+#include "etcdserverpb.pb-c.h"
+#include "offline/files.h"
+#include "offline/snapshot_file.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define UNFINISHED_AGE_S (24 * 60 * 60)
+
+struct file {
+    const char *path;
+    int64_t modified_s;
+};
+
+struct files {
+    struct file *items; /* the last name first */
+    size_t count;
+};
+
+/* The plain files that are named `before`, then digits, then `after`. 0 digits: any number. */
+static struct files find_files(const struct nightly *self, const char *before, size_t digit_count,
+                               const char *after)
+{
+    struct arena *arena = &self->ctl->arena;
+    AUTO(io_names_done) struct io_names names = {0};
+    int dir;
+    if (!err_ok(
+            io_open(&io_fs_real, IO_CWD, self->dir, IO_READ | IO_DIRECTORY | IO_FOLLOW, 0, &dir)))
+        return (struct files){0};
+    err listed = io_list(&io_fs_real, dir, &names);
+    io_close(&io_fs_real, dir);
+    struct files found = {ARENA_ARRAY(arena, struct file, names.count)};
+    for (size_t i = names.count; err_ok(listed) && i-- > 0;) {
+        const char *name = names.names[i].text;
+        if (!bytes_has_prefix(bytes_str(name), bytes_str(before)))
+            continue;
+        size_t digits = strspn(name + strlen(before), "0123456789");
+        if ((digit_count && digits != digit_count) ||
+            strcmp(name + strlen(before) + digits, after) != 0)
+            continue;
+        const char *path = arena_printf(arena, "%s/%s", self->dir, name);
+        struct stat status;
+        if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
+            found.items[found.count++] = (struct file){path, status.st_mtime};
+    }
+    return found;
+}
+
+static struct files find_snapshots(const struct nightly *self)
+{
+    return find_files(self, "etcd-snapshot-", strlen("YYYYMMDD"),
+                      arena_printf(&self->ctl->arena, "-%s.db", self->host));
+}
+
+/* A snapshot from a night with a wrong clock would count as the newest for years, and hide that
+ * backups have ended. */
+static const struct file *newest_until_now(struct files snapshots)
+{
+    for (size_t i = 0; i < snapshots.count; i++)
+        if (snapshots.items[i].modified_s <= time(NULL) + NIGHTLY_FUTURE_S)
+            return &snapshots.items[i];
+    return NULL;
+}
+
+/* Walks every page. Returns why the file is damaged, or NULL. */
+static const char *read_revision(const struct nightly *self, const char *path, bool with_digest,
+                                 int64_t *ret_revision)
+{
+    struct snapshot_file file;
+    struct snapshot_status status;
+    const char *reason = "it cannot be read";
+    if (!err_ok(snapshot_file_open(&file, path, &self->ctl->arena, &reason)))
+        return reason;
+    err result = with_digest ? snapshot_file_verify(&file, &self->ctl->arena, &reason) : OK;
+    if (err_ok(result))
+        result = snapshot_file_status(&file, &status, &reason);
+    snapshot_file_close(&file);
+    if (!err_ok(result))
+        return reason;
+    *ret_revision = status.revision;
+    return NULL;
+}
+
+static bool remove_file(const char *path, const char *reason)
+{
+    if (unlink(path) != 0 && errno != ENOENT)
+        return backup_say(false, "cannot remove %s: %s", path, strerror(errno));
+    return backup_say(true, "removed %s: %s", path, reason);
+}
+
+/* ── Fetching ── */
+
+enum standing { STANDING_SILENT, STANDING_LEADERLESS, STANDING_GOOD };
+
+static enum standing ask_standing(struct ctl *ctl, struct strings endpoint)
+{
+    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const ProtobufCMessage *response;
+    ctl->options.endpoints = endpoint;
+    if (ctl_connect(ctl, endpoint) ||
+        ctl_call(ctl, &client_maintenance_status, &request.base, &response)) {
+        backup_say(0, "no status from %s", endpoint.items[0]);
+        return STANDING_SILENT;
+    }
+    if (((const Etcdserverpb__StatusResponse *)response)->leader)
+        return STANDING_GOOD;
+    backup_say(0, "%s has no leader", endpoint.items[0]);
+    return STANDING_LEADERLESS;
+}
+
+static bool fetch_from(const struct nightly *self, struct strings endpoint, int64_t *ret_revision)
+{
+    self->ctl->options.endpoints = endpoint;
+    const char *reason = snapshot_save_quietly(self->ctl, self->unfinished)
+                             ? "it could not be saved"
+                             : read_revision(self, self->unfinished, true, ret_revision);
+    return !reason || backup_say(false, "no valid snapshot from %s: %s", endpoint.items[0], reason);
+}
+
+static bool take_connection_settings(struct ctl *ctl)
+{
+    unsetenv("ETCDCTL_WRITE_OUT");
+    if (!flag_given(&ctl->flags, "endpoints")) {
+        /* Spaces separate endpoints too. */
+        const char *given = setting_or("ETCDCTL_ENDPOINTS", "http://127.0.0.1:2379"), *list = "";
+        for (char *rest = arena_copy_str(&ctl->arena, bytes_str(given)); rest;) {
+            const char *endpoint = strsep(&rest, ", \t\n");
+            list =
+                arena_printf(&ctl->arena, "%s%s%s", list, *list && *endpoint ? "," : "", endpoint);
+        }
+        setenv("ETCDCTL_ENDPOINTS", list, true);
+    }
+    return !ctl_environment(ctl) && !ctl_check(ctl);
+}
+
+/* Members without a leader come last, because their data may be stale. */
+static bool fetch(const struct nightly *self, int64_t *ret_revision)
+{
+    struct ctl *ctl = self->ctl;
+    if (!take_connection_settings(ctl))
+        return false;
+    const struct strings all = ctl->options.endpoints;
+    struct strings *leaderless = ARENA_ARRAY(&ctl->arena, struct strings, all.count);
+    unsigned leaderless_count = 0;
+    for (unsigned i = 0; i < all.count; i++) {
+        const char **alone = ARENA_ARRAY(&ctl->arena, const char *, 2);
+        alone[0] = all.items[i];
+        const struct strings endpoint = {alone, 1};
+        enum standing standing = ask_standing(ctl, endpoint);
+        if (standing == STANDING_GOOD && fetch_from(self, endpoint, ret_revision))
+            return true;
+        if (standing == STANDING_LEADERLESS)
+            leaderless[leaderless_count++] = endpoint;
+    }
+    for (unsigned i = 0; i < leaderless_count; i++)
+        if (fetch_from(self, leaderless[i], ret_revision))
+            return true;
+    return false;
+}
+
+/* ── Saving ── */
+
+static void remove_unfinished(const struct nightly *self)
+{
+    struct files found = find_files(
+        self, arena_printf(&self->ctl->arena, ".etcd-snapshot-%s.", self->host), 0, ".new");
+    for (size_t i = 0; i < found.count; i++)
+        if (found.items[i].modified_s <= time(NULL) - UNFINISHED_AGE_S)
+            remove_file(found.items[i].path, "it is unfinished");
+}
+
+/* A cluster that has lost its data still gives valid snapshots. If the revision went back, the last
+ * snapshot from before is renamed, so that later snapshots neither replace it nor rotate it away.
+ */
+static bool protect_if_higher(const struct nightly *self, const struct file *earlier,
+                              int64_t revision)
+{
+    struct arena *arena = &self->ctl->arena;
+    int64_t before = 0;
+    if (!earlier || read_revision(self, earlier->path, false, &before) || before <= revision)
+        return true;
+    const char *stem =
+        arena_printf(arena, "%.*s.revision-%" PRId64, (int)(strlen(earlier->path) - strlen(".db")),
+                     earlier->path, before);
+    while (access(arena_printf(arena, "%s.db", stem), F_OK) == 0)
+        stem = arena_printf(arena, "%s.again", stem);
+    if (rename(earlier->path, arena_printf(arena, "%s.db", stem)) != 0)
+        return backup_say(false, "cannot rename %s: %s", earlier->path, strerror(errno));
+    return backup_say(true,
+                      "the revision went back from %" PRId64 " to %" PRId64
+                      "; keeping %s.db until you remove it",
+                      before, revision, stem);
+}
+
+/* The new snapshot always stays, even if a wrong clock gave it the oldest name. */
+static bool remove_oldest(const struct nightly *self, const char *new_path)
+{
+    struct files snapshots = find_snapshots(self);
+    const char *reason = arena_printf(&self->ctl->arena, "BACKUP_KEEP is %" PRIu64, self->keep);
+    uint64_t kept = 1;
+    for (size_t i = 0; self->keep && i < snapshots.count; i++)
+        if (strcmp(snapshots.items[i].path, new_path) != 0 && ++kept > self->keep &&
+            !remove_file(snapshots.items[i].path, reason))
+            return false;
+    return true;
+}
+
+static const char *path_of_today(const struct nightly *self)
+{
+    struct tm now;
+    tzset();
+    localtime_r(&(time_t){time(NULL)}, &now);
+    return arena_printf(&self->ctl->arena, "%s/etcd-snapshot-%04d%02d%02d-%s.db", self->dir,
+                        now.tm_year + 1900, now.tm_mon + 1, now.tm_mday, self->host);
+}
+
+bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved)
+{
+    int64_t revision = 0;
+    remove_unfinished(self);
+    if (!fetch(self, &revision))
+        return false;
+    struct files earlier = find_snapshots(self);
+    const struct file *newest = newest_until_now(earlier);
+    const struct file *last_named = earlier.count ? earlier.items : NULL;
+    if (!protect_if_higher(self, newest, revision) ||
+        (last_named != newest && !protect_if_higher(self, last_named, revision)))
+        return false;
+    const char *path = path_of_today(self);
+    err result = io_rename(&io_fs_real, IO_CWD, self->unfinished, IO_CWD, path);
+    if (err_ok(result))
+        result = offline_sync_dir(self->dir);
+    if (!err_ok(result))
+        return backup_say(false, "cannot save %s: %s", path, err_text(result));
+    printf("Snapshot saved at %s\n", path);
+    fflush(stdout);
+    *ret_saved = (struct nightly_snapshot){path, revision};
+    return remove_oldest(self, path);
+}
+
+/* ── Checking ── */
+
+bool nightly_check(const struct nightly *self)
+{
+    struct files snapshots = find_snapshots(self);
+    if (!snapshots.count) {
+        printf("no snapshot of %s in %s\n", self->host, self->dir);
+        return false;
+    }
+    const char *path = snapshots.items[0].path, *reason;
+    int64_t age_s = time(NULL) - snapshots.items[0].modified_s, revision = 0;
+    if (age_s > self->max_age_s) {
+        printf("too old: %s was saved %" PRId64 " minutes ago\n", path, age_s / 60);
+    } else if (age_s < -NIGHTLY_FUTURE_S) {
+        printf("wrong clock: %s is dated in the future\n", path);
+    } else if ((reason = read_revision(self, path, true, &revision))) {
+        backup_say(0, "%s", reason);
+        printf("damaged: %s\n", path);
+    } else {
+        printf("ok: %s, revision %" PRId64 ", saved %" PRId64 " minutes ago\n", path, revision,
+               age_s / 60);
+        return true;
+    }
+    return false;
+}
+
+int64_t nightly_saved_at(const struct nightly *self)
+{
+    const struct file *newest = newest_until_now(find_snapshots(self));
+    return newest ? newest->modified_s : 0;
+}

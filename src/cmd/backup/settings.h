@@ -1,0 +1,21 @@
+/* How backup.conf reaches the commands: it fills the environment, where that has no value yet.
+ *
+ * Every command reads the file that --config names. The two calls that services make also read the
+ * installed file by themselves: the nightly backup, and `follow` without arguments. Other calls do
+ * not, because they may be meant for another cluster. Thread: the program's, before any other. */
+#pragma once
+
+#include "cli/flags.h"
+
+#define BACKUP_EXIT_FAILED        1
+#define BACKUP_EXIT_WRONG_SETTING 2
+
+/* Takes --config off the arguments, reads the file, and completes those two calls. Returns an exit
+ * code, and has said its error. */
+int settings_apply(struct strings *args, struct arena *arena);
+
+/* A variable's value, unless it is missing or empty. */
+const char *setting_or(const char *name, const char *fallback);
+
+/* "etcd-backup: …" on stderr. Returns `result`, for the caller to return. */
+int backup_say(int result, const char *format, ...) __attribute__((format(printf, 2, 3)));
