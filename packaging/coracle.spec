@@ -13,7 +13,7 @@ Name:           coracle
 Version:        %{coracle_version}
 Release:        1
 Summary:        Replicated key-value store that speaks etcd's interface
-License:        Apache-2.0 AND MIT AND BSD-2-Clause AND LGPL-2.1-or-later
+License:        Apache-2.0 AND MIT AND BSD-2-Clause AND BSD-3-Clause AND curl AND LGPL-2.1-or-later
 AutoReqProv:    no
 Requires(pre):  shadow-utils
 Provides:       etcd = %{etcd_version}
@@ -21,8 +21,8 @@ Conflicts:      etcd
 
 %description
 Coracle is etcd written anew in C: the same to clients, members, files and people, at a fraction of
-the processor time and memory. This package brings the server etcd, the tools etcdctl and etcdutl,
-and the service.
+the processor time and memory. This package brings the server etcd, the tools etcdctl, etcdutl and
+etcd-backup, and the services.
 
 %install
 cp -a "%{tree}/." "%{buildroot}"
@@ -39,14 +39,14 @@ getent passwd etcd >/dev/null ||
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl --no-reload disable etcd.service etcd-backup.timer || :
-    systemctl stop etcd.service etcd-backup.timer || :
+    systemctl --no-reload disable etcd.service etcd-backup.timer etcd-archive.service || :
+    systemctl stop etcd.service etcd-backup.timer etcd-archive.service || :
 fi
 
 %postun
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload || :
-    [ "$1" = 0 ] || systemctl try-restart etcd.service || :
+    [ "$1" = 0 ] || systemctl try-restart etcd.service etcd-archive.service || :
 fi
 
 %files
@@ -63,6 +63,7 @@ fi
 # etcd-setup replaces this unit on an old systemd.
 %verify(not md5 size mtime) /usr/lib/systemd/system/etcd.service
 /usr/lib/systemd/system/etcd-backup.*
+/usr/lib/systemd/system/etcd-archive.service
 /usr/lib/sysusers.d/etcd.conf
 /usr/lib/tmpfiles.d/etcd.conf
 /usr/lib/firewalld/services/etcd.xml

@@ -37,14 +37,14 @@ Section: net
 Priority: optional
 Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: $depends
-Recommends: systemd, curl
+Recommends: systemd, curl, ca-certificates
 Provides: etcd, etcd-server, etcd-client
 Conflicts: etcd-server (>= 3.4.30), etcd-client (>= 3.4.30)
 Replaces: etcd, etcd-server, etcd-client
 Description: replicated key-value store that speaks etcd's interface
  Coracle is etcd written anew in C: the same to clients, members, files and
  people, at a fraction of the processor time and memory. This package brings
- the server etcd, the tools etcdctl and etcdutl, and the service.
+ the server etcd, the tools etcdctl, etcdutl and etcd-backup, and the services.
 END
 printf '%s\n' /etc/etcd/etcd.conf /etc/etcd/backup.conf >"$tree/DEBIAN/conffiles"
 for name in preinst postinst prerm postrm; do

@@ -33,6 +33,12 @@ rm -f "$folder/VERSIONS"
 packages=
 for file in $(linked) "$@"; do
     file=$(realpath "$file")
+    case $file in
+    */curl-*/lib/libcurl.a) # built by scripts/curl.sh
+        add curl "$(cat "${file%/lib/*}/version")" "${file%/lib/*}/copyright"
+        continue
+        ;;
+    esac
     owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}" 2>/dev/null) ||
         fail "cannot find the licence of $file: no Debian package holds it"
     packages="$packages ${owner%%: *}"

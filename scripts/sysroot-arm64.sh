@@ -1,10 +1,12 @@
 #!/bin/sh
-# Prints the path of a folder with Debian's arm64 libraries and meson's cross.ini. If the folder is
-# missing, the libraries are downloaded and unpacked. The machine's own packages are not touched.
+# Prints the path of a folder with Debian's arm64 libraries and meson's cross.ini. If the folder lacks
+# a library, all are downloaded and unpacked. The machine's own packages are not touched.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 sysroot=$root/.deps/arm64
-if [ ! -d "$sysroot" ]; then
+libraries=$("$root/scripts/deps.sh" --list "$(. /etc/os-release && echo "$VERSION_ID")" |
+    grep -o 'lib[a-z0-9.-]*-dev')
+if [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$libraries" ]; then
     mkdir -p "$root/.deps"
     work=$(mktemp -d "$sysroot.XXXXXX")
     trap 'rm -rf "$work"' EXIT
@@ -18,9 +20,7 @@ if [ ! -d "$sysroot" ]; then
             -o APT::Sandbox::User=root "$@" >&2
     }
     apt update
-    apt install --download-only --no-install-recommends \
-        $("$root/scripts/deps.sh" --list "$(. /etc/os-release && echo "$VERSION_ID")" |
-            grep -o 'lib[a-z0-9.-]*-dev')
+    apt install --download-only --no-install-recommends $libraries
     for deb in "$work"/archives/*.deb; do
         dpkg-deb -x "$deb" "$work/root"
         dpkg-deb -I "$deb" shlibs >>"$work/root/shlibs" 2>/dev/null || true
@@ -46,6 +46,8 @@ cpu_family = 'aarch64'
 cpu = 'aarch64'
 endian = 'little'
 END
+    echo "$libraries" >"$work/root/libraries"
+    rm -rf "$sysroot"
     mv -T "$work/root" "$sysroot"
 fi
 echo "$sysroot"

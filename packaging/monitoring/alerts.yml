@@ -168,3 +168,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The newest backup on {{ $labels.instance }} is too old."
+
+      # The followers of one archive share a job, whose name begins with "coracle-archive".
+      - alert: EtcdArchiveBehind
+        expr: min by (job) (coracle_archive_age_seconds) > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind its cluster."
+
+      - alert: EtcdArchiveDown
+        expr: max by (job) (up{job=~"coracle-archive.*"}) == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus reaches no follower of {{ $labels.job }}."

@@ -4,7 +4,8 @@ import re
 LIBRARIES = {"glibc": "GNU Lesser", "openssl": "Apache", "nghttp2": "Permission is hereby granted",
              "libuv1": "Permission is hereby granted", "protobuf-c": "Redistribution", "json-c": "Permission is hereby",
              "libyaml": "Permission is hereby granted", "c-ares": "Permission", "libdeflate": "Permission is hereby",
-             "libxcrypt": "Lesser", "llhttp": "Permission is hereby granted"}
+             "libxcrypt": "Lesser", "llhttp": "Permission is hereby granted", "curl": "Daniel Stenberg",
+             "expat": "Permission is hereby granted", "libzstd": "Redistribution"}
 
 
 def check_licenses(folder):

@@ -53,7 +53,7 @@ def check_cluster(tarball):
             host.sh("set -e; cd; rm /usr/bin/systemd-sysusers /usr/bin/systemd-tmpfiles\n" + commands)
         article.runs_a_cluster()
         assert "Seccomp:\t2" in article.first.read("/proc/%d/status" % article.first.main_pid()), "the usual unit"
-        article.first.sh("test -f /usr/share/doc/coracle/etcd-backup.cron")
+        article.first.sh("test -f /usr/share/doc/coracle/etcd-backup.cron && /usr/libexec/etcd-backup version")
 
 
 def main():

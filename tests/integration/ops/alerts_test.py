@@ -16,6 +16,7 @@ import time
 import urllib.parse
 from pathlib import Path
 
+from harness.archives import Archive
 from harness.client import wait_leader
 from harness.cluster import Cluster, free_ports, http_get
 from harness.damage import damage_value
@@ -25,7 +26,7 @@ from harness.replacing import ALL, lose_disk
 from harness.waiting import wait_for
 
 from listeners import add_tls_listener, certificate
-from ops_common import BIN, BUILD, ETCD, ROOT, ctl, id_of, run, status_of
+from ops_common import BIN, BUILD, ETCD, ctl, id_of, run, status_of
 from rules import ALERTS, RULES, dashboard_queries
 
 QUOTA_MB = 100
@@ -39,7 +40,7 @@ class TextFiles(http.server.SimpleHTTPRequestHandler):
 
 
 class Prometheus:
-    def __init__(self, cluster):
+    def __init__(self, cluster, follower):
         work = Path(cluster.dir)
         files = http.server.HTTPServer(("127.0.0.1", 0), functools.partial(TextFiles, directory=work))
         threading.Thread(target=files.serve_forever, daemon=True).start()
@@ -49,6 +50,7 @@ class Prometheus:
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"],
             "scrape_configs": [
                 {"job_name": "etcd", "static_configs": [{"targets": cluster.endpoints().split(",")}]},
+                {"job_name": "coracle-archive", "static_configs": [{"targets": [follower.address]}]},
                 {"job_name": "node", "static_configs": [{"targets": [f"127.0.0.1:{files.server_port}"]}]}]}))
         self.address = "127.0.0.1:%d" % free_ports(1)[0]
         self.process = subprocess.Popen(
@@ -98,7 +100,7 @@ def follower_of(cluster):
 
 def backup(member, status=0):
     work = member.cluster.dir
-    run(ROOT / "packaging/etcd-backup", "--config", os.devnull, status=status,
+    run("etcd-backup", "--config", os.devnull, status=status,
         env={"BACKUP_DIR": work + "/backups", "BACKUP_METRICS": work + "/metrics", "ETCDCTL_ENDPOINTS": member.client})
 
 
@@ -166,6 +168,15 @@ def members_die(cluster, prometheus):
     backup(second)
 
 
+def archive_stalls(cluster, archive, follower, prometheus):
+    with prometheus.fires("EtcdArchiveBehind"):
+        os.rename(archive.place, archive.place + ".away")
+        Path(archive.place).touch()
+        ctl(cluster.members[0], "put", "unarchived", "1")
+    with prometheus.fires("EtcdArchiveDown"):
+        follower.kill()
+
+
 def data_rots(cluster, prometheus):
     follower = follower_of(cluster)
     with prometheus.fires("EtcdCorruption"):
@@ -185,14 +196,17 @@ def main():
     for member in cluster.members:
         member.fault = Fault(member, str(BUILD / "tests/harness/disk_fault.so"), member.name + ".data")
     add_tls_listener(cluster.members[0])
-    with cluster, contextlib.closing(Prometheus(cluster)) as prometheus:
+    archive = Archive(BIN / "etcd-backup")
+    follower = archive.follow(cluster.endpoints())
+    with cluster, contextlib.closing(Prometheus(cluster, follower)) as prometheus:
         backup(cluster.members[0])
-        wait_for(lambda: prometheus.query("sum(up) == 4"), "all targets are scraped", 120)
+        wait_for(lambda: prometheus.query("sum(up) == 5"), "all targets are scraped", 120)
         for trouble in (hosts_misbehave, disks_misbehave, quota_fills, members_die):
             trouble(cluster, prometheus)
         prometheus.silent(*ALERTS)
         for query in dashboard_queries():
             wait_for(functools.partial(prometheus.query, query), f"{query} has data")
+        archive_stalls(cluster, archive, follower, prometheus)
         data_rots(cluster, prometheus)
         assert prometheus.fired == ALERTS, ALERTS - prometheus.fired
 

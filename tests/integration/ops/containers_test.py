@@ -17,7 +17,9 @@ import tempfile
 import threading
 from pathlib import Path
 
+from harness import s3
 from harness.cluster import http_get
+from harness.pki import Cert
 from harness.programs import need
 from harness.verdict import skip
 from harness.waiting import wait_for
@@ -79,7 +81,7 @@ class Image:
         for layer in manifest["Layers"]:
             run("tar", "-xf", work / layer, "-C", self.root)
         programs = {str(p.relative_to(self.root)) for p in self.root.rglob("*") if p.is_file() and os.access(p, os.X_OK)}
-        assert programs == {f"usr/local/bin/{name}" for name in ("etcd", "etcdctl", "etcdutl")}, programs
+        assert programs == {f"usr/local/bin/{name}" for name in ("etcd", "etcdctl", "etcdutl", "etcd-backup")}, programs
         assert not self.config.get("User") and not self.config.get("Entrypoint")
         assert set(self.config["ExposedPorts"]) == {"2379/tcp", "2380/tcp"}
         # What a container runtime adds.
@@ -99,7 +101,7 @@ class Image:
 class Container:
     """Gets a new address at each start, as a pod does."""
 
-    def __init__(self, image, host, env, mounts, user=0):
+    def __init__(self, image, host, env, mounts, user=0, command=None):
         image.started += 1
         net, self.address = f"c{image.started}", f"10.9.0.{image.started + 1}"
         run("sh", "-ec", f"ip netns add {net}; ip link add {net} up master pods type veth peer name eth0 netns {net};"
@@ -112,7 +114,7 @@ class Container:
                       "env", "-i", *image.config["Env"], *[f"{name}={value}" for name, value in env.items()],
                       "unshare", "-R", image.root, "-w", image.config["WorkingDir"], f"-S{user}", f"-G{user}"]
         with open(self.log, "w") as log:
-            self.process = subprocess.Popen(self.enter + image.config["Cmd"], stdout=log, stderr=log)
+            self.process = subprocess.Popen(self.enter + (command or image.config["Cmd"]), stdout=log, stderr=log)
 
     def exec(self, *command):
         """Repeats the command until it succeeds, and returns its output."""
@@ -199,6 +201,32 @@ class StatefulSet:
         return pod
 
 
+def check_archive(image, members):
+    """The static program finds a bucket by its name, and trusts a private authority."""
+    pod = yaml.safe_load((FILES / "kubernetes-archive.yaml").read_text())["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
+    assert container["image"] == image.name
+    authority = Cert("authority")
+    s3.Mock(Cert("s3", authority, ["bucket"]), (GATEWAY, 9000))
+    ADDRESSES[f"bucket.{DOMAIN}"] = GATEWAY
+    tls = image.volume("archive-tls", pod["securityContext"]["fsGroup"])
+    for item in pod["volumes"][1]["secret"]["items"]:
+        os.link(members.secret / item["key"], tls / item["path"])
+    (tls / "s3.crt").write_bytes(authority.pem)
+    (commands, _), = blocks("containers.md", "Back up to S3")
+    echoed = run("bash", "-ec", 'kubectl() { echo "$@"; }\n' + commands,
+                 env={"S3_URL": "https://bucket:9000", "S3_KEY_ID": s3.KEY_ID, "S3_SECRET": s3.SECRET}).stdout
+    env = dict(re.findall(r"--from-literal=(\w+)=(\S+)", echoed), AWS_CA_BUNDLE="/etc/etcd/tls/s3.crt")
+    env |= {variable["name"]: variable["value"] for variable in container["env"]}
+    volumes = {"tls": tls, "tmp": image.volume("archive-tmp", pod["securityContext"]["fsGroup"])}
+    follower = Container(image, "archive", env, [(volumes[m["name"]], m["mountPath"]) for m in container["volumeMounts"]],
+                         pod["securityContext"]["runAsUser"], container["command"])
+    follower.wait_for_probe(container["readinessProbe"])
+    follower.exec("etcd-backup", "snapshot", env["BACKUP_ARCHIVE"], "/tmp/back.db")
+    assert '"key"' in follower.exec("etcdctl", "undelete", "key", "--from", "/tmp/back.db")
+    follower.stop()
+
+
 def check_kubernetes(image):
     members = StatefulSet(image)
     ready = members.container["readinessProbe"]
@@ -208,6 +236,7 @@ def check_kubernetes(image):
     pods += [members.pod(n) for n in range(1, members.spec["replicas"])]
     pods[0].exec("etcdctl", "endpoint", "health", "--cluster")
     pods[0].exec("etcdctl", "put", "key", "value")
+    check_archive(image, members)
     for n in (2, 1, 0):  # a rolling update
         pods[n].stop()
         pods[n] = members.pod(n)
