@@ -28,6 +28,7 @@ import live
 import plain
 import secure
 import proxied
+import undelete
 import users
 import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
@@ -42,6 +43,7 @@ MODULES = [
     footprint,
     live,
     archive,
+    undelete,
     failover,
     availability,
     large,
