@@ -6,7 +6,7 @@ import shutil
 import sys
 
 from ledger import blocks, check_all_ran
-from reader import copy, enter, installed
+from reader import enter, installed
 
 SHIFT = "/usr/lib/clock_shift.so"
 LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/member"
@@ -63,13 +63,6 @@ def lost_password(reader):
     enter(admin, "etcdctl --user root:first user list 2>&1 | grep 'authentication failed'")
 
 
-def deleted_key(reader):
-    admin, host = reader.hosts["admin"], reader.hosts["etcd1"]
-    enter(admin, "etcdctl del /app/config", "1\n")
-    copy(host, host.sh("ls /backups/*.db").split()[0], admin, "/root/snapshot.db")
-    reader.follow("drills.md", "A deleted key")
-
-
 def check_whole(reader, written):
     """Each member is one of three, and has every key."""
     reader.follow("production.md", "Check")
@@ -87,7 +80,7 @@ def main(build, shift):
         reader.set_up_production()
         written = ""
         for number, drill in enumerate([lost_member, lost_majority, full_disk, expired_certificate, wrong_clock,
-                                        lost_password, deleted_key]):
+                                        lost_password]):
             enter(reader.hosts["admin"], "etcdctl put /app/%d %s" % (number, drill.__name__), repeat=True)
             written += drill.__name__ + "\n"
             check_whole(reader, written)

@@ -4,6 +4,7 @@ process_tests += [
   ['manual-drills', 'long-manual', [files('drills_test.py'), build_root, clock_shift],
     {'build': 'plain', 'alone': true}],
   ['manual-guides', 'long-manual', [files('guides_test.py'), build_root], {'build': 'plain', 'alone': true}],
+  ['manual-recovery', 'long-manual', [files('recovery_test.py'), build_root], {'build': 'plain', 'alone': true}],
   ['manual-plain-cluster', 'long-manual', [files('plain_cluster_test.py'), build_root],
     {'build': 'plain', 'alone': true}],
   ['manual-first-hours', 'long-manual', [files('first_hours_test.py')],
