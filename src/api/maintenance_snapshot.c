@@ -18,6 +18,7 @@
 
 #include "api/services.h"
 #include "base/check.h"
+#include "base/chronicle.h"
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "state/snapshot.h"
@@ -229,6 +230,9 @@ static bool snapshot_finish(struct snapshot_call *self)
     snapshot_source_digest(self->source, digest);
     send_message(self, bytes_of(digest, sizeof(digest)));
     metric_observe_ns(&snapshot_seconds, clock_mono_ns() - self->begin_ns);
+    CHRONICLE_UNLOGGED(CHRONICLE_BACKUP, LOG_INFO, "sent a snapshot to a client",
+                       LOG_UINT("size-bytes", snapshot_source_bytes(self->source)),
+                       LOG_BYTES("user", self->request->access.caller.name));
     request_finish(self->request);
     return false;
 }

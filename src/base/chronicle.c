@@ -98,6 +98,14 @@ bool chronicle_next(uint64_t after, struct chronicle_event *ret_event)
     return next != NULL;
 }
 
+uint64_t chronicle_count(void)
+{
+    pthread_mutex_lock(&self.mutex);
+    uint64_t count = self.count;
+    pthread_mutex_unlock(&self.mutex);
+    return count;
+}
+
 const char *chronicle_kind_name(enum chronicle_kind kind)
 {
     static const char *const names[CHRONICLE_KINDS] = {

@@ -58,6 +58,9 @@ void chronicle_add(enum chronicle_kind kind, enum log_level level, const char *m
 /* The oldest kept event whose number is above `after`. False if there is none. */
 bool chronicle_next(uint64_t after, struct chronicle_event *ret_event);
 
+/* The number of the newest event; 0 before the first. */
+uint64_t chronicle_count(void);
+
 const char *chronicle_kind_name(enum chronicle_kind kind);
 bool chronicle_detail_is_text(const struct chronicle_detail *detail);
 

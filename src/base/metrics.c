@@ -54,6 +54,11 @@ void metric_register(struct metric *self)
     }
 }
 
+const struct metric *metrics_newest(void)
+{
+    return __atomic_load_n(&metrics, __ATOMIC_ACQUIRE);
+}
+
 double metric_bucket_bound(const struct metric *self, unsigned bucket)
 {
     if (self->bounds)

@@ -50,6 +50,8 @@ double metric_bucket_bound(const struct metric *self, unsigned bucket);
 /* Called before text is made, to refresh gauges that are read from elsewhere. A later ctx of the
  * same function takes the place of the one before. */
 void metrics_on_collect(void (*fn)(void *ctx), void *ctx);
+/* The newest registered metric; `next` leads to all others. No collector is called. */
+const struct metric *metrics_newest(void);
 /* Writes all metrics, grouped by name, in pieces, because two thousand lines take milliseconds if
  * caches are cold. Metrics that are registered after the page has begun are left out. */
 struct metrics_page {

@@ -1,7 +1,7 @@
 #include "datadir/damage.h"
 
+#include "base/chronicle.h"
 #include "base/clock.h"
-#include "base/log.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -47,7 +47,8 @@ void damage_log(const struct revlog_fault *fault)
     bool is_new = damage_is_new(&damages, fault, clock_mono_ms());
     pthread_mutex_unlock(&damages.lock);
     if (is_new)
-        LOGE("bad bytes in the store; this member is not ready", LOG_STR("file", fault->file),
-             LOG_UINT("offset", fault->offset), LOG_UINT("change", fault->seq),
-             LOG_STR("way-out", damage_way_out(fault->file, ERR_CORRUPT)));
+        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR, "bad bytes in the store; this member is not ready",
+                  LOG_STR("file", fault->file), LOG_UINT("offset", fault->offset),
+                  LOG_UINT("change", fault->seq),
+                  LOG_STR("way-out", damage_way_out(fault->file, ERR_CORRUPT)));
 }

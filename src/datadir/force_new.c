@@ -1,7 +1,7 @@
 #include "datadir/force_new.h"
 
 #include "base/check.h"
-#include "base/log.h"
+#include "base/chronicle.h"
 #include "raft/codec.h"
 #include "raft/conf_codec.h"
 #include "raft/confchange.h"
@@ -143,10 +143,10 @@ err boot_force_new_cluster(struct boot *self, struct mailbox *log_completions,
     self->start.hard_state.term = made->term;
     make_voter(made, &conf);
     remove_others(made, &conf);
-    LOGI("forcing restart member", LOG_HEX("cluster-id", self->cluster_id),
-         LOG_HEX("local-member-id", self->member_id),
-         LOG_UINT("wal-commit-index", self->start.hard_state.commit),
-         LOG_UINT("commit-index", made->next_index - 1));
+    CHRONICLE(CHRONICLE_MEMBERS, LOG_INFO, "forcing restart member",
+              LOG_HEX("cluster-id", self->cluster_id), LOG_HEX("local-member-id", self->member_id),
+              LOG_UINT("wal-commit-index", self->start.hard_state.commit),
+              LOG_UINT("commit-index", made->next_index - 1));
     if (made->count) {
         write_entries(self, made, log_completions);
         self->start.hard_state.commit = made->next_index - 1;

@@ -1,6 +1,6 @@
 #include "datadir/opened_store.h"
 
-#include "base/log.h"
+#include "base/chronicle.h"
 #include "datadir/damage.h"
 #include "datadir/remedy.h"
 
@@ -12,11 +12,12 @@ static void recovery_log(const struct storage_store_config *config,
 {
     if (!recovery->damaged[0])
         return;
-    LOGW("the store had damaged files; what they held was made anew where that is possible",
-         LOG_STR("dir", config->dir), LOG_STR("file", recovery->damaged),
-         LOG_UINT("row-files-rebuilt", recovery->rows_rebuilt),
-         LOG_UINT("checkpoints-passed-over", recovery->checkpoints_refused),
-         LOG_UINT("dead-files-lost", recovery->marks_refused));
+    CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
+              "the store had damaged files; what they held was made anew where that is possible",
+              LOG_STR("dir", config->dir), LOG_STR("file", recovery->damaged),
+              LOG_UINT("row-files-rebuilt", recovery->rows_rebuilt),
+              LOG_UINT("checkpoints-passed-over", recovery->checkpoints_refused),
+              LOG_UINT("dead-files-lost", recovery->marks_refused));
 }
 
 static const char *refusal_text(const struct storage_store_config *config, err e,

@@ -1,6 +1,6 @@
 #include "server/defragment.h"
 
-#include "base/log.h"
+#include "base/chronicle.h"
 #include "base/metrics.h"
 #include "base/units.h"
 
@@ -62,10 +62,11 @@ void defragment_cleaned(struct defragment *self, struct replica *replica, const 
     revlog_sizes(log, &after);
     metric_set(&inflight, 0);
     metric_observe_ns(&seconds, (now_ms - self->begin_ms) * NS_PER_MS);
-    LOGI("finished defragment", LOG_UINT("current-db-size-bytes", after.size_bytes),
-         LOG_UINT("previous-db-size-bytes", self->before.size_bytes),
-         LOG_UINT("current-db-size-in-use-bytes", after.in_use_bytes),
-         LOG_NS("took", (int64_t)(now_ms - self->begin_ms) * NS_PER_MS));
+    CHRONICLE(CHRONICLE_COMPACTION, LOG_INFO, "finished defragment",
+              LOG_UINT("current-db-size-bytes", after.size_bytes),
+              LOG_UINT("previous-db-size-bytes", self->before.size_bytes),
+              LOG_UINT("current-db-size-in-use-bytes", after.in_use_bytes),
+              LOG_NS("took", (int64_t)(now_ms - self->begin_ms) * NS_PER_MS));
     answer_waiting(self, replica);
 }
 

@@ -1,8 +1,8 @@
 #include "server/event_log.h"
 
+#include "base/chronicle.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"
-#include "base/log.h"
 #include "base/size.h"
 #include "config/cluster_list.h"
 #include "mvcc/view.h"
@@ -52,6 +52,11 @@ static enum log_level level_of(enum peer_notice_kind kind)
 void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notice *notice)
 {
     enum log_level level = level_of(notice->kind);
+    if (notice->kind == PEER_NOTICE_ACTIVE || notice->kind == PEER_NOTICE_INACTIVE)
+        CHRONICLE_UNLOGGED(CHRONICLE_PEER, level,
+                           notice->kind == PEER_NOTICE_ACTIVE ? "connected to a member"
+                                                              : "lost the connection to a member",
+                           LOG_HEX("member-id", notice->peer));
     if (!log_enabled(level))
         return;
     struct log_field fields[16];
@@ -105,14 +110,15 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
 void event_log_opened(const struct boot *boot)
 {
     if (boot->log_recovery.cut_bytes)
-        LOGW("cut a torn end off the write-ahead log",
-             LOG_UINT("bytes", boot->log_recovery.cut_bytes));
+        CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "cut a torn end off the write-ahead log",
+                  LOG_UINT("bytes", boot->log_recovery.cut_bytes));
     if (boot->imported_from)
         LOGI("took over the store of another etcd", LOG_STR("path", boot->imported_from),
              LOG_UINT("index", boot->store_index));
     if (boot->installed_index) {
         LOGI("applySnapshot: opened snapshot backend");
-        LOGI("applied snapshot", LOG_UINT("incoming-leader-snapshot-index", boot->installed_index));
+        CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "applied snapshot",
+                  LOG_UINT("incoming-leader-snapshot-index", boot->installed_index));
     }
 }
 
@@ -123,6 +129,9 @@ void event_log_start(const struct config *config, struct boot *boot)
          LOG_HEX("local-member-id", boot->member_id), LOG_HEX("cluster-id", boot->cluster_id),
          LOG_UINT("commit-index", boot->start.hard_state.commit),
          LOG_STR("origin", origin_describe(boot->origin, origin)));
+    CHRONICLE_UNLOGGED(CHRONICLE_START, LOG_INFO,
+                       boot->is_new ? "this member started for the first time"
+                                    : "this member restarted");
     LOGI("starting etcd server", LOG_HEX("local-member-id", boot->member_id),
          LOG_STR("local-server-version", ETCD_VERSION),
          LOG_STR("cluster-version", "to_be_decided"));
@@ -160,20 +169,23 @@ void event_log_disk(enum core_notice kind, const struct revlog_fault *fault)
 {
     switch (kind) {
     case CORE_LOG_FULL:
-        LOGE("no room for the write-ahead log; this member steps back until there is");
+        CHRONICLE(CHRONICLE_DISK, LOG_ERROR,
+                  "no room for the write-ahead log; this member steps back until there is");
         return;
     case CORE_STORE_FULL:
-        LOGE("no room for the store; this member steps back until there is");
+        CHRONICLE(CHRONICLE_DISK, LOG_ERROR,
+                  "no room for the store; this member steps back until there is");
         return;
     case CORE_LOG_ROOM:
-        LOGI("there is room for the write-ahead log again");
+        CHRONICLE(CHRONICLE_DISK, LOG_INFO, "there is room for the write-ahead log again");
         return;
     case CORE_STORE_ROOM:
-        LOGI("there is room for the store again");
+        CHRONICLE(CHRONICLE_DISK, LOG_INFO, "there is room for the store again");
         return;
     case CORE_STORE_FAULT:
-        LOGE("bad bytes in the store; cleaning goes no further", LOG_STR("file", fault->file),
-             LOG_UINT("offset", fault->offset), LOG_UINT("change", fault->seq));
+        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR, "bad bytes in the store; cleaning goes no further",
+                  LOG_STR("file", fault->file), LOG_UINT("offset", fault->offset),
+                  LOG_UINT("change", fault->seq));
         return;
     }
 }
@@ -236,6 +248,12 @@ static void watch_leader(struct member_watch *self, const struct replica_view *v
         line[0] = '\0';
     if (line[0])
         log_line(LOG_INFO, "raft", __FILE__, __LINE__, line, NULL, 0);
+    if (line[0] && view->leader_id)
+        CHRONICLE_UNLOGGED(CHRONICLE_ELECTION, LOG_INFO, "a leader was elected",
+                           LOG_HEX("leader-id", view->leader_id), LOG_UINT("term", view->term));
+    else if (line[0])
+        CHRONICLE_UNLOGGED(CHRONICLE_ELECTION, LOG_WARN, "this member lost its leader",
+                           LOG_HEX("leader-id", self->leader_id), LOG_UINT("term", view->term));
     self->leader_id = view->leader_id;
     self->had_leader |= view->leader_id != 0;
     self->term = view->term;
@@ -261,7 +279,8 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
         if (view->alarms->items[i].type == ALARM_NOSPACE)
             raised_for = view->alarms->items[i].member_id;
     if (raised_for && !self->no_space)
-        LOGE(
+        CHRONICLE(
+            CHRONICLE_ALARM, LOG_ERROR,
             "the alarm NOSPACE is raised: the quota is reached or disks are full; writes that need "
             "room are refused",
             LOG_HEX("alarm-member-id", raised_for),
@@ -273,7 +292,8 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
                     "REVISION`, or raise --quota-backend-bytes; then run `etcdctl alarm disarm`. "
                     "For full disks: free space"));
     else if (!raised_for && self->no_space)
-        LOGI("the alarm NOSPACE is over; writes are accepted again");
+        CHRONICLE(CHRONICLE_ALARM, LOG_INFO,
+                  "the alarm NOSPACE is over; writes are accepted again");
     self->no_space = raised_for != 0;
 }
 
@@ -285,14 +305,28 @@ static void watch_compaction(struct member_watch *self, const struct replica_vie
     LOGI("finished scheduled compaction", LOG_INT("compact-revision", self->compact_revision),
          LOG_INT("current-db-size-bytes", view->size_bytes),
          LOG_INT("current-db-size-in-use-bytes", view->size_in_use_bytes));
+    if (view->compaction_done_ms) /* otherwise it happened before this start */
+        CHRONICLE_UNLOGGED(CHRONICLE_COMPACTION, LOG_INFO, "compacted the history",
+                           LOG_INT("revision", self->compact_revision),
+                           LOG_INT("in-use-bytes", view->size_in_use_bytes));
 }
 
 static void watch_corrupt(struct member_watch *self, const struct replica_view *view)
 {
     bool corrupt = false;
-    for (size_t i = 0; i < view->alarms->count; i++)
-        corrupt |= view->alarms->items[i].type == ALARM_CORRUPT &&
-                   view->alarms->items[i].member_id == self->member_id;
+    uint64_t raised_for = 0;
+    for (size_t i = 0; i < view->alarms->count; i++) {
+        if (view->alarms->items[i].type != ALARM_CORRUPT)
+            continue;
+        raised_for = view->alarms->items[i].member_id;
+        corrupt |= raised_for == self->member_id;
+    }
+    if (raised_for && raised_for != self->corrupt_id)
+        CHRONICLE_UNLOGGED(CHRONICLE_ALARM, LOG_ERROR, "the alarm CORRUPT is raised",
+                           LOG_HEX("member-id", raised_for));
+    else if (!raised_for && self->corrupt_id)
+        CHRONICLE_UNLOGGED(CHRONICLE_ALARM, LOG_INFO, "the alarm CORRUPT is over");
+    self->corrupt_id = raised_for;
     if (corrupt && !self->corrupt)
         LOGE(
             "this member's data differ from those of the others; remove it from the cluster and "
@@ -313,14 +347,17 @@ static void log_serving(const struct url_list *urls, const char *traffic)
 static void watch_stalls(struct member_watch *self, const struct replica_view *view)
 {
     if (view->log_stalled && !self->stalled)
-        LOGW("the disk of the write-ahead log stalls; another member shall lead",
-             LOG_NS("expected-duration", (int64_t)self->config->election_timeout_ms * 1000000));
+        CHRONICLE(
+            CHRONICLE_DISK, LOG_WARN,
+            "the disk of the write-ahead log stalls; another member shall lead",
+            LOG_NS("expected-duration", (int64_t)self->config->election_timeout_ms * 1000000));
     else if (!view->log_stalled && self->stalled)
-        LOGI("the disk of the write-ahead log answers again");
+        CHRONICLE(CHRONICLE_DISK, LOG_INFO, "the disk of the write-ahead log answers again");
     if (view->store_stalled && !self->store_stalled)
-        LOGW("the disk of the store stalls; another member shall lead");
+        CHRONICLE(CHRONICLE_DISK, LOG_WARN,
+                  "the disk of the store stalls; another member shall lead");
     else if (!view->store_stalled && self->store_stalled)
-        LOGI("the disk of the store answers again");
+        CHRONICLE(CHRONICLE_DISK, LOG_INFO, "the disk of the store answers again");
     self->stalled = view->log_stalled;
     self->store_stalled = view->store_stalled;
 }
