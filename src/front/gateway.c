@@ -168,13 +168,8 @@ static const struct method *route(struct request *request)
     return method;
 }
 
-void gateway_serve(struct request *request, struct bytes body)
+static void serve_method(struct request *request, const struct method *method, struct bytes body)
 {
-    const struct method *method = route(request);
-    if (!method) {
-        request_wipe_input(request, body); /* it may have been a login */
-        return;
-    }
     request->method = method;
     call_metrics_started(method);
     call_metrics_client(method, BYTES_NONE);
@@ -186,4 +181,23 @@ void gateway_serve(struct request *request, struct bytes body)
     if (set_deadline(request))
         serve(request, body);
     dispatch_wipe_input(request, body);
+}
+
+void gateway_serve(struct request *request, struct bytes body)
+{
+    const struct method *method = route(request);
+    if (method)
+        serve_method(request, method, body);
+    else
+        request_wipe_input(request, body); /* it may have been a login */
+}
+
+void gateway_serve_as(struct request *request, const char *path, struct bytes body)
+{
+    const struct method *method = method_find_gateway(bytes_str(path));
+    request->fail = NULL;
+    if (method)
+        serve_method(request, method, body);
+    else
+        request_fail_text(request, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
 }

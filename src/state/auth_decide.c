@@ -318,3 +318,35 @@ err auth_decide_read_lease(const struct auth_view *view, const struct auth_calle
     struct decision self = decision_of(view, caller);
     return need_lease_keys(&self, AUTH_READ, lease_id);
 }
+
+static const struct auth_range *next_readable(const struct decision *self, struct bytes from)
+{
+    const struct auth_range *first = NULL;
+    for (uint32_t i = 0; i < self->user->role_count; i++) {
+        const struct auth_range *range =
+            auth_role_seek(self->view->slots[self->user->role_slots[i]], AUTH_READ, from);
+        if (range && (!first || bytes_compare(range->begin, first->begin) < 0))
+            first = range;
+    }
+    return first;
+}
+
+err auth_decide_next_readable(const struct auth_view *view, const struct auth_caller *caller,
+                              struct bytes from, struct mvcc_span *ret_span)
+{
+    struct decision self = decision_of(view, caller);
+    if (view->enabled)
+        TRY(need_current_user(&self));
+    if (!view->enabled || self.user->is_root) {
+        *ret_span = (struct mvcc_span){.key = from, .kind = MVCC_SPAN_FROM};
+        return OK;
+    }
+    const struct auth_range *range = next_readable(&self, from);
+    if (!range)
+        return ERR_NOT_FOUND;
+    *ret_span =
+        (struct mvcc_span){.key = bytes_compare(range->begin, from) > 0 ? range->begin : from,
+                           .end = range->end,
+                           .kind = range->end.len ? MVCC_SPAN_RANGE : MVCC_SPAN_FROM};
+    return OK;
+}

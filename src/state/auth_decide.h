@@ -61,3 +61,10 @@ MUST err auth_decide_read(const struct auth_view *view, const struct auth_caller
                           const struct mvcc_span *span);
 MUST err auth_decide_read_lease(const struct auth_view *view, const struct auth_caller *caller,
                                 int64_t lease_id);
+
+/* For a list that leaves out what the caller may not read: the first span of keys at or after
+ * `from` that the caller may read. Another may begin right at its end. Its bytes are lent by the
+ * view and by `from`.
+ * Fails: ERR_NOT_FOUND if there is none, or as auth_decide. */
+MUST err auth_decide_next_readable(const struct auth_view *view, const struct auth_caller *caller,
+                                   struct bytes from, struct mvcc_span *ret_span);

@@ -90,7 +90,7 @@ struct auth_role *auth_role_new(const Authpb__Role *stored, uint32_t slot)
     return self;
 }
 
-const struct auth_range *auth_role_find(const struct auth_role *self, enum auth_access access,
+const struct auth_range *auth_role_seek(const struct auth_role *self, enum auth_access access,
                                         struct bytes key)
 {
     size_t low = 0, high = self->range_count[access];
@@ -99,10 +99,15 @@ const struct auth_range *auth_role_find(const struct auth_role *self, enum auth_
         const struct auth_range *range = &self->ranges[access][middle];
         if (range->end.len && bytes_compare(key, range->end) >= 0)
             low = middle + 1;
-        else if (bytes_compare(key, range->begin) < 0)
-            high = middle;
         else
-            return range;
+            high = middle;
     }
-    return NULL;
+    return low < self->range_count[access] ? &self->ranges[access][low] : NULL;
+}
+
+const struct auth_range *auth_role_find(const struct auth_role *self, enum auth_access access,
+                                        struct bytes key)
+{
+    const struct auth_range *range = auth_role_seek(self, access, key);
+    return range && bytes_compare(key, range->begin) >= 0 ? range : NULL;
 }

@@ -24,6 +24,9 @@ bool auth_permission_is_valid(const Authpb__Permission *permission);
 
 /* One block from malloc, which holds copies of the keys. */
 struct auth_role *auth_role_new(const Authpb__Role *stored, uint32_t slot);
+/* The range that holds the key, or else the first one after the key, or else NULL. */
+const struct auth_range *auth_role_seek(const struct auth_role *self, enum auth_access access,
+                                        struct bytes key);
 /* The range that holds the key, or NULL. */
 const struct auth_range *auth_role_find(const struct auth_role *self, enum auth_access access,
                                         struct bytes key);
