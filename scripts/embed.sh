@@ -1,8 +1,13 @@
 #!/bin/sh
-# Prints each file as a C array that is named after it: page.css becomes page_css.
+# Prints files as C arrays, and the rows {name, bytes, size} of a table of them as EMBEDDED_FILES.
 set -eu
+rows=
 for file; do
-    echo "static const unsigned char $(basename "$file" | tr . _)[] = {"
+    name=$(basename "$file")
+    array=embedded_$(echo "$name" | tr .- __)
+    echo "static const unsigned char ${array}[] = {"
     od -An -v -tu1 "$file" | sed 's/[0-9]\{1,\}/&,/g'
     echo "};"
+    rows="$rows {\"$name\", $array, sizeof($array)},"
 done
+echo "#define EMBEDDED_FILES$rows"

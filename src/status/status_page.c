@@ -1,99 +1,172 @@
 #include "status/status_page.h"
 
+#include "base/check.h"
 #include "front/gateway.h"
 #include "front/pages.h"
-#include "status/report.h"
+#include "status/parts.h"
+#include "status/query.h"
 
-#include <status_files.h> /* generated: page_html, page_css, page_js */
+#include <status_files.h> /* generated: EMBEDDED_FILES */
 
-#define REPORT_BYTES_MAX ((size_t)4 << 20)
+#define FILES_PATH "/status/web"
 
-/* The page shows names that users chose, and holds a token. So it may load nothing from elsewhere,
- * run no inline script, assign no HTML, and appear in no frame. */
-#define SECURITY_POLICY                                                                            \
-    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " \
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                                \
-    "require-trusted-types-for 'script'"
+/* ── The files ──────────────────────────────────────────────────────────────────────────────── */
 
-static void answer(struct request *request, unsigned status, const char *header, const char *value,
-                   struct bytes body)
+static const struct file {
+    const char *name;
+    const unsigned char *data;
+    size_t len;
+} files[] = {EMBEDDED_FILES};
+
+static const char *type_of(const struct file *file)
 {
-    const struct http_header headers[] = {
-        {bytes_str(header), bytes_str(value)},
-        {BYTES_LIT("Content-Security-Policy"), BYTES_LIT(SECURITY_POLICY)},
-        {BYTES_LIT("X-Content-Type-Options"), BYTES_LIT("nosniff")},
-        {BYTES_LIT("Cache-Control"), BYTES_LIT("no-store")},
-    };
-    http_response_begin(request->exchange, status, headers, sizeof(headers) / sizeof(headers[0]),
-                        body.len);
-    http_response_body(request->exchange, body);
-    http_response_end(request->exchange);
-    request->state = REQUEST_ANSWERED;
+    const char *suffix = strrchr(file->name, '.');
+    return strcmp(suffix, ".js") == 0    ? "text/javascript; charset=utf-8"
+           : strcmp(suffix, ".css") == 0 ? "text/css; charset=utf-8"
+                                         : "text/html; charset=utf-8";
+}
+
+static void send_file(struct request *request, struct bytes name)
+{
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        if (bytes_equal(name, bytes_str(files[i].name))) {
+            status_reply_send(request, 200, "Content-Type", type_of(&files[i]),
+                              bytes_of(files[i].data, files[i].len));
+            return;
+        }
+    }
+    pages_answer(request, 404, PAGE_TEXT_PLAIN, BYTES_LIT("404 page not found\n"));
 }
 
 /* All links are relative, so that the page also works below a reverse proxy's path. */
 static void serve_redirect(struct request *request, struct bytes body)
 {
-    answer(request, 302, "Location", "status/", BYTES_LIT("See status/\n"));
+    status_reply_send(request, 302, "Location", "status/", BYTES_LIT("See status/\n"));
 }
 
-static void serve_html(struct request *request, struct bytes body)
+static void serve_index(struct request *request, struct bytes body)
 {
-    answer(request, 200, "Content-Type", "text/html; charset=utf-8",
-           bytes_of(page_html, sizeof(page_html)));
+    send_file(request, BYTES_LIT("index.html"));
 }
 
-static void serve_css(struct request *request, struct bytes body)
+static void serve_file(struct request *request, struct bytes body)
 {
-    answer(request, 200, "Content-Type", "text/css", bytes_of(page_css, sizeof(page_css)));
+    size_t folder_len = sizeof(FILES_PATH); /* with the slash */
+    send_file(request,
+              request->path.len > folder_len ? bytes_skip(request->path, folder_len) : BYTES_NONE);
 }
 
-static void serve_js(struct request *request, struct bytes body)
+/* ── What the page asks ─────────────────────────────────────────────────────────────────────── */
+
+/* X(path, part, method's path at the gateway, whether it tells of keys or clients) */
+#define QUESTIONS(X)                                    \
+    X("data", status_report_put, NULL, false)           \
+    X("history", status_history_put, NULL, false)       \
+    X("events", status_events_put, NULL, false)         \
+    X("keys", status_keys_put, NULL, true)              \
+    X("versions", status_versions_put, NULL, true)      \
+    X("leases", status_leases_put, NULL, true)          \
+    X("locks", status_locks_put, NULL, true)            \
+    X("range", NULL, "/v3/kv/range", true)              \
+    X("watch", NULL, "/v3/watch", true)                 \
+    X("timetolive", NULL, "/v3/lease/timetolive", true) \
+    X("top", NULL, "/v3/coracle/top", true)             \
+    X("du", NULL, "/v3/coracle/du", true)
+
+static const struct question {
+    const char *path;
+    status_part_fn *part;
+    const char *method_path;
+    /* An operator who turns the gateway off means that HTTP clients get no data. */
+    bool needs_gateway;
+} questions[] = {
+#define X(path, part, method_path, needs_gateway) \
+    {"/status/" path, part, method_path, needs_gateway},
+    QUESTIONS(X)
+#undef X
+};
+
+static const struct question *question_at(struct bytes path)
 {
-    answer(request, 200, "Content-Type", "text/javascript", bytes_of(page_js, sizeof(page_js)));
+    const struct question *question = questions;
+    while (!bytes_equal(path, bytes_str(question->path)))
+        CHECK(++question < questions + sizeof(questions) / sizeof(questions[0]));
+    return question;
 }
 
-/* Every kind of refusal is a 401, at which the page asks for a password. */
-static void fail_data(struct request *request, err e)
+/* A browser shows its certificate for any site that makes it ask, and --cors allows all sites by
+ * default. The page's own GETs carry no Origin. */
+static bool is_from_another_site(const struct request *request)
 {
-    if (err_is(e, ERR_TIMEOUT) || err_is(e, ERR_DECLINED))
-        answer(request, 503, "Content-Type", PAGE_TEXT_PLAIN,
-               BYTES_LIT("This member has not caught up with a majority\n"));
-    else
-        answer(request, 401, "WWW-Authenticate", "Bearer", BYTES_LIT("Sign in first\n"));
+    struct bytes site = http_exchange_header(request->exchange, "sec-fetch-site");
+    return http_exchange_header(request->exchange, "origin").data ||
+           bytes_equal(site, BYTES_LIT("cross-site")) || bytes_equal(site, BYTES_LIT("same-site"));
 }
 
-static void serve_data(struct request *request, struct bytes body)
+/* The parameter q is what would be the body at the gateway. */
+static void call_method(struct request *request, const char *method_path)
 {
-    const struct replica_view *view = front_view(request->front);
-    struct buf report AUTO(buf_done);
-    buf_init(&report, REPORT_BYTES_MAX);
-    err e = status_report_put(view, &report);
+    /* A copy, because a stream resets the arena after each message. */
+    AUTO(buf_done) struct buf body = {0};
+    struct bytes text;
+    err e = status_query_bytes(request, "q", &text);
+    if (err_ok(e))
+        e = buf_append(&body, text);
     if (e.code)
-        pages_answer(request, 500, PAGE_TEXT_PLAIN, bytes_str(err_text(e)));
+        request_fail(request, e);
+    else if (!bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("GET")))
+        pages_refuse_method(request, "GET"); /* a HEAD of a watch would never end */
     else
-        answer(request, 200, "Content-Type", "application/json", buf_bytes(&report));
+        gateway_serve_as(request, method_path, buf_bytes(&body));
 }
 
-/* A path of the page's own, because signing in must work with --enable-grpc-gateway=false. */
+static void serve_question(struct request *request, struct bytes body)
+{
+    const struct question *question = question_at(request->path);
+    if (is_from_another_site(request))
+        request_fail(request, ERR_PERMISSION_DENIED);
+    else if (question->needs_gateway && !request->front->config.gateway)
+        pages_answer(request, 404, PAGE_TEXT_PLAIN, BYTES_LIT("--enable-grpc-gateway is off\n"));
+    else if (question->part)
+        status_reply_start(request, question->part);
+    else
+        call_method(request, question->method_path);
+}
+
+/* A path of the page's own, because signing in must work with --enable-grpc-gateway=false, and from
+ * a browser whose certificate names another user. */
 static void serve_login(struct request *request, struct bytes body)
 {
-    request->path = BYTES_LIT("/v3/auth/authenticate");
-    gateway_serve(request, body);
+    if (bytes_equal(http_exchange_method(request->exchange), BYTES_LIT("POST"))) {
+        gateway_serve_as(request, "/v3/auth/authenticate", body);
+        return;
+    }
+    request_wipe_input(request, body);
+    pages_refuse_method(request, "POST");
 }
 
 static const struct page pages[] = {
     {.path = "/status", .serve = serve_redirect, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = "/status/", .serve = serve_html, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = "/status/page.css", .serve = serve_css, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = "/status/page.js", .serve = serve_js, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = "/status/data",
-     .serve = serve_data,
-     .fail = fail_data,
+    {.path = "/status/", .serve = serve_index, .allow = "GET", .rule = AUTH_RULE_OPEN},
+    {.path = FILES_PATH,
+     .subtree = true,
+     .serve = serve_file,
      .allow = "GET",
-     .rule = AUTH_RULE_IDENTIFIED},
+     .rule = AUTH_RULE_OPEN},
     {.path = "/status/login", .serve = serve_login, .rule = AUTH_RULE_OPEN},
-    {0},
+#define X(path_, part, method_path, needs_gateway) \
+    {.path = "/status/" path_,                     \
+     .serve = serve_question,                      \
+     .fail = status_reply_fail,                    \
+     .allow = "GET",                               \
+     .rule = AUTH_RULE_IDENTIFIED},
+    QUESTIONS(X)
+#undef X
+        {0},
 };
 
-const struct service status_page_service = {.pages = pages};
+const struct service status_page_service = {
+    .pages = pages,
+    .open = status_history_open,
+    .close = status_history_close,
+};

@@ -1,7 +1,12 @@
 /* The status page for browsers, below /status/ on the client URLs. etcd uses no such path.
  *
- * The page's three files are compiled in and served to anybody. With authentication on,
- * /status/data answers 401 unless the request carries a user's token or certificate. */
+ *     /status/, /status/web/…    the files of web/, compiled in           anybody
+ *     /status/login              Authenticate                             anybody
+ *     /status/data, history, …   JSON for the page alone (parts.h)        any user
+ *     /status/range, watch, …    methods that only read, by GET           as the method's rule says
+ *
+ * Everything but the login is a GET, because a browser's certificate counts for nothing else
+ * (front/access.c). So no path here may ever change anything. */
 #pragma once
 
 #include "front/service.h"

@@ -38,6 +38,9 @@ PAGES = [("PUT", "/config/local/log", '{"Level":"info"}'), ("GET", "/debug/pprof
          ("GET", "/debug/pprof/cmdline", None), ("GET", "/v2/keys/", None), ("GET", "/v2/keys/k?wait=true&waitIndex=1", None),
          ("PUT", "/v2/keys/k", "value=v"), ("GET", "/v2/auth/users", None), ("GET", "/v2/auth/roles", None),
          ("PUT", "/v2/auth/enable", None), ("POST", "/v2/members", "{}"), ("DELETE", "/v2/members/1", None)]
+PAGES += [("GET", "/status/" + path, None) for path in (
+    "history", "events", "keys", "versions?key=aw", "leases", "locks", "range?q=eyJrZXkiOiJhdz09In0", "watch", "timetolive",
+    "top", "du")]
 # As in etcd, a refused Observe just ends.
 REFUSED = re.compile("user name is empty|Insufficient credentials|Sign in first|bserve: (ended well|200 b'')")
 NOT_NOW = re.compile("request timed out|server stopped|no connection available|not caught up|"

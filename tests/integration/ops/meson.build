@@ -10,6 +10,8 @@ process_tests += [
   ['ops-completions-others', 'long-clients', [files('completions_test.py'), build_root, 'zsh', 'fish']],
   ['ops-messages', 'ordinary', [files('messages_test.py'), build_root], {'fronts': 2}],
   ['ops-status-page', 'ordinary', [files('status_page_test.py'), build_root]],
+  ['ops-status-paths', 'ordinary', [files('status_paths_test.py'), build_root], {'fronts': 2}],
+  ['ops-status-keys', 'long-large', [files('status_keys_test.py'), build_root, '1000000']],
   ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
   ['ops-monitoring', 'ordinary', [files('monitoring_test.py'), build_root], {'fronts': 2}],
   ['ops-monitoring-promtool', 'long-manual', [files('monitoring_test.py'), build_root, '--promtool']],

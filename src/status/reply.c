@@ -1,0 +1,135 @@
+#include "status/reply.h"
+
+#include "base/check.h"
+#include "wire/json.h"
+
+#define REPLY_BYTES_MAX ((size_t)4 << 20)
+
+/* The page shows bytes that users chose, and holds a token. So it may load nothing from elsewhere,
+ * run no inline script or style, assign no HTML, and appear in no frame. */
+#define SECURITY_POLICY                                                                            \
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " \
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                                \
+    "require-trusted-types-for 'script'; trusted-types 'none'"
+
+void status_reply_send(struct request *request, unsigned status, const char *header,
+                       const char *value, struct bytes body)
+{
+    const struct http_header headers[] = {
+        {bytes_str(header), bytes_str(value)},
+        {BYTES_LIT("Content-Security-Policy"), BYTES_LIT(SECURITY_POLICY)},
+        {BYTES_LIT("X-Content-Type-Options"), BYTES_LIT("nosniff")},
+        {BYTES_LIT("Referrer-Policy"), BYTES_LIT("no-referrer")},
+        {BYTES_LIT("Cache-Control"), BYTES_LIT("no-store")},
+    };
+    http_response_begin(request->exchange, status, headers, sizeof(headers) / sizeof(headers[0]),
+                        body.len);
+    http_response_body(request->exchange, body);
+    http_response_end(request->exchange);
+    request->state = REQUEST_ANSWERED;
+}
+
+static unsigned status_of(err e)
+{
+    if (err_is(e, ERR_USER_EMPTY) || err_is(e, ERR_INVALID_AUTH_TOKEN) ||
+        err_is(e, ERR_AUTH_OLD_REVISION) || err_is(e, ERR_AUTH_STATE_INCOMPLETE))
+        return 401;
+    if (err_is(e, ERR_PERMISSION_DENIED) || err_is(e, ERR_USER_NOT_FOUND))
+        return 403;
+    if (err_is(e, ERR_SYNTAX) || err_is(e, ERR_COMPACTED) || err_is(e, ERR_FUTURE_REV))
+        return 400;
+    return err_grpc_code(e) == GRPC_UNAVAILABLE ? 503 : 500;
+}
+
+void status_reply_fail(struct request *request, err e)
+{
+    unsigned status = status_of(e);
+    const char *message = status == 401   ? "Sign in first"
+                          : status == 503 ? "This member has not caught up with a majority"
+                                          : err_text(e);
+    AUTO(buf_done) struct buf body = {0};
+    CHECK(err_ok(status_put_text(&body, "{\"message\":", bytes_str(message))));
+    /* This tells a stranger no more than /metrics does, and explains why signing in will fail. */
+    bool has_leader = front_view(request->front)->leader_id != 0;
+    CHECK(err_ok(buf_printf(&body, ",\"has_leader\":%s}\n", status_truth(has_leader))));
+    if (status == 401)
+        status_reply_send(request, status, "WWW-Authenticate", "Bearer", buf_bytes(&body));
+    else
+        status_reply_send(request, status, "Content-Type", "application/json", buf_bytes(&body));
+}
+
+static void release(struct request *request)
+{
+    struct status_reply *self = request->data;
+    buf_done(&self->out);
+    buf_done(&self->cursor);
+}
+
+static err identify(struct status_reply *self)
+{
+    const struct auth_view *auth = &self->view->auth;
+    TRY(access_check(self->request, self->view, AUTH_RULE_IDENTIFIED, NULL));
+    /* As for a range: the caller's JWT knows of a change that may have been a revocation. */
+    return auth->enabled && self->caller->revision > auth->revision ? ERR_AUTH_OLD_REVISION : OK;
+}
+
+static bool run_slice(struct request *request)
+{
+    struct status_reply *self = request->data;
+    self->view = front_view(request->front);
+    self->more = false;
+    err e = identify(self);
+    if (err_ok(e))
+        e = self->part(self);
+    if (e.code)
+        request_fail(request, e);
+    else if (!self->more)
+        status_reply_send(request, 200, "Content-Type", "application/json", buf_bytes(&self->out));
+    return err_ok(e) && self->more;
+}
+
+void status_reply_start(struct request *request, status_part_fn *part)
+{
+    struct status_reply *self = ARENA_NEW(&request->arena, struct status_reply);
+    self->request = request;
+    self->caller = &request->access.caller;
+    self->part = part;
+    buf_init(&self->out, REPLY_BYTES_MAX);
+    request->data = self;
+    request->release = release;
+    /* As a job, so that many requests in one read from a socket take turns with other clients. */
+    front_add_job(request, run_slice);
+}
+
+bool status_reply_is_root(const struct status_reply *self)
+{
+    return err_ok(auth_decide(&self->view->auth, self->caller, AUTH_RULE_ROOT, NULL));
+}
+
+err status_put_text(struct buf *out, const char *before, struct bytes text)
+{
+    TRY(buf_append(out, bytes_str(before)));
+    return wire_json_write_string(text, WIRE_JSON_GO, out);
+}
+
+err status_put_bytes(struct buf *out, const char *before, struct bytes bytes)
+{
+    TRY(buf_printf(out, "%s\"", before));
+    TRY(wire_json_write_base64(bytes, out));
+    return buf_append(out, BYTES_LIT("\""));
+}
+
+err status_put_key(struct buf *out, const char *before, struct bytes key)
+{
+    bool is_cut = key.len >= STATUS_KEY_BYTES_MAX;
+    TRY(buf_append(out, bytes_str(before)));
+    TRY(status_put_bytes(out, "\"key\":", is_cut ? bytes_of(key.data, STATUS_KEY_BYTES_MAX) : key));
+    return buf_printf(out, ",\"cut\":%s", status_truth(is_cut));
+}
+
+err status_put_comma(struct buf *out)
+{
+    CHECK(out->len > 0);
+    uint8_t last = out->data[out->len - 1];
+    return last == '[' || last == '{' ? OK : buf_append(out, BYTES_LIT(","));
+}

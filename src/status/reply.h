@@ -1,0 +1,48 @@
+/* How the status page's paths answer: headers, errors, and JSON that is made in slices.
+ * Thread: the front's, inside a guard. */
+#pragma once
+
+#include "front/service.h"
+
+/* A key of this length or more is cut. This bounds an answer, and the link that leads back. */
+#define STATUS_KEY_BYTES_MAX ((size_t)1024)
+
+/* One JSON answer in the making. It lives as long as its request. */
+struct status_reply {
+    struct request *request;
+    const struct replica_view *view; /* of this slice; the caller has been identified by it */
+    const struct auth_caller *caller;
+    struct buf out;
+    bool more; /* set by a part that wants another slice */
+    /* For the part: both are empty in the first slice. */
+    void *state;
+    struct buf cursor;
+    err (*part)(struct status_reply *reply);
+};
+
+/* Appends to reply->out. An error becomes the answer. */
+typedef err status_part_fn(struct status_reply *reply);
+
+/* Answers with what the part writes. */
+void status_reply_start(struct request *request, status_part_fn *part);
+/* Answers with the page's security headers, and one more. */
+void status_reply_send(struct request *request, unsigned status, const char *header,
+                       const char *value, struct bytes body);
+/* For page.fail: {"message": …, "has_leader": …}. The page asks for a password at a 401. */
+void status_reply_fail(struct request *request, err e);
+
+bool status_reply_is_root(const struct status_reply *self);
+
+/* Each appends `before` as it is, and then a JSON string: of the text, or of the bytes in base64.
+ */
+MUST err status_put_text(struct buf *out, const char *before, struct bytes text);
+MUST err status_put_bytes(struct buf *out, const char *before, struct bytes bytes);
+/* Appends `before`, and the members "key" and "cut" of an object. */
+MUST err status_put_key(struct buf *out, const char *before, struct bytes key);
+/* Appends a comma, unless a list or an object has just been opened. */
+MUST err status_put_comma(struct buf *out);
+
+static inline const char *status_truth(bool value)
+{
+    return value ? "true" : "false";
+}

@@ -1,0 +1,75 @@
+// Talking to the member (status_page.h), as the signed-in user.
+
+const TIMEOUT_MS = 10000;
+const SLOW_TIMEOUT_MS = 60000; // for questions that walk the store
+
+let token = ""; // kept in memory only
+
+export const hasToken = () => token !== "";
+
+// `status` is HTTP's, or 0 if there was no answer.
+class Failure extends Error {
+  constructor(status, body) {
+    super(body.message.replace("etcdserver: ", "").replace("mvcc: ", "").replace(/^./, first => first.toUpperCase()));
+    this.status = status;
+    this.hasLeader = body.has_leader;
+  }
+}
+
+async function send(url, options) {
+  let response;
+  try {
+    response = await fetch(url, {cache: "no-store", ...options});
+  } catch (error) {
+    throw new Failure(0, {message: `This member does not answer (${error.message})`});
+  }
+  if (response.ok) return response;
+  const body = await response.json().catch(() => null);
+  const message = body?.message ?? body?.error?.message ?? `HTTP status ${response.status}`;
+  throw new Failure(response.status, {...body, message});
+}
+
+async function get(path, query, signal) {
+  const sent = token;
+  try {
+    return await send(`${path}?${Object.entries(query).map(pair => pair.join("=")).join("&")}`,
+      {headers: sent ? {Authorization: sent} : {}, signal});
+  } catch (error) {
+    if (error.status === 401 && sent === token) token = "";
+    throw error;
+  }
+}
+
+const limited = (signal, ms) => AbortSignal.any([signal, AbortSignal.timeout(ms)]);
+
+// A byte string as a parameter.
+export const base64url = bytes => btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+
+export const fetchReport = async () => (await get("data", {}, AbortSignal.timeout(TIMEOUT_MS))).json();
+
+// One of the paths of parts.h.
+export const ask = async (path, query, signal) => (await get(path, query, limited(signal, SLOW_TIMEOUT_MS))).json();
+
+// One of etcd's methods, with a message as the JSON gateway takes it.
+export const call = (method, message, signal) => ask(method, {q: base64url(JSON.stringify(message))}, signal);
+
+// A streaming method. Yields each line of its answer, unparsed.
+export async function* stream(method, messages, signal) {
+  const response = await get(method, {q: base64url(messages.map(m => JSON.stringify(m)).join(""))}, signal);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let line = "";
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const parts = chunk.value.split("\n");
+    for (const part of parts.slice(0, -1)) {
+      yield line + part;
+      line = "";
+    }
+    line += parts.at(-1);
+  }
+}
+
+export async function signIn(name, password) {
+  const body = JSON.stringify({name, password});
+  const response = await send("login", {method: "POST", body, signal: AbortSignal.timeout(SLOW_TIMEOUT_MS)});
+  token = (await response.json()).token;
+}
