@@ -43,7 +43,7 @@ export function breadcrumbs(page, path) {
 
 export function prefixForm(page, prefix) {
   const input = html("input", {
-    "aria-label": "Prefix", placeholder: "Go to a prefix", value: toTyped(prefix), autocapitalize: "none", spellcheck: "false",
+    "aria-label": "Prefix", placeholder: "Prefix", value: toTyped(prefix), autocapitalize: "none", spellcheck: "false",
   });
   const onsubmit = event => {
     event.preventDefault();
