@@ -126,6 +126,18 @@ X(hung_member_serves, "a follower takes calls although its disk has long stopped
 /* starts */
 X(forces_again, "a member that was started by force forces again when it installs a snapshot")
 
+/* the scrub, repairs and the quota */
+X(scrub_skips_values, "the scrub checks the headers of records, and not their values")
+X(scrub_skips_rows, "the scrub leaves out the files of rows")
+X(damaged_leader_stays, "a leader with a damaged store does not hand over")
+X(damage_ends_member, "a member that needs damaged bytes ends, although a new store could come")
+X(damaged_store_reopened, "a damaged store must be opened before its successor is installed")
+X(damaged_log_keeps_id, "a member whose log is damaged asks for a new store")
+X(evidence_removed, "a damaged store is deleted when it is replaced")
+X(repairs_in_a_loop, "a member repairs itself again within the hour")
+X(kept_history_compacted, "a compaction for the quota spares no history")
+X(young_samples_trusted, "a leader compacts for the quota before it knows what is old enough")
+
 /* leases */
 X(lease_expires_in_pause, "a leader that was paused revokes without asking whether it leads")
 X(lease_revoke_forwarded, "who led before goes on to end leases, by way of the new leader")

@@ -127,6 +127,10 @@ X(BOOL, fast_failover, "fast-failover", "true", NULL, LIVE,
 X(STR, auto_compaction_retention, "auto-compaction-retention", "0", NULL, LIVE,
   "history to keep, as hours, a duration or revisions; 0 turns automatic compaction off")
 X(STR, auto_compaction_mode, "auto-compaction-mode", "periodic", NULL, LIVE, "periodic or revision")
+X(UINT, auto_compaction_at_quota, "auto-compaction-at-quota", "0", NULL, LIVE,
+  "compact when this percentage of the quota is in use, and lift the quota's alarm; 0 is off")
+X(DURATION, auto_compaction_keep_ns, "auto-compaction-keep", "5m0s", NULL, LIVE,
+  "history that auto-compaction-at-quota always spares")
 X(STR, v2_deprecation, "v2-deprecation", "write-only", NULL, INERT,
   "stage of the old API; has no effect")
 X(STR, cluster_version_max, "cluster-version-max", "", NULL, LIVE,
@@ -234,6 +238,8 @@ X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JS
 X(DURATION, corrupt_check_ns, "corrupt-check-time", "0s", NULL, LIVE,
   "how often to compare the members' data; 0 is off; if not set, every 10 minutes from cluster "
   "version 3.6 on")
+X(DURATION, scrub_interval_ns, "scrub-interval", "24h0m0s", NULL, LIVE,
+  "time in which every stored byte is read from the disk and checked; 0 is off")
 X(STR, auto_repair, "auto-repair", "store", NULL, LIVE,
   "off; store: fetch a new store if this one is damaged; all: also rejoin under a new ID if the "
   "log is lost or damaged")

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/space.h"
+#include "base/units.h"
 #include "io/route.h"
 #include "tls/protocol.h"
 #include "wire/utf8.h"
@@ -96,6 +97,20 @@ static err verify_timing(struct config *self, const char **ret_reason)
     return OK;
 }
 
+static err verify_upkeep(const struct config *self, const char **ret_reason)
+{
+    if (config_auto_repair(self) == AUTO_REPAIR_OFF && strcmp(self->auto_repair, "off") != 0)
+        return refuse(ret_reason, "--auto-repair must be off, store or all");
+    if (self->scrub_interval_ns != 0 && self->scrub_interval_ns < NS_PER_S)
+        return refuse(ret_reason, "--scrub-interval must be 0, or 1s or more");
+    uint64_t percent = self->auto_compaction_at_quota;
+    if (percent != 0 && (percent < 10 || percent > 95))
+        return refuse(ret_reason, "--auto-compaction-at-quota must be 0, or from 10 to 95");
+    if (self->auto_compaction_keep_ns < 0)
+        return refuse(ret_reason, "--auto-compaction-keep must not be negative");
+    return OK;
+}
+
 static err verify_choices(struct config *self, const char **ret_reason)
 {
     if (strcmp(self->initial_cluster_state, "new") != 0 &&
@@ -121,8 +136,6 @@ static err verify_choices(struct config *self, const char **ret_reason)
             ret_reason,
             arena_printf(&self->arena, "--compact-hash-check-time must be >0 (set to %s)", text));
     }
-    if (config_auto_repair(self) == AUTO_REPAIR_OFF && strcmp(self->auto_repair, "off") != 0)
-        return refuse(ret_reason, "--auto-repair must be off, store or all");
     enum learner_role role;
     if (self->learner_role[0] && !err_ok(learner_role_parse(self->learner_role, &role)))
         return refuse(ret_reason, "--learner-role must be wait, promote or replica");
@@ -352,6 +365,7 @@ err config_verify(struct config *self, const char **ret_reason)
                       "is set explicitly");
     TRY(verify_timing(self, ret_reason));
     TRY(verify_gates(self, ret_reason));
+    TRY(verify_upkeep(self, ret_reason));
     struct cluster_version max;
     if (self->cluster_version_max[0] && !err_ok(config_version_max(self, &max)))
         return refuse(ret_reason, "--cluster-version-max must be 3.0 to 3.7");

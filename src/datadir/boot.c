@@ -1,7 +1,9 @@
 #include "datadir/boot.h"
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "datadir/condemned.h"
 #include "datadir/import.h"
 #include "datadir/lineage.h"
 #include "datadir/log_metadata.h"
@@ -288,6 +290,34 @@ static err install(struct boot *self, const struct boot_config *config, const ch
     return boot_open_store(self, config, index, ret_reason);
 }
 
+/* A condemned store may not open, and trying would change the evidence. So its successor is
+ * installed without a look at it. */
+static err open_condemned(struct boot *self, const struct boot_config *config,
+                          const char **ret_reason)
+{
+    uint64_t recorded = self->log_recovery.snapshot.index;
+    bool is_staged = false;
+    err e = storage_store_there(config->fs, self->store_parent, recorded, ".staged", &is_staged);
+    if (err_ok(e) && is_staged && recorded > self->store_index)
+        return install(self, config, ret_reason);
+    return boot_open_store(self, config, self->store_index, ret_reason);
+}
+
+static err keep_evidence(struct boot *self, const struct boot_config *config)
+{
+    uint64_t index;
+    if (self->store_index == 0 || BUG(evidence_removed))
+        return OK;
+    err e = storage_store_find(config->fs, self->store_parent, self->store_index - 1, &index);
+    if (e.code)
+        return err_is(e, ERR_NOT_FOUND) ? OK : e;
+    const char *dir = boot_store_dir(self, index);
+    if (!condemned_is_marked(config->fs, dir))
+        return OK;
+    self->evidence = arena_printf(&self->arena, "%s" CONDEMNED_EVIDENCE_SUFFIX, dir);
+    return condemned_keep(config->fs, self->store_parent, index);
+}
+
 err boot_load(struct boot *self, const struct boot_config *config, const char **ret_reason)
 {
     struct log_reading reading;
@@ -296,14 +326,16 @@ err boot_load(struct boot *self, const struct boot_config *config, const char **
     bool opens = err_ok(e) && reading.metadata.len && self->has_store;
     if (opens)
         e = lineage_check_mark(self, config, ret_reason);
-    if (opens && err_ok(e))
+    bool is_condemned = opens && !BUG(damaged_store_reopened) &&
+                        condemned_is_marked(config->fs, boot_store_dir(self, self->store_index));
+    if (opens && err_ok(e) && !is_condemned)
         e = boot_open_store(self, config, self->store_index, ret_reason);
     err log_error = log_read_end(self, config, &reading, &log_reason);
     if (log_error.code) { /* an error of the store may be a mere consequence */
         *ret_reason = log_reason;
         return log_error;
     }
-    return e;
+    return err_ok(e) && is_condemned ? open_condemned(self, config, ret_reason) : e;
 }
 
 void boot_init(struct boot *self, const struct boot_config *config)
@@ -341,7 +373,9 @@ err boot_prepare(struct boot *self, const struct boot_config *config, const char
 {
     if (!self->installed_index)
         TRY(prepare_log(self, ret_reason));
-    err e = storage_store_remove_others(config->fs, self->store_parent, self->store_index);
+    err e = keep_evidence(self, config);
+    if (err_ok(e))
+        e = storage_store_remove_others(config->fs, self->store_parent, self->store_index);
     if (e.code)
         return boot_refuse(self, ret_reason, e, "cannot remove what is left of other stores in",
                            self->store_parent);

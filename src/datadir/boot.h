@@ -55,8 +55,9 @@ struct boot {
     const char *log_dir, *store_parent;
     bool has_store;
     struct opened_store store;
-    uint64_t store_index;      /* of its directory */
-    uint64_t installed_index;  /* this start has gone on from a received store; 0: no */
+    uint64_t store_index;     /* of its directory */
+    uint64_t installed_index; /* this start has gone on from a received store; 0: no */
+    const char *evidence;     /* this start has put a damaged store there (condemned.h); NULL: no */
     const char *imported_from; /* this start has taken over another etcd's store; NULL: no */
     struct replica_start start;
     struct raft_entry entries[BOOT_ENTRIES_MAX];

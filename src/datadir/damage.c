@@ -36,8 +36,10 @@ const char *damage_way_out(const char *file, err e)
     if (!err_is(e, ERR_CORRUPT))
         return "repair the disk and start this member; if it refuses to start, replace it";
     if (suffix && strcmp(suffix, ".row") == 0)
-        return "check the disk and restart this member, which makes the file anew";
-    return "check the disk and replace this member; if it is the only one, restore a backup";
+        return "check the disk; unless a repair follows, restart this member, which makes the file "
+               "anew";
+    return "check the disk; unless a repair follows, replace this member; if it is the only one, "
+           "restore a backup";
 }
 
 void damage_log(const struct revlog_fault *fault)

@@ -3,6 +3,7 @@ datadir_deps = [config_dep, credentials_dep, storage_dep, peer_dep, discovery_de
 datadir_src = files(
   'boot.c',
   'boot_paths.c',
+  'condemned.c',
   'damage.c',
   'discover.c',
   'evidence.c',

@@ -115,7 +115,9 @@ static int open_direct(int file)
 /* Aligned reads of the device through a bounce buffer. */
 static err read_direct(int fd, uint8_t *to, size_t len, uint64_t offset, size_t *ret_len)
 {
-    const size_t chunk = (size_t)1 << 20;
+    const size_t most = (size_t)1 << 20;
+    const size_t blocks = (offset % DEVICE_BLOCK_BYTES + len) / DEVICE_BLOCK_BYTES + 1;
+    const size_t chunk = blocks < most / DEVICE_BLOCK_BYTES ? blocks * DEVICE_BLOCK_BYTES : most;
     uint8_t *bounce = aligned_alloc(DEVICE_BLOCK_BYTES, chunk);
     CHECK(bounce);
     size_t done = 0;
@@ -157,6 +159,18 @@ static err real_read_device(void *ctx, int file, void *to, size_t len, uint64_t 
         return error_of(errno);
     if (fd < 0)
         return real_read(ctx, file, to, len, offset, ret_len);
+    err e = read_direct(fd, to, len, offset, ret_len);
+    (void)close(fd);
+    return e;
+}
+
+/* Without direct reads, only dropping the cached pages leads to the device. */
+static err real_peek_device(void *ctx, int file, void *to, size_t len, uint64_t offset,
+                            size_t *ret_len)
+{
+    int fd = open_direct(file);
+    if (fd < 0)
+        return real_read_device(ctx, file, to, len, offset, ret_len);
     err e = read_direct(fd, to, len, offset, ret_len);
     (void)close(fd);
     return e;
@@ -424,6 +438,7 @@ const struct io_fs io_fs_real = {
     .close = real_close,
     .read = real_read,
     .read_device = real_read_device,
+    .peek_device = real_peek_device,
     .write = real_write,
     .sync_data = real_sync_data,
     .sync = real_sync,

@@ -14,7 +14,7 @@
  *  3. A name (create, rename, unlink, mkdir) is durable only when `sync_dir` of its directory has
  *     returned OK.
  *  4. `read_device` answers what the device holds, not what the page cache claims, and leaves
- *     nothing else in the cache either.
+ *     nothing else in the cache either. `peek_device` answers the same, and spares the cache.
  *
  * Errors: ERR_DISK_FULL, ERR_ACCESS, ERR_NOT_FOUND, ERR_EXISTS, ERR_LIMIT (no descriptor is left),
  * ERR_CORRUPT (open for reading: the name is of a FIFO, a device or, without IO_DIRECTORY, a
@@ -89,6 +89,9 @@ struct io_fs {
     MUST err (*read)(void *ctx, int file, void *to, size_t len, uint64_t offset, size_t *ret_len);
     MUST err (*read_device)(void *ctx, int file, void *to, size_t len, uint64_t offset,
                             size_t *ret_len);
+    /* A table without it has NULL here: see io_peek_device. */
+    MUST err (*peek_device)(void *ctx, int file, void *to, size_t len, uint64_t offset,
+                            size_t *ret_len);
     /* Writes all of iov[0..count), any count, in order. The array is used as scratch. */
     MUST err (*write)(void *ctx, int file, struct iovec *iov, size_t count, uint64_t offset);
     MUST err (*sync_data)(void *ctx, int file); /* fdatasync */
@@ -152,6 +155,13 @@ static inline MUST err io_read_device(const struct io_fs *fs, int file, void *to
                                       uint64_t offset, size_t *ret_len)
 {
     return fs->read_device(fs->ctx, file, to, len, offset, ret_len);
+}
+
+static inline MUST err io_peek_device(const struct io_fs *fs, int file, void *to, size_t len,
+                                      uint64_t offset, size_t *ret_len)
+{
+    return (fs->peek_device ? fs->peek_device : fs->read_device)(fs->ctx, file, to, len, offset,
+                                                                 ret_len);
 }
 
 static inline MUST err io_write(const struct io_fs *fs, int file, struct iovec *iov, size_t count,

@@ -9,7 +9,14 @@ static const char *const condition_texts[] = {
     [CONDITION_SOUND] = "sound",
     [CONDITION_DISK_FULL] = "disk-full",
     [CONDITION_DISK_STALLED] = "disk-stalled",
+    [CONDITION_DAMAGED] = "damaged",
     [CONDITION_BEHIND] = "behind",
+};
+
+static const char *const files_texts[] = {
+    [FILES_SOUND] = "sound",
+    [FILES_DAMAGED] = "damaged",
+    [FILES_WANT_STORE] = "want-store",
 };
 
 static enum member_condition own_condition(const struct replica_view *view)
@@ -18,6 +25,8 @@ static enum member_condition own_condition(const struct replica_view *view)
         return CONDITION_DISK_FULL;
     if (view->disk_stalled)
         return CONDITION_DISK_STALLED;
+    if (view->files != FILES_SOUND)
+        return CONDITION_DAMAGED;
     return !view->leader_id || view->is_behind ? CONDITION_BEHIND : CONDITION_SOUND;
 }
 
@@ -32,6 +41,19 @@ enum member_condition fitness_condition_parse(struct bytes text)
         if (bytes_equal(text, bytes_str(condition_texts[i])))
             return (enum member_condition)i;
     return text.len ? CONDITION_BEHIND : CONDITION_SOUND;
+}
+
+struct bytes fitness_files_text(const struct replica_view *view)
+{
+    return bytes_str(files_texts[view->files]);
+}
+
+enum files_state fitness_files_parse(struct bytes text)
+{
+    for (unsigned i = 0; i < sizeof(files_texts) / sizeof(files_texts[0]); i++)
+        if (bytes_equal(text, bytes_str(files_texts[i])))
+            return (enum files_state)i;
+    return text.len ? FILES_DAMAGED : FILES_UNTOLD;
 }
 
 static bool is_fit(const struct peer *peer)

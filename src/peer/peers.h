@@ -137,6 +137,8 @@ struct peers_handler {
                    struct cluster_version version);
     /* As replica_peer_probed. May be NULL. */
     void (*probed)(void *ctx, uint64_t peer, uint64_t round_trip_ns);
+    /* As replica_peer_files. May be NULL. */
+    void (*files_report)(void *ctx, uint64_t peer, enum files_state state);
     /* As replica_auth_report. May be NULL. */
     void (*auth_report)(void *ctx, uint64_t peer, const struct auth_report *report);
     /* As replica_learner_report. May be NULL. */

@@ -68,6 +68,10 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     fitness_update(self->peer->peers);
     if (status == 200)
         report_learners(self, peer_conn_header(conn, LEARNER_REPORT_HEADER));
+    const struct peers *peers = self->peer->peers;
+    if (peers->handler.files_report && status == 200 && !self->is_foreign)
+        peers->handler.files_report(peers->ctx, self->peer->id,
+                                    fitness_files_parse(peer_conn_header(conn, FILES_HEADER)));
     if (self->condition != CONDITION_SOUND)
         io_loop_timer_after(self->peer->peers->loop, &self->timer, UNSOUND_MS);
 }

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define HEADERS_OWN_MAX 8
+#define HEADERS_OWN_MAX 9
 
 static void respond(struct peers *self, struct http_exchange *exchange, unsigned status,
                     const char *content_type, struct bytes body, bool is_error,
@@ -26,15 +26,18 @@ static void respond(struct peers *self, struct http_exchange *exchange, unsigned
         headers[n++] =
             (struct http_header){BYTES_LIT(AUTH_REPORT_HEADER),
                                  auth_report_write(self->handler.view(self->ctx), report)};
-    else if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/raft/probing")))
-        headers[n++] = (struct http_header){BYTES_LIT(CONDITION_HEADER),
-                                            fitness_condition_text(self->handler.view(self->ctx))};
     char learners[LEARNER_REPORT_TEXT_BYTES];
     if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/raft/probing")) ||
         bytes_equal(http_exchange_target(exchange), BYTES_LIT("/members")))
         headers[n++] = (struct http_header){
             BYTES_LIT(LEARNER_REPORT_HEADER),
             learner_report_write(&self->handler.view(self->ctx)->learners, learners)};
+    if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/raft/probing"))) {
+        const struct replica_view *view = self->handler.view(self->ctx);
+        headers[n++] =
+            (struct http_header){BYTES_LIT(CONDITION_HEADER), fitness_condition_text(view)};
+        headers[n++] = (struct http_header){BYTES_LIT(FILES_HEADER), fitness_files_text(view)};
+    }
     if (content_type)
         headers[n++] = (struct http_header){BYTES_LIT("Content-Type"), bytes_str(content_type)};
     if (is_error)

@@ -224,7 +224,7 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
     bool done = false;
     err e = state_run(self->state, budget, &done);
     if (!err_ok(e)) {
-        self->failure = e;
+        renewal_halt_or_fail(self, e);
         return false;
     }
     if (!done) {
@@ -248,8 +248,9 @@ static bool waits_for_store(const struct replica *self)
 
 static bool may_apply(const struct replica *self)
 {
-    return err_ok(self->failure) && self->applying.committed_at < self->applying.committed_count &&
-           !waits_for_store(self) && !self->sweep.owed_slices &&
+    return err_ok(self->failure) && !self->renewal.halted_ms &&
+           self->applying.committed_at < self->applying.committed_count && !waits_for_store(self) &&
+           !self->sweep.owed_slices &&
            !(self->applying.entry_begun && state_waits_for_hash(self->state));
 }
 
@@ -334,6 +335,11 @@ static unsigned slices_owed(const struct replica *self, uint64_t changes)
     return passes ? (unsigned)passes - 1 : 0;
 }
 
+static bool may_sweep(const struct replica *self)
+{
+    return !state_is_busy(self->state) && !self->renewal.halted_ms;
+}
+
 void applying_sweep(struct replica *self)
 {
     struct mvcc_store *store = state_store(self->state);
@@ -342,7 +348,7 @@ void applying_sweep(struct replica *self)
         self->sweep.retry_ms = self->now_ms + PIN_CHECK_MS;
         self->sweep.more |= !mvcc_store_is_swept(store);
     }
-    if (state_is_busy(self->state))
+    if (!may_sweep(self))
         return;
     self->sweep.more |= mvcc_store_compact_buckets(store, self->settings.sweep_rows * 4ULL);
     if (self->sweep.slice_ms == self->now_ms)
@@ -360,7 +366,7 @@ void applying_sweep(struct replica *self)
     if (self->settings.clock_ns && budget < rows)
         observe_ms(&sweep_ms, clock_now_ns(self) - begin_ns);
     if (!err_ok(e)) {
-        self->failure = e;
+        renewal_halt_or_fail(self, e);
         return;
     }
     self->sweep.owed_slices = slices_owed(self, changes);
@@ -386,5 +392,5 @@ void applying_sweep(struct replica *self)
 
 uint64_t applying_deadline_ms(const struct replica *self)
 {
-    return self->sweep.more && !state_is_busy(self->state) ? self->sweep.slice_ms + 1 : UINT64_MAX;
+    return self->sweep.more && may_sweep(self) ? self->sweep.slice_ms + 1 : UINT64_MAX;
 }

@@ -29,7 +29,7 @@ bool campaign_is_fit(const struct replica *self)
 {
     return raft_conf_state_is_voter(raft_conf(self->raft), self->member_id) &&
            !self->stop.resigned && !self->stopping && !disk_is_full(self) && !self->disk.stalled &&
-           !self->disk.store_stalled && !self->disk.unreadable;
+           !self->disk.store_stalled && !self->disk.unreadable && !renewal_must_not_lead(self);
 }
 
 unsigned campaign_rank(const struct replica *self, uint64_t except, uint64_t nor)

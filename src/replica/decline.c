@@ -14,7 +14,8 @@ bool decline_is_cut_off(const struct replica *self)
 
 bool decline_is_due(const struct replica *self)
 {
-    return self->stopping || decline_is_cut_off(self) || disk_stands_back(self);
+    return self->stopping || decline_is_cut_off(self) || disk_stands_back(self) ||
+           self->renewal.halted_ms;
 }
 
 void decline_heard(struct replica *self, const struct raft_message *message)

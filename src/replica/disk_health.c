@@ -3,7 +3,7 @@
 
 #define DISK_ALARM_MASK (UINT64_MAX << 32)
 
-static bool alarm_is_raised(const struct replica *self, uint64_t member_id)
+bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
 {
     const struct alarms *alarms = state_alarms(self->state);
     for (size_t i = 0; i < alarms->count; i++) {
@@ -14,8 +14,8 @@ static bool alarm_is_raised(const struct replica *self, uint64_t member_id)
 }
 
 /* The id of a request that raises NOSPACE for a full disk begins like the member's id. So every
- * future leader knows which alarms to lower when the disk has room again. An operator must lower
- * all other alarms, the quota's included. */
+ * future leader knows which alarms to lower when the disk has room again. The quota's alarm is
+ * left to relief.c or to an operator. */
 static uint64_t disk_alarm_request(struct replica *self, uint64_t member_id)
 {
     return (member_id & DISK_ALARM_MASK) | (request_ids_take(self->ids, 1) & ~DISK_ALARM_MASK);
@@ -72,7 +72,7 @@ static bool hangs(const struct replica *self)
 static bool is_left_out(const struct replica *self)
 {
     if (disk_is_full(self))
-        return !alarm_is_raised(self, self->member_id);
+        return !disk_alarm_is_raised(self, self->member_id);
     return self->settings.decline_without_leader && hangs(self) && !BUG(hung_member_serves);
 }
 
@@ -119,11 +119,11 @@ static void watch_room(struct replica *self)
         uint64_t id = members->members[i].id;
         bool full =
             id == self->member_id ? disk_is_full(self) : raft_peer_has_no_room(self->raft, id);
-        if (full && !members->members[i].learner && !alarm_is_raised(self, id))
+        if (full && !members->members[i].learner && !disk_alarm_is_raised(self, id))
             propose_alarm(self, id, true);
     }
     for (size_t i = 0; i < self->disk.alarm_count && enough; i++) {
-        if (alarm_is_raised(self, self->disk.alarms[i]))
+        if (disk_alarm_is_raised(self, self->disk.alarms[i]))
             propose_alarm(self, self->disk.alarms[i], false);
     }
 }
@@ -151,9 +151,10 @@ static void tell_raft(struct replica *self)
     bool finishes = !self->leading && self->proposals.pending_count &&
                     !is_overdue(self, self->disk.may_write_ms, FULL_GRACE_ELECTIONS);
     raft_set_no_room(self->raft, full && !finishes);
-    bool must_not_lead = self->disk.stalled || self->stop.resigned;
+    bool must_not_lead = self->disk.stalled || self->stop.resigned || self->renewal.halted_ms;
     raft_hold_elections(self->raft, must_not_lead);
-    raft_set_unfit(self->raft, must_not_lead || full || self->disk.store_stalled);
+    raft_set_unfit(self->raft, must_not_lead || full || self->disk.store_stalled ||
+                                   renewal_must_not_lead(self));
 }
 
 /* Calls that came back at once would wait for all that the member has missed. */

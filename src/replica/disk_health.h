@@ -43,5 +43,7 @@ bool disk_declines_read(const struct replica *self, uint64_t index);
 /* True if new writes should wait before raft gets them. There they can still be declined, and no
  * read waits for them. */
 bool disk_holds_writes(const struct replica *self);
+/* Whether a NOSPACE names this member, for its disk or for the quota. */
+bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id);
 /* The entry of an alarm was applied. */
 void disk_alarm_applied(struct replica *self, uint64_t request_id);

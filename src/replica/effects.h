@@ -133,6 +133,20 @@ struct replica_promote_forward {
     struct bytes auth_token; /* of the client; may be empty */
 };
 
+/* Something that this member has done of its own accord, and that the operator should know of. */
+struct replica_act {
+    enum replica_act_kind {
+        ACT_COMPACTED,    /* relief.h: a round has ended at `revision` */
+        ACT_STAYS_FULL,   /* and has freed next to nothing */
+        ACT_LIFTED_ALARM, /* its own NOSPACE */
+        ACT_SENDS_STORE,  /* renewal.h: to member_id */
+        ACT_ASKS_TO_LEAD, /* so that it can send member_id a store */
+    } kind;
+    uint64_t member_id;
+    int64_t revision, freed_bytes, in_use_bytes;
+};
+#define REPLICA_ACTS_MAX 4 /* in one pass: three of the relief, and one of the renewal */
+
 struct replica_effects {
     const struct replica_append *const *appends;
     size_t append_count;
@@ -151,6 +165,8 @@ struct replica_effects {
     size_t promote_forward_count;
     const err *promoted; /* outcomes of the promotions decided here, for metrics */
     size_t promoted_count;
+    struct replica_act acts[REPLICA_ACTS_MAX];
+    size_t act_count;
     err failure;               /* this member cannot go on (its store is corrupt, its log
                                 * contradicts itself): it must end */
     bool sync_store;           /* what is written of the store is to be synced */

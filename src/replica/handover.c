@@ -1,11 +1,12 @@
 #include "replica/replica_internal.h"
 
-/* Hands leadership over if the disk stalls or is full, or if the store
- * is too damaged to send a follower a snapshot. If no other member can lead, this one still may. */
+/* Hands leadership over if the disk stalls or is full, or if this member's files are damaged.
+ * If no other member can lead, this one still may. */
 void handover_tick(struct replica *self)
 {
     uint64_t limit = election_ms(self);
-    bool is_unfit = self->disk.stalled || disk_store_hangs(self) || self->disk.unreadable;
+    bool is_unfit = self->disk.stalled || disk_store_hangs(self) || self->disk.unreadable ||
+                    renewal_must_not_lead(self);
     if (!(is_unfit || disk_is_full(self)) || !self->leading)
         return;
     if (self->handover.for_disk_ms &&

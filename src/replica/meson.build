@@ -21,6 +21,8 @@ replica_src = files(
   'proposals.c',
   'publish.c',
   'replacing.c',
+  'relief.c',
+  'renewal.c',
   'replica.c',
   'snapshots.c',
   'stop.c',

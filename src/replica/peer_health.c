@@ -64,7 +64,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         break;
     case PEER_INACTIVE:
         p->active_since_ms = 0;
-        p->version_is_fresh = false;
+        p->version_is_fresh = p->renewal.is_known = p->renewal.is_fresh = false;
         raft_report_unreachable(self->raft, id); /* appends are lost; it is no heir now */
         p->link = (struct link){0};
         if (BUG(silence_counts_as_gone))

@@ -13,6 +13,7 @@ struct replica_peer {
     bool has_reported;     /* the next field */
     struct learner_report learners;
     struct link link;
+    struct renewal_peer renewal;
 };
 
 struct peer_health {

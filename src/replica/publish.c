@@ -75,6 +75,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .store_stalled = self->disk.store_stalled,
         .log_stalled = self->disk.stalled,
         .disk_full = self->disk.log_full || self->disk.store_full,
+        .files = self->renewal.files,
         .declines = decline_is_due(self),
         .auth = state_auth(self->state),
         .auth_standing = auth_peers_standing(self),
@@ -92,7 +93,7 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->leader_since_ms == b->leader_since_ms &&
            a->leaderless_since_ms == b->leaderless_since_ms && a->is_removed == b->is_removed &&
            a->store_stalled == b->store_stalled && a->log_stalled == b->log_stalled &&
-           a->disk_full == b->disk_full &&
+           a->disk_full == b->disk_full && a->files == b->files &&
            /* these can change alone, and would then never be published */
            a->declines == b->declines && a->is_behind == b->is_behind &&
            a->has_caught_up == b->has_caught_up && a->awaits_leader == b->awaits_leader &&
@@ -194,6 +195,12 @@ static void copy_children(struct arena *arena, struct state_op *root)
             last->op = &children[i];
         }
     }
+}
+
+void publish_act(struct replica *self, struct replica_act act)
+{
+    CHECK(self->effects.act_count < REPLICA_ACTS_MAX);
+    self->effects.acts[self->effects.act_count++] = act;
 }
 
 void publish_reply(struct replica *self, uint64_t token, enum replica_reply_kind kind,

@@ -37,6 +37,8 @@ struct flushing {
 };
 
 void publish_view(struct replica *self);
+/* Only inside a pass. */
+void publish_act(struct replica *self, struct replica_act act);
 void publish_reply(struct replica *self, uint64_t token, enum replica_reply_kind kind,
                    const struct state_result *result);
 void publish_error(struct replica *self, uint64_t token, enum replica_reply_kind kind, err error);

@@ -80,6 +80,7 @@ static void take_config(struct replica *self, const struct replica_config *confi
                                                       .has_limit = true,
                                                       .limit = state_learners_max(config->state)};
     self->settings.decline_without_leader = config->decline_without_leader;
+    self->settings.auto_repair = config->auto_repair;
     self->settings.kept_bytes_max =
         config->kept_bytes_max ? config->kept_bytes_max : KEPT_BYTES_MAX;
     self->settings.lease_checkpoints = config->lease_checkpoints;
@@ -316,6 +317,7 @@ static void pass_tick(struct replica *self)
     compactor_tick(self);
     auth_peers_tick(self);
     learners_tick(self);
+    renewal_tick(self);
     self->published.stale |= state_sweep_tokens(self->state, self->now_ms);
     decline_tick(self);
     forwarded_tick(self);
@@ -445,6 +447,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     pass_begin(self, now_ms);
     pass_free_spent(self);
     pass_tick(self);
+    relief_run(self);
     members_run(self);
     campaign_run(self);
     decline_run(self);

@@ -76,6 +76,10 @@ struct replica_start {
 struct replica_compaction {
     uint64_t period_ms; /* keeps so much of the past; 0: not by time */
     int64_t revisions;  /* keeps so many revisions; 0: not by number */
+    /* Besides these (relief.h): when so much of the quota is in use; 0: never. */
+    unsigned quota_percent;
+    int64_t quota_bytes;
+    uint64_t keep_ms; /* the history that this spares */
 };
 
 struct replica_config {
@@ -96,6 +100,7 @@ struct replica_config {
     bool strict_reconfig;        /* --strict-reconfig-check */
     bool decline_without_leader; /* --decline-without-leader */
     enum learner_role learner_role;
+    bool auto_repair; /* --auto-repair is not off (renewal.h) */
     bool release_log; /* release old entries; the caller must then send effects.snapshots */
     /* Above this size old entries are released even if a follower needs them, and a snapshot record
      * comes sooner; 0: 512 MiB. */

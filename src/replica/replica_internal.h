@@ -24,6 +24,7 @@
 #include "replica/peer_health.h"
 #include "replica/proposals.h"
 #include "replica/publish.h"
+#include "replica/relief.h"
 #include "replica/replica.h"
 #include "replica/snapshots.h"
 #include "replica/stop.h"
@@ -58,6 +59,7 @@ struct replica_settings {
     bool strict_reconfig;
     struct learner_report learners;
     bool decline_without_leader;
+    bool auto_repair;
     uint64_t kept_bytes_max;
     void (*trace)(void *ctx, enum raft_trace_level level, const char *line);
     void *trace_ctx;
@@ -116,6 +118,8 @@ struct replica {
     struct learner_trial trial;
     struct leases leases;
     struct compactor compactor;
+    struct relief relief;
+    struct renewal renewal;
 };
 
 static inline uint64_t heartbeats_ms(const struct replica *self, unsigned count)

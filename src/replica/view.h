@@ -6,6 +6,7 @@
 #include "base/epoch.h"
 #include "replica/auth_peers.h"
 #include "replica/learners.h"
+#include "replica/renewal.h"
 #include "state/members.h"
 #include "state/state.h"
 
@@ -65,6 +66,7 @@ struct replica_view {
     bool store_stalled;
     bool log_stalled; /* the oldest append is older than an election timeout */
     bool disk_full;
+    enum files_state files;
     bool declines; /* writes and linearizable reads get ERR_DECLINED */
     /* The member has started, has been cut off or is being sent a snapshot, and has yet to apply
      * what a quorum had committed by then. */

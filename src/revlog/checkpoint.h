@@ -132,6 +132,17 @@ struct checkpoint_reader {
     uint32_t kind;
 };
 
+/* Checks a file piece by piece, and keeps nothing of it. Of zeros at the beginning of the file. */
+struct checkpoint_walk {
+    uint32_t number; /* of the next block */
+    uint32_t kind;   /* of the last one */
+};
+/* Checks the magic or the block at `offset`, with which `rest` begins, and gives its length.
+ * Fails: ERR_TORN if `rest` ends inside it; ERR_CORRUPT. */
+MUST err checkpoint_walk_item(struct checkpoint_walk *self, uint64_t offset, struct bytes rest,
+                              size_t *ret_len);
+bool checkpoint_walk_is_over(const struct checkpoint_walk *self);
+
 /* Checks the whole file: every block, and that the end is there. Nothing is changed on failure.
  * Fails: ERR_CORRUPT; ERR_MISMATCH if it belongs to another store. */
 MUST err checkpoint_reader_init(struct checkpoint_reader *self, struct segment_owner owner,

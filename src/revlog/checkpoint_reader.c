@@ -6,6 +6,9 @@
 
 #include <stdlib.h>
 
+/* Twice the largest request. A damaged length must not make a walk read gigabytes at once. */
+#define PAYLOAD_BYTES_MAX ((uint32_t)128 << 20)
+
 struct block {
     uint32_t kind;
     struct bytes payload;
@@ -29,36 +32,57 @@ static bool block_at(struct bytes bytes, size_t at, struct block *ret_block)
     return true;
 }
 
-static bool block_is_good(struct bytes bytes, size_t at, const struct block *block, uint32_t number)
+static bool block_is_good(struct bytes bytes, const struct block *block, uint32_t number)
 {
-    const uint8_t *p = bytes.data + at;
+    const uint8_t *p = bytes.data;
     uint32_t crc = crc32c(0, bytes_of(p + 4, CHECKPOINT_HEADER_BYTES - 4));
     return bytes_get_le32(p) == crc32c(crc, block->payload) && bytes_get_le32(p + 8) == number;
+}
+
+static bool kind_may_follow(const struct checkpoint_walk *self, uint32_t kind)
+{
+    if (self->number == 0)
+        return kind == CHECKPOINT_INFO;
+    return !checkpoint_walk_is_over(self) && kind >= self->kind && kind != CHECKPOINT_INFO &&
+           kind <= CHECKPOINT_END;
+}
+
+err checkpoint_walk_item(struct checkpoint_walk *self, uint64_t offset, struct bytes rest,
+                         size_t *ret_len)
+{
+    if (rest.len < (offset ? CHECKPOINT_HEADER_BYTES : CHECKPOINT_MAGIC_BYTES))
+        return ERR_TORN;
+    if (offset == 0) {
+        *ret_len = CHECKPOINT_MAGIC_BYTES;
+        return memcmp(rest.data, CHECKPOINT_MAGIC, CHECKPOINT_MAGIC_BYTES) == 0 ? OK : ERR_CORRUPT;
+    }
+    struct block block;
+    if (!block_at(rest, 0, &block))
+        return bytes_get_le32(rest.data + 4) > PAYLOAD_BYTES_MAX ? ERR_CORRUPT : ERR_TORN;
+    if (!block_is_good(rest, &block, self->number) || !kind_may_follow(self, block.kind))
+        return ERR_CORRUPT;
+    *self = (struct checkpoint_walk){self->number + 1, block.kind};
+    *ret_len = block.next;
+    return OK;
+}
+
+bool checkpoint_walk_is_over(const struct checkpoint_walk *self)
+{
+    return self->kind == CHECKPOINT_END;
 }
 
 /* Every block once: checksums, numbers, order of kinds, nothing behind the end. */
 static err check_blocks(struct bytes bytes, struct bytes *ret_info, struct bytes *ret_end)
 {
-    if (bytes.len < CHECKPOINT_MAGIC_BYTES ||
-        memcmp(bytes.data, CHECKPOINT_MAGIC, CHECKPOINT_MAGIC_BYTES) != 0)
-        return ERR_CORRUPT;
-    uint32_t kind = 0;
-    size_t at = CHECKPOINT_MAGIC_BYTES;
-    for (uint32_t number = 0; kind != CHECKPOINT_END; number++) {
-        struct block block;
-        if (!block_at(bytes, at, &block) || !block_is_good(bytes, at, &block, number))
+    struct checkpoint_walk walk = {0};
+    for (size_t at = 0, len = 0; at < bytes.len; at += len) {
+        if (!err_ok(checkpoint_walk_item(&walk, at, bytes_skip(bytes, at), &len)))
             return ERR_CORRUPT;
-        if (number == 0
-                ? block.kind != CHECKPOINT_INFO
-                : block.kind < kind || block.kind == CHECKPOINT_INFO || block.kind > CHECKPOINT_END)
-            return ERR_CORRUPT;
-        kind = block.kind;
-        if (kind == CHECKPOINT_INFO)
-            *ret_info = block.payload;
-        *ret_end = block.payload;
-        at = block.next;
+        if (walk.kind == CHECKPOINT_INFO || walk.kind == CHECKPOINT_END)
+            *(walk.kind == CHECKPOINT_INFO ? ret_info : ret_end) =
+                bytes_skip(bytes_of(bytes.data + at, len), CHECKPOINT_HEADER_BYTES);
     }
-    return at == bytes.len ? OK : ERR_CORRUPT;
+    return checkpoint_walk_is_over(&walk) ? OK : ERR_CORRUPT;
 }
 
 err checkpoint_reader_init(struct checkpoint_reader *self, struct segment_owner owner,

@@ -193,12 +193,17 @@ err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, 
     return OK;
 }
 
+size_t dead_file_bytes(const struct segment *segment)
+{
+    return DEAD_HEADER_BYTES + ((size_t)segment_row_count(segment) + 63) / 64 * 8;
+}
+
 void dead_file_encode(const struct segment *segment, const struct dead_file *about, struct buf *out)
 {
     uint64_t behind = about->synced > about->floor ? about->synced - about->floor : 0;
     uint32_t rows = segment_row_count(segment);
     size_t words = ((size_t)rows + 63) / 64;
-    size_t bytes = DEAD_HEADER_BYTES + words * 8;
+    size_t bytes = dead_file_bytes(segment);
     CHECK(err_ok(buf_reserve(out, bytes)));
     uint8_t *p = out->data + out->len;
     memset(p, 0, DEAD_HEADER_BYTES);
@@ -232,21 +237,25 @@ void dead_words_apply(struct segment *segment, uint32_t rows, struct bytes words
     }
 }
 
-err dead_file_apply(struct segment *segment, struct bytes file, struct dead_file *ret_about)
+err dead_file_check(const struct segment *segment, struct bytes file)
 {
     const uint8_t *p = file.data;
     uint32_t rows = segment_row_count(segment);
-    size_t bytes = DEAD_HEADER_BYTES + ((size_t)rows + 63) / 64 * 8;
+    size_t bytes = dead_file_bytes(segment);
     if (file.len != bytes || bytes_get_le64(p) != DEAD_MAGIC ||
         bytes_get_le32(p + 8) != crc32c(0, bytes_of(p + 12, bytes - 12)) ||
         bytes_get_le32(p + 12) != segment->name.generation ||
         bytes_get_le64(p + 16) != segment->name.first ||
         bytes_get_le64(p + 24) != segment->name.last || bytes_get_le32(p + 40) != rows)
         return ERR_CORRUPT;
-    uint64_t floor = bytes_get_le64(p + 32);
-    if (floor > UINT64_MAX - UINT32_MAX)
-        return ERR_CORRUPT;
-    dead_words_apply(segment, rows, bytes_skip(file, DEAD_HEADER_BYTES));
-    *ret_about = (struct dead_file){floor, floor + bytes_get_le32(p + 44)};
+    return bytes_get_le64(p + 32) > UINT64_MAX - UINT32_MAX ? ERR_CORRUPT : OK;
+}
+
+err dead_file_apply(struct segment *segment, struct bytes file, struct dead_file *ret_about)
+{
+    TRY(dead_file_check(segment, file));
+    uint64_t floor = bytes_get_le64(file.data + 32);
+    dead_words_apply(segment, segment_row_count(segment), bytes_skip(file, DEAD_HEADER_BYTES));
+    *ret_about = (struct dead_file){floor, floor + bytes_get_le32(file.data + 44)};
     return OK;
 }

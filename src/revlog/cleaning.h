@@ -90,6 +90,9 @@ struct dead_file {
 
 void dead_file_encode(const struct segment *segment, const struct dead_file *about,
                       struct buf *out);
+size_t dead_file_bytes(const struct segment *segment);
+/* Fails: ERR_CORRUPT. */
+MUST err dead_file_check(const struct segment *segment, struct bytes file);
 /* Sets the bits in segment->dead. Fails: ERR_CORRUPT: then none is set. */
 MUST err dead_file_apply(struct segment *segment, struct bytes file, struct dead_file *ret_about);
 /* Sets the dead bits from a checkpoint's copy of the segment (same first seq and generation; the

@@ -13,6 +13,7 @@ revlog_src = files(
   'segment_writer.c',
   'tail.c',
   'tombstones.c',
+  'verify.c',
 )
 revlog_lib = static_library('revlog', revlog_src, dependencies: revlog_deps + [revlog_inc])
 revlog_dep = declare_dependency(link_with: revlog_lib, dependencies: revlog_deps + [revlog_inc])

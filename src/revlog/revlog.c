@@ -22,6 +22,7 @@ struct revlog {
     struct epoch *epoch;
     _Atomic(struct tail *) tail;
     _Atomic(struct segment_table *) table;
+    uint64_t marked_bytes;
 };
 
 struct revlog *revlog_new(struct epoch *epoch, struct tail *tail)
@@ -455,8 +456,14 @@ err revlog_mark_dead(struct revlog *self, uint64_t seq, struct revlog_fault *fau
     if (!err_ok(e))
         return err_is(e, ERR_NOT_FOUND) ? OK : e;
     TRY(row_check(self, segment, row, seq, fault));
-    segment_mark_dead(segment, row);
+    if (segment_mark_dead(segment, row))
+        self->marked_bytes += mvcc_record_bytes(segment_row_at(segment, row)->blob_bytes);
     return OK;
+}
+
+uint64_t revlog_marked_bytes(const struct revlog *self)
+{
+    return self->marked_bytes;
 }
 
 bool revlog_is_dead(const struct revlog *self, uint64_t seq)

@@ -114,6 +114,8 @@ MUST err revlog_rows_next(struct revlog_rows *self, struct revlog_row *ret_row, 
  * Changes that are only in the tail are never marked, because the floor is <= synced.
  * Fails: ERR_CORRUPT. */
 MUST err revlog_mark_dead(struct revlog *self, uint64_t seq, struct revlog_fault *fault);
+/* Core: the bytes that this call has freed since the log was opened. */
+uint64_t revlog_marked_bytes(const struct revlog *self);
 bool revlog_is_dead(const struct revlog *self, uint64_t seq);
 void revlog_sizes(const struct revlog *self, struct revlog_sizes *ret_sizes);
 

@@ -4,8 +4,10 @@
 #include "base/clock.h"
 #include "mvcc/view_pin.h"
 #include "raft/codec.h"
+#include "server/acts.h"
 #include "server/defragment.h"
 #include "server/event_log.h"
+#include "server/scrub.h"
 
 #include <stdlib.h>
 
@@ -24,8 +26,10 @@ struct core {
     bool running;
     bool woken;
     bool told_stopped;
-    bool store_full, store_fault, log_fault; /* as last reported */
+    bool store_full, store_fault; /* as last reported */
     struct defragment defragment;
+    struct scrub scrub;
+    struct repair repair;
 };
 
 struct core *core_new(struct io_loop *loop)
@@ -95,6 +99,21 @@ static struct append_extra *extra_of(const struct replica_append *append)
 
 /* ── Events ─────────────────────────────────────────────────────────────────────────────────── */
 
+static void take_scrubbed(struct core *self, const struct io_scrub_report *report, uint64_t now_ms)
+{
+    struct revlog_fault fault = {.offset = report->offset};
+    _Static_assert(sizeof(fault.file) == sizeof(report->file), "the name fits");
+    memcpy(fault.file, report->file, sizeof(fault.file));
+    if (report->is_mended)
+        repair_tell_mended(report->file, report->offset);
+    else if (report->file[0] && self->scrub.in_log)
+        repair_note_log_damage(&self->repair, &fault);
+    else if (report->file[0])
+        revlog_note_damage(self->config.revlog, &fault);
+    if (scrub_slice_done(&self->scrub, report, now_ms))
+        repair_note_round(&self->repair);
+}
+
 static void take_log(struct core *self, uint64_t now_ms)
 {
     struct mailbox_node *next;
@@ -102,6 +121,10 @@ static void take_log(struct core *self, uint64_t now_ms)
         next = node->next;
         struct wal_log_reply *reply = LIST_ENTRY(node, struct wal_log_reply, node);
         wal_log_settle(self->config.log, reply);
+        if (reply->kind == WAL_LOG_SCRUBBED) {
+            take_scrubbed(self, wal_log_scrub_report(self->config.log), now_ms);
+            continue;
+        }
         if (reply->kind != WAL_LOG_DONE) {
             replica_log_full(self->config.replica, reply->kind == WAL_LOG_FULL, now_ms);
             self->config.notice(self->config.ctx,
@@ -150,6 +173,8 @@ static void take_store(struct core *self, uint64_t now_ms)
                                           .size_in_use_bytes = (int64_t)sizes.in_use_bytes,
                                           .disk_full = status.disk_full};
         replica_flush_done(self->config.replica, &flushed, now_ms);
+        if (status.scrubbed)
+            take_scrubbed(self, &status.scrub, now_ms);
         if (status.cleaned)
             defragment_cleaned(&self->defragment, self->config.replica, self->config.revlog,
                                now_ms);
@@ -251,13 +276,12 @@ static void flush(struct core *self, const struct replica_flush *flush)
 static void watch_log_reads(struct core *self)
 {
     struct wal_fault read = wal_log_read_fault(self->config.log);
-    if (!read.what || self->log_fault)
+    if (!read.what)
         return;
-    self->log_fault = true;
     struct revlog_fault fault = {.offset = read.offset};
     _Static_assert(sizeof(fault.file) >= WAL_NAME_BYTES, "the name fits");
     wal_name_format(read.segment, fault.file);
-    revlog_note_damage(self->config.revlog, &fault);
+    repair_note_log_damage(&self->repair, &fault);
 }
 
 static void fail(struct core *self, err e)
@@ -306,6 +330,8 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
                               effects->promote_forward_count);
     for (size_t i = 0; i < effects->promoted_count; i++)
         config->promoted(config->ctx, effects->promoted[i]);
+    for (size_t i = 0; i < effects->act_count; i++)
+        acts_tell(&effects->acts[i]);
     if (effects->flush)
         flush(self, effects->flush);
     if (effects->sync_store)
@@ -351,11 +377,14 @@ bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms)
     }
     uint64_t defragment_ms = defragment_tick(&self->defragment, self->config.replica,
                                              self->config.store, self->config.revlog, now_ms);
+    uint64_t scrub_ms = scrub_tick(&self->scrub, now_ms);
+    uint64_t own_ms = scrub_ms < defragment_ms ? scrub_ms : defragment_ms;
+    repair_tick(&self->repair, now_ms);
     uint64_t begin_ns = clock_mono_ns();
     const struct replica_effects *effects = replica_pass(self->config.replica, now_ms);
     watch_apply(self, effects, begin_ns);
     bool more = effects->more;
-    *ret_deadline_ms = effects->deadline_ms < defragment_ms ? effects->deadline_ms : defragment_ms;
+    *ret_deadline_ms = effects->deadline_ms < own_ms ? effects->deadline_ms : own_ms;
     carry_out(self, effects);
     return more;
 }
@@ -383,14 +412,21 @@ static void timer_fired(void *ctx)
     (void)ctx;
 }
 
-void core_attach(struct core *self, const struct core_config *config)
+void core_attach(struct core *self, const struct core_config *config, uint64_t now_ms)
 {
     self->config = *config;
+    repair_init(&self->repair, &config->repair, config->replica, config->revlog);
+    const struct scrub_config scrub = {.interval_ms = config->scrub_interval_ms,
+                                       .may_mend = config->repair.is_allowed,
+                                       .is_urgent = self->repair.is_marked,
+                                       .store = config->store,
+                                       .log = config->log};
+    scrub_init(&self->scrub, &scrub, now_ms);
 }
 
 void core_start(struct core *self, const struct core_config *config)
 {
-    core_attach(self, config);
+    core_attach(self, config, io_loop_now_ms(config->loop));
     self->stage = (struct io_stage){.order = CORE_STAGE, .run = run, .ctx = self};
     list_init(&self->stage.node);
     io_timer_init(&self->timer, timer_fired, self);

@@ -10,6 +10,7 @@
 
 #include "front/core_queue.h"
 #include "io/loop.h"
+#include "server/repair.h"
 #include "storage/storage.h"
 #include "wal/log.h"
 
@@ -57,6 +58,8 @@ struct core_config {
     void (*view_changed)(void *ctx);
     /* fault: of CORE_STORE_FAULT, else NULL. */
     void (*notice)(void *ctx, enum core_notice kind, const struct revlog_fault *fault);
+    uint64_t scrub_interval_ms; /* 0: there is no scrub */
+    struct repair_config repair;
     uint64_t warning_apply_ns; /* slower applying is logged; 0: never */
     /* replica_stop has done what it could. */
     void (*stopped)(void *ctx);
@@ -78,7 +81,7 @@ void core_start(struct core *self, const struct core_config *config);
 void core_stop(struct core *self);
 /* Without a loop: what core_start does, and one pass. True: call again without sleeping, else by
  * *ret_deadline_ms or when something has arrived. */
-void core_attach(struct core *self, const struct core_config *config);
+void core_attach(struct core *self, const struct core_config *config, uint64_t now_ms);
 bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms);
 /* Takes the remaining completions, after the threads of log and store have stopped. What fronts
  * have asked since the last pass is dropped. */

@@ -258,6 +258,15 @@ err life_assemble(struct life *self, const char **ret_reason)
 
 void life_start(struct life *self, struct front_inbox *const *fronts)
 {
+    const struct life_settings *settings = self->config.settings;
+    const struct repair_config repair = {
+        .is_allowed = settings->replica.auto_repair,
+        .fs = self->config.fs,
+        .data_dir = settings->store.data_dir,
+        .store_dir = boot_store_dir(&self->boot, self->boot.store_index),
+        .has_lost_dead_bits = self->boot.store.recovery.marks_refused > 0,
+        .log_damaged = self->config.log_damaged,
+        .ctx = self->config.ctx};
     const struct core_config core = {.loop = self->config.loop,
                                      .replica = self->replica,
                                      .log = self->boot.log,
@@ -277,13 +286,17 @@ void life_start(struct life *self, struct front_inbox *const *fronts)
                                      .members_changed = core_members_changed,
                                      .view_changed = core_view_changed,
                                      .notice = core_notice,
-                                     .warning_apply_ns = self->config.settings->warning_apply_ns,
+                                     .scrub_interval_ms = settings->scrub_interval_ms,
+                                     .repair = repair,
+                                     .warning_apply_ns = settings->warning_apply_ns,
                                      .stopped = core_has_stopped,
                                      .fatal = storage_fatal,
                                      .ctx = self};
     member_log_init(&self->changes, self->boot.member_id, self->boot.cluster_id,
                     state_members(self->boot.store.state));
     event_log_opened(&self->boot);
+    if (self->boot.evidence)
+        repair_tell_done(self->boot.evidence);
     peers_set_members(self->bridge.peers, replica_view_get(self->replica)->members);
     plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->config.loop);
     core_start(self->core, &core);

@@ -40,6 +40,7 @@ static struct replica_config replica_of(const struct config *config, struct aren
         .strict_reconfig = config->strict_reconfig_check,
         .learner_role = config_learner_role(config),
         .decline_without_leader = config->decline_without_leader,
+        .auto_repair = config_auto_repair(config) != AUTO_REPAIR_OFF,
         .snapshot_entries = (unsigned)config->snapshot_count,
         .kept_entries = (unsigned)config->snapshot_catchup_entries,
         .release_log = true,
@@ -78,7 +79,12 @@ err life_settings_init(struct life_settings *self, const struct config *config,
     self->store = store_settings_of(config);
     self->replica = replica_of(config, &self->arena);
     self->replica.compaction = (struct replica_compaction){
-        .period_ms = ((uint64_t)period_ns + NS_PER_MS - 1) / NS_PER_MS, .revisions = revisions};
+        .period_ms = ((uint64_t)period_ns + NS_PER_MS - 1) / NS_PER_MS,
+        .revisions = revisions,
+        .quota_percent = (unsigned)config->auto_compaction_at_quota,
+        .quota_bytes = config_quota_bytes(config),
+        .keep_ms = ((uint64_t)config->auto_compaction_keep_ns + NS_PER_MS - 1) / NS_PER_MS};
+    self->scrub_interval_ms = (uint64_t)(config->scrub_interval_ns / NS_PER_MS);
     self->peers = peers_of(config, &self->arena);
     self->corruption = corruption_of(config);
     self->warning_apply_ns = config->warning_apply_ns > 0 ? (uint64_t)config->warning_apply_ns : 0;

@@ -13,7 +13,8 @@ struct life_settings {
     struct replica_config replica;
     struct peers_config peers;
     struct corruption_config corruption;
-    uint64_t warning_apply_ns; /* 0: never */
+    uint64_t scrub_interval_ms; /* 0: no scrub */
+    uint64_t warning_apply_ns;  /* 0: never */
     struct arena arena;
 };
 

@@ -8,6 +8,7 @@
 #include "base/seed.h"
 #include "datadir/startup.h"
 #include "observe/runtime_metrics.h"
+#include "server/acts.h"
 #include "server/auth_settings.h"
 #include "server/constant_metrics.h"
 #include "server/defragment.h"
@@ -23,6 +24,7 @@
 #include "server/member_tls.h"
 #include "server/process_exit.h"
 #include "server/replacer.h"
+#include "server/scrub.h"
 #include "server/services.h"
 #include "server/superseded.h"
 #include "server/supervisor.h"
@@ -583,6 +585,9 @@ static void register_metrics(void)
     replica_register_metrics();
     snapshot_receiver_register_metrics();
     defragment_register_metrics();
+    scrub_register_metrics();
+    repair_register_metrics();
+    acts_register_metrics();
     constant_metrics_register();
     runtime_metrics_register();
 }

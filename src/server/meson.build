@@ -1,6 +1,7 @@
 server_inc = declare_dependency(compile_args: '-I' + inc_root / 'server')
 server_deps = [api_dep, v2_dep, status_dep, datadir_dep]
 server_src = files(
+  'acts.c',
   'auth_settings.c',
   'constant_metrics.c',
   'core.c',
@@ -23,7 +24,9 @@ server_src = files(
   'peer_bridge.c',
   'plain_passwords.c',
   'process_exit.c',
+  'repair.c',
   'replacer.c',
+  'scrub.c',
   'services.c',
   'snapshot_receiver.c',
   'snapshot_sender.c',

@@ -45,6 +45,12 @@ static void probed(void *ctx, uint64_t peer, uint64_t round_trip_ns)
     replica_peer_probed(self->replica, peer, round_trip_ns / 1000, now_ms(self));
 }
 
+static void files_report(void *ctx, uint64_t peer, enum files_state state)
+{
+    struct peer_bridge *self = ctx;
+    replica_peer_files(self->replica, peer, state);
+}
+
 static void auth_report(void *ctx, uint64_t peer, const struct auth_report *what)
 {
     struct peer_bridge *self = ctx;
@@ -195,6 +201,7 @@ void peer_bridge_disconnect(struct peer_bridge *self)
 static const struct peers_handler handler = {.step = step,
                                              .report = report,
                                              .probed = probed,
+                                             .files_report = files_report,
                                              .auth_report = auth_report,
                                              .learner_report = learner_report,
                                              .lease_asked = lease_asked,

@@ -167,6 +167,8 @@ struct mvcc_store *state_store(struct state *self);
 unsigned state_learners_max(const struct state *self);
 const struct membership *state_members(const struct state *self);
 const struct alarms *state_alarms(const struct state *self);
+/* Is one of this type raised by anyone? */
+bool state_alarm_is_raised(const struct state *self, enum alarm_type type);
 /* Users, roles and tokens as of the last publish. What it points to lives like the view. */
 struct auth_view state_auth(const struct state *self);
 /* True once an entry has come from a user at a revision that this state has not reached, while it

@@ -126,8 +126,6 @@ MUST err state_apply_auth(struct state *self, unsigned *budget, bool *ret_done);
 void state_retire_alarms(struct state *self);
 MUST err state_load_alarms(struct state *self);
 void state_apply_alarm(struct state *self, const Etcdserverpb__AlarmRequest *request);
-/* Is one of this type raised by anyone? */
-bool state_alarm_is_raised(const struct state *self, enum alarm_type type);
 
 /* auth_disputes.c. For a transaction that state_check_write has refused, and for a permission with
  * an invalid range. */

@@ -164,6 +164,7 @@ static void save_dead(struct storage_store *self)
             no_room(self);
             return;
         }
+        files->has_dead_file = true;
         files->saved_floor = self->floor;
         files->saved_bucket_floor = self->bucket_floor;
         files->saved_count = count;
@@ -250,6 +251,7 @@ static err output_publish(struct storage_store *self)
     if (!err_ok(e))
         store_fatal(self, "open", seg, e);
     memcpy(result->kept, clean->run.kept, sizeof(result->kept));
+    store_files_of(result)->has_dead_file = has_dead;
     store_files_of(result)->saved_floor = clean->floor;
     store_unmap(self, draft->map);
     segment_free(draft);

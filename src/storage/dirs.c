@@ -101,6 +101,22 @@ err storage_store_remove(const struct io_fs *fs, const char *parent, uint64_t in
     return e;
 }
 
+err storage_store_remove_all(const struct io_fs *fs, const char *parent, const char *suffix)
+{
+    int dir;
+    TRY(parent_open(fs, parent, &dir));
+    struct io_names names AUTO(io_names_done) = {0};
+    err e = io_list(fs, dir, &names);
+    for (size_t i = 0; err_ok(e) && i < names.count; i++) {
+        uint64_t index;
+        const char *its;
+        if (index_parse(names.names[i].text, &index, &its) && strcmp(its, suffix) == 0)
+            e = store_dir_remove(fs, dir, names.names[i].text);
+    }
+    io_close(fs, dir);
+    return e;
+}
+
 err storage_store_rename(const struct io_fs *fs, const char *parent, uint64_t index,
                          const char *from, const char *to)
 {

@@ -11,6 +11,7 @@ storage_src = files(
   'origin_mark.c',
   'recovery.c',
   'reply.c',
+  'scrub.c',
   'storage.c',
 )
 storage_lib = static_library('storage', storage_src, dependencies: storage_deps + [storage_inc])

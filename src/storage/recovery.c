@@ -399,6 +399,7 @@ static void dead_load(struct opening *self, struct segment *segment)
         store_unmap(store, map);
     }
     if (err_ok(e)) {
+        store_files_of(segment)->has_dead_file = true;
         store_files_of(segment)->saved_floor = about.floor;
         vouch(self, about.synced);
     } else { /* the checkpoint has most of them, hashes will tell of the rest */

@@ -58,6 +58,11 @@ void storage_store_defragment(struct storage_store *self)
     post(self, STORE_DEFRAGMENT, &(struct mvcc_frame){0});
 }
 
+void storage_store_scrub(struct storage_store *self, bool may_mend)
+{
+    post(self, may_mend ? STORE_SCRUB_AND_MEND : STORE_SCRUB, &(struct mvcc_frame){0});
+}
+
 void storage_store_swept(struct storage_store *self, uint64_t floor_seq)
 {
     post(self, STORE_SWEPT, &(struct mvcc_frame){.seq = floor_seq});
@@ -117,6 +122,11 @@ static bool take_jobs(struct storage_store *self)
             break;
         case STORE_DEFRAGMENT:
             self->want_defragment = true;
+            break;
+        case STORE_SCRUB:
+        case STORE_SCRUB_AND_MEND:
+            self->scrub.wanted = true;
+            self->scrub.may_mend = job->kind == STORE_SCRUB_AND_MEND;
             break;
         case STORE_BUCKETS_SWEPT:
             self->bucket_floor = job->frame.seq;
@@ -179,6 +189,11 @@ void storage_store_finish(struct storage_store *self)
     }
     if (self->want_defragment && !behind)
         defragment(self);
+    if (self->scrub.wanted) {
+        self->scrub.wanted = false;
+        store_scrub_slice(self, &store_reply(self)->status.scrub);
+        store_reply(self)->status.scrubbed = true;
+    }
     if (self->disk_full != self->disk_full_told)
         store_reply(self);
     struct store_reply *reply = self->reply;

@@ -24,6 +24,7 @@
  *     SEQ.checkpoint          the two newest (revlog/checkpoint.h)
  *     origin                  its log and what its data began with (origin_mark.h)
  *     spare-N.tmp             room taken ahead: two segments, the reserve of a full disk
+ *     mended.damaged          the last checkpoint that the scrub found damaged, for people
  *     *.tmp                   unfinished; removed when the store is opened
  *
  * Failure. A failed write or sync ends the process through `fatal`. A full disk is no failure:
@@ -36,7 +37,7 @@
 #pragma once
 
 #include "base/mailbox.h"
-#include "io/file.h"
+#include "io/scrub.h"
 #include "revlog/checkpoint.h"
 #include "revlog/frame.h"
 #include "revlog/revlog.h"
@@ -121,6 +122,10 @@ void storage_store_sync(struct storage_store *self);
  * reply with `defragmented` says that the sealing is done, a later one with `cleaned` that no such
  * segment is left, or that cleaning can go no further. */
 void storage_store_defragment(struct storage_store *self);
+/* Checks the next slice of the store's files as the device has them (scrub.c). A reply with
+ * `scrubbed` answers; ask for no other slice before. If may_mend, the store makes up for a damaged
+ * checkpoint or .dead file by itself. */
+void storage_store_scrub(struct storage_store *self, bool may_mend);
 /* All rows up to floor_seq are marked as the compaction left them: cleaning may have work. */
 void storage_store_swept(struct storage_store *self, uint64_t floor_seq);
 /* The same for the rows of the small buckets alone. */
@@ -141,6 +146,8 @@ struct storage_store_status {
     bool cleaned;              /* and cleaned */
     bool synced;               /* answers storage_store_sync */
     struct revlog_fault fault; /* bad bytes that cleaning met (seq 0: none): it goes no further */
+    bool scrubbed;             /* answers storage_store_scrub, with: */
+    struct io_scrub_report scrub;
 };
 /* Core, for each reply, in order: publishes new segments, trims the tail, frees the reply. */
 void storage_store_settle(struct storage_store *self, struct storage_store_reply *reply,
@@ -173,6 +180,7 @@ void storage_store_register_metrics(void);
  *                                       the log has its record
  *                       %016x.new       one that is being built (store_build.h)
  *                       %016x.aside     one that another etcd has left behind; kept for people
+ *                       %016x.damaged   the last one that was replaced for damage; likewise
  *
  * Of the first the newest counts: a staged one gets its name only when the log has its record. */
 
@@ -193,6 +201,8 @@ MUST err storage_store_rename(const struct io_fs *fs, const char *parent, uint64
 /* Fails: ERR_IO. Nothing if there is none. */
 MUST err storage_store_remove(const struct io_fs *fs, const char *parent, uint64_t index,
                               const char *suffix);
+/* Removes every store that has this suffix. Fails: ERR_IO. */
+MUST err storage_store_remove_all(const struct io_fs *fs, const char *parent, const char *suffix);
 /* Removes everything in parent except the store with this index and stores set aside: other stores,
  * staged and unfinished ones, and partly received files (*.tmp). None of them may be in progress.
  * Fails: ERR_IO. */

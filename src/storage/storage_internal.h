@@ -1,5 +1,5 @@
-/* The state of the store's thread, shared by the files of this folder. All fields belong to that thread, except
- * where marked. */
+/* The state of the store's thread, shared by the files of this folder. All fields belong to that
+ * thread, except where marked. */
 #pragma once
 
 #include "base/list.h"
@@ -8,6 +8,7 @@
 #include "revlog/cleaning.h"
 #include "revlog/segment_format.h"
 #include "revlog/segment_writer.h"
+#include "revlog/verify.h"
 #include "storage/storage.h"
 
 #include <pthread.h>
@@ -28,8 +29,9 @@ struct store_files {
     uint64_t saved_floor;        /* of its .dead file; 0: none */
     uint64_t saved_bucket_floor; /* likewise; not known after a start */
     uint64_t saved_count;        /* so many bits, at least, that file has */
-    bool obsolete;               /* replaced by a cleaning: to be unlinked */
-    bool dead_moved;             /* its dead bits went on in the sealed segment */
+    bool has_dead_file;
+    bool obsolete;   /* replaced by a cleaning: to be unlinked */
+    bool dead_moved; /* its dead bits went on in the sealed segment */
 };
 
 struct store_spare {
@@ -56,6 +58,8 @@ enum store_job_kind {
     STORE_SPILL,
     STORE_SYNC,
     STORE_DEFRAGMENT,
+    STORE_SCRUB,
+    STORE_SCRUB_AND_MEND,
     STORE_BUCKETS_SWEPT,
     STORE_SWEPT
 };
@@ -102,6 +106,19 @@ struct store_clean {
     unsigned came_count;
     uint32_t carry_row;
     uint64_t unpaid_bytes; /* written since storage_store_keep_up last looked */
+};
+
+enum store_scrub_step { SCRUB_IDLE, SCRUB_RECORDS, SCRUB_ROWS, SCRUB_DEAD, SCRUB_CHECKPOINT };
+struct store_scrub {
+    bool wanted, may_mend; /* the next slice */
+    enum store_scrub_step step;
+    uint64_t last_first;           /* segments that begin later are left to the next round */
+    struct segment_name name;      /* of the segment that is being read */
+    const struct segment *segment; /* during a slice; NULL if it was replaced */
+    uint64_t checkpoint_seq;       /* of the checkpoint that is being read */
+    uint64_t offset;               /* in the file */
+    struct verify_walk walk;
+    struct checkpoint_walk blocks;
 };
 
 struct storage_store {
@@ -164,6 +181,7 @@ struct storage_store {
     uint64_t checkpoint_seqs[2]; /* kept ones, newest first; 0: none */
     struct store_checkpoint checkpoint;
     struct store_clean clean;
+    struct store_scrub scrub;
     struct {
         uint64_t seq;    /* in the segment that is being loaded; 0: finished */
         uint64_t offset; /* in that segment */
@@ -278,3 +296,6 @@ bool store_clean_lags(const struct storage_store *self);
 void store_clean_abandon(struct storage_store *self);
 /* Lets the inputs that came back go, carried over or not. */
 void store_clean_inputs_free(struct storage_store *self);
+
+/* scrub.c */
+void store_scrub_slice(struct storage_store *store, struct io_scrub_report *ret_report);

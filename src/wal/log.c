@@ -144,6 +144,8 @@ void wal_log_settle(struct wal_log *self, struct wal_log_reply *reply)
         self->out_count--;
         if (batch->end_offset)
             log_read_settle(self, batch);
+    } else if (reply->kind == WAL_LOG_SCRUBBED) {
+        log_scrub_settle(self);
     } else {
         self->full = reply->kind == WAL_LOG_FULL;
         atomic_store(reply->kind == WAL_LOG_FULL ? &self->full_out : &self->room_out, false);

@@ -33,7 +33,7 @@
 #pragma once
 
 #include "base/mailbox.h"
-#include "io/file.h"
+#include "io/scrub.h"
 #include "io/worker.h"
 #include "raft/storage.h"
 #include "wal/replay.h"
@@ -41,12 +41,13 @@
 struct wal_log;
 
 enum wal_log_reply_kind {
-    WAL_LOG_DONE, /* the reply is the head of a batch */
-    WAL_LOG_FULL, /* no spare segment could be made; comes once until WAL_LOG_ROOM */
-    WAL_LOG_ROOM, /* the disk has room again */
+    WAL_LOG_DONE,     /* the reply is the head of a batch */
+    WAL_LOG_FULL,     /* no spare segment could be made; comes once until WAL_LOG_ROOM */
+    WAL_LOG_ROOM,     /* the disk has room again */
+    WAL_LOG_SCRUBBED, /* answers wal_log_scrub */
 };
 
-/* An item of the completions' mailbox. FULL and ROOM stay the log's property. Every reply must be
+/* An item of the completions' mailbox. All but DONE stay the log's property. Every reply must be
  * passed to wal_log_settle. */
 struct wal_log_reply {
     struct mailbox_node node;
@@ -189,6 +190,15 @@ uint64_t wal_log_first_within(const struct wal_log *self, uint64_t bytes);
  * needed. Segments without later entries are recycled or deleted as soon as no entry read from them
  * is referenced. */
 void wal_log_release(struct wal_log *self, uint64_t index);
+
+/* Core: has a worker check the next slice of the log as the device has it. A WAL_LOG_SCRUBBED
+ * answers, and once that is settled the report can be read and the next slice asked for. A round
+ * ends at the first damage. */
+void wal_log_scrub(struct wal_log *self);
+const struct io_scrub_report *wal_log_scrub_report(const struct wal_log *self);
+/* Core, between two slices: how many the round still takes, or else the next one will. */
+uint64_t wal_log_scrub_slices(const struct wal_log *self);
+
 /* The log's two steps, on its thread or the simulator's.
  * begin writes the waiting batches, at most batch_bytes_max. It returns false if there are none or
  * the disk is full. finish syncs if a batch asks for that, and posts the completions. */

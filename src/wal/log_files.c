@@ -42,14 +42,14 @@ err log_files_zero(const struct io_fs *fs, int file, uint64_t from, uint64_t to)
 }
 
 /* A job's last touch of the log is under the lock, so that freeing may follow at once. */
-static void job_begin(struct wal_log *self)
+void log_job_begin(struct wal_log *self)
 {
     pthread_mutex_lock(&self->jobs_lock);
     self->jobs_out++;
     pthread_mutex_unlock(&self->jobs_lock);
 }
 
-static void job_end(struct wal_log *self)
+void log_job_end(struct wal_log *self)
 {
     pthread_mutex_lock(&self->jobs_lock);
     self->jobs_out--;
@@ -114,7 +114,7 @@ static void spare_work(struct io_job *job)
     } else {
         log_fatal(self, "making a spare segment", LOG_SPARE_NAME, e);
     }
-    job_end(self);
+    log_job_end(self);
 }
 
 void log_files_spare_want(struct wal_log *self)
@@ -125,7 +125,7 @@ void log_files_spare_want(struct wal_log *self)
     if ((self->plan.offset < self->config.segment_bytes / 4 && !seeks_room) ||
         !atomic_compare_exchange_strong(&self->spare_state, &none, LOG_SPARE_MAKING))
         return;
-    job_begin(self);
+    log_job_begin(self);
     self->spare_job.work = spare_work;
     if (self->config.workers)
         io_workers_post(self->config.workers, &self->spare_job);
@@ -263,7 +263,7 @@ static err segment_end(struct wal_log *self, struct log_held *held)
     held->file = -1;
     TRY(io_rename(fs, self->dir, name, self->dir, LOG_SPARE_NAME));
     TRY(io_sync_dir(fs, self->dir));
-    job_begin(self);
+    log_job_begin(self);
     self->spare_job.work = spare_work;
     spare_work(&self->spare_job);
     return OK;
@@ -300,7 +300,7 @@ static void release_work(struct io_job *job)
             io_bulk_give_back(self->config.fs, release->held[i].file);
     free(release->held);
     free(release);
-    job_end(self);
+    log_job_end(self);
 }
 
 void log_files_release(struct wal_log *self, struct log_release *release)
@@ -318,7 +318,7 @@ void log_files_release(struct wal_log *self, struct log_release *release)
     release->log = self;
     release->turn = self->releases_posted++;
     release->job.work = release_work;
-    job_begin(self);
+    log_job_begin(self);
     if (self->config.workers)
         io_workers_post(self->config.workers, &release->job);
     else

@@ -71,6 +71,22 @@ struct log_release {
     size_t held_count;
 };
 
+/* The worker's from wal_log_scrub until it posts the reply, and otherwise the core's. */
+struct log_scrub {
+    struct wal_log_reply reply;
+    struct io_job job;
+    bool runs; /* a round is under way, and has the replay */
+    struct wal_replay replay;
+    uint64_t last_sequence; /* of this round */
+    struct wal_name name;   /* the segment that is being read */
+    uint64_t offset, end;
+    unsigned records;
+    bool is_last;  /* it was the newest one when `end` was taken */
+    bool in_zeros; /* behind its last record */
+    err outcome;
+    struct io_scrub_report report;
+};
+
 struct wal_log {
     struct wal_log_config config;
     char *dir_path;
@@ -120,6 +136,8 @@ struct wal_log {
     bool has_late;                     /* late_state is newer than all submitted states */
     struct raft_hard_state late_state; /* goes with the next batch, or is written at stop */
 
+    struct log_scrub scrub;
+
     pthread_t thread;
     bool thread_runs;
     sem_t wake;
@@ -145,7 +163,10 @@ MUST err log_files_cut(struct wal_log *self);
 void log_files_spare_want(struct wal_log *self);
 /* Recycles or removes what an order names. Log's thread; done by a worker. */
 void log_files_release(struct wal_log *self, struct log_release *release);
-/* Waits for jobs that use our files. */
+/* Around each job that uses our files. */
+void log_job_begin(struct wal_log *self);
+void log_job_end(struct wal_log *self);
+/* Waits for these jobs. */
 void log_files_done(struct wal_log *self);
 void log_held_add(struct wal_log *self, struct wal_name name, int file);
 /* Zeroes [from, to) with real zeros, paced. */
@@ -155,3 +176,7 @@ MUST err log_files_zero(const struct io_fs *fs, int file, uint64_t from, uint64_
 void log_segment_add(struct wal_log *self, struct wal_name name, uint64_t bytes);
 void log_read_settle(struct wal_log *self, const struct wal_log_batch *batch);
 void log_read_done(struct wal_log *self);
+
+/* log_scrub.c */
+void log_scrub_settle(struct wal_log *log);
+void log_scrub_done(struct log_scrub *self);

@@ -570,6 +570,7 @@ void wal_log_free(struct wal_log *self)
         io_close(self->config.fs, self->held[i].file);
     if (self->dir >= 0)
         io_close(self->config.fs, self->dir);
+    log_scrub_done(&self->scrub);
     log_read_done(self);
     wal_replay_done(&self->replay);
     buf_done(&self->head_metadata);

@@ -6,6 +6,7 @@ wal_src = files(
   'log_files.c',
   'log_open.c',
   'log_read.c',
+  'log_scrub.c',
   'places.c',
   'plan.c',
   'replay.c',

@@ -370,6 +370,23 @@ err wal_replay_segment(struct wal_replay *self, struct wal_name name, struct byt
     return OK;
 }
 
+err wal_replay_record(struct wal_replay *self, struct wal_name name, unsigned number,
+                      uint64_t offset, struct bytes rest, size_t *ret_len)
+{
+    const struct segment segment = {.name = name, .offset = offset, .records = number};
+    struct wal_record record;
+    err e = wal_record_parse(rest, &record);
+    if (e.code)
+        return err_is(e, ERR_TORN) ? e : ERR_CORRUPT;
+    if (!self->started && name.sequence == 0)
+        entries_begin_after(self, 0, 0, true);
+    if (apply_record(self, &segment, &record))
+        return ERR_CORRUPT;
+    self->started = true;
+    *ret_len = (size_t)record.frame_bytes;
+    return OK;
+}
+
 struct wal_snapshot wal_replay_snapshot(const struct wal_replay *self)
 {
     struct wal_snapshot newest = {0};

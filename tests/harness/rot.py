@@ -17,7 +17,8 @@ ROW_HEADER_BYTES, ROW_BYTES = 4096, 32
 
 
 def store_files(member, pattern):
-    return sorted(glob.glob(os.path.join(member.dir, "member/store/*", pattern)))
+    """Of the store in use, whose folder has no suffix."""
+    return sorted(glob.glob(os.path.join(member.dir, "member/store", "[0-9a-f]" * 16, pattern)))
 
 
 def settle(client, members, megabytes=14):

@@ -291,7 +291,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .fatal = core_fatal,
                                .ctx = self};
     life->fronts[0] = &life->front;
-    core_attach(life->core, &core);
+    core_attach(life->core, &core, member_ms(self));
     core_members_changed(self);
     streams_open(self, &boot);
     return OK;

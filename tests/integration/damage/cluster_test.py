@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""One of three members has a failing disk.
+"""One of three members has a failing disk, and may not repair itself.
 
     cluster_test.py ETCD [CASE...]
 """
@@ -15,6 +15,7 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 ETCD = sys.argv[1]
+BY_HAND = ["--auto-repair=off", *STEADY_LEADER]
 
 
 def followers(cluster):
@@ -24,7 +25,7 @@ def followers(cluster):
 
 def the_corruption_check_sees_a_value():
     """Nobody reads the value. The check after a compaction finds it, and the other members go on."""
-    with Cluster(ETCD, 3, ["--corrupt-check-time", "1s", *STEADY_LEADER]) as cluster, cluster.logs_on_failure():
+    with Cluster(ETCD, 3, ["--corrupt-check-time", "1s", *BY_HAND]) as cluster, cluster.logs_on_failure():
         leader, (sick, _) = followers(cluster)
         client = Client(leader)
         revision = client.put(b"k", b"v" * 100).header.revision
@@ -57,7 +58,7 @@ def the_corruption_check_sees_a_value():
 
 
 def a_slow_follower_needs_a_damaged_entry():
-    with Cluster(ETCD, 3, STEADY_LEADER) as cluster, cluster.logs_on_failure():
+    with Cluster(ETCD, 3, BY_HAND) as cluster, cluster.logs_on_failure():
         leader, (slow, _) = followers(cluster)
         slow.stop()
         client = Client(leader)
@@ -74,7 +75,7 @@ def a_slow_follower_needs_a_damaged_entry():
 
 def a_follower_needs_a_snapshot_of_a_damaged_store():
     """The leader hands over, and the follower gets sound data from the next one."""
-    flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5", *STEADY_LEADER]
+    flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5", *BY_HAND]
     with Cluster(ETCD, 3, flags) as cluster, cluster.logs_on_failure():
         leader, (slow, _) = followers(cluster)
         slow.stop()

@@ -1,4 +1,4 @@
-foreach name : ['change', 'compactor', 'failover', 'fate', 'history', 'lease', 'link', 'member', 'pace', 'release', 'sick',
+foreach name : ['change', 'compactor', 'failover', 'fate', 'history', 'lease', 'link', 'member', 'pace', 'release', 'relief', 'sick',
   'snapshot']
   exe = executable('replica_' + name + '_test', name + '_test.c', 'world.c', 'world_ask.c', 'world_disk.c',
     dependencies: [replica_dep, cmocka_dep], include_directories: include_directories('../mvcc'))

@@ -63,8 +63,9 @@ struct node {
     bool hold_store; /* likewise */
     bool disk_full;  /* as its store says */
     bool disk_full_told;
-    bool frozen;   /* gets no time (SIGSTOP) */
-    bool is_older; /* as a leader it does not announce that it takes bound proposals */
+    int64_t more_in_use_bytes; /* what its store claims beyond the usual */
+    bool frozen;               /* gets no time (SIGSTOP) */
+    bool is_older;             /* as a leader it does not announce that it takes bound proposals */
     struct replica_withdrawal last_proposal;
     bool without_fast_failover, without_pre_vote; /* from its next start */
     bool probes;                                  /* at the end of this step */

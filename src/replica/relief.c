@@ -1,0 +1,191 @@
+#include "base/bug.h"
+#include "replica/replica_internal.h"
+
+#define FUTILE_PERCENT 1
+#define GROWTH_PERCENT 2 /* ends a pause */
+#define PAUSE_MS       (UINT64_C(10) * 60 * 1000)
+#define PAUSE_MS_MIN   UINT64_C(10000)
+#define LIFT_AFTER_MS  10000
+
+static int64_t share_of_quota(const struct replica *self, unsigned percent)
+{
+    return self->settings.compaction.quota_bytes / 100 * percent;
+}
+
+static int64_t high_mark(const struct replica *self)
+{
+    return share_of_quota(self, self->settings.compaction.quota_percent);
+}
+
+static int64_t low_mark(const struct replica *self)
+{
+    return high_mark(self) / 8 * 7;
+}
+
+/* As the fronts count it when they admit a write. */
+static int64_t in_use(const struct replica *self)
+{
+    return self->flush.size_in_use_bytes + (int64_t)tail_unwritten_bytes(self->tail);
+}
+
+static int64_t compacted(const struct replica *self)
+{
+    int64_t revision = mvcc_store_compact_revision(state_store(self->state));
+    return revision > 0 ? revision : 0;
+}
+
+static uint64_t marked_bytes(const struct replica *self)
+{
+    return revlog_marked_bytes(mvcc_store_view(state_store(self->state))->log);
+}
+
+/* --- the spared history ------------------------------------------------------------------ */
+
+static void sample(struct replica *self)
+{
+    struct relief *relief = &self->relief;
+    const unsigned most = sizeof(relief->samples) / sizeof(relief->samples[0]);
+    uint64_t step_ms = self->settings.compaction.keep_ms / RELIEF_STEPS + 1;
+    if (relief->sample_count &&
+        self->now_ms < relief->samples[relief->sample_count - 1].at_ms + step_ms)
+        return;
+    if (relief->sample_count == most)
+        memmove(relief->samples, relief->samples + 1,
+                --relief->sample_count * sizeof(relief->samples[0]));
+    relief->samples[relief->sample_count++] =
+        (struct relief_sample){self->now_ms, mvcc_store_revision(state_store(self->state))};
+}
+
+/* The newest revision that may be compacted; 0 if the samples are too young to tell. */
+static int64_t newest_to_compact(const struct replica *self)
+{
+    const struct relief *relief = &self->relief;
+    if (BUG(kept_history_compacted))
+        return mvcc_store_revision(state_store(self->state));
+    for (unsigned i = relief->sample_count; i-- > 0;)
+        if (relief->samples[i].at_ms + self->settings.compaction.keep_ms <= self->now_ms)
+            return relief->samples[i].revision;
+    return BUG(young_samples_trusted) ? relief->samples[0].revision : 0;
+}
+
+/* --- rounds ------------------------------------------------------------------------------ */
+
+/* During the alarm the store cannot grow, but the spared history ages. */
+static bool is_paused(const struct replica *self, bool is_alarmed)
+{
+    const struct relief *relief = &self->relief;
+    uint64_t keep_ms = self->settings.compaction.keep_ms, pause_ms = PAUSE_MS;
+    if (is_alarmed && keep_ms < PAUSE_MS)
+        pause_ms = keep_ms > PAUSE_MS_MIN ? keep_ms : PAUSE_MS_MIN;
+    return relief->futile_ms && self->now_ms < relief->futile_ms + pause_ms &&
+           in_use(self) < relief->futile_bytes + share_of_quota(self, GROWTH_PERCENT);
+}
+
+static bool is_due(const struct replica *self)
+{
+    if (in_use(self) < low_mark(self))
+        return false;
+    bool is_alarmed = state_alarm_is_raised(self->state, ALARM_NOSPACE);
+    return (is_alarmed || in_use(self) >= high_mark(self)) && !is_paused(self, is_alarmed) &&
+           newest_to_compact(self) > 0;
+}
+
+static void end_round(struct replica *self)
+{
+    struct relief *relief = &self->relief;
+    const struct replica_act act = {.kind = ACT_COMPACTED,
+                                    .revision = compacted(self),
+                                    .freed_bytes =
+                                        (int64_t)(marked_bytes(self) - relief->marked_bytes),
+                                    .in_use_bytes = in_use(self)};
+    relief->in_round = false;
+    if (act.revision > relief->from_revision)
+        publish_act(self, act);
+    bool is_futile =
+        act.freed_bytes < share_of_quota(self, FUTILE_PERCENT) && in_use(self) >= low_mark(self);
+    relief->futile_ms = is_futile ? self->now_ms : 0;
+    relief->futile_bytes = in_use(self);
+    if (is_futile && !relief->told_full)
+        publish_act(self,
+                    (struct replica_act){.kind = ACT_STAYS_FULL, .in_use_bytes = in_use(self)});
+    relief->told_full |= is_futile;
+}
+
+static void step_round(struct replica *self)
+{
+    int64_t from = compacted(self), newest = newest_to_compact(self);
+    int64_t half = from + (mvcc_store_revision(state_store(self->state)) - from + 1) / 2;
+    int64_t revision = half < newest ? half : newest;
+    if (revision <= from || in_use(self) < low_mark(self)) {
+        end_round(self);
+        return;
+    }
+    struct arena arena;
+    arena_init(&arena, 256);
+    cluster_propose_or_drop(self,
+                            request_compaction(&arena, request_ids_take(self->ids, 1), revision));
+    arena_done(&arena);
+    self->relief.asked = revision;
+    self->relief.asked_ms = self->now_ms;
+}
+
+static void compact(struct replica *self)
+{
+    struct relief *relief = &self->relief;
+    relief->told_full &= in_use(self) >= low_mark(self);
+    if (relief->asked > compacted(self) &&
+        self->now_ms < relief->asked_ms + request_timeout_ms(self))
+        return;
+    relief->asked = 0;
+    if (!mvcc_store_is_swept(state_store(self->state)))
+        return;
+    if (!leases_may_propose(self) || state_alarm_is_raised(self->state, ALARM_CORRUPT)) {
+        relief->in_round = false;
+        return;
+    }
+    if (!relief->in_round && is_due(self)) {
+        relief->in_round = true;
+        relief->marked_bytes = marked_bytes(self);
+        relief->from_revision = compacted(self);
+    }
+    if (relief->in_round)
+        step_round(self);
+}
+
+/* --- the alarm --------------------------------------------------------------------------- */
+
+static void lift_alarm(struct replica *self)
+{
+    struct relief *relief = &self->relief;
+    bool is_raised = disk_alarm_is_raised(self, self->member_id);
+    if (relief->is_lifting && !is_raised)
+        publish_act(self,
+                    (struct replica_act){.kind = ACT_LIFTED_ALARM, .in_use_bytes = in_use(self)});
+    if (!is_raised || in_use(self) >= low_mark(self) || disk_is_full(self) ||
+        barriers_is_behind(self)) {
+        relief->lift_ms = 0;
+        relief->is_lifting = false;
+        return;
+    }
+    if (!relief->lift_ms)
+        relief->lift_ms = self->now_ms + LIFT_AFTER_MS;
+    if (self->now_ms < relief->lift_ms || self->leader == RAFT_NONE)
+        return;
+    struct arena arena;
+    arena_init(&arena, 256);
+    cluster_propose_or_drop(self, request_alarm(&arena, request_ids_take(self->ids, 1),
+                                                self->member_id, ALARM_NOSPACE, false));
+    arena_done(&arena);
+    relief->lift_ms = self->now_ms + request_timeout_ms(self);
+    relief->is_lifting = true;
+}
+
+void relief_run(struct replica *self)
+{
+    const struct replica_compaction *settings = &self->settings.compaction;
+    if (!settings->quota_percent || settings->quota_bytes <= 0)
+        return;
+    sample(self);
+    compact(self);
+    lift_alarm(self);
+}

@@ -1,0 +1,48 @@
+/* Relief for the quota: compacts before history fills it, and lifts its alarm.
+ *
+ *     in use:   0 ──────────── low mark ─── high mark ─── quota
+ *                              7/8 of high  the setting
+ *
+ * At the high mark, or at the low one during NOSPACE, the leader begins a round. It compacts the
+ * older half of the history, waits for the sweep, and repeats that until the store is below the
+ * low mark or only the spared history is left.
+ *
+ *  1. Only ordinary compactions are proposed, so no live key is lost and etcd can apply them.
+ *  2. The last keep_ms of history are spared, even if the alarm follows. Each member samples the
+ *     revision by its own clock, and compacts nothing until its samples reach back so far.
+ *  3. A round that frees under 1 % of the quota is followed by a pause, or live keys would cause
+ *     compactions without end. The pause ends early if the store grows, because that may be
+ *     history.
+ *  4. A member lifts only the NOSPACE that names it, after 10 s below the low mark. Another member
+ *     may still be full.
+ *
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "replica/replica.h"
+
+#define RELIEF_STEPS 16 /* samples in keep_ms */
+
+struct relief {
+    struct relief_sample {
+        uint64_t at_ms;
+        int64_t revision;
+    } samples[RELIEF_STEPS + 2]; /* oldest first */
+    unsigned sample_count;
+
+    bool in_round;
+    uint64_t marked_bytes; /* revlog_marked_bytes when the round began */
+    int64_t from_revision; /* the compacted revision then */
+    int64_t asked;         /* the revision that was proposed; 0: none is under way */
+    uint64_t asked_ms;
+
+    uint64_t futile_ms;   /* when the last round ended, if it freed too little; else 0 */
+    int64_t futile_bytes; /* in use then */
+    bool told_full;       /* since the store was last below the low mark */
+
+    uint64_t lift_ms; /* when this member's alarm may be lifted; 0: it is not due */
+    bool is_lifting;
+};
+
+/* At the beginning of each pass, because fast writers fill a small quota within a tick. */
+void relief_run(struct replica *self);

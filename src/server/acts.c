@@ -1,0 +1,65 @@
+#include "server/acts.h"
+
+#include "base/chronicle.h"
+#include "base/metrics.h"
+
+static struct metric compactions = {.name = "coracle_quota_compactions_total",
+                                    .help =
+                                        "Times that this member, as the leader, compacted "
+                                        "because the quota was filling.",
+                                    .kind = METRIC_COUNTER};
+static struct metric freed_bytes = {.name = "coracle_quota_freed_bytes_total",
+                                    .help = "Bytes that these compactions have freed.",
+                                    .kind = METRIC_COUNTER};
+static struct metric stays_full = {.name = "coracle_quota_stays_full_total",
+                                   .help = "Times that no compaction could relieve the quota.",
+                                   .kind = METRIC_COUNTER};
+static struct metric lifted = {.name = "coracle_quota_alarms_lifted_total",
+                               .help = "Times that this member has lifted its alarm NOSPACE.",
+                               .kind = METRIC_COUNTER};
+
+void acts_register_metrics(void)
+{
+    metric_register(&compactions);
+    metric_register(&freed_bytes);
+    metric_register(&stays_full);
+    metric_register(&lifted);
+}
+
+void acts_tell(const struct replica_act *act)
+{
+    switch (act->kind) {
+    case ACT_COMPACTED:
+        metric_add(&compactions, 1);
+        metric_add(&freed_bytes, act->freed_bytes);
+        CHRONICLE(CHRONICLE_COMPACTION, LOG_INFO, "compacted because the quota was filling",
+                  LOG_INT("compact-revision", act->revision),
+                  LOG_INT("freed-bytes", act->freed_bytes),
+                  LOG_INT("bytes-in-use", act->in_use_bytes));
+        return;
+    case ACT_STAYS_FULL:
+        metric_add(&stays_full, 1);
+        CHRONICLE(CHRONICLE_COMPACTION, LOG_WARN,
+                  "live keys and the kept history fill the quota; no compaction can make room",
+                  LOG_INT("bytes-in-use", act->in_use_bytes),
+                  LOG_STR("way-out",
+                          "find large keys with `etcdctl du` and delete them, raise "
+                          "--quota-backend-bytes, or shorten --auto-compaction-keep"));
+        return;
+    case ACT_LIFTED_ALARM:
+        metric_add(&lifted, 1);
+        CHRONICLE(CHRONICLE_ALARM, LOG_INFO,
+                  "lifted this member's alarm NOSPACE, because there is room again",
+                  LOG_INT("bytes-in-use", act->in_use_bytes));
+        return;
+    case ACT_SENDS_STORE:
+        CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "sending a new store to a member with a damaged one",
+                  LOG_HEX("member-id", act->member_id));
+        return;
+    case ACT_ASKS_TO_LEAD:
+        CHRONICLE(CHRONICLE_REPAIR, LOG_INFO,
+                  "asking to lead, because the leader sends no store to a damaged member",
+                  LOG_HEX("member-id", act->member_id));
+        return;
+    }
+}

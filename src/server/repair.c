@@ -1,0 +1,160 @@
+#include "server/repair.h"
+
+#include "base/bug.h"
+#include "base/chronicle.h"
+#include "base/clock.h"
+#include "base/metrics.h"
+#include "datadir/condemned.h"
+#include "datadir/repair_record.h"
+
+#include <limits.h>
+#include <stdio.h>
+
+#define LOOK_MS 5000
+/* The snapshot's pages are not full, and the new store has rows and a checkpoint. */
+#define ROOM_TIMES 3
+
+static struct metric damaged = {.name = "coracle_files_damaged",
+                                .help = "1 while this member knows of damage in its store or log.",
+                                .kind = METRIC_GAUGE};
+static struct metric stores = {.name = "coracle_store_repairs_total",
+                               .help = "Damaged stores that were replaced by the leader's.",
+                               .kind = METRIC_COUNTER};
+static struct metric mended = {.name = "coracle_files_mended_total",
+                               .help = "Damaged files that the store made up for by itself.",
+                               .kind = METRIC_COUNTER};
+
+void repair_register_metrics(void)
+{
+    metric_register(&damaged);
+    metric_register(&stores);
+    metric_register(&mended);
+}
+
+void repair_init(struct repair *self, const struct repair_config *config, struct replica *replica,
+                 const struct revlog *store)
+{
+    *self = (struct repair){.config = *config, .replica = replica, .store = store};
+    self->is_marked = config->is_allowed && condemned_is_marked(config->fs, config->store_dir);
+    metric_set(&damaged, 0);
+    /* A member that can get no new store is better off with the start's warning. */
+    if (config->has_lost_dead_bits && config->is_allowed && replica_can_be_renewed(replica))
+        revlog_note_damage(store, &(struct revlog_fault){.file = "*.dead"});
+}
+
+static uint64_t wall_s(const struct repair *self)
+{
+    const struct repair_config *config = &self->config;
+    return config->wall_s ? config->wall_s(config->ctx) : clock_wall_ns() / NS_PER_S;
+}
+
+static bool is_corrupt_cluster(const struct repair *self)
+{
+    const struct alarms *alarms = replica_view_get(self->replica)->alarms;
+    for (size_t i = 0; i < alarms->count; i++)
+        if (alarms->items[i].type == ALARM_CORRUPT)
+            return true;
+    return false;
+}
+
+static bool lacks_room(const struct repair *self)
+{
+    const struct io_fs *fs = self->config.fs;
+    uint64_t room_bytes = UINT64_MAX;
+    int dir;
+    if (err_ok(io_open(fs, IO_CWD, self->config.store_dir, IO_READ | IO_DIRECTORY, 0, &dir))) {
+        (void)io_free_room(fs, dir, &room_bytes).code;
+        io_close(fs, dir);
+    }
+    return room_bytes / ROOM_TIMES < (uint64_t)replica_view_get(self->replica)->size_in_use_bytes;
+}
+
+/* The mark comes first. After a crash between the two, the record alone would delay the repair. */
+static err begin(struct repair *self, const struct revlog_fault *fault)
+{
+    const struct repair_config *config = &self->config;
+    char evidence[PATH_MAX];
+    (void)snprintf(evidence, sizeof(evidence), "%s" CONDEMNED_EVIDENCE_SUFFIX, config->store_dir);
+    TRY(condemned_mark(config->fs, config->store_dir, fault));
+    self->is_marked = true;
+    return repair_record_write(config->fs, config->data_dir, wall_s(self), evidence);
+}
+
+/* Why this member asks for no store; NULL if it does. */
+static const char *try_to_ask(struct repair *self, const struct revlog_fault *fault)
+{
+    const struct repair_config *config = &self->config;
+    if (!config->is_allowed)
+        return "--auto-repair is off";
+    if (self->log_is_damaged && !BUG(damaged_log_keeps_id))
+        return "its write-ahead log is damaged, so it must be replaced under a new ID";
+    if (!replica_can_be_renewed(self->replica))
+        return "the other members are too few to be a majority";
+    if (is_corrupt_cluster(self))
+        return "the alarm CORRUPT is raised";
+    if (self->files == FILES_WANT_STORE)
+        return NULL;
+    if (!self->is_marked && !BUG(repairs_in_a_loop) &&
+        repair_record_wait_s(config->fs, config->data_dir, wall_s(self)))
+        return "its last repair began less than an hour ago";
+    if (lacks_room(self))
+        return "its disk has no room for three times the data in use";
+    return begin(self, fault).code ? "it cannot write to its data directory" : NULL;
+}
+
+void repair_tick(struct repair *self, uint64_t now_ms)
+{
+    struct revlog_fault fault;
+    if (now_ms < self->look_ms || !revlog_is_damaged(self->store, &fault))
+        return;
+    self->look_ms = now_ms + LOOK_MS;
+    metric_set(&damaged, 1);
+    const char *obstacle = try_to_ask(self, &fault);
+    if (!obstacle && self->files != FILES_WANT_STORE)
+        CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
+                  "this member's store is damaged; it asks the leader for a new one",
+                  LOG_STR("file", fault.file), LOG_UINT("offset", fault.offset));
+    else if (obstacle && obstacle != self->obstacle)
+        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR,
+                  "this member's files are damaged, and it asks for no new store",
+                  LOG_STR("reason", obstacle), LOG_STR("file", fault.file),
+                  LOG_UINT("offset", fault.offset));
+    self->obstacle = obstacle;
+    self->files = obstacle ? FILES_DAMAGED : FILES_WANT_STORE;
+    replica_set_files(self->replica, self->files);
+}
+
+void repair_note_log_damage(struct repair *self, const struct revlog_fault *fault)
+{
+    if (self->log_is_damaged)
+        return;
+    self->log_is_damaged = true;
+    self->look_ms = 0;
+    revlog_note_damage(self->store, fault);
+    if (self->config.log_damaged)
+        self->config.log_damaged(self->config.ctx);
+}
+
+void repair_note_round(struct repair *self)
+{
+    if (!self->is_marked || revlog_is_damaged(self->store, NULL))
+        return;
+    condemned_unmark(self->config.fs, self->config.store_dir);
+    self->is_marked = false;
+    CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "the store is sound since the restart, and is kept");
+}
+
+void repair_tell_mended(const char *file, uint64_t offset)
+{
+    metric_add(&mended, 1);
+    CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
+              "mended a damaged file of the store from memory; check the disk",
+              LOG_STR("file", file), LOG_UINT("offset", offset));
+}
+
+void repair_tell_done(const char *evidence)
+{
+    metric_add(&stores, 1);
+    CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "replaced the damaged store; check the disk",
+              LOG_STR("damaged-files", evidence));
+}

@@ -1,0 +1,55 @@
+/* Decides whether a member whose store is damaged asks for a new one, and tells the operator.
+ * replica/renewal.h says how the store comes, and datadir/condemned.h what becomes of the old one.
+ *
+ * The member asks only if all of this holds. Otherwise it says why, and looks again later.
+ *  1. --auto-repair allows it.
+ *  2. Its log is sound. Otherwise it could not open the log again to install the store.
+ *  3. The other voters can be a quorum.
+ *  4. No alarm CORRUPT is raised.
+ *  5. Its last repair began an hour ago or more, or this is still that repair.
+ *  6. The disk has room for the snapshot and the new store beside the old one.
+ *  7. The store is marked and the repair recorded, so that the evidence and the hour last.
+ *
+ * Thread: the core's. It syncs two small files once for each repair. */
+#pragma once
+
+#include "io/file.h"
+#include "replica/replica.h"
+#include "revlog/revlog.h"
+
+struct repair_config {
+    bool is_allowed;
+    const struct io_fs *fs;
+    const char *data_dir, *store_dir; /* borrowed */
+    /* The start has found damaged dead bits, without which deleted keys may come back. */
+    bool has_lost_dead_bits;
+    void (*log_damaged)(void *ctx); /* may be NULL */
+    uint64_t (*wall_s)(void *ctx);  /* NULL: the system's clock */
+    void *ctx;
+};
+
+struct repair {
+    struct repair_config config;
+    struct replica *replica;
+    const struct revlog *store;
+    bool is_marked; /* the store is condemned */
+    bool log_is_damaged;
+    enum files_state files;
+    const char *obstacle; /* as last told */
+    uint64_t look_ms;
+};
+
+/* Once, before threads start. */
+void repair_register_metrics(void);
+void repair_init(struct repair *self, const struct repair_config *config, struct replica *replica,
+                 const struct revlog *store);
+/* Call before each pass. Any reader may have found damage since the last one. */
+void repair_tick(struct repair *self, uint64_t now_ms);
+/* A read or the scrub has found the write-ahead log damaged. */
+void repair_note_log_damage(struct repair *self, const struct revlog_fault *fault);
+/* The scrub has been through all files. If nothing was found, an earlier repair is called off. */
+void repair_note_round(struct repair *self);
+/* The store has made up for a damaged file by itself. */
+void repair_tell_mended(const char *file, uint64_t offset);
+/* This life has begun with a store that replaces the damaged one, which is kept in `evidence`. */
+void repair_tell_done(const char *evidence);

@@ -1,0 +1,89 @@
+#include "server/scrub.h"
+
+#include "base/metrics.h"
+
+#define FIRST_DELAY_MS_MAX (UINT64_C(60) * 1000) /* a start has enough to read */
+#define FIRST_ROUND_MS_MAX (UINT64_C(60) * 60 * 1000)
+#define RETRY_MS           1000
+
+static struct metric checked_bytes = {.name = "coracle_scrub_bytes_total",
+                                      .help =
+                                          "Stored bytes that were read from the device and "
+                                          "found sound.",
+                                      .kind = METRIC_COUNTER};
+static struct metric rounds = {.name = "coracle_scrub_rounds_total",
+                               .help = "Times that the scrub has been through all stored bytes.",
+                               .kind = METRIC_COUNTER};
+static struct metric overdue = {.name = "coracle_scrub_overdue",
+                                .help =
+                                    "1 if no round of the scrub has ended within "
+                                    "--scrub-interval.",
+                                .kind = METRIC_GAUGE};
+
+void scrub_register_metrics(void)
+{
+    metric_register(&checked_bytes);
+    metric_register(&rounds);
+    metric_register(&overdue);
+}
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void scrub_init(struct scrub *self, const struct scrub_config *config, uint64_t now_ms)
+{
+    *self = (struct scrub){.config = *config,
+                           .next_ms = now_ms,
+                           .end_ms = now_ms,
+                           .overdue_ms = now_ms + config->interval_ms};
+    if (config->is_urgent)
+        return;
+    self->next_ms += least(config->interval_ms / 8, FIRST_DELAY_MS_MAX);
+    self->end_ms += least(config->interval_ms / 2, FIRST_ROUND_MS_MAX);
+}
+
+uint64_t scrub_tick(struct scrub *self, uint64_t now_ms)
+{
+    if (!self->config.interval_ms)
+        return UINT64_MAX;
+    metric_set(&overdue, now_ms > self->overdue_ms);
+    if (self->is_reading)
+        return UINT64_MAX;
+    if (now_ms < self->next_ms)
+        return self->next_ms;
+    self->is_reading = true;
+    self->asked_ms = now_ms;
+    if (self->in_log)
+        wal_log_scrub(self->config.log);
+    else
+        storage_store_scrub(self->config.store, self->config.may_mend);
+    return UINT64_MAX;
+}
+
+static void end_round(struct scrub *self, uint64_t now_ms)
+{
+    metric_add(&rounds, 1);
+    self->overdue_ms = now_ms + self->config.interval_ms;
+    self->end_ms = self->next_ms + self->config.interval_ms / 2;
+}
+
+bool scrub_slice_done(struct scrub *self, const struct io_scrub_report *report, uint64_t now_ms)
+{
+    metric_add(&checked_bytes, (int64_t)report->checked_bytes);
+    uint64_t slices = report->slices_left;
+    if (!self->in_log)
+        slices += wal_log_scrub_slices(self->config.log);
+    uint64_t pause_ms = self->end_ms > now_ms ? (self->end_ms - now_ms) / (slices + 1) : 0;
+    /* Even a late scrub leaves half of the disk's time to others. */
+    uint64_t rest_ms = report->must_wait ? RETRY_MS : now_ms - self->asked_ms + 1;
+    self->next_ms = now_ms + (pause_ms > rest_ms ? pause_ms : rest_ms);
+    self->is_reading = false;
+    if (report->slices_left)
+        return false;
+    if (self->in_log)
+        end_round(self, now_ms);
+    self->in_log = !self->in_log;
+    return !self->in_log;
+}

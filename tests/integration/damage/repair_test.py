@@ -1,0 +1,316 @@
+#!/usr/bin/python3
+"""The scrub finds damage under a running member, which then gets a new store and keeps its ID.
+
+    repair_test.py ETCD ETCDUTL [CASE...]
+"""
+import contextlib
+import glob
+import os
+import sys
+
+from harness import foreign, rot
+from harness.certificates import make_certificates
+from harness.client import Client, attempt, rpc, try_post, wait_leader, wait_same, b64
+from harness.cluster import Cluster
+from harness.history import History
+from harness.membership import enable_users
+from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
+
+ETCD, ETCDUTL = sys.argv[1:3]
+SCRUB = ["--scrub-interval=1s"]
+ASKS, REPAIRED, WAITS = "asks the leader for a new one", "replaced the damaged store", "asks for no new store"
+VALUE = b"precious" * 10
+
+
+@contextlib.contextmanager
+def running(members=3, flags=SCRUB, **more):
+    with Cluster(ETCD, members, flags, **more) as cluster, cluster.logs_on_failure():
+        yield cluster
+
+
+@contextlib.contextmanager
+def checked_writers(members):
+    history = History(members, seed=1, writers=2, keys=20, ops=3, value_bytes=1000, pause_s=0.05).start()
+    yield history
+    history.wait_more(5)
+    history.rest()
+    history.check_all(members)
+    history.stop()
+
+
+def put(member, key, value):
+    """The revision. Leaders change in these tests, so a put may need several tries."""
+    with Client(member) as client:
+        return wait_for(lambda: attempt(client.put, key, value, wait=True)[0], "a put").header.revision
+
+
+def follower_of(members):
+    leader = wait_leader(members)
+    return next(member for member in members if member is not leader)
+
+
+def flip_value(member, revision):
+    def written():
+        with contextlib.suppress(AssertionError, FileNotFoundError):
+            return rot.value_at(member, revision)
+    path, offset = wait_for(written, "the value is in a file")
+    rot.flip(path, offset)
+    return path
+
+
+def evidence_of(member):
+    return glob.glob(os.path.join(member.dir, "member/store/*.damaged"))
+
+
+def let_an_hour_pass(member):
+    path = os.path.join(member.dir, "last-repair")
+    with open(path) as f:
+        seconds, rest = f.read().split(" ", 1)
+    with open(path, "w") as f:
+        f.write("%d %s" % (int(seconds) - 3600, rest))
+
+
+def wait_ready(member):
+    wait_for(lambda: rot.page(member, "/readyz")[0] == 200, "%s is ready" % member.name)
+
+
+def wait_rounds(member, count=2):
+    goal = member.metric("coracle_scrub_rounds_total") + count
+    wait_for(lambda: member.metric("coracle_scrub_rounds_total") >= goal, "the scrub goes round")
+
+
+@contextlib.contextmanager
+def repairing(member):
+    """The damage that the block does is repaired, by the same process and under the same ID."""
+    since, known_as = member.log_size(), Client(member).member_id()
+    yield
+    member.wait_for_log(REPAIRED, since=since)
+    wait_ready(member)
+    assert Client(member).member_id() == known_as
+    assert len(evidence_of(member)) == 1, evidence_of(member)
+
+
+def a_value_that_nobody_reads():
+    """On the leader. The next damage waits for an hour."""
+    with running() as cluster, checked_writers(cluster.members):
+        sick = wait_leader(cluster.members)
+        revision = put(sick, b"k", VALUE)
+        with repairing(sick):
+            path = flip_value(sick, revision)
+        assert Client(sick).get(b"k", serializable=True).kvs[0].value == VALUE
+        first, = evidence_of(sick)
+        with open(os.path.join(first, os.path.basename(path)), "rb") as f:
+            assert VALUE[:-1] + bytes([VALUE[-1] ^ 1]) in f.read()
+        metrics = sick.metrics()
+        assert metrics["coracle_store_repairs_total"] == 1 and metrics["coracle_files_damaged"] == 0
+
+        flip_value(sick, revision)
+        sick.wait_for_log(WAITS, "less than an hour ago")
+        assert rot.page(sick, "/readyz")[0] == 503 and sick.metric("coracle_files_damaged") == 1
+        assert len(sick.log_lines(ASKS)) == 1
+        with repairing(sick):
+            let_an_hour_pass(sick)
+        assert evidence_of(sick) != [first]
+        assert not [member.name for member in cluster.members if member is not sick and member.log_lines("bad bytes")]
+
+
+def a_write_needs_the_damaged_value():
+    """There is no scrub. The member cannot apply the entry, and waits for its new store instead of ending."""
+    with running(flags=["--scrub-interval=0"]) as cluster:
+        sick = follower_of(cluster.members)
+        other = next(member for member in cluster.members if member is not sick)
+        revision = put(other, b"k", VALUE)
+        wait_same(cluster.members)
+        put(other, b"large", bytes(1200000))
+        sick.stop()  # it reads from its files after a start, and replays only what follows its checkpoint
+        sick.start().wait_healthy()
+        with repairing(sick):
+            flip_value(sick, revision)
+            wait_for(lambda: attempt(Client(other).txn, rpc.RequestOp(request_put=rpc.PutRequest(key=b"done", value=b"yes")),
+                                     compare=[rpc.Compare(key=b"k", target=rpc.Compare.VALUE, value=VALUE)])[0], "the write")
+        wait_same(cluster.members)
+        assert Client(sick).get(b"done", serializable=True).kvs[0].value == b"yes"
+
+
+def flip(path):
+    rot.flip(path, min(100, os.path.getsize(path) - 1))
+
+
+def cut(path):
+    os.truncate(path, 40)
+
+
+def make_every_kind_of_file(members):
+    """A segment that is mostly alive gets a file of dead bits when a later one is cleaned."""
+    for key in b"gone", b"gone", b"a", b"b", b"c":
+        put(members[0], key, bytes(100 if key == b"gone" else 1200000))
+    for _ in range(18):
+        revision = put(members[0], b"~filler", bytes(1000000))
+    wait_for(lambda: all(rot.store_files(member, "*.checkpoint") for member in members), "checkpoints")
+    Client(members[0]).compact(revision, physical=True)
+    wait_for(lambda: all(rot.store_files(member, "*.dead") for member in members), "dead bits")
+
+
+def each_kind_of_file(role):
+    with running() as cluster, checked_writers(cluster.members) as history:
+        make_every_kind_of_file(cluster.members)
+        sick = role(cluster.members)
+        for pattern in "*.dead", "*.checkpoint":
+            for harm in flip, cut, os.unlink:
+                since = sick.log_size()
+                path = wait_for(lambda pattern=pattern: rot.store_files(sick, pattern), pattern)[-1]
+                harm(path)
+                sick.wait_for_log("mended a damaged file", os.path.basename(path), since=since)
+                history.wait_more(2)
+        wait_rounds(sick)
+        assert sick.metric("coracle_files_mended_total") == 6 and not sick.log_lines("bad bytes")
+        sick.kill()
+        sick.start().wait_healthy()
+        assert not sick.log_lines("the store had damaged files")
+
+        for pattern in "*.row", "*-0000*-*.seg", "*-ffffffffffffffff-*.seg":
+            for harm in flip, cut, os.unlink:
+                sick = role(cluster.members)
+                with repairing(sick):
+                    path = rot.store_files(sick, pattern)[0]
+                    harm(path)
+                assert sick.log_lines(ASKS, os.path.basename(path))
+                let_an_hour_pass(sick)
+                wait_same(cluster.members)
+
+
+def each_kind_of_file_on_the_leader():
+    each_kind_of_file(wait_leader)
+
+
+def each_kind_of_file_on_a_follower():
+    each_kind_of_file(follower_of)
+
+
+def a_log_is_not_repaired_under_the_same_id():
+    for harm in flip, cut, os.unlink:
+        with running() as cluster:
+            sick = follower_of(cluster.members)
+            revision = put(sick, b"k", VALUE)
+            path, = glob.glob(sick.dir + "/member/wal/*.wal")
+            harm(path)
+            sick.wait_for_log(WAITS, "write-ahead log is damaged", os.path.basename(path))
+            rot.assert_reports(sick, path)
+            flip_value(sick, revision)
+            sick.wait_for_log("bad bytes", ".seg")
+            assert not sick.log_lines(ASKS) and not os.path.exists(sick.dir + "/last-repair")
+
+
+def two_of_three():
+    with running() as cluster, checked_writers(cluster.members):
+        first, second = wait_leader(cluster.members), follower_of(cluster.members)
+        revision = put(first, b"k", VALUE)
+        with repairing(first), repairing(second):
+            flip_value(first, revision)
+            flip_value(second, revision)
+
+
+def the_others_are_no_majority():
+    """The member goes on voting, also after a kill, and is repaired when the third returns."""
+    with running() as cluster:
+        away, sick, sound = cluster.members
+        revision = put(sick, b"k", VALUE)
+        put(sick, b"large", bytes(1200000))
+        wait_same(cluster.members)
+        away.stop()
+        sick.stop()  # with a checkpoint, so that no start needs the value
+        sick.start().wait_healthy()
+        flip_value(sick, revision)
+        sick.wait_for_log(ASKS)
+        sick.kill()
+        sick.start().wait_for_log(ASKS, count=2)
+        wait_rounds(sick)
+        put(sound, b"goes", b"on")
+        assert not sick.log_lines(REPAIRED)
+        with repairing(sick):
+            away.start()
+        wait_same(cluster.members)
+
+
+def members_that_only_report():
+    for members, flags, reason in (1, [], "too few"), (2, [], "too few"), (3, ["--auto-repair=off"], "is off"):
+        with running(members, SCRUB + flags) as cluster:
+            sick = cluster.members[0]
+            path = flip_value(sick, put(sick, b"k", VALUE))
+            sick.wait_for_log(WAITS, reason)
+            rot.assert_reports(sick, path)
+            put(sick, b"goes", b"on")
+
+
+def the_alarm_corrupt_stays_with_the_operator():
+    with running() as cluster:
+        sick, other, _ = cluster.members
+        revision = put(sick, b"k", VALUE)
+        alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, memberID=Client(other).member_id(), alarm=2)
+        wait_for(lambda: Client(sick).call("Alarm", alarm)[0], "the alarm")
+        flip_value(sick, revision)
+        sick.wait_for_log(WAITS, "CORRUPT")
+        with repairing(sick):
+            alarm.action = rpc.AlarmRequest.DEACTIVATE
+            wait_for(lambda: Client(other).call("Alarm", alarm)[0], "the alarm is over")
+
+
+def with_tls_and_users():
+    with running(tls=make_certificates(ETCDUTL)) as cluster:
+        sick = wait_leader(cluster.members)
+        revision = put(sick, b"k", VALUE)
+        enable_users(sick)
+        flip_value(sick, revision)
+        sick.wait_for_log(REPAIRED)
+        wait_ready(sick)
+        assert try_post(sick, "kv/range", {"key": b64("k")})[0] != 200
+        token = try_post(sick, "auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
+        _, answer = try_post(sick, "kv/range", {"key": b64("k"), "serializable": True}, {"Authorization": token})
+        assert answer["kvs"][0]["value"] == b64(VALUE), answer
+
+
+def under_a_leader_that_runs(program):
+    """That leader sends no store, so our other member takes over."""
+    cluster = Cluster([program, ETCD, ETCD])
+    other, sick, sound = cluster.members
+    sick.flags = sound.flags = SCRUB
+    with cluster, cluster.logs_on_failure(), checked_writers(cluster.members):
+        revision = put(sick, b"k", VALUE)
+        move = rpc.MoveLeaderRequest(targetID=Client(other).member_id())
+        wait_for(lambda: Client(wait_leader(cluster.members)).call("MoveLeader", move)[0], "the other program leads")
+        with repairing(sick):
+            flip_value(sick, revision)
+        assert sound.log_lines("sending a new store")
+
+
+def beside_etcd():
+    under_a_leader_that_runs(foreign.program("etcd-3.7"))
+
+
+def beside_the_last_release():
+    under_a_leader_that_runs(foreign.program("coracle-8ee299e"))
+
+
+def no_false_alarm_under_churn():
+    """Files are sealed, cleaned, checkpointed and released under a scrub that never rests, also after kills."""
+    with running(flags=[*SCRUB, "--snapshot-count=50", "--snapshot-catchup-entries=10"]) as cluster:
+        for victim in cluster.members:
+            for n in range(60):
+                revision = put(victim, b"k%d" % (n % 7), bytes(600000))
+                if n % 10 == 0:
+                    attempt(Client(victim).compact, revision)
+            victim.kill()
+            victim.start().wait_healthy()
+        for member in cluster.members:
+            wait_rounds(member)
+            assert not member.log_lines("damaged") and not member.log_lines("bad bytes"), member.log_tail()
+
+
+CASES = [a_value_that_nobody_reads, a_write_needs_the_damaged_value, each_kind_of_file_on_the_leader,
+         each_kind_of_file_on_a_follower, a_log_is_not_repaired_under_the_same_id, two_of_three,
+         the_others_are_no_majority, members_that_only_report, the_alarm_corrupt_stays_with_the_operator,
+         with_tls_and_users, beside_etcd, beside_the_last_release, no_false_alarm_under_churn]
+
+run_cases(CASES, only=sys.argv[3:])
+leave(0)

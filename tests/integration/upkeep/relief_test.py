@@ -1,0 +1,130 @@
+#!/usr/bin/python3
+"""--auto-compaction-at-quota: history does not stop the cluster, and the quota's alarm lifts itself.
+
+    relief_test.py ETCD [CASE...]
+"""
+import contextlib
+import subprocess
+import sys
+import tempfile
+
+from harness import foreign
+from harness.client import Client, attempt, error_of, rpc, wait_leader, wait_same
+from harness.cluster import Cluster, debian_etcdctl
+from harness.programs import Live
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
+
+ETCD = sys.argv[1]
+QUOTA_BYTES = 20 << 20
+VALUE = bytes(1 << 20)  # so large that it is flushed, and counted, at once
+NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
+COMPACTED = "compacted because the quota was filling"
+
+
+def flags(keep):
+    return ["--quota-backend-bytes=%d" % QUOTA_BYTES, "--auto-compaction-at-quota=80", "--auto-compaction-keep=" + keep]
+
+
+@contextlib.contextmanager
+def running(members, keep):
+    with Cluster(ETCD, members, flags(keep)) as cluster, cluster.logs_on_failure():
+        yield cluster
+
+
+def in_use(member):
+    return member.metric("etcd_mvcc_db_total_size_in_use_in_bytes")
+
+
+def rewrite(members, quotas, then=lambda: None):
+    """Rewrites one key. The writer waits at the high mark, so that a slow machine fails no write."""
+    client = Client(members[0])
+    for _ in range(quotas * QUOTA_BYTES // len(VALUE)):
+        wait_for(lambda: all(in_use(member) < 0.8 * QUOTA_BYTES for member in members), "a compaction makes room")
+        before = in_use(members[0])
+        wait_for(lambda: attempt(client.put, b"k", VALUE)[0], "a put")
+        wait_for(lambda before=before: in_use(members[0]) != before, "the put is counted")
+        then()
+
+
+def fill(client, key_of):
+    """Returns how many puts were acknowledged."""
+    acknowledged = 0
+    for n in range(1000):
+        error = error_of(client.put, key_of(n), VALUE)
+        acknowledged += not error
+        wait_for(lambda least=acknowledged * len(VALUE): in_use(client.member) >= least, "the put is counted")
+        if error == NO_SPACE:
+            wait_for(client.alarms, "the alarm")
+            return acknowledged
+    raise AssertionError("the quota never filled")
+
+
+def one_key_under_a_watcher():
+    with running(1, "200ms") as cluster:
+        member, = cluster.members
+        client = Client(member)
+        client.put(b"live", b"stays")
+        watch = Live(debian_etcdctl(), member.client, ["watch", "mark", "--rev", "2"])
+        client.put(b"mark", b"first")
+        wait_for(lambda: "first" in watch.text(), "the watch has begun")
+        rewrite([member], 2)
+        client.put(b"mark", b"last")
+        wait_for(lambda: "last" in watch.text(), "the watch has outlived the compactions")
+        watch.end(15)
+        assert client.get(b"live").kvs[0].value == b"stays" and not member.log_lines("NOSPACE")
+        member.wait_for_log(COMPACTED, "compact-revision", "freed-bytes")
+        assert member.metric("coracle_quota_freed_bytes_total") > QUOTA_BYTES / 4
+
+
+def live_keys_fill_the_quota():
+    """No key is lost, the log says why, and the alarm goes once the keys are deleted."""
+    with running(3, "200ms") as cluster:
+        leader = wait_leader(cluster.members)
+        member = next(member for member in cluster.members if member is not leader)
+        client = Client(member)
+        acknowledged = fill(client, lambda n: b"live/%04d" % n)
+        wait_for(lambda: any(each.log_lines("live keys", "etcdctl du") for each in cluster.members), "the cause is logged")
+        assert client.get(b"live/", end=b"live0", count_only=True).count >= acknowledged
+        client.delete(b"live/", end=b"live0")
+        wait_for(lambda: not client.alarms(), "the alarm is lifted")
+        client.put(b"k", VALUE)
+        wait_for(lambda: any(each.log_lines("lifted this member's alarm") for each in cluster.members), "its log line")
+        wait_same(cluster.members)
+
+
+def the_kept_history_is_spared_although_the_alarm_follows():
+    with running(1, "1h") as cluster:
+        client = Client(cluster.members[0])
+        fill(client, lambda n: b"k")
+        assert client.get(b"k", revision=2).count == 1 and not cluster.members[0].log_lines(COMPACTED)
+
+
+def etcd_applies_the_compactions():
+    cluster = Cluster([ETCD, ETCD, foreign.program("etcd-3.7")])
+    *ours, theirs = cluster.members
+    for member in ours:
+        member.flags = flags("200ms")
+    with cluster, cluster.logs_on_failure():
+        move = rpc.MoveLeaderRequest(targetID=Client(ours[0]).member_id())
+
+        def keep_our_leader():
+            wait_for(lambda: wait_leader(cluster.members) in ours or Client(theirs).call("MoveLeader", move)[0], "our leader")
+        rewrite(ours, 2, keep_our_leader)
+        wait_same(cluster.members)
+        assert Client(theirs).hash()[2] > 1
+
+
+def bad_settings_are_refused():
+    for flag in ("--auto-compaction-at-quota=100", "--auto-compaction-at-quota=1", "--auto-compaction-keep=-1s",
+                 "--scrub-interval=1ms", "--scrub-interval=-1h", "--auto-repair=yes"):
+        with tempfile.TemporaryDirectory() as folder:
+            done = subprocess.run([ETCD, "--data-dir", folder, flag], capture_output=True, text=True, timeout=PATIENCE_S)
+        assert done.returncode == 1 and flag.split("=")[0] + " must" in done.stderr, done
+
+
+CASES = [one_key_under_a_watcher, live_keys_fill_the_quota, the_kept_history_is_spared_although_the_alarm_follows,
+         etcd_applies_the_compactions, bad_settings_are_refused]
+
+run_cases(CASES, only=sys.argv[2:])
+leave(0)

@@ -1,0 +1,134 @@
+/* Relief for the quota: when the leader compacts and pauses, and who lifts which alarm. The stores
+ * of this world claim the size that a test gives them, so no compaction frees anything. */
+#include "world.h"
+
+#define SECOND_MS   UINT64_C(1000)
+#define QUOTA_BYTES 100000000
+
+static struct node *begin(struct world *w, unsigned count, uint64_t keep_ms)
+{
+    world_begin(w, count, 41);
+    w->compaction = (struct replica_compaction){
+        .quota_percent = 80, .quota_bytes = QUOTA_BYTES, .keep_ms = keep_ms};
+    for (unsigned i = 0; i < w->count; i++)
+        world_boot(w, i);
+    return world_lead(w);
+}
+
+static void set_in_use(struct node *n, unsigned percent)
+{
+    n->more_in_use_bytes = QUOTA_BYTES / 100 * percent;
+    replica_store_resized(n->replica, n->more_in_use_bytes, n->more_in_use_bytes);
+}
+
+static const struct replica_view *view_of(struct node *n)
+{
+    return replica_view_get(n->replica);
+}
+
+static int64_t compacted(struct node *n)
+{
+    return view_of(n)->mvcc->compact_revision;
+}
+
+/* Returns the revision of the put. */
+static int64_t put_and_wait(struct world *w, struct node *n, uint64_t ms)
+{
+    int64_t revision = world_await(w, node_put(n, "k", "v"), 900)->result.revision;
+    world_run(w, ms);
+    return revision;
+}
+
+static void the_high_mark_begins_a_round_that_spares_recent_history(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, 5 * SECOND_MS);
+    set_in_use(leader, 79);
+    int64_t old = put_and_wait(&w, leader, 6 * SECOND_MS);
+    (void)put_and_wait(&w, leader, SECOND_MS);
+    assert_true(compacted(leader) < 0);
+    set_in_use(leader, 81);
+    world_run(&w, 2 * SECOND_MS);
+    for (unsigned i = 0; i < w.count; i++)
+        assert_int_equal(compacted(&w.nodes[i]), old);
+    world_end(&w);
+}
+
+static void a_restarted_leader_waits_for_its_samples(void **ctx)
+{
+    struct world w;
+    struct node *n = begin(&w, 1, 5 * SECOND_MS);
+    int64_t revision = put_and_wait(&w, n, SECOND_MS);
+    world_kill(&w, 0);
+    world_boot(&w, 0);
+    (void)world_lead(&w);
+    set_in_use(n, 90);
+    world_run(&w, 4 * SECOND_MS);
+    assert_true(compacted(n) < 0);
+    world_run(&w, 3 * SECOND_MS);
+    assert_int_equal(compacted(n), revision);
+    world_end(&w);
+}
+
+static void a_futile_round_pauses_until_time_passes_or_the_store_grows(void **ctx)
+{
+    struct world w;
+    struct node *n = begin(&w, 1, SECOND_MS);
+    int64_t first = put_and_wait(&w, n, 2 * SECOND_MS);
+    set_in_use(n, 85);
+    int64_t second = put_and_wait(&w, n, 590 * SECOND_MS);
+    assert_int_equal(compacted(n), first);
+    world_run(&w, 20 * SECOND_MS);
+    assert_int_equal(compacted(n), second);
+    int64_t third = put_and_wait(&w, n, 5 * SECOND_MS);
+    assert_int_equal(compacted(n), second);
+    set_in_use(n, 88);
+    world_run(&w, 2 * SECOND_MS);
+    assert_int_equal(compacted(n), third);
+    world_end(&w);
+}
+
+static bool is_raised(struct node *at, const struct node *about, enum alarm_type type)
+{
+    const struct alarms *alarms = view_of(at)->alarms;
+    for (size_t i = 0; i < alarms->count; i++)
+        if (alarms->items[i].member_id == about->id && alarms->items[i].type == type)
+            return true;
+    return false;
+}
+
+static void a_member_lifts_only_its_own_alarm_and_only_after_a_while(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, SECOND_MS);
+    struct node *eased = &w.nodes[(leader->at + 1) % 3], *full = &w.nodes[(leader->at + 2) % 3];
+    set_in_use(eased, 71);
+    set_in_use(full, 71);
+    replica_raise_alarm(leader->replica, eased->id, ALARM_NOSPACE);
+    replica_raise_alarm(leader->replica, eased->id, ALARM_CORRUPT);
+    replica_raise_alarm(leader->replica, full->id, ALARM_NOSPACE);
+    for (unsigned dips = 0; dips < 3; dips++) {
+        set_in_use(eased, 71);
+        world_run(&w, SECOND_MS);
+        set_in_use(eased, 69);
+        world_run(&w, 9 * SECOND_MS);
+        assert_true(is_raised(leader, eased, ALARM_NOSPACE));
+    }
+    world_run(&w, 2 * SECOND_MS);
+    assert_false(is_raised(leader, eased, ALARM_NOSPACE));
+    world_run(&w, 20 * SECOND_MS);
+    assert_true(is_raised(leader, full, ALARM_NOSPACE));
+    assert_true(is_raised(leader, eased, ALARM_CORRUPT));
+    world_end(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_high_mark_begins_a_round_that_spares_recent_history),
+        cmocka_unit_test(a_restarted_leader_waits_for_its_samples),
+        cmocka_unit_test(a_futile_round_pauses_until_time_passes_or_the_store_grows),
+        cmocka_unit_test(a_member_lifts_only_its_own_alarm_and_only_after_a_while),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
