@@ -21,6 +21,8 @@ case $1 in
 restored_* | origins_*) kind=--restores ;;
 link_handover_*) kind="--profile links" ;;
 replace_*) kind="--profile losses" ;;
+scrub_* | damage* | evidence_removed | repairs_in_a_loop) kind="--profile scrub" ;;
+kept_history_compacted | young_samples_trusted) kind="--profile quota" ;;
 forces_again) kind="--profile forced" ;;
 held_without_end | named_term_ignored | repeated_without_promise) kind="--profile handover" ;;
 checkpoint_in_a_cleaning) kind="--profile clean" ;;

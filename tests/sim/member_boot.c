@@ -6,6 +6,7 @@
 #include "datadir/startup.h"
 #include "losses.h"
 #include "raft/borrowed.h"
+#include "upkeep.h"
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
@@ -22,6 +23,8 @@ static void core_fatal(void *ctx, const char *what, const char *file, err e)
     struct node *self = ctx;
     if (!self->suspect)
         sim_fail(self->sim, "m%u cannot go on: %s: %s", self->at, what, err_text(e));
+    if (self->sim->upkeep)
+        upkeep_ends(self);
     sim_say(self->sim, "m%u cannot go on: %s: %s", self->at, what, err_text(e));
     member_leave(self, LEAVE_FATAL);
 }
@@ -86,6 +89,8 @@ static void core_send_snapshot(void *ctx, const struct raft_message *message)
 static void core_installed(void *ctx)
 {
     struct node *self = ctx;
+    if (self->sim->upkeep)
+        upkeep_installs(self);
     member_stop(self);
 }
 
@@ -145,9 +150,11 @@ static void core_members_changed(void *ctx)
     }
 }
 
-static void nothing(void *ctx)
+static void core_view_changed(void *ctx)
 {
-    (void)ctx;
+    struct node *self = ctx;
+    if (self->sim->upkeep)
+        upkeep_look(self);
 }
 
 static void core_notice(void *ctx, enum core_notice kind, const struct revlog_fault *fault)
@@ -222,9 +229,41 @@ static err make_replica(struct node *self, struct life *life)
         .trace_ctx = self};
     if (losses_wants_vote(self))
         replica.learner_role = LEARNER_PROMOTE;
+    if (sim->upkeep)
+        upkeep_configure_replica(self, &replica);
     TRY(replica_new(&replica, &life->replica));
     boot_handed_on(&life->boot);
     return OK;
+}
+
+static void attach_core(struct node *self, struct life *life)
+{
+    struct core_config core = {.replica = life->replica,
+                               .log = life->boot.log,
+                               .store = life->boot.store.storage,
+                               .revlog = life->boot.store.recovery.log,
+                               .pins = mvcc_store_pins(life->boot.store.mvcc),
+                               .fronts = life->fronts,
+                               .front_count = 1,
+                               .send = core_send,
+                               .send_snapshot = core_send_snapshot,
+                               .installed = core_installed,
+                               .probe_peers = core_probe_peers,
+                               .ask_leader = core_ask_leader,
+                               .ask_promotion = core_ask_promotion,
+                               .promoted = core_promoted,
+                               .member_replies = core_member_replies,
+                               .members_changed = core_members_changed,
+                               .view_changed = core_view_changed,
+                               .notice = core_notice,
+                               .stopped = core_stopped,
+                               .fatal = core_fatal,
+                               .ctx = self};
+    life->fronts[0] = &life->front;
+    if (self->sim->upkeep)
+        upkeep_configure_core(self, &core);
+    core_attach(life->core, &core, member_ms(self));
+    core_members_changed(self);
 }
 
 err member_assemble(struct node *self, struct life *life, const char **ret_reason)
@@ -259,9 +298,12 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
                                .now_ctx = self};
     struct startup_config startup = {
         .config = &life->config, .boot = boot, .may_ask = self->joins, .join_wire = &join};
-    TRY(reopens && !BUG(forces_again) ? boot_reopen(&life->boot, &boot, ret_reason)
-        : sim->losses                 ? losses_open(self, &startup, ret_reason)
-                                      : startup_open(&life->boot, &startup, ret_reason));
+    err e = reopens && !BUG(forces_again) ? boot_reopen(&life->boot, &boot, ret_reason)
+            : sim->losses                 ? losses_open(self, &startup, ret_reason)
+                                          : startup_open(&life->boot, &startup, ret_reason);
+    if (sim->upkeep)
+        upkeep_opened(self, e, *ret_reason);
+    TRY(e);
     if (self->id && self->id != life->boot.member_id)
         sim_fail(sim, "m%u takes itself for another", self->at);
     self->id = life->boot.member_id;
@@ -269,30 +311,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
     *ret_reason = "log and store contradict each other";
     TRY(make_replica(self, life));
     life->pins = mvcc_store_pins(life->boot.store.mvcc);
-    struct core_config core = {.replica = life->replica,
-                               .log = life->boot.log,
-                               .store = life->boot.store.storage,
-                               .revlog = life->boot.store.recovery.log,
-                               .pins = mvcc_store_pins(life->boot.store.mvcc),
-                               .fronts = life->fronts,
-                               .front_count = 1,
-                               .send = core_send,
-                               .send_snapshot = core_send_snapshot,
-                               .installed = core_installed,
-                               .probe_peers = core_probe_peers,
-                               .ask_leader = core_ask_leader,
-                               .ask_promotion = core_ask_promotion,
-                               .promoted = core_promoted,
-                               .member_replies = core_member_replies,
-                               .members_changed = core_members_changed,
-                               .view_changed = nothing,
-                               .notice = core_notice,
-                               .stopped = core_stopped,
-                               .fatal = core_fatal,
-                               .ctx = self};
-    life->fronts[0] = &life->front;
-    core_attach(life->core, &core, member_ms(self));
-    core_members_changed(self);
+    attach_core(self, life);
     streams_open(self, &boot);
     return OK;
 }

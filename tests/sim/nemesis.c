@@ -1,5 +1,6 @@
 /* What breaks, and when, by the rates that the seed has chosen (plan.c). */
 #include "sim.h"
+#include "upkeep.h"
 
 #include "base/check.h"
 #include "member_internal.h"
@@ -301,7 +302,7 @@ static void hit(struct sim *sim, enum sim_hit kind)
         hit_full(sim);
         break;
     case HIT_rot:
-        hit_rot(sim);
+        (sim->upkeep ? upkeep_rot : hit_rot)(sim);
         break;
     case HIT_move:
         hit_move(sim, member);

@@ -49,7 +49,11 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
     if (sim->plan.profile == PROFILE_links)
         ret_flags->pre_vote = ret_flags->fast_failover = true;
     if (sim->plan.change_permille)
-        ret_flags->pre_vote = true; /* as plan_more() says */
+        ret_flags->pre_vote = true;           /* as plan_more() says */
+    if (sim->plan.profile == PROFILE_scrub) { /* so that there are files of each kind */
+        ret_flags->store_segment_bytes = ret_flags->log_segment_bytes = 16384;
+        ret_flags->checkpoint_bytes = 8192;
+    }
     if (sim->plan.profile == PROFILE_churn || sim->plan.profile == PROFILE_leases) {
         /* Who writes much fills thousands of them, for which the simulated disk has no room. */
         bool much = sim->plan.think_us < 50 * MS || sim->plan.value_bytes_max > 1000;
@@ -320,6 +324,8 @@ static void nemesis_profile(struct sim *sim, struct sim_plan *plan)
         plan->profile = sim->options.profile;
     switch (plan->profile) {
     case PROFILE_churn:
+    case PROFILE_scrub: /* and upkeep_plan */
+    case PROFILE_quota:
         profile_churn(sim, plan);
         break;
     case PROFILE_even:

@@ -5,6 +5,7 @@
 #include "losses.h"
 #include "model_auth.h"
 #include "roster.h"
+#include "upkeep.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -169,6 +170,8 @@ static void end_step(struct sim *sim, unsigned step)
             restores_check_last(sim);
     } else if (step < 4) {
         clients_disarm(sim->clients); /* one alarm each time */
+        if (step == 3 && sim->upkeep)
+            upkeep_check_healed(sim);
     } else if (step == 4) {
         clients_last(sim->clients);
     } else if (step == 5) {
@@ -190,6 +193,8 @@ static void start(struct sim *sim)
         forced_plan(sim);
     if (sim->plan.profile == PROFILE_losses)
         losses_plan(sim);
+    if (sim->plan.profile == PROFILE_scrub || sim->plan.profile == PROFILE_quota)
+        upkeep_plan(sim);
     if (sim->plan.profile == PROFILE_links)
         failover_plan(sim);
     if (sim->options.restores)
@@ -282,6 +287,8 @@ static void happen(struct sim *sim, const struct event *event)
     case EVENT_LINKS:
         network_links(sim);
         failover_step(sim);
+        if (sim->upkeep)
+            upkeep_probe(sim);
         sim_at(sim, sim->now_us + LINKS_US, EVENT_LINKS, 0, 0, NULL);
         break;
     case EVENT_CALM:
@@ -313,6 +320,7 @@ static void finish(struct sim *sim)
     model_auth_free(sim->auth);
     model_free(sim->model);
     free(sim->failover);
+    free(sim->upkeep);
     free(sim->heap);
 }
 

@@ -15,6 +15,7 @@
  *     change.c    members that are added, promoted, replaced, removed
  *     forced.c    a lost majority, and --force-new-cluster
  *     losses.c    members that lose their logs, and have themselves replaced
+ *     upkeep.c    the scrub, new stores for damaged ones, and compaction before the quota fills
  *     restores.c  with --restores, instead of clients and oracle: a cluster goes back to snapshots
  *     oracle.c    what every member must agree on
  *     quorum.c    by whom it is decided
@@ -123,46 +124,49 @@
     X(left_started)       \
     X(client_gave_up)
 
-#define SIM_COUNTS(X)  \
-    X(simulated_us)    \
-    X(events)          \
-    X(boots)           \
-    X(boots_refused)   \
-    X(joins_refused)   \
-    X(elections)       \
-    X(asked_to_lead)   \
-    X(entries)         \
-    X(writes_answered) \
-    X(writes_failed)   \
-    X(writes_declined) \
-    X(writes_repeated) \
-    X(lives_checked)   \
-    X(reads_linear)    \
-    X(reads_serial)    \
-    X(reads_past)      \
-    X(compactions)     \
-    X(auth_changes)    \
-    X(writes_denied)   \
-    X(tokens_accepted) \
-    X(lists)           \
-    X(leases_asked)    \
-    X(leases_ended)    \
-    X(watch_begun)     \
-    X(watch_events)    \
-    X(watch_progress)  \
-    X(watch_compacted) \
-    X(state_compared)  \
-    X(hash_compared)   \
-    X(checkpoints)     \
-    X(cleanings)       \
-    X(overlaps)        \
-    X(forced_installs) \
-    X(self_replaced)   \
-    X(restores)        \
-    X(old_logs_left)   \
-    X(origins_refused) \
-    X(installs)        \
-    X(crash_calls)     \
+#define SIM_COUNTS(X)    \
+    X(simulated_us)      \
+    X(events)            \
+    X(boots)             \
+    X(boots_refused)     \
+    X(joins_refused)     \
+    X(elections)         \
+    X(asked_to_lead)     \
+    X(entries)           \
+    X(writes_answered)   \
+    X(writes_failed)     \
+    X(writes_declined)   \
+    X(writes_repeated)   \
+    X(lives_checked)     \
+    X(reads_linear)      \
+    X(reads_serial)      \
+    X(reads_past)        \
+    X(compactions)       \
+    X(auth_changes)      \
+    X(writes_denied)     \
+    X(tokens_accepted)   \
+    X(lists)             \
+    X(leases_asked)      \
+    X(leases_ended)      \
+    X(watch_begun)       \
+    X(watch_events)      \
+    X(watch_progress)    \
+    X(watch_compacted)   \
+    X(state_compared)    \
+    X(hash_compared)     \
+    X(checkpoints)       \
+    X(cleanings)         \
+    X(overlaps)          \
+    X(forced_installs)   \
+    X(self_replaced)     \
+    X(stores_renewed)    \
+    X(members_healed)    \
+    X(quota_compactions) \
+    X(restores)          \
+    X(old_logs_left)     \
+    X(origins_refused)   \
+    X(installs)          \
+    X(crash_calls)       \
     X(crash_points)
 
 struct sim_counts {
@@ -214,6 +218,7 @@ struct changes;
 struct failover;
 struct losses;
 struct restores;
+struct upkeep;
 struct quorum;
 struct roster;
 struct oracle;
@@ -301,6 +306,8 @@ struct sim_crash {
     X(clean)    /* compactions, checkpoints and ends come within long cleanings */              \
     X(links)    /* only if asked for: see failover.c */                                         \
     X(losses)   /* only if asked for: see losses.c */                                           \
+    X(scrub)    /* only if asked for: see upkeep.c */                                           \
+    X(quota)    /* likewise */                                                                  \
     X(forced)   /* only if asked for: see forced.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,
@@ -404,6 +411,7 @@ struct sim {
     struct failover *failover;
     struct changes *changes;   /* NULL: members stay */
     struct losses *losses;     /* NULL in other profiles */
+    struct upkeep *upkeep;     /* likewise */
     struct restores *restores; /* NULL without --restores */
     unsigned slots;            /* places that may be taken */
 };

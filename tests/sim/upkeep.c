@@ -1,0 +1,317 @@
+/* The profiles in which members look after themselves.
+ *
+ * `scrub`: bits flip and sectors go astray in every kind of file of a minority, and no operator
+ * helps. The seed's number chooses a step of the first repair, and the file call at which the
+ * process ends in it. An hour of the wall clock takes HOUR_US.
+ *  1. in the end, a member that has kept running reads all its records, and starts without damage;
+ *  2. a member that needs damaged bytes ends only if it leads, or may not ask for a store;
+ *  3. a store that was received is installed, whatever has become of the old one;
+ *  4. the damaged store is kept;
+ *  5. a member begins one repair in an hour;
+ *  6. a member whose log is damaged asks for no store;
+ *  7. nobody finds damage in sound files.
+ *
+ * `quota`: the churn profile with a small quota, and no client compacts.
+ *  8. no revision is compacted before the kept time is over, whoever leads;
+ *  9. the history is compacted. */
+#include "upkeep.h"
+
+#include "base/check.h"
+#include "datadir/condemned.h"
+#include "member_internal.h"
+
+#include <stdlib.h>
+
+#define HOUR_US       (10 * SECOND)
+#define REVISIONS_MAX 65536
+#define DRIFT_PERCENT 3
+
+enum step { STEP_ASK, STEP_STAGE, STEP_INSTALL, STEP_COUNT };
+/* More than the step makes. */
+static const uint64_t step_calls[STEP_COUNT] = {16, 150, 90};
+
+struct patient {
+    bool has_log_rot;
+    bool must_be_sound;   /* its next start finds no damage */
+    bool awaits_install;  /* its log has the record of a store that it asked for */
+    uint64_t asked_us;    /* when it last asked for a store; 0: never */
+    uint64_t asked_store; /* the index of the damaged store then */
+    uint64_t asked_life;
+};
+
+struct upkeep {
+    uint64_t scrub_interval_ms;
+    struct replica_compaction compaction;
+    bool rots_log, has_struck;
+    struct patient patients[SIM_MEMBERS_MAX];
+    int64_t revision, compacted;     /* the highest that any member has reached */
+    uint64_t made_us[REVISIONS_MAX]; /* when a member first had the revision */
+};
+
+static struct patient *patient_of(const struct node *member)
+{
+    return &member->sim->upkeep->patients[member->at];
+}
+
+/* ---- the plan -------------------------------------------------------------------------------- */
+
+static void plan_scrub(struct sim *sim)
+{
+    struct sim_plan *plan = &sim->plan;
+    sim->upkeep->scrub_interval_ms = 1000 + sim_below(sim, 5000);
+    sim->upkeep->rots_log = sim_chance(sim, 150);
+    sim->slots = plan->members = plan->members < 3 ? 3 : plan->members;
+    plan->chaos_us = 12 * SECOND + sim_below(sim, 12 * SECOND);
+    plan->calm_us = 90 * SECOND;
+    plan->clients = 1 + (unsigned)sim_below(sim, 2);
+    plan->think_us = 60 * MS + sim_below(sim, 100 * MS);
+    plan->weight_txn = 40;
+    plan->weight_compact = 2;
+    plan->release_log = true;
+    plan->change_permille = plan->relapse_permille = 0;
+    plan->piece_bytes = plan->piece_bytes ? 4096 : 0;
+    unsigned cut_ms = plan->rate_ms[HIT_cut];
+    memset(plan->rate_ms, 0, sizeof(plan->rate_ms));
+    plan->rate_ms[HIT_cut] = cut_ms;
+    plan->rate_ms[HIT_crash] = sim_chance(sim, 300) ? 6000 : 0;
+    plan->rate_ms[HIT_rot] = 1500 + (unsigned)sim_below(sim, 5000);
+}
+
+static void plan_quota(struct sim *sim)
+{
+    struct sim_plan *plan = &sim->plan;
+    sim->upkeep->compaction =
+        (struct replica_compaction){.quota_percent = 80,
+                                    .quota_bytes = 30000 + (int64_t)sim_below(sim, 100000),
+                                    .keep_ms = 300 + sim_below(sim, 4000)};
+    plan->chaos_us = 10 * SECOND + sim_below(sim, 15 * SECOND);
+    plan->weight_compact = plan->rate_ms[HIT_clock] = 0;
+    plan->rate_ms[HIT_move] = 1000 + (unsigned)sim_below(sim, 4000);
+}
+
+void upkeep_plan(struct sim *sim)
+{
+    sim->upkeep = calloc(1, sizeof(*sim->upkeep));
+    CHECK(sim->upkeep);
+    if (sim->plan.profile == PROFILE_scrub)
+        plan_scrub(sim);
+    else
+        plan_quota(sim);
+}
+
+/* ---- faults ---------------------------------------------------------------------------------- */
+
+static void strike(struct node *member, enum step step)
+{
+    struct sim *sim = member->sim;
+    uint64_t seed = sim->options.seed;
+    if (sim->upkeep->has_struck || sim->healed || seed % (STEP_COUNT + 1) != step)
+        return;
+    sim->upkeep->has_struck = true;
+    sim->counts->struck_in_repair++;
+    member->end_in = END_IN_ANY;
+    member->end_in_calls = 1 + seed / (STEP_COUNT + 1) % step_calls[step];
+    member->end_by_power = sim_chance(sim, 700);
+}
+
+/* Not the newest segment, where rot looks like a torn write. */
+static void rot_log(void *ctx)
+{
+    struct node *member = ctx;
+    const struct io_fs *fs = disk_fs(member->disk);
+    struct io_names names AUTO(io_names_done) = {0};
+    struct wal_name name;
+    int dir;
+    CHECK(err_ok(io_open(fs, IO_CWD, member->life->boot.log_dir, IO_READ | IO_DIRECTORY, 0, &dir)));
+    CHECK(err_ok(io_list(fs, dir, &names)));
+    io_close(fs, dir);
+    if (names.count < 2 || !wal_name_parse(names.names[1].text, &name))
+        return;
+    nemesis_rot(member->sim, member, names.names[0].text, true);
+    patient_of(member)->has_log_rot = member->suspect;
+}
+
+void upkeep_rot(struct sim *sim)
+{
+    static const char *const suffixes[] = {".seg", ".seg", ".seg", ".row", ".checkpoint", ".dead"};
+    struct node *member = sim->members[sim_below(sim, (sim->plan.members - 1) / 2)];
+    if (member->state != MEMBER_UP || member->installs)
+        return;
+    if (sim->upkeep->rots_log)
+        (void)member_inside(member, rot_log, member);
+    else
+        nemesis_rot(sim, member, suffixes[sim_below(sim, 6)], sim_chance(sim, 800));
+}
+
+void upkeep_probe(struct sim *sim)
+{
+    for (unsigned a = 0; a < sim->slots; a++) {
+        for (unsigned b = 0; b < sim->slots; b++) {
+            struct node *from = sim->members[a], *to = sim->members[b];
+            if (!sim->linked[a][b] || !member_runs(from) || !member_runs(to))
+                continue;
+            enum files_state files = replica_view_get(member_replica(to))->files;
+            replica_peer_files(member_replica(from), to->id, files);
+            if (files == FILES_WANT_STORE && to->installs)
+                strike(to, STEP_STAGE);
+        }
+    }
+}
+
+/* ---- starts ---------------------------------------------------------------------------------- */
+
+void upkeep_opened(struct node *member, err outcome, const char *reason)
+{
+    struct patient *patient = patient_of(member);
+    struct boot *boot = &member->life->boot;
+    struct sim *sim = member->sim;
+    if (outcome.code && patient->awaits_install)
+        sim_fail(sim, "m%u does not install the store that it asked for: %s", member->at, reason);
+    if (outcome.code)
+        return;
+    if (patient->must_be_sound && boot->store.recovery.damaged[0])
+        sim_fail(sim, "m%u has left %s damaged", member->at, boot->store.recovery.damaged);
+    bool is_kept = true;
+    if (patient->awaits_install)
+        CHECK(
+            err_ok(storage_store_there(disk_fs(member->disk), boot->store_parent,
+                                       patient->asked_store, CONDEMNED_EVIDENCE_SUFFIX, &is_kept)));
+    if (!is_kept)
+        sim_fail(sim, "m%u has not kept its damaged store", member->at);
+    sim->counts->stores_renewed += patient->awaits_install;
+    patient->awaits_install = false;
+}
+
+void upkeep_configure_replica(const struct node *member, struct replica_config *replica)
+{
+    replica->auto_repair = true;
+    replica->compaction = member->sim->upkeep->compaction;
+}
+
+/* A member reads this clock just before it marks its store. */
+static uint64_t wall_s(void *ctx)
+{
+    struct node *member = ctx;
+    strike(member, STEP_ASK);
+    return UINT64_C(1700000000) + member->sim->now_us * 3600 / HOUR_US;
+}
+
+void upkeep_configure_core(struct node *member, struct core_config *core)
+{
+    struct boot *boot = &member->life->boot;
+    core->scrub_interval_ms = member->sim->upkeep->scrub_interval_ms;
+    core->repair =
+        (struct repair_config){.is_allowed = true,
+                               .fs = disk_fs(member->disk),
+                               .data_dir = member->life->config.data_dir,
+                               .store_dir = boot_store_dir(boot, boot->store_index),
+                               .has_lost_dead_bits = boot->store.recovery.marks_refused > 0,
+                               .wall_s = wall_s,
+                               .ctx = member};
+}
+
+/* ---- checks ---------------------------------------------------------------------------------- */
+
+static void look_at_files(struct node *member, enum files_state files)
+{
+    struct patient *patient = patient_of(member);
+    struct sim *sim = member->sim;
+    uint64_t store = member->life->boot.store_index;
+    if (files != FILES_SOUND && !member->suspect)
+        sim_fail(sim, "m%u finds damage in sound files", member->at);
+    if (files != FILES_WANT_STORE || patient->asked_life == member->life_number)
+        return;
+    if (patient->has_log_rot)
+        sim_fail(sim, "m%u asks for a store, although only its log is damaged", member->at);
+    if (patient->asked_us && patient->asked_store != store &&
+        sim->now_us + HOUR_US / 3600 < patient->asked_us + HOUR_US)
+        sim_fail(sim, "m%u begins a second repair within the hour", member->at);
+    sim_say(sim, "m%u asks for a store", member->at);
+    patient->asked_us = sim->now_us;
+    patient->asked_store = store;
+    patient->asked_life = member->life_number;
+}
+
+static void look_at_history(struct node *member, int64_t compacted)
+{
+    struct sim *sim = member->sim;
+    struct upkeep *self = sim->upkeep;
+    int64_t revision = mvcc_store_revision(member->life->boot.store.mvcc);
+    CHECK(revision < REVISIONS_MAX);
+    while (self->revision < revision)
+        self->made_us[++self->revision] = sim->now_us;
+    if (compacted <= self->compacted)
+        return;
+    self->compacted = compacted;
+    sim->counts->quota_compactions++;
+    uint64_t age_ms = (sim->now_us - self->made_us[compacted]) / MS;
+    if (compacted > 1 && age_ms < self->compaction.keep_ms * (100 - DRIFT_PERCENT) / 100)
+        sim_fail(sim, "revision %lld is compacted after %llu ms, and %llu ms are to be kept",
+                 (long long)compacted, (unsigned long long)age_ms,
+                 (unsigned long long)self->compaction.keep_ms);
+}
+
+void upkeep_look(struct node *member)
+{
+    const struct replica_view *view = replica_view_get(member_replica(member));
+    look_at_files(member, view->files);
+    if (member->sim->plan.profile == PROFILE_quota)
+        look_at_history(member, view->mvcc->compact_revision);
+}
+
+void upkeep_installs(struct node *member)
+{
+    struct patient *patient = patient_of(member);
+    if (patient->asked_life != member->life_number)
+        return;
+    patient->awaits_install = true;
+    strike(member, STEP_INSTALL);
+}
+
+void upkeep_ends(struct node *member)
+{
+    const struct replica_view *view = replica_view_get(member_replica(member));
+    if (view->files != FILES_DAMAGED && view->leader_id != member->id)
+        sim_fail(member->sim, "m%u ends, although it could wait for a store", member->at);
+}
+
+static void read_all_records(void *ctx)
+{
+    struct node *member = ctx;
+    const struct mvcc_view *view = member_view_enter(member)->mvcc;
+    struct revlog_fault fault;
+    for (uint64_t seq = 1; seq <= view->seq; seq++) {
+        struct mvcc_record record;
+        (void)revlog_read(view->log, seq, &record, NULL).code; /* the log notes any damage */
+    }
+    if (revlog_is_damaged(view->log, &fault))
+        sim_fail(member->sim, "m%u has not healed: %s at %llu", member->at, fault.file,
+                 (unsigned long long)fault.offset);
+    member_view_leave(member);
+}
+
+static void check_compacted(struct sim *sim, struct node *member)
+{
+    const struct upkeep *self = sim->upkeep;
+    const struct replica_view *view = replica_view_get(member_replica(member));
+    if (!self->compacted && view->leader_id == member->id &&
+        view->size_in_use_bytes > 2 * self->compaction.quota_bytes)
+        sim_fail(sim, "m%u leads with twice its quota in use, and nothing was compacted",
+                 member->at);
+}
+
+void upkeep_check_healed(struct sim *sim)
+{
+    for (unsigned i = 0; i < sim->slots; i++) {
+        struct node *member = sim->members[i];
+        if (member->state == MEMBER_UP && sim->plan.profile == PROFILE_quota)
+            check_compacted(sim, member);
+        if (member->state != MEMBER_UP || !member->suspect || patient_of(member)->has_log_rot)
+            continue;
+        (void)member_inside(member, read_all_records, member);
+        member->suspect = false; /* all checks hold for it again */
+        patient_of(member)->must_be_sound = true;
+        sim->counts->members_healed++;
+        member_end(member, false);
+    }
+}
