@@ -29,6 +29,7 @@ import plain
 import secure
 import proxied
 import undelete
+import upkeep
 import users
 import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
@@ -45,6 +46,7 @@ MODULES = [
     archive,
     undelete,
     failover,
+    upkeep,
     availability,
     large,
     growth,
@@ -58,7 +60,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
-                "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS}
+                "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS}
 
 
 def first_line(command: list[str]) -> str:

@@ -120,6 +120,29 @@ groups:
         annotations:
           summary: "The data of member {{ $labels.server_id }} differs from the majority's."
 
+      - alert: EtcdFilesDamaged
+        expr: coracle_files_damaged{job=~".*etcd.*"} == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged files, and has not repaired itself."
+
+      - alert: EtcdFilesRepaired
+        expr: |
+          increase(coracle_store_repairs_total{job=~".*etcd.*"}[1h])
+          + increase(coracle_files_mended_total{job=~".*etcd.*"}[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired damaged files. Its disk may be failing."
+
+      - alert: EtcdScrubOverdue
+        expr: coracle_scrub_overdue{job=~".*etcd.*"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not checked all its files in time."
+
       - alert: EtcdMemberReplaced
         expr: time() - coracle_member_replaced_timestamp_seconds{job=~".*etcd.*"} < 3600
         for: 1m

@@ -241,8 +241,8 @@ X(DURATION, corrupt_check_ns, "corrupt-check-time", "0s", NULL, LIVE,
 X(DURATION, scrub_interval_ns, "scrub-interval", "24h0m0s", NULL, LIVE,
   "time in which every stored byte is read from the disk and checked; 0 is off")
 X(STR, auto_repair, "auto-repair", "store", NULL, LIVE,
-  "off; store: fetch a new store if this one is damaged; all: also rejoin under a new ID if the "
-  "log is lost or damaged")
+  "off; store: replace a damaged store by the leader's; all: also rejoin under a new ID if the "
+  "data is lost, or the log is damaged")
 X(DURATION, compact_hash_check_ns, "compact-hash-check-time", "1m0s", NULL, LIVE,
   "how often to compare hashes of compactions")
 X(INT, compaction_batch_limit, "compaction-batch-limit", "0", NULL, INERT,

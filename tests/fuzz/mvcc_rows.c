@@ -4,6 +4,7 @@
 #include "base/crc.h"
 #include "revlog/cleaning.h"
 #include "revlog/segment_format.h"
+#include "revlog/verify.h"
 
 #include <stdlib.h>
 
@@ -39,6 +40,10 @@ static void use(struct segment *segment, struct bytes dead)
         if (err_ok(segment_record_read(segment, i, &record)))
             CHECK(record.blob.len <= segment->map.len);
     }
+    struct bytes rows = segment->row_map;
+    for (size_t at = 0, len = 0; at < rows.len; at += len)
+        if (!err_ok(verify_rows_item(segment, at, bytes_skip(rows, at), &len)))
+            break;
     struct dead_file about;
     (void)!err_ok(dead_file_apply(segment, dead, &about));
     dead_words_apply(segment, 1000, dead);

@@ -5,6 +5,7 @@
 #include "base/crc.h"
 #include "revlog/segment_format.h"
 #include "revlog/segment_writer.h"
+#include "revlog/verify.h"
 
 #include <stdlib.h>
 
@@ -53,6 +54,17 @@ static void read_all(const struct segment *segment)
     }
 }
 
+/* As the scrub reads a file, here against the segment that a scan has made of the same bytes. */
+static void verify_all(const struct segment *segment, struct bytes bytes)
+{
+    struct verify_walk walk = {0};
+    size_t at = 0, len = 0;
+    while (err_ok(verify_segment_item(segment, &walk, at, bytes_skip(bytes, at), &len))) {
+        CHECK(len > 0 && len <= bytes.len - at && walk.rows <= segment_row_count(segment));
+        at += len;
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 1)
@@ -73,6 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (err_ok(e)) {
         CHECK(scan.frame_end <= len && scan.good_end <= len && scan.vouched_end <= len);
         read_all(writer.segment);
+        verify_all(writer.segment, bytes_of(bytes, len));
         segment_free(writer.segment);
         segment_writer_done(&writer);
     } else {

@@ -52,6 +52,17 @@ static void entries_read(const struct wal_replay *replay, struct bytes segment)
     }
 }
 
+/* The scrub reads record by record, and must take all that a start has taken. */
+static void records_read(struct wal_name name, struct bytes taken)
+{
+    struct wal_replay replay;
+    wal_replay_init(&replay);
+    unsigned number = 0;
+    for (size_t at = 0, len = 0; at < taken.len; at += len)
+        CHECK(err_ok(wal_replay_record(&replay, name, number++, at, bytes_skip(taken, at), &len)));
+    wal_replay_done(&replay);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 1 || size > SEGMENT_BYTES_MAX / 2)
@@ -70,6 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (err_ok(wal_replay_segment(&replay, name, bytes_of(segment, len), true, &tail))) {
         CHECK(tail.offset <= len && (!tail.cut || tail.offset + tail.cut_bytes <= len));
         entries_read(&replay, bytes_of(segment, len));
+        records_read(name, bytes_of(segment, (size_t)tail.offset));
         uint64_t last = wal_places_last_index(&replay.entries);
         memset(segment + tail.offset, 0, len - (size_t)tail.offset);
         wal_replay_done(&replay);

@@ -10,7 +10,7 @@ import sys
 
 from harness import foreign, rot
 from harness.certificates import make_certificates
-from harness.client import Client, attempt, rpc, try_post, wait_leader, wait_same, b64
+from harness.client import Client, attempt, b64, rpc, try_post, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.history import History
 from harness.membership import enable_users
@@ -216,7 +216,8 @@ def the_others_are_no_majority():
     with running() as cluster:
         away, sick, sound = cluster.members
         revision = put(sick, b"k", VALUE)
-        put(sick, b"large", bytes(1200000))
+        for _ in range(6):  # a start reads all of the newest segment
+            put(sick, b"large", bytes(1000000))
         wait_same(cluster.members)
         away.stop()
         sick.stop()  # with a checkpoint, so that no start needs the value
@@ -289,7 +290,7 @@ def beside_etcd():
 
 
 def beside_the_last_release():
-    under_a_leader_that_runs(foreign.program("coracle-8ee299e"))
+    under_a_leader_that_runs(os.path.join(foreign.program("coracle-8ee299e"), "etcd"))
 
 
 def no_false_alarm_under_churn():

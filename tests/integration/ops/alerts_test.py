@@ -16,6 +16,7 @@ import time
 import urllib.parse
 from pathlib import Path
 
+from harness import rot
 from harness.archives import Archive
 from harness.client import wait_leader
 from harness.cluster import Cluster, free_ports, http_get
@@ -177,6 +178,26 @@ def archive_stalls(cluster, archive, follower, prometheus):
         follower.kill()
 
 
+def bits_flip(cluster, prometheus):
+    follower = follower_of(cluster)
+    follower.stop()
+    follower.flags.append("--scrub-interval=2s")
+    follower.start().wait_healthy(120)
+    with prometheus.fires("EtcdScrubOverdue"):
+        follower.fault.strike("pread64", IS_SLOW, 3000, count=10**6)
+    follower.fault.clear()
+    with prometheus.fires("EtcdFilesRepaired"):
+        rot.flip(rot.store_files(follower, "*.seg")[-1], 0)
+    with prometheus.fires("EtcdFilesDamaged"):  # the second repair waits for an hour
+        path = rot.store_files(follower, "*.seg")[-1]
+        rot.flip(path, 0)
+    rot.flip(path, 0)
+    follower.stop()
+    os.unlink(os.path.join(follower.dir, "last-repair"))
+    follower.flags.pop()
+    follower.start().wait_healthy(120)
+
+
 def data_rots(cluster, prometheus):
     follower = follower_of(cluster)
     with prometheus.fires("EtcdCorruption"):
@@ -207,6 +228,7 @@ def main():
         for query in dashboard_queries():
             wait_for(functools.partial(prometheus.query, query), f"{query} has data")
         archive_stalls(cluster, archive, follower, prometheus)
+        bits_flip(cluster, prometheus)
         data_rots(cluster, prometheus)
         assert prometheus.fired == ALERTS, ALERTS - prometheus.fired
 

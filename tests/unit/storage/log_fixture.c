@@ -218,7 +218,7 @@ void completions_take(struct fixture *f)
             wal_log_batch_free(batch);
         } else if (reply->kind == WAL_LOG_FULL) {
             f->full_replies++;
-        } else {
+        } else if (reply->kind == WAL_LOG_ROOM) {
             f->room_replies++;
         }
     }

@@ -4,11 +4,14 @@ foreach name : ['log_test', 'log_files_test']
     executable(name, name + '.c', 'log_fixture.c', dependencies: [storage_dep, doubles_dep, cmocka_dep]),
     suite: 'unit')
 endforeach
+test('log-scrub', executable('log_scrub_test', 'log_scrub_test.c', 'log_fixture.c',
+  dependencies: [storage_dep, doubles_dep, cmocka_dep]), suite: 'unit')
 foreach name : [
   'store_clean_test',
   'store_crash_test',
   'store_flush_test',
   'store_race_test',
+  'store_scrub_test',
 ]
   exe = executable('stage_' + name, name + '.c', dependencies: [storage_dep, doubles_dep, cmocka_dep])
   test('stage_' + name, exe, timeout: 120,
