@@ -6,6 +6,8 @@ process_tests += [
   ['archive-history', 'ordinary', [files('history_test.py'), archive_programs, '--revisions=150', '--restores=2']],
   ['archive-history-1000', 'long-seeds', [files('history_test.py'), archive_programs], {'build': 'plain'}],
   ['archive-kills', 'long-kills', [files('kills_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
+  ['archive-bucket-mock', 'ordinary', [files('bucket_test.py'), archive_programs, 'mock'], {'fronts': 0}],
+  ['archive-bucket-seaweed', 'long-clients', [files('bucket_test.py'), archive_programs, 'seaweed']],
 ]
 foreach version : ['3.4', '3.5', '3.6', '3.7']
   process_tests += [['archive-history-etcd-' + version, 'long-versions',
