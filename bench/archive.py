@@ -78,7 +78,7 @@ def group_memory(binary: str, bench: Bench, quick: bool) -> Figures:
         member = cluster.members[0]
         fill(member, bench, 0, 50000 if quick else 1000000, 256)
         follower = follow(archive, cluster)
-        figures = {"archive_memory": follower.peak_kib() / MEGABYTE_KIB}
+        figures = {"archive_memory": follower.memory_kib("VmHWM") / MEGABYTE_KIB}
         os.rename(archive.place, archive.place + ".away")
         for _ in range(100):  # bytes that do not compress
             post(member, "kv/put", key=b"large", value=os.urandom(1 << 20))
@@ -87,7 +87,7 @@ def group_memory(binary: str, bench: Bench, quick: bool) -> Figures:
             bench.run([member], rate=2000, duration=min(AWAY_S, away_s - begin_s), warm_up=0, **PUTS)
         os.rename(archive.place + ".away", archive.place)
         follower.wait_revision(revision_of(member), timeout_s=600)
-        figures["archive_away_memory"] = follower.peak_kib() / MEGABYTE_KIB
+        figures["archive_away_memory"] = follower.memory_kib("VmHWM") / MEGABYTE_KIB
         follower.stop()
     return figures
 

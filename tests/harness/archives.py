@@ -60,9 +60,12 @@ class Follower:
             return self.metric("revision") >= revision
         wait_for(reached, lambda: "revision %d is archived; the log is\n%s" % (revision, self.log_text()), timeout_s)
 
-    def peak_kib(self):
+    def sanitized(self):
+        return self.memory_kib("VmSize") > 1 << 30
+
+    def memory_kib(self, field):
         with open("/proc/%d/status" % self.process.pid) as f:
-            return next(int(line.split()[1]) for line in f if line.startswith("VmHWM:"))
+            return next(int(line.split()[1]) for line in f if line.startswith(field + ":"))
 
     def stop(self, status=0):
         self.process.terminate()

@@ -20,6 +20,7 @@ struct verifying {
     const char *temp_dir;
     struct map read;   /* IDs of the objects that were found intact */
     struct map faults; /* hashes of the texts that were printed */
+    int64_t floor;     /* of the timeline in progress */
     bool gave_up;      /* the fault is not one of a single object */
 };
 
@@ -37,6 +38,29 @@ static bool check(struct verifying *self, err e)
     return err_ok(e);
 }
 
+/* The revision from which the bases need changes. A follower may be deleting the earlier ones. */
+static int64_t floor_of(const struct archive_names *bases)
+{
+    int64_t floor = bases->count ? INT64_MAX : 0;
+    for (size_t i = 0; i < bases->count; i++)
+        floor = bases->items[i].after < floor ? bases->items[i].after : floor;
+    return floor;
+}
+
+/* Whether a follower has pruned the base since the catalog was loaded. */
+static bool was_pruned(struct verifying *self, const struct archive_name *base)
+{
+    AUTO(archive_names_done) struct archive_names bases = {0};
+    if (archive_list(&self->reading.archive, base->timeline, ARCHIVE_BASE, &bases).code ||
+        bases.count == 0)
+        return false;
+    for (size_t i = 0; i < bases.count; i++)
+        if (bases.items[i].id == base->id || bases.items[i].last < base->last)
+            return false;
+    self->floor = floor_of(&bases);
+    return true;
+}
+
 static void verify_base(struct verifying *self, const struct archive_timeline *timeline,
                         size_t index)
 {
@@ -50,8 +74,10 @@ static void verify_base(struct verifying *self, const struct archive_timeline *t
     struct archive_path path = archive_timeline_path(timeline, base->after, goal);
     AUTO(archive_image_done) struct archive_image image;
     archive_image_init(&image, goal);
-    if (!check(self, archive_image_load(&image, archive, base, self->temp_dir)) ||
-        !check(self, archive_image_replay(&image, archive, &path, UINT64_MAX)))
+    err e = archive_image_load(&image, archive, base, self->temp_dir);
+    if (err_ok(e))
+        e = archive_image_replay(&image, archive, &path, UINT64_MAX);
+    if ((err_is(e, ERR_NOT_FOUND) && was_pruned(self, base)) || !check(self, e))
         return;
     if (image.misfit_revision)
         report(self, arena_printf(self->reading.arena,
@@ -91,15 +117,18 @@ static void verify_spans(struct verifying *self, const struct archive_timeline *
 static void verify_timeline(struct verifying *self, const struct archive_timeline *timeline)
 {
     verify_small(self, &(struct archive_name){timeline->number, ARCHIVE_START});
-    for (size_t i = 0; i < timeline->gaps.count; i++)
-        verify_small(self, &timeline->gaps.items[i]);
+    self->floor = floor_of(&timeline->bases);
     for (size_t i = 0; i < timeline->bases.count && !self->gave_up; i++)
         verify_base(self, timeline, i);
-    for (size_t i = 0; i < timeline->changes.count && !self->gave_up; i++)
-        if (!map_get(&self->read, timeline->changes.items[i].id))
-            (void)check(self,
-                        archive_replay_one(&self->reading.archive, &timeline->changes.items[i],
-                                           &(struct archive_hooks){0}));
+    for (size_t i = 0; i < timeline->gaps.count; i++)
+        if (timeline->gaps.items[i].last >= self->floor)
+            verify_small(self, &timeline->gaps.items[i]);
+    for (size_t i = 0; i < timeline->changes.count && !self->gave_up; i++) {
+        const struct archive_name *name = &timeline->changes.items[i];
+        if (name->last >= self->floor && !map_get(&self->read, name->id))
+            (void)check(
+                self, archive_replay_one(&self->reading.archive, name, &(struct archive_hooks){0}));
+    }
 }
 
 static int verify_all(struct verifying *self)

@@ -4,6 +4,7 @@
 
 The mock fails, drops and loses requests at random, and for a while refuses all.
 """
+import concurrent.futures
 import random
 import sys
 
@@ -31,6 +32,27 @@ def refuse_for_a_while(mock, followers, history):
     make_unreliable(mock)
 
 
+def verify_during(mock, archive, prune):
+    """`verify` has listed the archive, and gets its first base only after the pruning. That is no fault."""
+    held = []
+
+    def hold(request):
+        if "/bases/" in request.key and not pruned and request.headers["x-amz-security-token"]:
+            held.append(request)
+            return s3.error(503, "SlowDown")
+        return None
+
+    pruned, mock.fault = False, hold
+    reader = Archive(archive.program, PLACE, mock.settings | {"AWS_SESSION_TOKEN": "reader"})
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        verifying = pool.submit(reader.run, "verify", status=None)
+        wait_for(lambda: held, "verify asks for a base")
+        prune()
+        pruned = True
+    # On a slow machine its patience may end first.
+    assert verifying.result().returncode == 0 or "SlowDown" in verifying.result().stderr, verifying.result()
+
+
 def main(etcd, ctl, utl, program, kind):
     server = s3.Mock() if kind == "mock" else s3.Seaweed()
     tools, archive = Tools(etcd, ctl, utl), Archive(program, PLACE, server.settings)
@@ -51,9 +73,15 @@ def main(etcd, ctl, utl, program, kind):
         assert archive.spans() == [(1, "restorable", 1, history.revision)]
         check_restore(tools, archive, 25, history.ranges[25], "--rev", 25)
 
-        follower = archive.follow(cluster.endpoints(), "--base-interval=100ms", "--keep=1ms")
-        wait_for(lambda: follower.log_lines("took a base")[1:], follower.log_text)
-        follower.stop()
+        def prune():
+            follower = archive.follow(cluster.endpoints(), "--base-interval=100ms", "--keep=1ms")
+            follower.wait_for_log("took a base", count=3)
+            follower.stop()
+
+        if kind == "mock":
+            verify_during(server, archive, prune)
+        else:
+            prune()
     assert archive.spans() == [(1, "restorable", history.revision, history.revision)]
     archive.run("verify")
     check_restore(tools, archive, history.revision, history.ranges[history.revision])

@@ -1,6 +1,8 @@
 """What a follower does about gaps, other histories, old objects, a target that is away, and users.
 
-    follow_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CASE...]
+    follow_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [--etcd VERSION] [CASE...]
+
+With --etcd, the follower follows etcd.
 """
 import errno
 import os
@@ -9,6 +11,7 @@ import re
 import shutil
 import sys
 
+from harness import foreign
 from harness.archives import ALL, Archive, History, check_restore, keys_of, moment
 from harness.certificates import make_certificates
 from harness.client import Client, rpc
@@ -19,8 +22,10 @@ from harness.snapshots import Restored, Tools
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
-ETCD, CTL, UTL, BACKUP, LIBRARY = sys.argv[1:6]
+ETCD, CTL, UTL, BACKUP, LIBRARY, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
+if CASES[:1] == ["--etcd"]:
+    ETCD, CASES = foreign.etcd(CASES[1]), CASES[2:]
 MINUTE_NS = 60 * 10**9
 DAY_NS = 24 * 60 * MINUTE_NS
 
@@ -165,7 +170,7 @@ def target_away():
         follower.wait_for_log("cannot write to the archive", archive.place, "no space left")
         os.rename(archive.place, archive.place + ".away")
         disk.clear()
-        is_plain = not cluster.members[0].sanitized()
+        is_plain = not follower.sanitized()
         for _ in range(100 if is_plain else 20):
             revision = client.put(b"k", rng.randbytes(1 << 20)).header.revision
         follower.wait_for_log("cannot write to the archive", archive.place, "does not exist")
@@ -175,7 +180,7 @@ def target_away():
         os.rename(archive.place + ".away", archive.place)
         follower.wait_revision(revision)
         wait_for(lambda: follower.metric("age_seconds") < 1, "the archive is current")
-        assert not is_plain or follower.peak_kib() * 1024 <= 64e6, follower.peak_kib()
+        assert not is_plain or follower.memory_kib("VmHWM") * 1024 <= 64e6
         follower.stop()
         assert archive.spans() == [(1, "restorable", 1, revision)]
         check_restore(TOOLS, archive, revision, keys_of(client.get(**ALL)))
@@ -285,5 +290,5 @@ def wrong_arguments():
 
 if __name__ == "__main__":
     run_cases([times_and_gaps, another_history_with_the_same_id, pruning, target_away, large_revisions, leases,
-               tls_and_users, wrong_arguments], only=sys.argv[6:])
+               tls_and_users, wrong_arguments], only=CASES)
     leave()

@@ -3,6 +3,8 @@ archive_programs = [etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe]
 process_tests += [
   ['archive-kept', 'ordinary', [files('kept_test.py'), archive_programs], {'fronts': 0}],
   ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault], {'fronts': 1}],
+  ['archive-follow-etcd', 'long-versions', [files('follow_test.py'), archive_programs, disk_fault, '--etcd', '3.7'],
+    {'build': 'plain'}],
   ['archive-history', 'ordinary', [files('history_test.py'), archive_programs, '--revisions=150', '--restores=2']],
   ['archive-history-1000', 'long-seeds', [files('history_test.py'), archive_programs], {'build': 'plain'}],
   ['archive-kills', 'long-kills', [files('kills_test.py'), archive_programs, disk_fault], {'build': 'plain'}],

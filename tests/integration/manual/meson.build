@@ -5,6 +5,7 @@ process_tests += [
     {'build': 'plain', 'alone': true}],
   ['manual-guides', 'long-manual', [files('guides_test.py'), build_root], {'build': 'plain', 'alone': true}],
   ['manual-recovery', 'long-manual', [files('recovery_test.py'), build_root], {'build': 'plain', 'alone': true}],
+  ['manual-lost-site', 'long-manual', [files('lost_site_test.py'), build_root], {'build': 'plain', 'alone': true}],
   ['manual-plain-cluster', 'long-manual', [files('plain_cluster_test.py'), build_root],
     {'build': 'plain', 'alone': true}],
   ['manual-first-hours', 'long-manual', [files('first_hours_test.py')],
