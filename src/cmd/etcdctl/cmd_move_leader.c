@@ -1,5 +1,4 @@
-#include "etcdctl/cluster.h"
-#include "etcdctl/print.h"
+#include "etcdctl/member.h"
 
 #include <inttypes.h>
 
@@ -43,9 +42,12 @@ int command_run_move_leader(struct ctl *ctl, const void *options, struct strings
     uint64_t leader = 0;
     if (args.count != 1)
         return ctl_fail(CTL_BAD_ARGS, "move-leader command needs 1 argument");
-    if (!err_ok(number_parse_unsigned(args.items[0], 16, &ctl->arena, &message.targetid, &why)))
-        return ctl_fail(CTL_BAD_ARGS, "%s", why);
-    int code = leader_find(ctl, &index, &leader);
+    int code = member_id_find(ctl, args.items[0], &message.targetid, &why);
+    if (code)
+        return code;
+    if (why)
+        return ctl_fail(CTL_BAD_ARGS, "%s\nNo member has that name either.", why);
+    code = leader_find(ctl, &index, &leader);
     if (code)
         return code;
     const struct client_request request = {

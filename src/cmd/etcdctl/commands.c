@@ -17,7 +17,9 @@ static const struct command member_commands[] = {
     {.name = "add",
      .use = "member add <memberName> [options] [flags]",
      .brief = "Adds a member, and prints the settings to start it with",
-     .more = "Start the member after you have added it. Wait until it runs before you add another.",
+     .more =
+         "Start the member after you have added it. Wait until it runs before you add another.\n"
+         "With --promote the command ends when the member votes. Run it again to resume.",
      .flags = member_add_flags,
      .options_bytes = sizeof(struct member_change_options),
      .run = command_run_member_add},
@@ -32,13 +34,24 @@ static const struct command member_commands[] = {
     {.name = "promote",
      .use = "member promote <memberID> [flags]",
      .brief = "Promotes a learner to a voting member",
-     .more = "The command fails until the learner has nearly caught up with the leader.",
+     .more = "Give its name, ID or peer URL. The command fails until the learner has nearly caught "
+             "up\nwith the leader.",
      .run = command_run_member_promote},
     {.name = "remove",
      .use = "member remove <memberID> [flags]",
      .brief = "Removes a member",
-     .more = "The member stops by itself. Its data directory cannot be used again.",
+     .more = "Give its name, ID or peer URL. The member stops by itself. Its data directory cannot "
+             "be\nused again.",
      .run = command_run_member_remove},
+    {.name = "replace",
+     .use = "member replace <memberID> [options] [flags]",
+     .brief = "Replaces a lost member with a new one of the same name",
+     .more = "Give its name or ID. The command removes it, adds a learner, waits until you have "
+             "started\n"
+             "that with an empty data directory, and promotes it. Run the command again to resume.",
+     .flags = member_replace_flags,
+     .options_bytes = sizeof(struct member_change_options),
+     .run = command_run_member_replace},
     {.name = "update",
      .use = "member update <memberID> [options] [flags]",
      .brief = "Changes the peer URLs of a member",

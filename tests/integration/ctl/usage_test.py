@@ -75,13 +75,14 @@ member add x http://127.0.0.1:1 | 128 | Error: too many arguments, did you mean 
 member add x --peer-urls=y | 1 | Error: URL scheme must be http, https, unix, or unixs: y
 member remove | 128 | Error: member ID is not provided
 member remove -- -1 | 128 | Error: bad member ID arg (strconv.ParseUint: parsing "-1": invalid syntax), expecting ID in Hex
+member replace | 128 | Error: member replace needs one member's name or ID
 member update 1 | 128 | Error: member peer urls not provided
 alarm list x | 128 | Error: alarm list command accepts no arguments
 snapshot save | 128 | Error: snapshot save expects one argument <filename>
 snapshot restore | 128 | Error: snapshot restore requires exactly one argument
 snapshot status | 128 | Error: snapshot status requires exactly one argument
 completion tcsh | 1 | Error: invalid argument "tcsh" for "etcdctl completion"
-move-leader x | 128 | Error: strconv.ParseUint: parsing "x": invalid syntax
+move-leader -- -1 | 128 | Error: strconv.ParseUint: parsing "-1": invalid syntax
 downgrade enable | 128 | Error: TARGET_VERSION not provided
 user add | 128 | Error: user add command requires user name as its argument
 user add :x | 128 | Error: empty user name is not allowed
