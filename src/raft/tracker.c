@@ -120,12 +120,11 @@ static bool read_acked_of(const void *ctx, uint64_t id, uint64_t *ret_index)
 
 uint64_t raft_tracker_read_confirmed(const struct raft_tracker *self)
 {
-    if (BUG(learner_confirms_reads)) {
-        for (uint32_t i = 0; i < self->count; i++)
-            if (self->peers[i].is_learner && self->peers[i].read_acked)
-                return self->peers[i].read_acked;
-    }
-    return raft_joint_index(&self->conf, read_acked_of, self);
+    uint64_t confirmed = raft_joint_index(&self->conf, read_acked_of, self);
+    for (uint32_t i = 0; BUG(learner_confirms_reads) && i < self->count; i++)
+        if (self->peers[i].is_learner && self->peers[i].read_acked > confirmed)
+            confirmed = self->peers[i].read_acked;
+    return confirmed;
 }
 
 void raft_tracker_reset_ballots(struct raft_tracker *self)

@@ -264,7 +264,7 @@ void replica_change_members(struct replica *self, uint64_t token,
     }
     err refused = OK;
     bool adds_learner = change->kind == MEMBER_ADD && change->member.learner;
-    if (adds_learner && learners_limits_differ(self) && !BUG(limits_not_compared))
+    if (adds_learner && learners_limits_differ(self))
         refused = ERR_LEARNER_LIMITS_DIFFER;
     else if (self->settings.strict_reconfig && change->kind == MEMBER_ADD)
         refused = may_add(self, &change->member);

@@ -3,7 +3,7 @@
  * nothing is broken for good, and nothing asked for, that could leave too few healthy voters in any
  * order of that.
  *
- *     add      ask ─> start ─> joined ─> (a learner: promote)
+ *     add      ask ─> start ─> joined ─> (a learner: promote, by the operator or by itself)
  *     remove   ask ─> it stops by itself
  *     replace  the disk is lost ─> remove ─> add ─> …
  *
@@ -23,6 +23,7 @@
 #define PROJECTS_MAX 2
 #define MAYBES_MAX   4
 #define CONFIGS_PAST 3
+#define REPLICA_ASKS 8 /* for its promotion, all in vain */
 #define ASK_US       (300 * MS)
 /* Of the leader's log a learner has so much before it is promoted. */
 #define READY_PERCENT 90
@@ -41,6 +42,7 @@ struct project {
     unsigned at; /* whose */
     uint64_t id; /* who is removed, then who is added */
     bool learner, promotes, replaces, same_url;
+    enum learner_role role;
     bool asked;      /* this step's change may come true */
     bool judged;     /* that it came true was looked at */
     uint64_t floor;  /* what whom it was first asked of had applied */
@@ -95,7 +97,7 @@ static struct maybe maybe_of(const struct project *project)
     enum member_change_kind kind = project->step == STEP_REMOVE    ? MEMBER_REMOVE
                                    : project->step == STEP_PROMOTE ? MEMBER_PROMOTE
                                                                    : MEMBER_ADD;
-    return (struct maybe){kind, project->id, project->learner};
+    return (struct maybe){kind, project->id, project->learner && project->role != LEARNER_PROMOTE};
 }
 
 static size_t maybes_of(const struct changes *self, struct maybe *ret)
@@ -267,6 +269,7 @@ static void prepare(struct changes *self, struct project *project)
     struct node *member = sim->members[project->at];
     struct bytes url;
     member_renew(member, project->same_url);
+    member->role = project->role = learners_choose_role(sim, project->learner);
     url = bytes_str(member->url);
     /* As if the seconds went by faster: no two are the same. */
     member->id = project->id = member_id_added(&url, 1, UINT64_C(1700000000) + ++self->added);
@@ -304,7 +307,11 @@ static void step_add(struct changes *self, struct project *project)
     *(project->replaces ? &sim->counts->member_replaced : &sim->counts->member_added) += 1;
     member->state = MEMBER_DOWN;
     sim_at(sim, sim->now_us + sim_around(sim, 200 * MS), EVENT_BOOT, member->at, 0, NULL);
-    to_step(project, STEP_JOIN);
+    to_step(project, project->role == LEARNER_PROMOTE ? STEP_PROMOTE : STEP_JOIN);
+    if (project->role == LEARNER_PROMOTE) { /* as if asked again and again, from now on */
+        project->asked = true;
+        project->asks = 2;
+    }
 }
 
 static void step_join(struct changes *self, struct project *project)
@@ -330,7 +337,10 @@ static void step_promote(struct changes *self, struct project *project)
         to_step(project, STEP_NONE);
         return;
     }
-    ask(self, project, MEMBER_PROMOTE);
+    if (project->role == LEARNER_REPLICA && (project->asks >= REPLICA_ASKS || self->sim->healed))
+        to_step(project, STEP_NONE);
+    else if (project->role != LEARNER_PROMOTE)
+        ask(self, project, MEMBER_PROMOTE);
 }
 
 /* ---- beginning --------------------------------------------------------------------------------
@@ -497,6 +507,8 @@ static void project_step(struct changes *self, struct project *project)
 void changes_event(struct sim *sim, unsigned who)
 {
     struct changes *self = sim->changes;
+    if (sim->plan.profile == PROFILE_learners)
+        learners_step(sim);
     project_step(self, &self->projects[who]);
     if (sim_chance(sim, 300))
         project_step(self, &self->projects[(who + 1) % PROJECTS_MAX]);
@@ -507,6 +519,7 @@ void changes_event(struct sim *sim, unsigned who)
 void changes_look(struct sim *sim, const struct quorum *quorum)
 {
     struct changes *self = sim->changes;
+    learners_look(sim);
     for (unsigned i = 0; self && i < PROJECTS_MAX; i++) {
         struct project *project = &self->projects[i];
         if (project->step != STEP_PROMOTE || project->judged || !project->asked ||

@@ -55,6 +55,10 @@ static void load_config(struct node *self, struct life *life)
                           url,
                           "--listen-peer-urls",
                           url,
+                          "--join",
+                          member_join_seed(self),
+                          "--learner-role",
+                          learner_role_name(self->role),
                           self->is_forced ? "--force-new-cluster=true"
                                           : "--force-new-cluster=false",
                           self->sim->losses ? "--auto-repair=all" : "--auto-repair=store",
@@ -76,6 +80,7 @@ static void core_send(void *ctx, const struct raft_message *messages, size_t cou
         struct raft_message message = messages[i];
         if (self->flags.is_older && message.type != RAFT_MSG_PROP)
             raft_set_leader_clock_ms(&message, 0);
+        learners_sent(self, &message);
         network_send(self, &message, 1);
     }
 }
@@ -113,8 +118,11 @@ static void core_ask_leader(void *ctx, const struct replica_lease_forward *asks,
 
 static void core_ask_promotion(void *ctx, const struct replica_promote_forward *asks, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        if (asks[i].ask == PROMOTION_OWN)
+            learners_asked(ctx);
         network_ask_promotion(ctx, &asks[i]);
+    }
 }
 
 static void core_promoted(void *ctx, err outcome)
@@ -212,6 +220,7 @@ static err make_replica(struct node *self, struct life *life)
         .snapshot_entries = self->flags.snapshot_entries,
         .kept_entries = self->flags.kept_entries,
         .release_log = sim->plan.release_log,
+        .learner_role = config_learner_role(&life->config),
         .strict_reconfig = sim->plan.strict_reconfig,
         .seed = prng_next(&sim->prng),
         .now_ms = member_ms(self),

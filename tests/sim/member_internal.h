@@ -47,6 +47,8 @@ MUST err member_assemble(struct node *self, struct life *life, const char **ret_
 void member_stop(struct node *self);
 /* member_join.c: what --initial-cluster says, and who answers one that has no log yet. */
 #define JOIN_TEXT_MAX 1024
+/* For --join: the URL of a member that answers, or of any; "" if it does not join in that way. */
+const char *member_join_seed(struct node *self);
 void member_initial_cluster(struct node *self, char text[JOIN_TEXT_MAX]);
 err member_join_ask(void *ctx, enum peer_fetch_what what, struct text_list urls,
                     uint64_t timeout_ms, struct peer_fetch_result *ret_result,

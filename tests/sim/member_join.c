@@ -23,6 +23,7 @@ void member_renew(struct node *self, bool same_url)
     self->incarnation++;
     self->id = 0;
     self->joins = true;
+    self->role = LEARNER_WAIT;
     self->restarts = 0;
     self->reopens = false;
     self->state = MEMBER_ABSENT;
@@ -90,6 +91,14 @@ void member_initial_cluster(struct node *self, char text[JOIN_TEXT_MAX])
     if (!named) /* not told yet */
         (void)snprintf(text + len, JOIN_TEXT_MAX - len, "%s%s=%s", len ? "," : "", self->name,
                        self->url);
+}
+
+const char *member_join_seed(struct node *self)
+{
+    if (!self->joins || self->sim->plan.profile != PROFILE_learners)
+        return "";
+    const struct node *whom = answers(self);
+    return whom ? whom->url : self->url;
 }
 
 static struct node *at_url(const struct node *asker, const char *url)

@@ -2,7 +2,8 @@
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbrev=12'],
   input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
-  'member_boot.c', 'member_join.c', 'member_ask.c', 'forced.c', 'losses.c', 'upkeep.c', 'change.c', 'roster.c', 'quorum.c',
+  'member_boot.c', 'member_join.c', 'member_ask.c', 'forced.c', 'losses.c', 'upkeep.c', 'change.c',
+  'learners.c', 'roster.c', 'quorum.c',
   'network.c', 'failover.c', 'tls_links.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
   'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep])
@@ -20,6 +21,8 @@ foreach t : [
   ['quota', ['ordinary'], 300, ['--quiet', '--profile', 'quota', '--from', '1', '--seeds', is_plain ? '6' : '1']],
   ['quota-fresh', ['long-seeds'], 600, ['--profile', 'quota', '--fresh', '--seconds', '60']],
   ['links', ['ordinary'], 300, ['--quiet', '--profile', 'links', '--from', '1', '--seeds', is_plain ? '20' : '2']],
+  ['learners', ['ordinary'], 300, ['--quiet', '--profile', 'learners', '--from', '1', '--seeds', is_plain ? '20' : '3']],
+  ['learners-fresh', ['long-seeds'], 600, ['--profile', 'learners', '--fresh', '--seconds', '120']],
   ['restores', ['ordinary'], 300, ['--quiet', '--restores', '--from', '1', '--seeds', is_plain ? '20' : '4']],
   ['restores-fresh', ['long-seeds'], 600, ['--restores', '--fresh', '--seconds', '120']],
   ['trace', ['ordinary'], 120, ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash']],

@@ -189,6 +189,8 @@ static void start(struct sim *sim)
     nemesis_plan(sim);
     if (sim->options.crash.on)
         crash_plan(sim);
+    if (sim->plan.profile == PROFILE_learners)
+        learners_plan(sim);
     if (sim->plan.profile == PROFILE_forced)
         forced_plan(sim);
     if (sim->plan.profile == PROFILE_losses)

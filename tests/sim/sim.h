@@ -13,6 +13,7 @@
  *     snapshot.c  states on their way to members that lack what the log no longer has
  *     client.c    clients and what they may see; client_*.c: one kind of request each
  *     change.c    members that are added, promoted, replaced, removed
+ *     learners.c  --join, learners that promote themselves, read replicas
  *     forced.c    a lost majority, and --force-new-cluster
  *     losses.c    members that lose their logs, and have themselves replaced
  *     upkeep.c    the scrub, new stores for damaged ones, and compaction before the quota fills
@@ -82,6 +83,7 @@
     X(cut_flapping)       \
     X(cut_at_random)      \
     X(cut_one_link)       \
+    X(cut_with_replica)   \
     X(slow_links)         \
     X(refused)            \
     X(refused_falsely)    \
@@ -130,6 +132,7 @@
     X(boots)             \
     X(boots_refused)     \
     X(joins_refused)     \
+    X(promote_asked)     \
     X(elections)         \
     X(asked_to_lead)     \
     X(entries)           \
@@ -308,6 +311,7 @@ struct sim_crash {
     X(losses)   /* only if asked for: see losses.c */                                           \
     X(scrub)    /* only if asked for: see upkeep.c */                                           \
     X(quota)    /* likewise */                                                                  \
+    X(learners) /* only if asked for: see learners.c */                                         \
     X(forced)   /* only if asked for: see forced.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,
@@ -402,11 +406,12 @@ struct sim {
     uint64_t crash_call;    /* file calls so far */
     uint64_t settled_index; /* what all have applied at the end */
     uint64_t healed_us;
-    uint64_t jumped_us;       /* when a clock last did */
-    uint64_t rotten_ended_us; /* when a member with rotten bytes last did; 0: none */
-    uint64_t stood_us;        /* sum of all the time for which members stood still */
-    struct node *forced;      /* the last member of a lost majority; NULL: none */
-    uint64_t forced_index;    /* the entry that has left it alone; 0: none yet */
+    uint64_t jumped_us;         /* when a clock last did */
+    uint64_t rotten_ended_us;   /* when a member with rotten bytes last did; 0: none */
+    uint64_t stood_us;          /* sum of all the time for which members stood still */
+    struct node *forced;        /* the last member of a lost majority; NULL: none */
+    uint64_t forced_index;      /* the entry that has left it alone; 0: none yet */
+    uint64_t isolated_until_us; /* see learners.c; 0: nobody is */
     struct stream *streams;
     struct failover *failover;
     struct changes *changes;   /* NULL: members stay */
@@ -464,6 +469,13 @@ void changes_look(struct sim *sim, const struct quorum *quorum);
 /* Some member's disk is to be lost soon, neither of these two's. */
 void changes_lose(struct sim *sim, const struct node *but, const struct node *nor);
 void changes_check_last(struct sim *sim);
+void learners_plan(struct sim *sim);
+enum learner_role learners_choose_role(struct sim *sim, bool learner);
+void learners_step(struct sim *sim);
+/* A message leaves the member; it asks for its own promotion; a change was applied. */
+void learners_sent(struct node *member, const struct raft_message *message);
+void learners_asked(struct node *member);
+void learners_look(struct sim *sim);
 void forced_plan(struct sim *sim);
 /* A step of the operator. True while no other change of members may begin. */
 bool forced_step(struct sim *sim);
@@ -544,11 +556,13 @@ struct node {
     char name[16], url[48];
     unsigned incarnation; /* who took this place: 0 a founder, or nobody yet */
     bool joins;           /* a cluster that is there */
-    bool same_url;        /* as who was here before: taken for that by who is behind */
-    bool reopens;         /* its next life follows a received snapshot, in the same process */
-    bool has_force_flag;  /* in its settings */
-    bool is_forced;       /* its process was started with that flag */
-    unsigned restarts;    /* since it left */
+    enum learner_role role;
+    uint64_t barrier_ms, steady_since_ms; /* by its clock; see learners.c */
+    bool same_url;       /* as who was here before: taken for that by who is behind */
+    bool reopens;        /* its next life follows a received snapshot, in the same process */
+    bool has_force_flag; /* in its settings */
+    bool is_forced;      /* its process was started with that flag */
+    unsigned restarts;   /* since it left */
     enum member_state state;
     uint64_t life_number;
     struct disk *disk;
