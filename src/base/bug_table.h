@@ -49,7 +49,6 @@ X(learner_confirms_reads, "a learner's answer counts towards the quorum of a rea
 X(slow_learner_asks, "a learner asks for its promotion however long its barriers take")
 X(replica_promoted, "a read replica is promoted like any learner")
 X(unreported_promoted, "a learner is promoted before it has reported whether it is a read replica")
-X(join_trusts_seed, "--join believes the first member that knows its URLs")
 X(member_never_called,
   "a change of members is told in the pass that applies it alone: a long request behind it keeps "
   "the view back, and nobody connects to the new member")

@@ -1,6 +1,5 @@
 #include "datadir/join.h"
 
-#include "base/bug.h"
 #include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/log.h"
@@ -515,7 +514,7 @@ static bool are_enough(const struct join *self, const struct joined *joined)
         voters++;
         heard += member->id == joined->member_id || was_heard(self, joined, member->peer_urls);
     }
-    return heard > voters / 2 || (self->seeds && BUG(join_trusts_seed));
+    return heard > voters / 2;
 }
 
 static void refuse_joined(struct joined *self, err e, const char *reason)
@@ -541,8 +540,6 @@ err join_existing(const struct join *self, struct membership **ret_members, uint
     CHECK(!self->list != !self->seeds);
     struct joined joined = joined_begin(self);
     for (size_t i = 0; i < joined.url_count; i++) {
-        if (joined.members && self->seeds && BUG(join_trusts_seed))
-            break;
         /* Hurry only if the start no longer depends on the answer: a busy member may be slow. */
         bool is_needed = !joined.members || !are_enough(self, &joined);
         join_by(self, (struct text_list){joined.urls + i, 1},

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "peer/auth_report.h"
 #include "peer/fetch.h"
+#include "peer/learner_report.h"
 #include "peer/peers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -31,6 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct peer_hash hash = {0};
     if (err_ok(peer_hash_parse(in, &hash)))
         CHECK(size > 1);
+    CHECK(learner_report_read(in).role < LEARNER_ROLE_COUNT);
     CHECK(auth_report_read(in, BYTES_LIT("3.7.1")).kind != AUTH_PEER_ETCD);
     arena_done(&arena);
     return 0;

@@ -23,7 +23,7 @@ link_handover_*) kind="--profile links" ;;
 replace_*) kind="--profile losses" ;;
 scrub_* | damage* | evidence_removed | repairs_in_a_loop) kind="--profile scrub" ;;
 kept_history_compacted | young_samples_trusted) kind="--profile quota" ;;
-learner_confirms_reads | slow_learner_asks | replica_promoted | unreported_promoted | join_*)
+learner_confirms_reads | slow_learner_asks | replica_promoted | unreported_promoted)
     kind="--profile learners" ;;
 forces_again) kind="--profile forced" ;;
 held_without_end | named_term_ignored | repeated_without_promise) kind="--profile handover" ;;
