@@ -25,6 +25,7 @@ import footprint
 import growth
 import large
 import live
+import members
 import plain
 import secure
 import proxied
@@ -47,6 +48,7 @@ MODULES = [
     undelete,
     failover,
     upkeep,
+    members,
     availability,
     large,
     growth,
@@ -60,7 +62,8 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
-                "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS}
+                "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
+                *members.GROUPS}
 
 
 def first_line(command: list[str]) -> str:
