@@ -10,12 +10,16 @@ groups:
         annotations:
           summary: "Prometheus cannot reach {{ $labels.instance }}."
 
+      # A learner that is down is known by what it said last.
       - alert: EtcdMajorityDown
-        expr: sum by (job) (up{job=~".*etcd.*"}) <= count by (job) (up{job=~".*etcd.*"}) / 2
+        expr: |
+          avg by (job) (
+            up{job=~".*etcd.*"} unless on (job, instance) last_over_time(etcd_server_is_learner{job=~".*etcd.*"}[1d]) == 1
+          ) <= 0.5
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Half or more of the members of {{ $labels.job }} are down."
+          summary: "Half or more of the voters of {{ $labels.job }} are down."
 
       # Clusters of one or two members never have a member to spare.
       - alert: EtcdNoFailureTolerance
@@ -26,6 +30,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} cannot afford to lose another member."
+
+      - alert: EtcdLearnerNotPromoted
+        expr: etcd_server_is_learner{job=~".*etcd.*"} == 1 unless coracle_is_read_replica{job=~".*etcd.*"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is still a learner, and adds no redundancy."
 
       - alert: EtcdNoLeader
         expr: etcd_server_has_leader{job=~".*etcd.*"} == 0

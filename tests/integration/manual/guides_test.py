@@ -65,14 +65,23 @@ def inside_a_member(reader):
 
 def add_and_remove(reader):
     host = reader.hosts["etcd4"]
-    pack, add, start, promote = blocks("members.md", "Add a member")
+    pack, start, add = blocks("members.md", "Add a member")
     reader.run(pack)
     copy(reader.admin, "/root/etcd4.tar", host)
     reader.run(blocks("production.md", "Hand them out")[1], [host])
     reader.follow("production.md", "Configure", hosts=[host])
-    for block in add, start, promote:
+    for block in start, add:
         reader.run(block)
     enter(reader.admin, at(host) + "get /app/config --print-value-only", "blue\n", repeat=True)
+    reader.follow("members.md", "Replace a member")
+    remove(reader, host)
+    host.sh("rm -r /var/lib/etcd/member")
+    reader.follow("members.md", "Read replicas")
+    enter(reader.admin, at(host) + "get /app/config --print-value-only", "blue\n", repeat=True)
+    remove(reader, host)
+
+
+def remove(reader, host):
     reader.follow("members.md", "Remove a member")
     enter(host, "systemctl show etcd -p ActiveState --value", "inactive\n", repeat=True)
 

@@ -22,6 +22,7 @@ from harness.client import wait_leader
 from harness.cluster import Cluster, free_ports, http_get
 from harness.damage import damage_value
 from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
+from harness.membership import add_learner, remove
 from harness.programs import need
 from harness.replacing import ALL, lose_disk
 from harness.waiting import wait_for
@@ -52,6 +53,8 @@ class Prometheus:
             "scrape_configs": [
                 {"job_name": "etcd", "static_configs": [{"targets": cluster.endpoints().split(",")}]},
                 {"job_name": "coracle-archive", "static_configs": [{"targets": [follower.address]}]},
+                {"job_name": "etcd", "static_configs": [{"targets": cluster.endpoints().split(",")}],
+                 "file_sd_configs": [{"files": ["later.json"], "refresh_interval": "1s"}]},
                 {"job_name": "node", "static_configs": [{"targets": [f"127.0.0.1:{files.server_port}"]}]}]}))
         self.address = "127.0.0.1:%d" % free_ports(1)[0]
         self.process = subprocess.Popen(
@@ -196,6 +199,25 @@ def bits_flip(cluster, prometheus):
     os.unlink(os.path.join(follower.dir, "last-repair"))
     follower.flags.pop()
     follower.start().wait_healthy(120)
+def learners_come(cluster, prometheus):
+    """A voter and a read replica are half of the targets, but not of the voters."""
+    later, first = Path(cluster.dir, "later.json"), cluster.members[0]
+    with prometheus.fires("EtcdLearnerNotPromoted"):
+        learner = add_learner(cluster, "learner", first.binary, "--learner-role=wait").start()
+        later.write_text(json.dumps([{"targets": [learner.client]}]))
+    learner.stop()
+    learner.flags = ["--learner-role=replica"]
+    learner.start()
+    wait_for(lambda: prometheus.query("coracle_is_read_replica == 1"), "the replica is scraped")
+    prometheus.silent("EtcdLearnerNotPromoted")
+    learner.kill()
+    first.stop()
+    wait_for(lambda: sum(a["labels"]["alertname"] == "EtcdMemberDown" and a["state"] == "firing"
+                         for a in prometheus.active()) == 2, "both are missed")
+    assert not prometheus.query('ALERTS{alertname="EtcdMajorityDown"}')
+    first.start().wait_healthy()
+    remove(cluster, first, learner)
+    later.write_text("[]")
 
 
 def data_rots(cluster, prometheus):
@@ -229,6 +251,7 @@ def main():
             wait_for(functools.partial(prometheus.query, query), f"{query} has data")
         archive_stalls(cluster, archive, follower, prometheus)
         bits_flip(cluster, prometheus)
+        learners_come(cluster, prometheus)
         data_rots(cluster, prometheus)
         assert prometheus.fired == ALERTS, ALERTS - prometheus.fired
 
