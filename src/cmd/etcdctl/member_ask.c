@@ -75,7 +75,7 @@ struct member_status *member_ask_status(struct ctl *ctl, const Etcdserverpb__Mem
                                            : ctl->options.command_timeout_ns;
     if (!url_count || endpoint_round_begin(&other, &(struct endpoint_options){0}, &round))
         return statuses;
-    endpoint_ask_all(&round, &client_maintenance_status, &request.base);
+    endpoint_ask_all_quietly(&round, &client_maintenance_status, &request.base);
     for (unsigned i = 0; i < round.count; i++)
         take_status(&round.answers[i], members[owners[i]]->id, arena, &statuses[owners[i]]);
     return statuses;
