@@ -297,7 +297,6 @@ void life_start(struct life *self, struct front_inbox *const *fronts)
     event_log_opened(&self->boot);
     if (self->boot.evidence)
         repair_tell_done(self->boot.evidence);
-    peers_set_members(self->bridge.peers, replica_view_get(self->replica)->members);
     core_members_changed(self);
     plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->config.loop);
     core_start(self->core, &core);

@@ -51,7 +51,6 @@ class Prometheus:
         (work / "prometheus.yml").write_text(json.dumps({
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"],
             "scrape_configs": [
-                {"job_name": "etcd", "static_configs": [{"targets": cluster.endpoints().split(",")}]},
                 {"job_name": "coracle-archive", "static_configs": [{"targets": [follower.address]}]},
                 {"job_name": "etcd", "static_configs": [{"targets": cluster.endpoints().split(",")}],
                  "file_sd_configs": [{"files": ["later.json"], "refresh_interval": "1s"}]},
@@ -199,6 +198,8 @@ def bits_flip(cluster, prometheus):
     os.unlink(os.path.join(follower.dir, "last-repair"))
     follower.flags.pop()
     follower.start().wait_healthy(120)
+
+
 def learners_come(cluster, prometheus):
     """A voter and a read replica are half of the targets, but not of the voters."""
     later, first = Path(cluster.dir, "later.json"), cluster.members[0]
