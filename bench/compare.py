@@ -20,6 +20,7 @@ import sys
 import archive
 import availability
 import clients
+import emptied
 import failover
 import footprint
 import growth
@@ -49,6 +50,7 @@ MODULES = [
     failover,
     upkeep,
     members,
+    emptied,
     availability,
     large,
     growth,
@@ -63,7 +65,7 @@ LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
                 "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
-                *members.GROUPS}
+                *members.GROUPS, *emptied.GROUPS}
 
 
 def first_line(command: list[str]) -> str:

@@ -55,7 +55,7 @@ def renew_history(member):
 
 
 def is_whole(member):
-    """It votes, and a scrub that has begun since then has found nothing."""
+    """It votes, and reads the large values right."""
     assert member.alive(), member.log_tail()
     if not is_ready(member):
         return False

@@ -8,7 +8,7 @@ OTHER is a name for harness.foreign.program.
 import sys
 
 from harness import foreign
-from harness.client import Client, attempt, leader_of, rpc, wait_leader, wait_same
+from harness.client import Client, leader_of, rpc, wait_leader, wait_same
 from harness.cluster import STEADY_LEADER, Cluster
 from harness.load import Load
 from harness.replacing import ALL, WAITS, id_at, listed, lose_disk, wait_replaced
@@ -21,7 +21,7 @@ ETCD, OTHER = sys.argv[1], foreign.program(sys.argv[2])
 def make_leader(cluster, member):
     def moved():
         request = rpc.MoveLeaderRequest(targetID=Client(member).member_id())
-        attempt(Client(wait_leader(cluster.members)).call, "MoveLeader", request)
+        Client(wait_leader(cluster.members)).call("MoveLeader", request)
         return leader_of(cluster.members) is member
     wait_for(moved, "%s leads" % member.name)
 
