@@ -625,7 +625,7 @@ static err fs_free_room(void *ctx, int file, uint64_t *ret_bytes)
 
 static err fs_rmdir(void *ctx, int dir, const char *name)
 {
-    return fs_unlink(ctx, dir, name);
+    return disk_holds_names(ctx, dir, name) ? ERR_EXISTS : fs_unlink(ctx, dir, name);
 }
 
 /* ---- the disk ---------------------------------------------------------------------------------

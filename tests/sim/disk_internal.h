@@ -94,5 +94,7 @@ void disk_change_add(struct disk *self, int dir, const char *name, const char *f
 /* Between two directories, a power cut may leave both names, but never neither. */
 void disk_rename(struct disk *self, int from_dir, const char *from, int to_dir, const char *to,
                  int node);
+/* Whether the path is a directory that is not empty. */
+bool disk_holds_names(struct disk *self, int dir, const char *path);
 int disk_dir_of(struct disk *self, int dir);
 bool disk_walk(struct disk *self, int dir, const char *path, int *ret_dir, char name[NAME_BYTES]);

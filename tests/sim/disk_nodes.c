@@ -258,3 +258,15 @@ bool disk_walk(struct disk *self, int dir, const char *path, int *ret_dir, char 
     disk_name_copy(name, path);
     return true;
 }
+
+bool disk_holds_names(struct disk *self, int dir, const char *path)
+{
+    char name[NAME_BYTES];
+    int in;
+    if (!disk_walk(self, dir, path, &in, name))
+        return false;
+    struct directory *parent = self->nodes[in].directory;
+    const struct row *row = disk_row_find(parent->rows, parent->row_count, name);
+    const struct directory *found = row ? self->nodes[row->node].directory : NULL;
+    return found && found->row_count;
+}

@@ -46,9 +46,8 @@ struct host {
     struct replacement replacement; /* of its process */
     bool waits;                     /* that process lives on, between two tries to start */
     bool is_lost;                   /* until its successor starts */
-    enum loss loss;
-    size_t segments; /* that its log had then */
-    bool has_record; /* of a repair, which is less than an hour old */
+    size_t segments;                /* at least so many of its log are left */
+    bool has_record;                /* of a repair, which is less than an hour old */
     uint64_t former_id;
     struct call call;
 };
@@ -275,8 +274,7 @@ static void opened(struct node *member, struct boot *boot)
 {
     struct sim *sim = member->sim;
     struct host *host = host_of(member);
-    bool has_lost_log = host->is_lost && (host->loss == LOSS_DISK || host->loss == LOSS_LOG);
-    if (has_lost_log && boot->member_id == member->id)
+    if (host->is_lost && boot->member_id == member->id && (boot->is_new || !host->segments))
         sim_fail(sim, "m%u has lost its log, and runs under its old ID", member->at);
     if (!host->is_lost || boot->member_id == member->id)
         return;
@@ -325,6 +323,8 @@ err losses_open(struct node *member, struct startup_config *startup, const char 
 
 bool losses_excuse(const struct node *member, err e)
 {
+    if (!member->sim->losses)
+        return false;
     /* The lists that it got may all have been older than its own addition. */
     return err_is(e, ERR_AGAIN) || (err_is(e, ERR_MEMBER_NOT_FOUND) && host_of(member)->is_lost);
 }
@@ -336,6 +336,8 @@ bool losses_wants_vote(const struct node *member)
 
 void losses_look(struct node *member)
 {
+    if (!member->sim->losses)
+        return;
     /* The view is the core's own, and the file call may end the process. */
     replacement_finish(&host_of(member)->replacement, disk_fs(member->disk), DATA,
                        replica_view_get(member_replica(member)));
@@ -401,7 +403,6 @@ static void lose(struct node *member, enum loss loss)
         damage_log(member, loss);
     }
     member->suspect = host->is_lost = true;
-    host->loss = loss;
     host->segments = loss == LOSS_DISK || loss == LOSS_LOG ? 0 : 1;
 }
 

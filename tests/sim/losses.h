@@ -15,11 +15,11 @@ void losses_check_last(struct sim *sim);
 /* As the server's try to start: one round of questions if any are due, then startup_open. The
  * member may have a new ID afterwards. */
 MUST err losses_open(struct node *member, struct startup_config *startup, const char **ret_reason);
-/* Whether a start may fail so, and is to be tried again. */
+/* Whether a start may fail so, and is to be tried again. Also in other profiles. */
 bool losses_excuse(const struct node *member, err e);
 /* Also in other profiles. */
 bool losses_wants_vote(const struct node *member);
-/* After each pass. */
+/* After each pass. Also in other profiles. */
 void losses_look(struct node *member);
 
 /* In member_ask.c: a claim's barrier, or with `claim` its judgement. losses_replied answers. */

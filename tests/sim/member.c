@@ -149,10 +149,10 @@ static void boot_refused(struct node *self, struct life *life, err e, const char
 {
     struct sim *sim = self->sim;
     sim_say(sim, "m%u does not start: %s (%s)", self->at, reason, err_name(e));
-    bool asks = self->joins && (err_is(e, ERR_MISMATCH) || err_is(e, ERR_UNREACHABLE) ||
-                                (self->same_url && err_is(e, ERR_EXISTS)));
+    bool asks = losses_excuse(self, e) ||
+                (self->joins && (err_is(e, ERR_MISMATCH) || err_is(e, ERR_UNREACHABLE) ||
+                                 (self->same_url && err_is(e, ERR_EXISTS))));
     bool is_due = sim->restores && restores_refused(sim, self, e);
-    asks = asks || (sim->losses && losses_excuse(self, e));
     bool excused = asks || is_due || self->suspect || self->error_hit ||
                    disk_has_told(self->disk) || (self->full && err_is(e, ERR_DISK_FULL));
     sim->counts->joins_refused += asks;
@@ -591,8 +591,7 @@ static void pass(struct node *self)
     else
         oracle_look(sim->oracle, self);
     member_look_removed(self);
-    if (sim->losses)
-        losses_look(self);
+    losses_look(self);
     bool again = more || deadline_ms <= member_ms(self);
     uint64_t applied = member_view_enter(self)->applied_index;
     member_view_leave(self);

@@ -5,6 +5,7 @@
 
 OTHER is a name for harness.foreign.program.
 """
+import os
 import sys
 
 from harness import foreign
@@ -16,6 +17,8 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 ETCD, OTHER = sys.argv[1], foreign.program(sys.argv[2])
+if os.path.isdir(OTHER):  # a release of ours has three programs
+    OTHER = os.path.join(OTHER, "etcd")
 
 
 def make_leader(cluster, member):
