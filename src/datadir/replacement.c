@@ -150,7 +150,10 @@ bool replacement_found_damage(struct replacement *self, const struct boot *boot,
     const struct membership *members = boot->store.state ? state_members(boot->store.state) : NULL;
     if (!replacement_is_allowed(config) || boot->is_new)
         return false;
-    doubt(self, boot->cluster_id, boot->member_id, members);
+    /* The IDs in a damaged log may be the damage, unless the store has the same. Without them the
+     * member is known by its peer URLs. */
+    bool has_ids = members || boot->log_recovery.metadata.len;
+    doubt(self, has_ids ? boot->cluster_id : 0, has_ids ? boot->member_id : 0, members);
     self->cause = arena_copy_str(&self->arena, bytes_str(cause));
     self->stage = STAGE_DOUBTED;
     return true;
