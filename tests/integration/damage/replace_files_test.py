@@ -6,15 +6,17 @@
 
 EVERY runs only each n-th of the damages.
 """
+import functools
 import glob
 import itertools
 import os
 import random
+import re
 import sys
 
 from harness import rot
 from harness.client import Client, attempt, wait_leader, wait_same
-from harness.cluster import Cluster
+from harness.cluster import Cluster, http_get
 from harness.load import Load
 from harness.replacing import ALL, forget_last_repair, id_at, is_ready, listed
 from harness.verdict import leave
@@ -55,9 +57,10 @@ def renew_history(member):
 
 
 def is_whole(member):
-    """It votes, and reads the large values right."""
+    """It votes, its scrub has been through all files, and it reads the large values right."""
     assert member.alive(), member.log_tail()
-    if not is_ready(member):
+    _, page = http_get("http://%s/metrics" % member.client)
+    if not re.search(r"^coracle_scrub_rounds_total ([2-9]|\d\d)", page, re.M) or not is_ready(member):
         return False
     client = Client(member)
     for key, value in LARGE.items():
@@ -71,7 +74,7 @@ def is_whole(member):
 def main():
     rng = random.Random(SEED)
     damages = list(itertools.product(KINDS, (flip, cut, delete), ("leader", "follower")))
-    with Cluster(ETCD, 3, [ALL]) as cluster, cluster.logs_on_failure():
+    with Cluster(ETCD, 3, [ALL, "--scrub-interval=2s"]) as cluster, cluster.logs_on_failure():
         load = Load(cluster.members, threads=2, pause_s=0.05).start()
         for kind, damage, role in damages[SEED % EVERY::EVERY]:
             leader = wait_leader(cluster.members)
@@ -85,7 +88,7 @@ def main():
             damage(path, rng)
             forget_last_repair(member)
             member.start()
-            wait_for(lambda member=member: is_whole(member), lambda: "%s is whole" % path, 180)  # noqa: B023
+            wait_for(functools.partial(is_whole, member), "%s is whole after %s" % (path, damage.__name__), 120)
             members = listed(member)
             assert len(members) == 3 and not any(is_learner for _, is_learner in members.values()), members
             print(role, damage.__name__, os.path.basename(path),

@@ -86,6 +86,24 @@ def a_damaged_log_is_kept_and_a_second_repair_waits():
         assert sorted(os.listdir(sick.dir + "/member.damaged")) == sorted([old_id, new_id])
 
 
+def a_running_leader_serves_on_until_it_can_be_spared():
+    with Cluster(ETCD, 3, [ALL, "--scrub-interval=1s"]) as cluster, cluster.logs_on_failure():
+        write_precious(cluster)
+        sick = wait_leader(cluster.members)
+        away, other = (m for m in cluster.members if m is not sick)
+        old_id, process = id_at(sick, sick), sick.process
+        load = writers(cluster)
+        away.stop()
+        sick.wait_for_log("peer became inactive")
+        damage_log(segments(sick)[0])
+        sick.wait_for_log("cannot be replaced yet, and serves on", "no majority")
+        load.wait_more()
+        away.start()
+        wait_replaced(sick, old_id)
+        assert process.poll() is None and sick.log_lines("restarting to be replaced", "log is damaged")
+        load.finish(other)
+
+
 def two_of_three_are_emptied():
     """They neither change the members nor found a second history, even while the survivor is down."""
     with Cluster(ETCD, 3, [ALL]) as cluster, cluster.logs_on_failure():
@@ -253,9 +271,11 @@ def a_lone_member_keeps_its_files():
 
 
 CASES = [an_emptied_leader_whose_settings_would_found, a_damaged_log_is_kept_and_a_second_repair_waits,
-         two_of_three_are_emptied, a_copied_settings_file_evicts_nobody, a_removed_member_stays_out,
+         a_running_leader_serves_on_until_it_can_be_spared, two_of_three_are_emptied,
+         a_copied_settings_file_evicts_nobody, a_removed_member_stays_out,
          it_waits_for_a_learners_place, an_older_copy_restarts_to_be_replaced, it_resumes_after_kills,
-         with_tls_and_users, with_users_it_needs_a_certificate, a_replica_stays_a_replica, a_lone_member_keeps_its_files]
+         with_tls_and_users, with_users_it_needs_a_certificate, a_replica_stays_a_replica,
+         a_lone_member_keeps_its_files]
 
 run_cases(CASES, only=sys.argv[3:], at_once=4)
 leave(0)

@@ -1,7 +1,8 @@
 """Follows the manual on hosts of their own (harness/hosts.py), and types its `sh` blocks as they stand.
 
-A block's first line may say where it runs: `# on NAME` or `# on each member`. Without one it runs on etcd1.
-If that line goes on with `; repeat until`, the block is tried until it passes. Every command must succeed.
+A block's first line may say where it runs: `# on NAME`, `# on NAME and NAME` or `# on each member`. Without one it
+runs on etcd1. If that line goes on with `; repeat until`, the block is tried until it passes. Every command must
+succeed.
 A `text` block right after it is its whole standard output, in which `…` stands for any text within a line.
 """
 import concurrent.futures
@@ -70,7 +71,7 @@ class Reader:
         commands, output = block
         head = re.match(r"# on ([\w ]+)(; repeat until)?", commands)
         where, repeat = head.groups() if head else ("etcd1", None)
-        hosts = hosts or (self.members if where == "each member" else [self.hosts[where]])
+        hosts = hosts or (self.members if where == "each member" else [self.hosts[n] for n in where.split(" and ")])
         with concurrent.futures.ThreadPoolExecutor() as pool:
             return list(pool.map(lambda host: enter(host, commands, output, repeat), hosts))
 
