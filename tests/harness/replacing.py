@@ -1,5 +1,7 @@
 """Members that have themselves replaced under a new ID, with --auto-repair=all."""
+import contextlib
 import glob
+import http.client
 import json
 import os
 import shutil
@@ -47,13 +49,17 @@ def wait_ready(member):
 
 def wait_replaced(member, old_id):
     """Waits until the member is ready under another ID, and asserts that it votes by then."""
-    wait_for(lambda: member.log_lines(ENDS, old_id) or not member.alive(),
-             lambda: "%s is replaced; %s" % (member.name, member.cluster.log_tails()), 2 * PATIENCE_S)
+    def has_new_id():
+        assert member.alive(), "%s has ended:\n%s" % (member.name, member.log_tail())
+        with contextlib.suppress(OSError, KeyError, http.client.HTTPException):
+            return id_at(member, member) != old_id
+        return False
+    wait_for(has_new_id, lambda: "%s is replaced; %s" % (member.name, member.cluster.log_tails()), 2 * PATIENCE_S)
     wait_ready(member)
     members = listed(member)
     new_id, is_learner = members[member.peer_url]
     assert new_id != old_id and not is_learner and len(members) == len(member.cluster.members), members
-    assert not os.path.exists(member.dir + "/member/replacing")
+    wait_for(lambda: not os.path.exists(member.dir + "/member/replacing"), "the mark is gone")
     return new_id
 
 

@@ -8,14 +8,15 @@ import glob
 import os
 import shutil
 import sys
+from pathlib import Path
 
 from harness import membership, rot
 from harness.certificates import make_certificates
 from harness.client import Client, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.load import Load
-from harness.replacing import (ALL, BEGINS, WAITS, forget_last_repair, id_at, is_ready, listed, lose_disk, segments,
-                               wait_ready, wait_replaced)
+from harness.replacing import (ALL, BEGINS, ENDS, WAITS, forget_last_repair, id_at, is_ready, listed, lose_disk,
+                               segments, wait_ready, wait_replaced)
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
@@ -53,6 +54,7 @@ def an_emptied_leader_whose_settings_would_found():
         wait_for(votes, "the successor is ready", 120)
         new_id = wait_replaced(lost, old_id)
         assert lost.metric("coracle_member_replaced_timestamp_seconds") > 0
+        lost.wait_for_log(ENDS, old_id, new_id)
         assert len(lost.log_lines(BEGINS)) == 1 and not os.path.exists(lost.dir + "/member.damaged")
 
         # Its vote counts, and a plain restart keeps its ID.
@@ -138,7 +140,8 @@ def a_copied_settings_file_evicts_nobody():
         # Nor while the original is down for a moment.
         original.stop()
         copy.stop()
-        copy.start().wait_for_log(WAITS, "peer URLs do not lead", since=copy.log_size())
+        since = copy.log_size()
+        copy.start().wait_for_log(WAITS, "peer URLs do not lead", since=since)
         wait_ready(original.start())
         assert listed(original) == before and not os.path.exists(copy.dir)
 
@@ -208,9 +211,8 @@ def it_resumes_after_kills():
         damage_log(segments(sick)[0])
         sick.start().wait_for_log(BEGINS)
         sick.kill()
-        with open(sick.dir + "/member/replacing") as f:
-            has_joined = "joined" in f.read()
-        if not has_joined:
+        mark = Path(sick.dir, "member/replacing")
+        if mark.exists() and "cleared" in mark.read_text():
             sick.flags = ["--auto-repair=store"]
             sick.start().wait_exit(1)
             assert sick.log_lines("has begun to replace itself")
@@ -253,7 +255,7 @@ def a_replica_stays_a_replica():
         wait_for(lambda: membership.ids(first)[replica.peer_url][1], "the replica has published its name")
         old_id = id_at(first, replica)
         lose_disk(replica)
-        replica.start().wait_for_log("this member has been replaced")
+        replica.start().wait_for_log(ENDS)
         wait_ready(replica)
         new_id, is_learner = listed(first)[replica.peer_url]
         assert new_id != old_id and is_learner
