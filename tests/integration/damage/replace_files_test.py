@@ -8,15 +8,15 @@ EVERY runs only each n-th of the damages.
 """
 import functools
 import glob
+import http.client
 import itertools
 import os
 import random
-import re
 import sys
 
 from harness import rot
 from harness.client import Client, attempt, wait_leader, wait_same
-from harness.cluster import Cluster, http_get
+from harness.cluster import Cluster
 from harness.load import Load
 from harness.replacing import ALL, forget_last_repair, id_at, is_ready, listed
 from harness.verdict import leave
@@ -56,11 +56,17 @@ def renew_history(member):
     attempt(client.compact, put.header.revision, physical=True)
 
 
+def scrub_rounds(member):
+    try:
+        return member.metric("coracle_scrub_rounds_total")
+    except (AssertionError, http.client.HTTPException):  # it restarts, or installs a snapshot
+        return 0
+
+
 def is_whole(member):
     """It votes, its scrub has been through all files, and it reads the large values right."""
     assert member.alive(), member.log_tail()
-    _, page = http_get("http://%s/metrics" % member.client)
-    if not re.search(r"^coracle_scrub_rounds_total ([2-9]|\d\d)", page, re.M) or not is_ready(member):
+    if not is_ready(member) or scrub_rounds(member) < 2 or not is_ready(member):
         return False
     client = Client(member)
     for key, value in LARGE.items():
