@@ -20,6 +20,7 @@ import sys
 import archive
 import availability
 import clients
+import doctor
 import emptied
 import failover
 import footprint
@@ -47,6 +48,7 @@ MODULES = [
     live,
     archive,
     undelete,
+    doctor,
     failover,
     upkeep,
     members,
@@ -64,7 +66,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
-                "watches", "users", "churn", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
+                "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
                 *members.GROUPS, *emptied.GROUPS}
 
 

@@ -254,7 +254,7 @@ static enum host_clock clock_state(void)
 err host_open(struct host *self, const struct host_options *options, const char **ret_reason)
 {
     char *const *environment;
-    *self = (struct host){.facts = {.name = "this host", .clock = clock_state()}};
+    *self = (struct host){.facts = {.name = "this host", .user = "", .clock = clock_state()}};
     arena_init(&self->arena, 8192);
     arena_init(&self->config.arena, 256);
     TRY(enter(self, options, &environment, ret_reason));

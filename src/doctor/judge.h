@@ -37,6 +37,7 @@ struct host_facts {
     const char *blocked_path;       /* that the user cannot write */
     const char *untried_disk;       /* why no trial file was synced */
     const char *uncertified_url;    /* advertised to clients, and not in the certificate */
+    const char *uninvited;          /* has asked with --wait, and is not in the list */
     bool is_log_locked;             /* a member runs, whether it answers or not */
     bool has_waited;                /* --wait: the other hosts should have answered */
     enum host_clock clock;

@@ -194,10 +194,11 @@ static struct finding describe(const struct judge *self, const struct fault *fau
             .remedy =
                 "Log in as a user with the role root, or run `etcd doctor` on a member's host."};
     case DOCTORPB__OUTCOME__STARTING:
-        return (struct finding){.rule = "starting",
-                                .text = "answers that it is no member yet",
-                                .remedy =
-                                    TEXT(self, "The log of %s says what it waits for.", host)};
+        return (struct finding){
+            .rule = "starting",
+            .text = "answers that it is no member yet",
+            .remedy = TEXT(
+                self, "Check the URL's port, or read in the log of %s what it waits for.", host)};
     case DOCTORPB__OUTCOME__OPEN:
     case DOCTORPB__OUTCOME__UNTRIED:
     case _DOCTORPB__OUTCOME_IS_INT_SIZE:
@@ -240,12 +241,21 @@ static bool repeats_peer_fault(const struct fault *fault)
     return false;
 }
 
+/* The others find this host's ports closed while its member does not run, which is no news. */
+static bool is_own_absence(const struct judge *self, const struct fault *fault)
+{
+    const struct host_facts *host = self->host;
+    return fault->link->outcome == DOCTORPB__OUTCOME__REFUSED && host && !host->has_waited &&
+           !host->running && !host->is_log_locked && strcmp(fault->link->name, host->name) == 0;
+}
+
 static void judge_failed_link(const struct judge *self, const Doctorpb__Chart *from,
                               const Doctorpb__Link *link)
 {
     struct fault fault = {.link = link, .from = from, .target = charts_target(self->charts, link)};
     struct url url;
-    if (!gather(self, &fault) || !fault.sources || repeats_peer_fault(&fault))
+    if (!gather(self, &fault) || !fault.sources || repeats_peer_fault(&fault) ||
+        is_own_absence(self, &fault))
         return;
     bool has_port = parse(self, link->url, &url) && url.port;
     fault.host = link->name[0] ? link->name : has_port ? url.host : link->url;
@@ -373,7 +383,7 @@ static void judge_own_ports(const struct judge *self, const struct host_facts *h
 {
     if (host->busy_port)
         judge_say(self, FINDING_FAIL, "port-in-use", host->name,
-                  TEXT(self, "%s, and no member answers at its peer URL", host->busy_port),
+                  TEXT(self, "%s, and this member does not answer", host->busy_port),
                   "Find the process with `ss -tlnp`.");
     else if (host->planned && host->planned->has_data && !host->running && !host->is_log_locked)
         judge_say(self, host->has_waited ? FINDING_WARN : FINDING_FAIL, "stopped", host->name,

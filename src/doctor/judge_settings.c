@@ -10,13 +10,19 @@
 static void judge_start(const struct judge *self, const struct host_facts *host)
 {
     const char *correct = TEXT(self, "Correct %s.", host->source);
+    const char *permit = TEXT(self, "Give the user %s access.", host->user);
     for (size_t i = 0; i < host->refusals.count; i++)
         judge_say(self, FINDING_FAIL, "start", host->name,
-                  TEXT(self, "would not start: %s", host->refusals.items[i]), correct);
+                  TEXT(self, "would not start: %s", host->refusals.items[i]),
+                  strstr(host->refusals.items[i], "permission denied") ? permit : correct);
     for (size_t i = 0; i < host->notices.count; i++)
         judge_say(self, FINDING_WARN, "notice", host->name, host->notices.items[i], correct);
     for (size_t i = 0; i < host->unchecked.count; i++)
         judge_say(self, FINDING_UNKNOWN, "start", host->name, host->unchecked.items[i], NULL);
+    if (host->uninvited)
+        judge_say(self, FINDING_WARN, "uninvited", host->name,
+                  TEXT(self, "%s takes it for a member, and is not in its list", host->uninvited),
+                  "Set the same --initial-cluster on all members.");
     if (host->uncertified_url)
         judge_say(self, FINDING_WARN, "certificate-name", host->name,
                   TEXT(self, "--cert-file is not valid for the host of %s", host->uncertified_url),

@@ -90,6 +90,6 @@ const char *judge_upkeep(const struct judge *self)
         judge_backups(self, self->host);
     if (!told)
         return NULL;
-    return running ? "a leader, no alarm, compaction, and no certificate near its end"
-                   : "compaction, and no certificate near its end";
+    return running ? "has a leader and no alarm; history is compacted; no certificate ends soon"
+                   : "history will be compacted; no certificate ends soon";
 }

@@ -12,9 +12,10 @@
 #include <stdlib.h>
 
 #define ARENA_BLOCK_BYTES 8192
+#define NAME_BYTES_MAX    256
 #define PAUSE_MS          300
-/* A stand-in that cannot be asked counts as finished once it has not asked for so long. */
-#define QUIET_MS       (VISIT_TIMEOUT_MS + 5 * PAUSE_MS)
+/* A round in which a link is silent, with some time to spare. */
+#define ROUND_MS       (VISIT_TIMEOUT_MS + 2 * PAUSE_MS)
 #define LINGER_MS_MAX  15000
 #define WORKER_THREADS 4
 
@@ -29,9 +30,10 @@ struct stand_in {
     bool listens, is_finished;
     bool has_failed_links; /* among the charts that were collected last */
     const char *busy_port;
-    uint32_t visitors[MEMBERS_MAX]; /* checksums of their names */
+    const char *visitors[MEMBERS_MAX]; /* the names of the others that have asked */
     unsigned visitor_count;
-    uint64_t asked_ms;  /* when somebody last asked for the links */
+    /* Stand-ins that cannot be asked may need this one until then. */
+    uint64_t needed_until_ms;
     struct arena round; /* of the charts that were collected last */
 };
 
@@ -51,10 +53,17 @@ static void add_disks(void *ctx, Doctorpb__Chart *chart, struct arena *arena)
     member_chart_add_disks(chart, &self->host->config, arena);
 }
 
+static void stay_for(struct stand_in *self, uint64_t ms)
+{
+    uint64_t until_ms = io_loop_now_ms(self->loop) + ms;
+    if (until_ms > self->needed_until_ms)
+        self->needed_until_ms = until_ms;
+}
+
 static bool has_visited(const struct stand_in *self, struct bytes name)
 {
     for (unsigned i = 0; i < self->visitor_count; i++)
-        if (self->visitors[i] == crc32c(0, name))
+        if (bytes_equal(bytes_str(self->visitors[i]), name))
             return true;
     return false;
 }
@@ -70,10 +79,13 @@ static void on_request(void *conn, struct http_exchange *exchange, struct bytes 
                       BYTES_LIT("no member runs here yet; this is etcd doctor\n"));
         return;
     }
+    if (bytes_equal(visitor, bytes_str(self->host->config.name)))
+        return;
     if (bytes_equal(path, BYTES_LIT(CHART_LINKS_PATH)))
-        self->asked_ms = io_loop_now_ms(self->loop);
-    if (visitor.len && self->visitor_count < MEMBERS_MAX && !has_visited(self, visitor))
-        self->visitors[self->visitor_count++] = crc32c(0, visitor);
+        stay_for(self, ROUND_MS);
+    if (visitor.len && visitor.len <= NAME_BYTES_MAX && self->visitor_count < MEMBERS_MAX &&
+        !has_visited(self, visitor))
+        self->visitors[self->visitor_count++] = arena_copy_str(&self->host->arena, visitor);
 }
 
 static void on_call(void *conn, struct rpc_call *call)
@@ -229,13 +241,13 @@ static void learn_members(struct stand_in *self)
     }
 }
 
-/* If nothing has this host's ports, there is no use in dialling them. */
+/* If no member or stand-in has this host's ports, there is no use in dialling them. */
 static void leave_out_own(const struct stand_in *self, Doctorpb__Chart *chart, struct arena *arena)
 {
     const Doctorpb__Member *own = chart_find_listed(chart, chart);
     Doctorpb__Member **members = chart->members;
     size_t count = chart->n_members;
-    if (self->listens || self->busy_port || self->host->facts.is_log_locked)
+    if (self->listens || self->host->facts.running || self->host->facts.is_log_locked)
         return;
     chart->n_members = 0;
     for (size_t i = 0; i < count; i++)
@@ -323,6 +335,8 @@ static const char *missing_names(struct stand_in *self, const struct charts *cha
 {
     const Doctorpb__Chart *expected = self->host->expected;
     const char *names = "";
+    if (self->listens && expected->n_members <= 1 && self->visitor_count == 0)
+        return "any other host, though the settings name none";
     for (size_t i = 0; i < expected->n_members; i++) {
         const Doctorpb__Link to = {.member_id = expected->members[i]->id,
                                    .name = chart_member_name(expected->members[i], &self->round)};
@@ -330,6 +344,21 @@ static const char *missing_names(struct stand_in *self, const struct charts *cha
             names = arena_printf(&self->round, "%s%s%.64s", names, names[0] ? ", " : "", to.name);
     }
     return names;
+}
+
+/* A visitor that counts this host among its members, and is not counted here. NULL: none. */
+static const char *find_uninvited(const struct stand_in *self)
+{
+    const Doctorpb__Chart *expected = self->host->expected;
+    for (unsigned v = 0; v < self->visitor_count; v++) {
+        size_t i = 0;
+        while (i < expected->n_members && expected->members[i]->name[0] &&
+               strcmp(expected->members[i]->name, self->visitors[v]) != 0)
+            i++;
+        if (i == expected->n_members && i > 0)
+            return self->visitors[v];
+    }
+    return NULL;
 }
 
 static bool has_failed_link(const struct charts *charts)
@@ -355,6 +384,8 @@ static void collect_until(struct stand_in *self, uint64_t end_ms,
             io_loop_now_ms(self->loop) >= end_ms)
             return;
         were_all_there = !missing[0];
+        stay_for(self,
+                 2 * ROUND_MS); /* the others notice this host, and then take one more round */
         if (missing[0] && crc32c(0, bytes_str(missing)) != told)
             waiting(findings_tame(&self->round, missing));
         told = crc32c(0, bytes_str(missing));
@@ -386,6 +417,7 @@ void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(c
     if (!facts->running && !facts->is_log_locked)
         facts->busy_port = self->busy_port;
     collect_until(self, wait_ms && host->may_dial ? end_ms : 0, waiting, ret_charts);
+    facts->uninvited = find_uninvited(self);
 }
 
 static bool is_needed(struct stand_in *self)
@@ -397,7 +429,8 @@ static bool is_needed(struct stand_in *self)
     for (size_t i = 1; i < found.n_charts; i++)
         if (found.charts[i]->kind == DOCTORPB__KIND__STAND_IN && !found.charts[i]->is_finished)
             return true;
-    return self->has_failed_links && io_loop_now_ms(self->loop) < self->asked_ms + QUIET_MS;
+    return (self->has_failed_links || find_uninvited(self)) &&
+           io_loop_now_ms(self->loop) < self->needed_until_ms;
 }
 
 void stand_in_linger(struct stand_in *self)

@@ -9,23 +9,23 @@ import os
 import re
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import threading
+import urllib.request
 
 from harness.certificates import make_certificates
 from harness.cluster import Cluster, debian_etcd, free_ports, http_get
-from harness.membership import enable_users
+from harness.findings import Report
+from harness.membership import Seeded, add, enable_users, new_member, remove, wait_voter
 from harness.programs import clean_environment, etcdctl, run
 from harness.verdict import run_cases, skip_part
 from harness.waiting import PATIENCE_S, wait_for
 
-from reports import Report
-
 ETCD, ETCDCTL, ETCDUTL, SOUND_HOST = map(os.path.abspath, sys.argv[1:5])
 SOUND = {"LD_PRELOAD": SOUND_HOST, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
-# A starved machine makes slow links, which the long timeout excuses.
-FLAGS = ["--auto-compaction-retention=1h", "--heartbeat-interval=100", "--election-timeout=2000"]
+FLAGS = ["--auto-compaction-retention=1h", "--election-timeout=2000"]
 SUBJECTS = ["settings", "ports", "agreement", "clocks", "disk", "upkeep"]
 
 
@@ -70,7 +70,7 @@ def files_below(folder):
 
 
 def all_wait(members):
-    """Runs `etcd doctor --wait` for each at once. Returns the reports if all is well."""
+    """Runs `etcd doctor --wait` for each at once."""
     with concurrent.futures.ThreadPoolExecutor(len(members)) as pool:
         return list(pool.map(lambda member: on_host(member, "--wait", "100s"), members))
 
@@ -128,6 +128,18 @@ def a_stand_in_is_no_member():
     cluster.stop()
 
 
+def peer_page(member, certificates, name, path):
+    """As http_get, with the certificate of that name."""
+    context = ssl.create_default_context(cafile=os.path.join(certificates, "peer-ca.crt"))
+    if name:
+        context.load_cert_chain(*(os.path.join(certificates, name + suffix) for suffix in (".crt", ".key")))
+    try:
+        with urllib.request.urlopen(member.peer_url + path, timeout=PATIENCE_S, context=context) as answer:
+            return answer.status, answer.read().decode()
+    except OSError as e:
+        return getattr(e, "code", 0), str(e)
+
+
 def with_tls_and_users():
     certificates = make_certificates(ETCDUTL)
     key = os.path.join(certificates, "member.key")
@@ -142,6 +154,13 @@ def with_tls_and_users():
         for login, reason in (([], "user name is empty"), (["--user=guest:guest"], "permission denied")):
             report = until(lambda: as_client(first, *login), lambda report: report.has("fail", "denied", reason))
             assert not report.of("ok"), report
+        # The pages are on the peer port alone, and there only for the holders of a member's certificate.
+        for path in ("/doctor", "/doctor/links"):
+            assert http_get("http://" + first.client + path)[0] in (401, 404)
+            for name, status in ((None, 0), ("root", 0), ("member-peer", 200)):
+                assert peer_page(first, certificates, name, path)[0] == status, (name, path)
+        page = peer_page(first, certificates, "member-peer", "/doctor/links")[1]
+        assert re.search(r'"jwt ES256 key [0-9a-f]{8}"', page) and certificates not in page, page
 
 
 def with_ipv6_and_automatic_tls():
@@ -175,6 +194,27 @@ def settings_that_differ():
         until(lambda: on_host(odd), lambda report: report.has("warn", "restart", "--max-request-bytes 1000000"))
         first.stop()
         assert len(first.log_lines("different settings")) == 1
+
+
+def after_members_have_changed():
+    """The member list counts, and not the settings of the first start."""
+    cluster = new_cluster(flags=["--strict-reconfig-check=false"])
+    first, _, last = cluster.members
+    founders = cluster.initial_cluster()
+    cluster.initial_cluster = lambda: founders
+    with cluster:
+        new = new_member(cluster, "new", ETCD, Seeded)
+        new.environment = SOUND
+        until(lambda: on_host(new), lambda report: report.has("fail", "join", "etcdctl member add"))
+        remove(cluster, first, last)
+        last.may_exit(0, 1).finish()
+        add(cluster, first, new, "--learner")
+        until(lambda: as_client(first), lambda report: report.has("fail", "refused", "has never run"))
+        until(lambda: on_host(new), lambda report: not report.of("fail"))
+        wait_voter(new.start())
+        until(lambda: on_host(first), all_is_well)
+        first.stop()
+        until(lambda: on_host(first), lambda report: [f["rule"] for f in report.complaints()] == ["stopped"])
 
 
 def beside_etcd():
@@ -220,7 +260,8 @@ def a_stranger_at_a_peer_url():
         Stranger.body = json.dumps({"version": "3.7.0", "name": "a\x1b[2J\nfail\u202e", "client_urls": [url],
                                     "members": [{"name": "x", "peer_urls": [url]}]}).encode()
         until(lambda: on_host(ours), lambda report: report.has("fail", "wrong-member", "named a?[2J?fail?"))
-        for Stranger.body in (b"<html>", b"{}", b"[" * 100000, b" " * 2000000):
+        for body in (b"<html>", b"{}", b"[" * 100000, b" " * 2000000):
+            Stranger.body = body
             until(lambda: on_host(ours), lambda report: report.has("fail", "stranger"))
         elsewhere.setblocking(False)
         try:
@@ -242,4 +283,5 @@ def wrong_use():
 
 if __name__ == "__main__":
     run_cases([sound_before_and_after_the_start, a_stand_in_is_no_member, with_tls_and_users, with_ipv6_and_automatic_tls,
-               settings_that_differ, beside_etcd, a_stranger_at_a_peer_url, wrong_use], only=sys.argv[5:], at_once=3)
+               settings_that_differ, after_members_have_changed, beside_etcd, a_stranger_at_a_peer_url, wrong_use],
+              only=sys.argv[5:], at_once=3)

@@ -40,7 +40,7 @@ def lost_password(reader):
 
 def main(build):
     with installed(build, spare="192.168.0.14") as reader:
-        reader.follow("cluster.md", "Configure and start", "Check", "Use")
+        reader.follow("cluster.md", "Configure", "Check the hosts", "Start", "Check", "Use")
         reader.follow("v2.md", "The API of etcd 2")
         discovery(reader.hosts["spare"])
         backups(reader)

@@ -91,7 +91,7 @@ class Reader:
     def set_up_production(self):
         self.follow("production.md", "Make certificates")
         self.hand_out_certificates()
-        self.follow("production.md", "Configure", "Start", "Check", "Add users", "Turn on backups")
+        self.follow("production.md", "Configure", "Check the hosts", "Start", "Check", "Add users", "Turn on backups")
 
 
 @contextlib.contextmanager

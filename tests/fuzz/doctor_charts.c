@@ -1,0 +1,39 @@
+/* Charts as members might send them, one a line, judged together. The same bytes also serve as
+ * etcd's metrics and as a file of settings. */
+#include "base/check.h"
+#include "doctor/etcd_metrics.h"
+#include "doctor/judge.h"
+#include "doctor/settings_file.h"
+#include "wire/utf8.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena AUTO(arena_done) arena;
+    struct buf AUTO(buf_done) out = {0};
+    struct charts charts = {0};
+    struct findings findings = {.arena = &arena};
+    struct bytes in = bytes_of(data, size);
+    arena_init(&arena, 4096);
+    for (struct bytes rest = in; rest.len;) {
+        const uint8_t *end = memchr(rest.data, '\n', rest.len);
+        struct bytes line = bytes_of(rest.data, end ? (size_t)(end - rest.data) : rest.len);
+        Doctorpb__Chart *chart;
+        if (err_ok(chart_parse(line, &arena, &chart)))
+            (void)charts_add(&charts, chart);
+        rest = bytes_skip(rest, line.len + (end != NULL));
+    }
+    if (charts.count)
+        etcd_metrics_read(charts.items[0], in, &arena);
+    doctor_judge(&charts, NULL, &findings);
+    CHECK(err_ok(findings_put_text(&findings, &out)) && utf8_valid(buf_bytes(&out)));
+    size_t lines = 0;
+    for (size_t i = 0; i < out.len; i++) {
+        CHECK(out.data[i] >= ' ' || out.data[i] == '\n');
+        lines += out.data[i] == '\n';
+    }
+    CHECK(lines == findings.count);
+    for (char **variable = settings_file_parse(in, &arena); *variable; variable++)
+        CHECK(strchr(*variable, '='));
+    return 0;
+}

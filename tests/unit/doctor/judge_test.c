@@ -1,0 +1,634 @@
+/* Each rule of the doctor, on a sound cluster of three with one thing changed. */
+#include "base/units.h"
+#include "doctor/judge.h"
+
+#include <fnmatch.h>
+#include <linux/magic.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define COUNT 3
+#define GIB   (INT64_C(1) << 30)
+#define DAY_S INT64_C(86400)
+
+#define OUTCOME(name) DOCTORPB__OUTCOME__##name
+
+static struct arena arena;
+static Doctorpb__Chart *m[COUNT + 1]; /* m[1] is etcd1; m[0] is etcdctl. NULL: not heard of */
+static struct host_facts *host;
+
+static char *url_of(unsigned number, unsigned port)
+{
+    return arena_printf(&arena, "http://10.0.0.%u:%u", number, port);
+}
+
+static void set(Doctorpb__Chart *chart, char *flag, char *value)
+{
+    Doctorpb__Setting *setting = NULL;
+    for (size_t i = 0; i < chart->n_settings; i++)
+        if (strcmp(chart->settings[i]->flag, flag) == 0)
+            setting = chart->settings[i];
+    if (!setting)
+        CHART_ADD(&arena, chart, settings, setting = CHART_NEW(&arena, Setting, setting));
+    setting->flag = flag;
+    setting->value = value;
+}
+
+static Doctorpb__Link *add_link(Doctorpb__Chart *chart, unsigned to, unsigned port)
+{
+    Doctorpb__Link *link = CHART_NEW(&arena, Link, link);
+    link->url = url_of(to, port);
+    link->is_peer = port != 2379;
+    link->name = arena_printf(&arena, "etcd%u", to);
+    link->member_id = to;
+    CHART_ADD(&arena, chart, links, link);
+    return link;
+}
+
+static void add_member(Doctorpb__Chart *chart, unsigned number)
+{
+    Doctorpb__Member *member = CHART_NEW(&arena, Member, member);
+    member->id = number;
+    member->name = arena_printf(&arena, "etcd%u", number);
+    CHART_ADD(&arena, member, peer_urls, url_of(number, 2380));
+    CHART_ADD(&arena, member, client_urls, url_of(number, 2379));
+    CHART_ADD(&arena, chart, members, member);
+}
+
+static Doctorpb__Chart *sound_member(unsigned number)
+{
+    Doctorpb__Chart *chart = CHART_NEW(&arena, Chart, chart);
+    chart->name = arena_printf(&arena, "etcd%u", number);
+    chart->member_id = number;
+    chart->cluster_id = 7;
+    chart->version = "3.7.1";
+    chart->initial_cluster = "the list";
+    chart->token_fingerprint = "01";
+    chart->has_data = chart->is_examined = true;
+    chart->quota_bytes = 2 * GIB;
+    CHART_ADD(&arena, chart, peer_urls, url_of(number, 2380));
+    CHART_ADD(&arena, chart, listen_peer_urls, url_of(number, 2380));
+    CHART_ADD(&arena, chart, client_urls, url_of(number, 2379));
+    CHART_ADD(&arena, chart, listen_client_urls, "http://0.0.0.0:2379");
+    set(chart, "election-timeout", "1000");
+    set(chart, "auth-token", "simple");
+    for (unsigned other = 1; other <= COUNT; other++) {
+        add_member(chart, other);
+        (void)add_link(chart, other, 2380);
+        (void)add_link(chart, other, 2379);
+    }
+    CHART_ADD(&arena, chart, disks, CHART_NEW(&arena, Disk, disk));
+    *chart->disks[0] =
+        (Doctorpb__Disk){chart->disks[0]->base, "data-dir", EXT4_SUPER_MAGIC, 9 * GIB};
+    chart->syncs = CHART_NEW(&arena, Syncs, syncs);
+    chart->syncs->count = 1000;
+    chart->syncs->slow_ms = 16;
+    return chart;
+}
+
+static int set_up(void **state)
+{
+    arena_init(&arena, 4096);
+    host = NULL;
+    m[0] = CHART_NEW(&arena, Chart, chart);
+    m[0]->kind = DOCTORPB__KIND__CLIENT;
+    m[0]->name = "etcdctl";
+    m[0]->is_examined = true;
+    for (unsigned number = 1; number <= COUNT; number++) {
+        m[number] = sound_member(number);
+        (void)add_link(m[0], number, 2379);
+    }
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    arena_done(&arena);
+    return 0;
+}
+
+static void start_over(void)
+{
+    (void)tear_down(NULL);
+    (void)set_up(NULL);
+}
+
+/* As `etcd doctor` on etcd1. */
+static void sit_on_host(void)
+{
+    m[0] = NULL;
+    host = ARENA_NEW(&arena, struct host_facts);
+    *host = (struct host_facts){.name = "etcd1",
+                                .source = "etcd.conf",
+                                .user = "etcd",
+                                .planned = sound_member(1),
+                                .running = m[1],
+                                .clock = HOST_CLOCK_SYNCHRONISED};
+}
+
+static void make_stand_in(Doctorpb__Chart *chart)
+{
+    chart->kind = DOCTORPB__KIND__STAND_IN;
+    chart->has_data = false;
+}
+
+static Doctorpb__Link *link_of(unsigned from, unsigned to, unsigned port)
+{
+    for (size_t i = 0; i < m[from]->n_links; i++)
+        if (strcmp(m[from]->links[i]->url, url_of(to, port)) == 0)
+            return m[from]->links[i];
+    fail();
+    return NULL;
+}
+
+static void fail_all_links(unsigned to, unsigned port, Doctorpb__Outcome outcome)
+{
+    for (unsigned from = port == 2379 ? 0 : 1; from <= COUNT; from++)
+        if (m[from])
+            link_of(from, to, port)->outcome = outcome;
+}
+
+/* The lines that are not `ok`, each as "LEVEL RULE: SUBJECT  TEXT. REMEDY". */
+static const char *verdict(void)
+{
+    static const char *const levels[] = {"ok", "unknown", "warn", "fail"};
+    struct charts charts = {0};
+    struct findings findings = {.arena = &arena};
+    const char *text = "";
+    for (unsigned i = 0; i <= COUNT; i++)
+        if (m[i])
+            assert_non_null(charts_add(&charts, m[i]));
+    doctor_judge(&charts, host, &findings);
+    for (size_t i = 0; i < findings.count; i++) {
+        const struct finding *f = findings.items[i];
+        if (f->level != FINDING_OK)
+            text = arena_printf(&arena, "%s%s %s: %s  %s. %s\n", text, levels[f->level], f->rule,
+                                f->subject, f->text, f->remedy);
+    }
+    return text;
+}
+
+/* The verdict has exactly these lines. A `*` stands for any text. */
+static void expect_at(const char *pattern, int line)
+{
+    const char *text = verdict();
+    size_t lines = 0;
+    for (const char *at = text; *at; at++)
+        lines += *at == '\n';
+    for (const char *at = pattern; *at; at++)
+        lines -= *at == '\n';
+    if (lines != 0 || fnmatch(pattern, text, 0) != 0)
+        fail_msg("line %d expects\n%sand the doctor says\n%s", line, pattern, text);
+}
+#define EXPECT(pattern) expect_at((pattern), __LINE__)
+
+/* ── Settings ───────────────────────────────────────────────────────────────────────────────── */
+
+static void a_sound_cluster_has_no_finding(void **state)
+{
+    EXPECT("");
+    sit_on_host();
+    EXPECT("");
+    for (unsigned i = 1; i <= COUNT; i++)
+        make_stand_in(m[i]);
+    host->planned = m[1];
+    host->running = NULL;
+    EXPECT("");
+}
+
+static void nothing_known_is_not_ok(void **state)
+{
+    m[1] = m[2] = m[3] = NULL;
+    m[0]->n_links = 0;
+    EXPECT(
+        "unknown settings: *\nunknown ports: *\nunknown agreement: *\nunknown clocks: *\n"
+        "unknown disk: *\nunknown upkeep: *\n");
+}
+
+static void the_checks_of_a_start_are_told(void **state)
+{
+    sit_on_host();
+    host->refusals = (struct host_notes){{"no", "open a.key: permission denied"}, 2};
+    host->notices = (struct host_notes){{"ETCD_X is no setting"}, 1};
+    host->unchecked = (struct host_notes){{"not now"}, 1};
+    host->uncertified_url = "https://a:2379";
+    host->uninvited = "etcd9";
+    EXPECT(
+        "fail start: etcd1  would not start: no. Correct etcd.conf.\n"
+        "fail start: *a.key*the user etcd*\nwarn notice: *ETCD_X*\nunknown start: *not now*\n"
+        "warn uninvited: *etcd9*\nwarn certificate-name: *https://a:2379*\n");
+}
+
+static void a_changed_file_needs_a_restart(void **state)
+{
+    sit_on_host();
+    for (unsigned i = 1; i <= COUNT; i++)
+        set(m[i], "election-timeout", "900");
+    EXPECT("warn restart: etcd1  runs with --election-timeout 900, and the settings say 1000*\n");
+}
+
+static void advertised_urls_must_leave_the_host(void **state)
+{
+    m[2]->client_urls[0] = "http://0.0.0.0:2379";
+    EXPECT("warn advertised: etcd2  tells clients to dial http://0.0.0.0:2379*\n");
+    CHART_ADD(&arena, m[2], client_urls, url_of(2, 2379));
+    EXPECT("");
+    m[3]->peer_urls[0] = m[3]->listen_peer_urls[0] = "http://localhost:2380";
+    EXPECT("fail advertised: etcd3  tells members*\n");
+}
+
+static void risky_flags_are_named(void **state)
+{
+    m[1]->skips_syncs = m[2]->forces_new_cluster = true;
+    EXPECT("warn no-fsync: etcd1 *\nwarn force-new-cluster: etcd2 *\n");
+}
+
+static void voters_are_counted_without_learners(void **state)
+{
+    m[1]->members[2]->is_learner = true;
+    EXPECT("warn even-voters: cluster  2 voters*\n");
+    start_over();
+    m[1]->members[2]->name = "etcd2";
+    EXPECT("warn same-name: etcd2  is the name of both 2 and 3*\n");
+}
+
+static void a_member_without_data_must_be_expected(void **state)
+{
+    make_stand_in(m[3]);
+    EXPECT("fail lost-data: etcd3 *\n");
+    m[1]->members[2]->n_client_urls = 0; /* a founder that comes late */
+    EXPECT("");
+    m[1]->members[2]->name = "";
+    EXPECT("fail join: etcd3  was added*existing*\n");
+    m[3]->joins = true;
+    EXPECT("");
+    m[3]->n_members = 2;
+    EXPECT("fail join: etcd3  --initial-cluster names 2 members, and the cluster has 3*\n");
+    m[1]->members[2]->peer_urls[0] = url_of(9, 2380);
+    EXPECT("fail join: etcd3 *member add*\n");
+    make_stand_in(m[1]);
+    make_stand_in(m[2]);
+    EXPECT("fail join: etcd3  wants to join, and no running member answers*\n");
+}
+
+/* ── Ports ──────────────────────────────────────────────────────────────────────────────────── */
+
+static void a_one_way_drop_names_its_direction(void **state)
+{
+    link_of(2, 3, 2380)->outcome = OUTCOME(SILENT);
+    EXPECT(
+        "fail silent: etcd2 → etcd3:2380  no answer in 2 s; it is open to etcd1; the way back "
+        "works. Let etcd2 through*\n");
+    link_of(1, 3, 2380)->outcome = OUTCOME(SILENT);
+    EXPECT(
+        "fail silent: etcd1, etcd2 → etcd3:2380  no answer in 2 s; the way back works. Open "
+        "port 2380 on etcd3.\n");
+    link_of(3, 2, 2380)->outcome = OUTCOME(SILENT);
+    EXPECT(
+        "fail silent: etcd1, etcd2 → etcd3:2380  no answer in 2 s. *\n"
+        "fail silent: etcd3 → etcd2:2380  no answer in 2 s; it is open to etcd1. *\n");
+}
+
+static void each_outcome_has_its_remedy(void **state)
+{
+    static const struct {
+        Doctorpb__Outcome outcome;
+        char *detail;
+        const char *pattern;
+    } rows[] = {
+        {OUTCOME(REFUSED), "", "fail refused: *Check the listen URLs of etcd3*\n"},
+        {OUTCOME(NO_ROUTE), "", "fail no-route: *Open port 2380*\n"},
+        {OUTCOME(NO_NAME), "", "fail no-name: */etc/hosts*\n"},
+        {OUTCOME(TLS), "certificate is valid for a, not b", "fail tls: *Give etcd3 a cert*\n"},
+        {OUTCOME(TLS), "signed by unknown authority", "fail tls: *one authority*\n"},
+        {OUTCOME(TLS), "certificate has expired", "fail tls: *Renew*\n"},
+        {OUTCOME(TLS), "use http://", "fail tls: *same scheme*\n"},
+        {OUTCOME(TLS), "else", "fail tls: *security.md*\n"},
+        {OUTCOME(CLOSED), "", "fail closed: *https*\n"},
+        {OUTCOME(MUTE), "", "fail mute: *frozen*\n"},
+        {OUTCOME(STRANGER), "status 404", "fail stranger: *status 404*\n"},
+        {OUTCOME(DENIED), "permission denied", "fail denied: *role root*\n"},
+        {OUTCOME(STARTING), "", "fail starting: *\n"},
+        {OUTCOME(UNTRIED), "no descriptor", "unknown untried: *no descriptor*\n"},
+        {99, "", "unknown untried: *\n"}, /* of a later release */
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        fail_all_links(3, 2380, rows[i].outcome);
+        link_of(1, 3, 2380)->detail = link_of(2, 3, 2380)->detail = rows[i].detail;
+        EXPECT(rows[i].pattern);
+    }
+}
+
+static void a_member_need_not_reach_itself(void **state)
+{
+    link_of(3, 3, 2380)->outcome = link_of(3, 3, 2379)->outcome = OUTCOME(SILENT);
+    EXPECT("");
+}
+
+static void a_second_peer_url_is_a_spare(void **state)
+{
+    add_link(m[1], 3, 2390)->outcome = OUTCOME(REFUSED);
+    EXPECT("warn refused: etcd1 → etcd3:2390 *\n");
+}
+
+static void a_client_port_fails_once_its_user_cannot_reach_it(void **state)
+{
+    link_of(0, 3, 2379)->outcome = OUTCOME(SILENT);
+    EXPECT("warn silent: etcdctl → etcd3:2379 *open to etcd1, etcd2*\n");
+    link_of(0, 3, 2379)->is_given = true;
+    EXPECT("fail silent: *\n");
+    link_of(0, 3, 2379)->is_given = false;
+    fail_all_links(3, 2379, OUTCOME(SILENT));
+    EXPECT("fail silent: etcd1, etcd2, etcdctl → etcd3:2379 *\n");
+}
+
+static void a_member_that_is_down_takes_one_line(void **state)
+{
+    m[3] = NULL;
+    fail_all_links(3, 2380, OUTCOME(REFUSED));
+    fail_all_links(3, 2379, OUTCOME(REFUSED));
+    EXPECT(
+        "fail refused: etcd1, etcd2 → etcd3:2380 *Start the member*\nunknown unheard: etcd3 *\n");
+    m[1]->members[2]->name = "";
+    EXPECT("fail refused: *`etcdctl member remove 3`*\nunknown unheard: 3 *\n");
+}
+
+static void nothing_listens_before_the_first_start(void **state)
+{
+    sit_on_host();
+    make_stand_in(m[1]);
+    *host = (struct host_facts){.name = "etcd1", .planned = m[1], .clock = host->clock};
+    m[2] = m[3] = NULL;
+    m[1]->n_links = 0;
+    add_link(m[1], 2, 2380)->outcome = OUTCOME(REFUSED);
+    EXPECT("unknown refused: *--wait*\nunknown unheard: etcd2, etcd3 *\n");
+    host->has_waited = true;
+    EXPECT("fail refused: *\nunknown unheard: *\n");
+}
+
+static void a_listener_counts_only_while_nobody_gets_through(void **state)
+{
+    static const struct {
+        char *url;
+        const char *pattern;
+    } rows[] = {{"http://127.0.0.1:2380", "fail listener: etcd3 *loopback only*\nfail refused*\n"},
+                {"http://10.0.0.3:2390", "fail listener: *no such port*\nfail refused*\n"},
+                {"http://10.0.1.3:2380", "fail listener: *another address*\nfail refused*\n"},
+                {"https://[::]:2380", "fail listener: *listens with TLS*\nfail refused*\n"}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        m[3]->listen_peer_urls[0] = rows[i].url;
+        fail_all_links(3, 2380, OUTCOME(OPEN)); /* through a relay */
+        EXPECT("");
+        fail_all_links(3, 2380, OUTCOME(REFUSED));
+        EXPECT(rows[i].pattern);
+    }
+    start_over();
+    m[0] = NULL;
+    m[3]->listen_client_urls[0] = "https://10.0.0.3:2379";
+    EXPECT("warn listener: *listens with TLS*\n");
+}
+
+static void addresses_must_lead_to_their_members(void **state)
+{
+    link_of(1, 3, 2380)->usurper = link_of(2, 3, 2380)->usurper = "etcd2";
+    EXPECT("fail wrong-member: http://10.0.0.3:2380  should be etcd3*named etcd2*\n");
+    start_over();
+    m[3]->peer_urls[0] = m[3]->listen_peer_urls[0] = url_of(9, 2380);
+    EXPECT(""); /* another name for the same address */
+    fail_all_links(3, 2380, OUTCOME(NO_ROUTE));
+    EXPECT("fail moved: etcd3 *member update 3*\nfail no-route: *\n");
+}
+
+static void the_own_member_should_run(void **state)
+{
+    sit_on_host();
+    host->running = NULL;
+    fail_all_links(1, 2380, OUTCOME(REFUSED));
+    EXPECT("fail stopped: etcd1 *\n");
+    fail_all_links(1, 2380, OUTCOME(OPEN));
+    host->is_log_locked = true;
+    EXPECT("");
+    host->busy_port = "2379 is taken";
+    EXPECT("fail port-in-use: etcd1  2379 is taken*\n");
+}
+
+/* ── Agreement ──────────────────────────────────────────────────────────────────────────────── */
+
+static void settings_and_versions_are_compared(void **state)
+{
+    m[3]->version = "3.7.9";
+    EXPECT("");
+    set(m[2], "election-timeout", "5000");
+    set(m[3], "auth-token", "jwt ES256 key 01");
+    m[1]->quota_bytes = GIB;
+    m[3]->version = "3.6.0-rc.1";
+    EXPECT(
+        "warn differs: --quota-backend-bytes  1073741824 on etcd1; *\n"
+        "warn differs: --election-timeout  1000 on etcd1, etcd3; 5000 on etcd2, so *\n"
+        "fail differs: --auth-token *\nwarn version: versions  3.7 on etcd1, etcd2; 3.6 on *\n");
+}
+
+static void another_cluster_id_is_explained(void **state)
+{
+    m[1]->initial_cluster = "a stale list"; /* which a member with data ignores */
+    EXPECT("");
+    m[1]->cluster_id = 8;
+    EXPECT(
+        "fail cluster-id: etcd1  belongs to another cluster than etcd2: --initial-cluster is a "
+        "stale list*holds no data that you need*\n");
+    m[1]->initial_cluster = m[2]->initial_cluster;
+    EXPECT("fail cluster-id: *another first start*\n");
+    m[1]->token_fingerprint = "02";
+    EXPECT("fail cluster-id: *--initial-cluster-token differs*\n");
+}
+
+static void members_must_begin_with_the_same_data(void **state)
+{
+    m[1]->origin = "5-01";
+    EXPECT(""); /* etcd does not say */
+    m[2]->origin = m[3]->origin = "6-02";
+    EXPECT("fail origin: etcd1  began with a snapshot of revision 5*\n");
+}
+
+static void what_is_not_told_is_unknown(void **state)
+{
+    for (unsigned i = 1; i <= COUNT; i++)
+        set(m[i], "auth-token", "jwt HS256");
+    EXPECT("unknown shared-secret: etcd1, etcd2, etcd3 *\n");
+    start_over();
+    m[2]->is_examined = false;
+    m[2]->n_disks = 0;
+    m[3] = CHART_NEW(&arena, Chart, chart);
+    m[3]->kind = DOCTORPB__KIND__OTHER;
+    m[3]->name = "etcd3";
+    EXPECT(
+        "unknown untried: etcd2, etcd3 → others *\nunknown etcd: etcd3 *\n"
+        "unknown disk-room: etcd2 *\n");
+}
+
+/* ── Clocks ─────────────────────────────────────────────────────────────────────────────────── */
+
+static void set_clocks(int64_t first_ms, int64_t second_ms, int64_t third_ms)
+{
+    const int64_t clocks_ms[] = {0, first_ms, second_ms, third_ms};
+    for (unsigned from = 1; from <= COUNT; from++)
+        for (unsigned to = 1; to <= COUNT; to++)
+            link_of(from, to, 2380)->clock_offset_ns =
+                (clocks_ms[to] - clocks_ms[from]) * NS_PER_MS;
+}
+
+static void the_odd_clock_is_named(void **state)
+{
+    set_clocks(0, 500, 1000);
+    EXPECT("");
+    set_clocks(-5000, 0, 0);
+    EXPECT("warn clock-offset: etcd1  its clock is 5.0 s behind etcd2, etcd3*\n");
+    set_clocks(-700, 0, 700);
+    EXPECT("warn clock-offset: etcd3  its clock is 1.4 s ahead of etcd1*\n");
+    set_clocks(0, 0, 0);
+    link_of(1, 2, 2380)->clock_offset_ns = INT64_MIN;
+    EXPECT("warn clock-offset: *\n");
+}
+
+static void a_slow_answer_is_no_wrong_clock(void **state)
+{
+    link_of(1, 2, 2380)->clock_offset_ns = 1500 * NS_PER_MS;
+    link_of(1, 2, 2380)->round_trip_ns = 1200 * NS_PER_MS;
+    EXPECT("warn slow-link: etcd1 → etcd2  an answer took 1200 ms*\n");
+}
+
+static void the_kernel_is_asked_about_the_clock(void **state)
+{
+    sit_on_host();
+    host->clock = HOST_CLOCK_ADRIFT;
+    EXPECT("warn clock-sync: etcd1 *\n");
+    host->clock = HOST_CLOCK_UNKNOWN;
+    EXPECT("unknown clock-sync: etcd1 *\n");
+}
+
+/* ── Disks and upkeep ───────────────────────────────────────────────────────────────────────── */
+
+static void disks_must_be_local_and_large_enough(void **state)
+{
+    m[1]->disks[0]->type = TMPFS_MAGIC;
+    m[2]->disks[0]->type = NFS_SUPER_MAGIC;
+    m[3]->disks[0]->free_bytes = GIB;
+    EXPECT(
+        "warn file-system: etcd1 *tmpfs*\nwarn file-system: etcd2 *NFS*\n"
+        "warn disk-room: etcd3 *1.1 GB free*2.1 GB more*\n");
+    start_over();
+    m[3]->disks[0]->free_bytes = GIB;
+    m[3]->used_bytes = GIB;
+    EXPECT("");
+    m[3]->disks[0]->free_bytes = 1000;
+    EXPECT("fail disk-room: etcd3 *\n");
+}
+
+static void one_sync_in_a_hundred_may_be_slow(void **state)
+{
+    m[1]->syncs->slow_count = 10;
+    m[2]->syncs->count = 5;
+    m[2]->syncs->slow_count = 2;
+    EXPECT("");
+    m[1]->syncs->slow_count = 11;
+    EXPECT("warn slow-disk: etcd1  11 of 1000 syncs took over 16 ms since it started*\n");
+}
+
+static void the_data_must_be_writable(void **state)
+{
+    sit_on_host();
+    host->untried_disk = "no trial";
+    EXPECT("unknown slow-disk: *no trial*\n");
+    host->blocked_path = "/data";
+    EXPECT("fail owner: etcd1  the user etcd cannot write /data*\n");
+}
+
+static void alarms_leaders_and_the_quota_are_told(void **state)
+{
+    for (unsigned i = 1; i <= COUNT; i++)
+        CHART_ADD(&arena, m[i], alarms, "NOSPACE");
+    CHART_ADD(&arena, m[1], alarms, "CORRUPT");
+    m[2]->is_leaderless = m[3]->is_leaderless = true;
+    m[3]->used_bytes = 2 * GIB / 10 * 9;
+    EXPECT(
+        "fail alarm: *NOSPACE*disarm*\nfail alarm: *CORRUPT*\nwarn quota: etcd3  has used 90 %*\n"
+        "fail no-leader: etcd2, etcd3 *\n");
+}
+
+static void somebody_must_compact(void **state)
+{
+    m[1]->is_never_compacted = m[2]->is_never_compacted = true;
+    EXPECT("");
+    m[3]->is_never_compacted = true;
+    EXPECT("warn compaction: *\n");
+}
+
+static void certificates_are_told_a_month_ahead(void **state)
+{
+    Doctorpb__Certificate *certificate = CHART_NEW(&arena, Certificate, certificate);
+    CHART_ADD(&arena, m[2], certificates, certificate);
+    certificate->flag = "peer-cert-file";
+    certificate->seconds_left = 31 * DAY_S;
+    EXPECT("");
+    certificate->seconds_left = 29 * DAY_S;
+    EXPECT("warn certificate: etcd2 *--peer-cert-file expires in 29 days*\n");
+    certificate->seconds_left = -1;
+    EXPECT("fail certificate: *has expired*\n");
+}
+
+static void backups_must_be_fresh(void **state)
+{
+    sit_on_host();
+    host->backups = (struct host_backups){.folder = "/backups", .age_max_s = DAY_S};
+    EXPECT("unknown backup: *no snapshot*\n");
+    host->backups.has_snapshot = true;
+    EXPECT("");
+    host->backups.age_s = 2 * DAY_S;
+    EXPECT("warn backup: *48 hours old*\n");
+    host->backups.is_unreadable = true;
+    EXPECT("unknown backup: *cannot read /backups*\n");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_sound_cluster_has_no_finding),
+        TEST(nothing_known_is_not_ok),
+        TEST(the_checks_of_a_start_are_told),
+        TEST(a_changed_file_needs_a_restart),
+        TEST(advertised_urls_must_leave_the_host),
+        TEST(risky_flags_are_named),
+        TEST(voters_are_counted_without_learners),
+        TEST(a_member_without_data_must_be_expected),
+        TEST(a_one_way_drop_names_its_direction),
+        TEST(each_outcome_has_its_remedy),
+        TEST(a_member_need_not_reach_itself),
+        TEST(a_second_peer_url_is_a_spare),
+        TEST(a_client_port_fails_once_its_user_cannot_reach_it),
+        TEST(a_member_that_is_down_takes_one_line),
+        TEST(nothing_listens_before_the_first_start),
+        TEST(a_listener_counts_only_while_nobody_gets_through),
+        TEST(addresses_must_lead_to_their_members),
+        TEST(the_own_member_should_run),
+        TEST(settings_and_versions_are_compared),
+        TEST(another_cluster_id_is_explained),
+        TEST(members_must_begin_with_the_same_data),
+        TEST(what_is_not_told_is_unknown),
+        TEST(the_odd_clock_is_named),
+        TEST(a_slow_answer_is_no_wrong_clock),
+        TEST(the_kernel_is_asked_about_the_clock),
+        TEST(disks_must_be_local_and_large_enough),
+        TEST(one_sync_in_a_hundred_may_be_slow),
+        TEST(the_data_must_be_writable),
+        TEST(alarms_leaders_and_the_quota_are_told),
+        TEST(somebody_must_compact),
+        TEST(certificates_are_told_a_month_ahead),
+        TEST(backups_must_be_fresh),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

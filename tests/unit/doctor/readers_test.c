@@ -1,0 +1,145 @@
+/* What the doctor reads and writes: systemd's files, charts, etcd's metrics, and its findings. */
+#include "doctor/charts.h"
+#include "doctor/etcd_metrics.h"
+#include "doctor/findings.h"
+#include "doctor/settings_file.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct arena arena;
+
+static const char *variables_of(const char *text)
+{
+    const char *all = "";
+    for (char **at = settings_file_parse(bytes_str(text), &arena); *at; at++)
+        all = arena_printf(&arena, "%s[%s]", all, *at);
+    return all;
+}
+
+static void settings_are_read_as_systemd_reads_them(void **state)
+{
+    static const char *const rows[][2] = {
+        {"A=1\n  B = two words  \r\nC=", "[A=1][B=two words][C=]"},
+        {"# A=1\n; B=2\n\nC\nD=4", "[D=4]"},
+        {"A=1\nAB=2\nA=3", "[A=3][AB=2]"},
+        {"A=\"x \\\" \\n\"\nB='x \\ \"'", "[A=x \" \\n][B=x \\ \"]"},
+        {"A=\"a\" // name\nB=b # name", "[A=a// name][B=b # name]"},
+        {"A=a,\\\nb\nB=\"a,\\\nb\"\nC=\"a\nb\"", "[A=a,b][B=a,b][C=a\nb]"},
+        {"A=a\"b\"\nB=a\\ ", "[A=a\"b\"][B=a ]"},
+        {"export A=1\n\xef\xbb\xbf"
+         "B=2\n=3\nC=4",
+         "[C=4]"},
+        {"A=\"open", "[A=open]"},
+        {"A=a\\", "[A=a]"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        assert_string_equal(variables_of(rows[i][0]), rows[i][1]);
+}
+
+static void a_chart_needs_a_version_and_bounds(void **state)
+{
+    Doctorpb__Chart *chart;
+    const char *members = "{}";
+    assert_true(
+        err_ok(chart_parse(BYTES_LIT("{\"version\":\"3.7.0\",\"later\":1}"), &arena, &chart)));
+    assert_true(err_is(chart_parse(BYTES_LIT("{}"), &arena, &chart), ERR_SYNTAX));
+    for (unsigned i = 0; i < MEMBERS_MAX; i++)
+        members = arena_printf(&arena, "%s,{}", members);
+    const char *page = arena_printf(&arena, "{\"version\":\"3\",\"members\":[%s]}", members);
+    assert_true(err_is(chart_parse(bytes_str(page), &arena, &chart), ERR_LIMIT));
+}
+
+static void urls_have_a_scope(void **state)
+{
+    static const char *const own[] = {"http://localhost:1", "https://127.0.1.1:1", "http://[::1]:1",
+                                      "unix://a:1"};
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+        assert_int_equal(chart_url_scope(own[i]), CHART_SCOPE_OWN_HOST);
+    assert_int_equal(chart_url_scope("http://0.0.0.0:1"), CHART_SCOPE_WILDCARD);
+    assert_int_equal(chart_url_scope("http://[::]:1"), CHART_SCOPE_WILDCARD);
+    assert_int_equal(chart_url_scope("http://:1"), CHART_SCOPE_WILDCARD);
+    assert_int_equal(chart_url_scope("http://etcd1:1"), CHART_SCOPE_NETWORK);
+    assert_int_equal(chart_url_scope("http://[fd00::1]:1"), CHART_SCOPE_NETWORK);
+}
+
+static void the_fuller_chart_of_a_member_is_kept(void **state)
+{
+    struct charts charts = {0};
+    Doctorpb__Chart *brief = CHART_NEW(&arena, Chart, chart),
+                    *full = CHART_NEW(&arena, Chart, chart);
+    full->is_examined = true;
+    assert_ptr_equal(charts_add(&charts, brief), brief);
+    assert_ptr_equal(charts_add(&charts, full), full);
+    assert_ptr_equal(charts_add(&charts, brief), full);
+    assert_int_equal(charts.count, 1);
+}
+
+static void metrics_of_etcd_are_read(void **state)
+{
+    Doctorpb__Chart *chart = CHART_NEW(&arena, Chart, chart);
+    etcd_metrics_read(chart,
+                      BYTES_LIT("# HELP etcd_server_has_leader 1\n"
+                                "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.008\"} 80\n"
+                                "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.016\"} 90\n"
+                                "etcd_disk_wal_fsync_duration_seconds_count 100\n"
+                                "etcd_mvcc_db_total_size_in_bytes NaN\n"
+                                "etcd_server_has_leader 0\n"
+                                "etcd_server_quota_backend_bytes 2.147483648e+09"),
+                      &arena);
+    assert_int_equal(chart->quota_bytes, INT64_C(1) << 31);
+    assert_int_equal(chart->used_bytes, 0);
+    assert_true(chart->is_leaderless);
+    assert_int_equal(chart->syncs->count, 100);
+    assert_int_equal(chart->syncs->slow_count, 10);
+}
+
+static void findings_stay_text(void **state)
+{
+    struct findings findings = {.arena = &arena};
+    struct buf AUTO(buf_done) text = {0};
+    struct buf AUTO(buf_done) json = {0};
+    findings_add(&findings, (struct finding){FINDING_OK, "disk", "disk", "fast"});
+    assert_false(findings_have_failure(&findings));
+    for (int twice = 0; twice < 2; twice++)
+        findings_add(&findings, (struct finding){FINDING_FAIL, "tls", "a → b",
+                                                 "\"\x1b\n\xff\xc2\x9b", "Act."});
+    assert_true(err_ok(findings_put_text(&findings, &text)));
+    assert_string_equal(text.data, "ok    disk  fast\nfail  a → b  \"????. Act.\n");
+    assert_true(err_ok(findings_put_json(&findings, &json)));
+    assert_string_equal(
+        json.data,
+        "{\"failed\":true,\"findings\":[{\"level\":\"ok\",\"rule\":\"disk\","
+        "\"subject\":\"disk\",\"text\":\"fast\",\"remedy\":\"\"},{\"level\":\"fail\","
+        "\"rule\":\"tls\",\"subject\":\"a → b\",\"text\":\"\\\"????\","
+        "\"remedy\":\"Act.\"}]}\n");
+}
+
+static void a_failure_counts_beyond_the_last_line(void **state)
+{
+    struct findings findings = {.arena = &arena};
+    for (unsigned i = 0; i < FINDINGS_MAX + 2; i++)
+        findings_add(&findings, (struct finding){i == FINDINGS_MAX ? FINDING_FAIL : FINDING_WARN,
+                                                 "rule", "a", arena_printf(&arena, "%u", i)});
+    assert_int_equal(findings.count, FINDINGS_MAX);
+    assert_true(findings_have_failure(&findings));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(settings_are_read_as_systemd_reads_them),
+        cmocka_unit_test(a_chart_needs_a_version_and_bounds),
+        cmocka_unit_test(urls_have_a_scope),
+        cmocka_unit_test(the_fuller_chart_of_a_member_is_kept),
+        cmocka_unit_test(metrics_of_etcd_are_read),
+        cmocka_unit_test(findings_stay_text),
+        cmocka_unit_test(a_failure_counts_beyond_the_last_line),
+    };
+    arena_init(&arena, 4096);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_done(&arena);
+    return failed;
+}
