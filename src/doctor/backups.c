@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "base/units.h"
-#include "doctor/settings_file.h"
+#include "doctor/environment_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -84,12 +84,12 @@ static void find_newest_in_child(struct host_backups *self, struct arena *arena)
 struct host_backups backups_look(const char *settings_path, struct arena *arena)
 {
     char *none = NULL, **variables = &none;
-    err e = settings_file_read(settings_path, arena, &variables);
+    err e = environment_file_read(settings_path, arena, &variables);
     if (e.code && !err_is(e, ERR_NOT_FOUND))
         return (struct host_backups){.folder = settings_path, .is_unreadable = true};
     struct host_backups self = {
-        .folder = settings_file_value(variables, "BACKUP_DIR", "/backups"),
-        .age_max_s = age_max_s(settings_file_value(variables, "BACKUP_MAX_AGE", "26h"), arena)};
+        .folder = environment_file_value(variables, "BACKUP_DIR", "/backups"),
+        .age_max_s = age_max_s(environment_file_value(variables, "BACKUP_MAX_AGE", "26h"), arena)};
     find_newest_in_child(&self, arena);
     return self;
 }

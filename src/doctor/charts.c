@@ -42,11 +42,26 @@ bool chart_runs(const Doctorpb__Chart *self)
     return self->kind == DOCTORPB__KIND__MEMBER || self->kind == DOCTORPB__KIND__OTHER;
 }
 
+/* A member that was just added has no name in the list, and its stand-in does not know its ID. */
 bool chart_is_target(const Doctorpb__Chart *self, const Doctorpb__Link *link)
 {
-    return self->kind != DOCTORPB__KIND__CLIENT &&
-           ((link->member_id && link->member_id == self->member_id) ||
-            (link->name[0] && strcmp(link->name, self->name) == 0));
+    if (self->kind == DOCTORPB__KIND__CLIENT)
+        return false;
+    for (size_t i = 0; self->kind == DOCTORPB__KIND__STAND_IN && i < self->n_peer_urls; i++)
+        if (strcmp(self->peer_urls[i], link->url) == 0)
+            return true;
+    return (link->member_id && link->member_id == self->member_id) ||
+           (link->name[0] && strcmp(link->name, self->name) == 0);
+}
+
+Doctorpb__Link chart_link_to(const Doctorpb__Member *member, struct arena *arena)
+{
+    Doctorpb__Link link = DOCTORPB__LINK__INIT;
+    link.member_id = member->id;
+    link.name = chart_member_name(member, arena);
+    if (member->n_peer_urls)
+        link.url = member->peer_urls[0];
+    return link;
 }
 
 const Doctorpb__Member *chart_find_listed(const Doctorpb__Chart *self, const Doctorpb__Chart *other)

@@ -20,6 +20,8 @@ Doctorpb__Chart *charts_add(struct charts *self, Doctorpb__Chart *chart);
 bool chart_runs(const Doctorpb__Chart *self);
 /* Whether the link was meant to reach the chart's owner. */
 bool chart_is_target(const Doctorpb__Chart *self, const Doctorpb__Link *link);
+/* A link that would lead to the member, for finding its chart. */
+Doctorpb__Link chart_link_to(const Doctorpb__Member *member, struct arena *arena);
 /* The entry of the member list that has one of the peer URLs of `other`; NULL if none has. */
 const Doctorpb__Member *chart_find_listed(const Doctorpb__Chart *self,
                                           const Doctorpb__Chart *other);

@@ -4,8 +4,8 @@
 #include "datadir/discover.h"
 #include "datadir/founding.h"
 #include "doctor/backups.h"
+#include "doctor/environment_file.h"
 #include "doctor/host_disk.h"
-#include "doctor/settings_file.h"
 #include "server/member_chart.h"
 #include "tls/files.h"
 
@@ -76,7 +76,7 @@ static err enter(struct host *self, const struct host_options *options,
         path = HOST_PACKAGED_SETTINGS;
     self->facts.source = path ? path : "the settings";
     char **variables = NULL;
-    err e = path ? settings_file_read(path, &self->arena, &variables) : OK;
+    err e = path ? environment_file_read(path, &self->arena, &variables) : OK;
     if (e.code) {
         *ret_reason = TEXT(self, "cannot read %s: %s", path, err_text(e));
         return ERR_USAGE;

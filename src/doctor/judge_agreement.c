@@ -172,8 +172,7 @@ static void judge_gaps(const struct judge *self)
             list = chart;
     }
     for (size_t i = 0; list && i < list->n_members; i++) {
-        const Doctorpb__Link link = {.member_id = list->members[i]->id,
-                                     .name = chart_member_name(list->members[i], self->arena)};
+        const Doctorpb__Link link = chart_link_to(list->members[i], self->arena);
         if (!charts_target(self->charts, &link))
             absent = judge_list(self, absent, link.name);
     }

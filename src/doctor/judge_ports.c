@@ -246,7 +246,8 @@ static bool is_own_absence(const struct judge *self, const struct fault *fault)
 {
     const struct host_facts *host = self->host;
     return fault->link->outcome == DOCTORPB__OUTCOME__REFUSED && host && !host->has_waited &&
-           !host->running && !host->is_log_locked && strcmp(fault->link->name, host->name) == 0;
+           !host->running && !host->is_log_locked && fault->target &&
+           strcmp(fault->target->name, host->name) == 0;
 }
 
 static void judge_failed_link(const struct judge *self, const Doctorpb__Chart *from,
@@ -258,11 +259,12 @@ static void judge_failed_link(const struct judge *self, const Doctorpb__Chart *f
         is_own_absence(self, &fault))
         return;
     bool has_port = parse(self, link->url, &url) && url.port;
-    fault.host = link->name[0] ? link->name : has_port ? url.host : link->url;
+    bool has_name = link->name[0] && !has_never_started(self, link);
+    fault.host = has_name ? link->name : has_port ? url.host : link->url;
     fault.port = has_port ? TEXT(self, "%u", url.port) : link->url;
     struct finding finding = describe(self, &fault);
     finding.level = level_of(self, &fault);
-    finding.subject = has_port && link->name[0]
+    finding.subject = has_port && has_name
                           ? TEXT(self, "%s → %s:%s", fault.sources, fault.host, fault.port)
                           : TEXT(self, "%s → %s", fault.sources, link->url);
     if (fault.reached_by && link->outcome <= DOCTORPB__OUTCOME__NO_NAME)

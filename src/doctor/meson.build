@@ -3,6 +3,7 @@ doctor_deps = [server_dep]
 doctor_src = files(
   'backups.c',
   'charts.c',
+  'environment_file.c',
   'etcd_metrics.c',
   'findings.c',
   'host.c',
@@ -14,7 +15,6 @@ doctor_src = files(
   'judge_ports.c',
   'judge_settings.c',
   'judge_upkeep.c',
-  'settings_file.c',
   'stand_in.c',
 )
 doctor_lib = static_library('doctor', doctor_src, dependencies: doctor_deps + [doctor_inc])

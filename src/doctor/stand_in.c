@@ -16,7 +16,6 @@
 #define PAUSE_MS          300
 /* A round in which a link is silent, with some time to spare. */
 #define ROUND_MS       (VISIT_TIMEOUT_MS + 2 * PAUSE_MS)
-#define LINGER_MS_MAX  15000
 #define WORKER_THREADS 4
 
 struct stand_in {
@@ -34,6 +33,7 @@ struct stand_in {
     unsigned visitor_count;
     /* Stand-ins that cannot be asked may need this one until then. */
     uint64_t needed_until_ms;
+    uint64_t wait_end_ms;
     struct arena round; /* of the charts that were collected last */
 };
 
@@ -83,9 +83,11 @@ static void on_request(void *conn, struct http_exchange *exchange, struct bytes 
         return;
     if (bytes_equal(path, BYTES_LIT(CHART_LINKS_PATH)))
         stay_for(self, ROUND_MS);
-    if (visitor.len && visitor.len <= NAME_BYTES_MAX && self->visitor_count < MEMBERS_MAX &&
-        !has_visited(self, visitor))
-        self->visitors[self->visitor_count++] = arena_copy_str(&self->host->arena, visitor);
+    if (!visitor.len || visitor.len > NAME_BYTES_MAX || self->visitor_count == MEMBERS_MAX ||
+        has_visited(self, visitor))
+        return;
+    self->visitors[self->visitor_count++] = arena_copy_str(&self->host->arena, visitor);
+    stay_for(self, 2 * ROUND_MS);
 }
 
 static void on_call(void *conn, struct rpc_call *call)
@@ -338,8 +340,7 @@ static const char *missing_names(struct stand_in *self, const struct charts *cha
     if (self->listens && expected->n_members <= 1 && self->visitor_count == 0)
         return "any other host, though the settings name none";
     for (size_t i = 0; i < expected->n_members; i++) {
-        const Doctorpb__Link to = {.member_id = expected->members[i]->id,
-                                   .name = chart_member_name(expected->members[i], &self->round)};
+        const Doctorpb__Link to = chart_link_to(expected->members[i], &self->round);
         if (!has_shown_itself(self, charts, &to))
             names = arena_printf(&self->round, "%s%s%.64s", names, names[0] ? ", " : "", to.name);
     }
@@ -398,7 +399,7 @@ void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(c
 {
     struct host *host = self->host;
     struct host_facts *facts = &host->facts;
-    uint64_t end_ms = io_loop_now_ms(self->loop) + wait_ms;
+    self->wait_end_ms = io_loop_now_ms(self->loop) + wait_ms;
     facts->has_waited = wait_ms > 0;
     facts->planned = host_chart(host, &host->arena);
     bind_ports(self);
@@ -416,7 +417,7 @@ void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(c
         listeners_close(&self->listeners);
     if (!facts->running && !facts->is_log_locked)
         facts->busy_port = self->busy_port;
-    collect_until(self, wait_ms && host->may_dial ? end_ms : 0, waiting, ret_charts);
+    collect_until(self, wait_ms && host->may_dial ? self->wait_end_ms : 0, waiting, ret_charts);
     facts->uninvited = find_uninvited(self);
 }
 
@@ -436,7 +437,7 @@ static bool is_needed(struct stand_in *self)
 void stand_in_linger(struct stand_in *self)
 {
     io_loop_refresh(self->loop);
-    uint64_t end_ms = io_loop_now_ms(self->loop) + LINGER_MS_MAX;
+    uint64_t end_ms = self->wait_end_ms + 2 * ROUND_MS;
     self->is_finished = true;
     while (self->listens && is_needed(self) && io_loop_now_ms(self->loop) < end_ms)
         serve_for(self, PAUSE_MS);

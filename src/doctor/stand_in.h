@@ -20,5 +20,6 @@ void stand_in_free(struct stand_in *self);
  * calls `waiting` whenever other members are missing than before. Call it once. */
 void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(const char *names),
                       struct charts *ret_charts);
-/* Goes on answering until the other stand-ins have their findings too. */
+/* Goes on answering until the other stand-ins have their findings too, but only a few seconds
+ * beyond wait_ms. */
 void stand_in_linger(struct stand_in *self);

@@ -1,8 +1,8 @@
 /* What the doctor reads and writes: systemd's files, charts, etcd's metrics, and its findings. */
 #include "doctor/charts.h"
+#include "doctor/environment_file.h"
 #include "doctor/etcd_metrics.h"
 #include "doctor/findings.h"
-#include "doctor/settings_file.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@ static struct arena arena;
 static const char *variables_of(const char *text)
 {
     const char *all = "";
-    for (char **at = settings_file_parse(bytes_str(text), &arena); *at; at++)
+    for (char **at = environment_file_parse(bytes_str(text), &arena); *at; at++)
         all = arena_printf(&arena, "%s[%s]", all, *at);
     return all;
 }

@@ -8,8 +8,8 @@
 #include "base/err.h"
 
 /* A list like `environ`. Of several assignments to a name, it has the last. */
-char **settings_file_parse(struct bytes text, struct arena *arena);
+char **environment_file_parse(struct bytes text, struct arena *arena);
 /* Fails: errors of files; ERR_LIMIT if the file is too large. */
-MUST err settings_file_read(const char *path, struct arena *arena, char ***ret_variables);
+MUST err environment_file_read(const char *path, struct arena *arena, char ***ret_variables);
 /* `otherwise` if the variable is absent or empty. */
-const char *settings_file_value(char *const *variables, const char *name, const char *otherwise);
+const char *environment_file_value(char *const *variables, const char *name, const char *otherwise);

@@ -1,4 +1,4 @@
-#include "doctor/settings_file.h"
+#include "doctor/environment_file.h"
 
 #include "base/buf.h"
 
@@ -72,7 +72,7 @@ static bool has_name(const char *variable, struct bytes name)
            variable[name.len] == '=';
 }
 
-char **settings_file_parse(struct bytes text, struct arena *arena)
+char **environment_file_parse(struct bytes text, struct arena *arena)
 {
     char **variables = ARENA_ARRAY(arena, char *, VARIABLES_MAX + 1);
     char *at = arena_copy_str(arena, text);
@@ -96,7 +96,7 @@ char **settings_file_parse(struct bytes text, struct arena *arena)
     return variables;
 }
 
-err settings_file_read(const char *path, struct arena *arena, char ***ret_variables)
+err environment_file_read(const char *path, struct arena *arena, char ***ret_variables)
 {
     struct buf AUTO(buf_done) text = {0};
     TRY(buf_reserve(&text, FILE_BYTES_MAX));
@@ -107,11 +107,11 @@ err settings_file_read(const char *path, struct arena *arena, char ***ret_variab
     err e = ferror(file) ? ERR_IO : text.len == FILE_BYTES_MAX ? ERR_LIMIT : OK;
     (void)fclose(file);
     if (err_ok(e))
-        *ret_variables = settings_file_parse(buf_bytes(&text), arena);
+        *ret_variables = environment_file_parse(buf_bytes(&text), arena);
     return e;
 }
 
-const char *settings_file_value(char *const *variables, const char *name, const char *otherwise)
+const char *environment_file_value(char *const *variables, const char *name, const char *otherwise)
 {
     for (; *variables; variables++)
         if (has_name(*variables, bytes_str(name)) && (*variables)[strlen(name) + 1])
