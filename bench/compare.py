@@ -33,6 +33,7 @@ import secure
 import proxied
 import undelete
 import upkeep
+import usage
 import users
 import watches
 from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
@@ -59,15 +60,16 @@ MODULES = [
     clients,
     proxied,
     users,
+    usage,
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}
 # These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
-LARGE = {"growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
+LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
                 "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
-                *members.GROUPS, *emptied.GROUPS}
+                *members.GROUPS, *emptied.GROUPS, *usage.GROUPS}
 
 
 def first_line(command: list[str]) -> str:

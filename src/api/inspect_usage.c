@@ -1,8 +1,8 @@
 /* Inspect.DiskUsage: which prefixes take the space in this member's store. */
 #include "api/inspect.h"
 
-#include "api/usage_job.h"
 #include "mvcc/usage_message.h"
+#include "storage/usage_job.h"
 #include "wire/binary.h"
 
 /* Of the process. Each takes memory for its rows, and a share of the workers. */

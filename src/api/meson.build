@@ -1,5 +1,5 @@
 api_inc = declare_dependency(compile_args: '-I' + inc_root / 'api')
-api_deps = [front_dep, watch_dep, coracle_proto_dep]
+api_deps = [front_dep, storage_dep, watch_dep, coracle_proto_dep]
 api_src = files(
   'auth.c',
   'auth_change.c',
@@ -33,7 +33,6 @@ api_src = files(
   'propose.c',
   'quota.c',
   'tracing.c',
-  'usage_job.c',
   'watch.c',
   'watch_front.c',
   'watch_head.c',

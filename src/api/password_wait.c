@@ -2,6 +2,9 @@
 
 #include "base/check.h"
 
+/* Roughly. It lets `etcdctl top` find a client that logs in for each call. */
+#define BCRYPT_ROUND_NS UINT64_C(60000)
+
 static void cancel(struct request_wait *base)
 {
     password_job_cancel(LIST_ENTRY(base, struct password_wait, base)->job);
@@ -18,6 +21,9 @@ static void done(void *ctx, err result, const struct password_hash *hash)
     struct password_wait *self = ctx;
     struct front *front = self->request->front;
     self->request->wait = NULL;
+    if (err_ok(result) || err_is(result, ERR_AUTH_FAILED)) /* else no worker has run it */
+        self->request->tab.counts[TOP_CPU_NS] += BCRYPT_ROUND_NS
+                                                 << front->config.identity.bcrypt_cost;
     front_guard_enter(front);
     note_revision(front);
     self->then(self, result, hash);

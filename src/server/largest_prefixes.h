@@ -2,7 +2,7 @@
  * filled the store. Thread: the core's. */
 #pragma once
 
-#include "api/usage_job.h"
+#include "storage/usage_job.h"
 
 struct largest_prefixes {
     struct usage_job *job; /* NULL: none runs */

@@ -13,6 +13,7 @@ storage_src = files(
   'reply.c',
   'scrub.c',
   'storage.c',
+  'usage_job.c',
 )
 storage_lib = static_library('storage', storage_src, dependencies: storage_deps + [storage_inc])
 storage_dep = declare_dependency(link_with: storage_lib, dependencies: storage_deps + [storage_inc])

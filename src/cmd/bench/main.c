@@ -100,6 +100,7 @@ SETTER(set_duration, seconds(text, &config->duration_ms) && config->duration_ms 
 SETTER(set_warm_up, seconds(text, &config->warm_up_ms))
 SETTER(set_sample, number(text, 60000, &config->sample_ms))
 SETTER(set_key_bytes, number32(text, &config->work.key_bytes))
+SETTER(set_key_prefix, (config->work.key_prefix = text) != NULL)
 SETTER(set_value_bytes,
        number32(text, &config->work.value_bytes) && config->work.value_bytes < 1 << 30)
 SETTER(set_key_space, number(text, UINT64_MAX, &config->work.key_space))
@@ -134,6 +135,7 @@ static const struct option options[] = {
     {"duration", "SECONDS", set_duration, "[5]"},
     {"warm-up", "SECONDS", set_warm_up, "not measured [1]"},
     {"key-bytes", "N", set_key_bytes, "[16]"},
+    {"key-prefix", "TEXT", set_key_prefix, "digits follow it [k]"},
     {"value-bytes", "N", set_value_bytes, "[256]"},
     {"key-space", "N", set_key_space, "different keys [10000]"},
     {"sequential", NULL, set_sequential, "keys in order, each once a round; else by chance"},

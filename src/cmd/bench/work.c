@@ -35,13 +35,18 @@ static const char *user_after(const char *user)
     return comma ? comma + 1 : NULL;
 }
 
+static struct bytes key_prefix_of(const struct work_config *config)
+{
+    return bytes_str(config->key_prefix ? config->key_prefix : "k");
+}
+
 const char *work_config_check(const struct work_config *config)
 {
     if (config->key_space == 0)
         return "the key space is empty";
     if (config->key_bytes > WORK_KEY_BYTES_MAX)
         return "keys have at most 1024 bytes";
-    if (config->key_bytes < 1 + digits_of(config->key_space))
+    if (config->key_bytes < key_prefix_of(config).len + digits_of(config->key_space))
         return "the keys are too short for the key space";
     if (config->stamped && config->value_bytes < WORK_STAMP_BYTES)
         return "values are too short for a time";
@@ -88,7 +93,8 @@ struct bytes work_key(const struct work *self, uint8_t *to, uint64_t number)
 {
     uint32_t len = self->config.key_bytes;
     memset(to, '0', len);
-    to[0] = 'k';
+    struct bytes prefix = key_prefix_of(&self->config);
+    memcpy(to, prefix.data, prefix.len);
     for (uint32_t at = len - 1; number; at--, number /= 10)
         to[at] = (uint8_t)('0' + number % 10);
     return bytes_of(to, len);

@@ -26,8 +26,9 @@ enum work_kind {
 struct work_config {
     enum work_kind kind;
     bool serializable;
-    bool sequential; /* keys in order, each once a round; else by chance */
-    bool stamped;    /* values begin with the time, clock_mono_ns, little-endian */
+    bool sequential;        /* keys in order, each once a round; else by chance */
+    bool stamped;           /* values begin with the time, clock_mono_ns, little-endian */
+    const char *key_prefix; /* NULL: "k" */
     uint32_t key_bytes;
     uint32_t value_bytes;
     uint64_t key_space; /* how many different keys */

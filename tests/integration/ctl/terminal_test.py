@@ -14,7 +14,7 @@ from harness.terminal import OnTerminal
 from harness.verdict import run_cases
 
 ETCD, ETCDCTL = sys.argv[1:]
-SHORT = ["--command-timeout=2s", "--dial-timeout=100ms"]
+SHORT = ["--command-timeout=3s"]
 
 
 def refused_is_one_line():

@@ -48,6 +48,8 @@ member lst | 0 | Error: unknown command "lst" for "etcdctl member"
 member lst --consistency=s | 1 | Error: unknown command "lst" for "etcdctl member"
 t a | 128 | Error: txn command does not accept argument
 to a | 128 | Error: top takes no arguments
+member re | 128 | Error: member ID is not provided
+do enable | 128 | Error: TARGET_VERSION not provided
 top --by=user | 128 | Error: --by must be client, prefix or method
 top --limit=0 | 128 | Error: --limit must be from 1 to 1000
 top --interval=0s | 128 | Error: --interval must be at least 100ms

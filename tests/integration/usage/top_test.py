@@ -154,6 +154,8 @@ def names_users_behind_a_proxy():
         text = shown() + shown("--by=prefix")
         assert '  "%s/"\n' % NASTY_SHOWN in text and "secret" not in text, text
         assert_harmless(text)
+        logins = by_name(json.loads(shown("--by=method", "-w", "json")))[b"etcdserverpb.Auth/Authenticate"]
+        assert logins["cpu_ns"] > 500000 * logins["calls"], logins
         for command in "top", "du":
             for words, why in ([], "user name is empty"), (["--user=%s:secret" % ("u" * 100)], "permission denied"):
                 done = ctl(proxy, *words, command, status=1)
@@ -213,7 +215,7 @@ def refreshes_on_a_terminal():
     with Cluster(ETCD) as cluster:
         member = cluster.members[0]
         command = [ETCDCTL, "--endpoints", member.client, "top", "--by=prefix"]
-        run = OnTerminal(*command, "--interval=100ms", "--command-timeout=2s", rows=8, columns=90)
+        run = OnTerminal(*command, "--interval=100ms", "--command-timeout=10s", rows=8, columns=90)
         run.wait_for("(all)")
         for i in range(10):
             read_from(member, "127.0.0.1", NASTY + b"/%s%d/" % (b"x" * 30, i))

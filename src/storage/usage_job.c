@@ -1,4 +1,4 @@
-#include "api/usage_job.h"
+#include "storage/usage_job.h"
 
 #include "base/check.h"
 #include "base/clock.h"
