@@ -4,8 +4,6 @@
 
 #include <inttypes.h>
 
-#define FOLDER "member.damaged"
-
 struct move {
     const struct io_fs *fs;
     const char *from;
@@ -16,7 +14,7 @@ struct move {
 
 const char *evidence_path(struct arena *arena, const char *below, uint64_t member_id)
 {
-    return arena_printf(arena, "%s/" FOLDER "/%" PRIx64, below, member_id);
+    return arena_printf(arena, "%s/" EVIDENCE_FOLDER "/%" PRIx64, below, member_id);
 }
 
 static err open_below(const struct io_fs *fs, int dir, const char *name, int *ret_dir)
@@ -119,10 +117,10 @@ err evidence_keep(struct boot *boot, const struct boot_config *config, uint64_t 
                             .from = arena_printf(&boot->arena, "%s/member", settings->data_dir),
                             .wants = is_store,
                             .below = settings->data_dir,
-                            .steps = {FOLDER, id}}));
+                            .steps = {EVIDENCE_FOLDER, id}}));
     return move(&(struct move){.fs = config->fs,
                                .from = boot->log_dir,
                                .wants = is_segment,
                                .below = settings->wal_dir[0] ? boot->log_dir : settings->data_dir,
-                               .steps = {FOLDER, id, "wal"}});
+                               .steps = {EVIDENCE_FOLDER, id, "wal"}});
 }

@@ -12,6 +12,8 @@
 
 #include "datadir/boot.h"
 
+#define EVIDENCE_FOLDER "member.damaged"
+
 /* The folder of that member's files below DATA or WAL-DIR, in the arena. */
 const char *evidence_path(struct arena *arena, const char *below, uint64_t member_id);
 /* Durable on return. Fails: ERR_LOCKED if a process uses the log; errors of files. */

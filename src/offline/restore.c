@@ -3,7 +3,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/seed.h"
+#include "datadir/evidence.h"
 #include "datadir/placeholder.h"
+#include "datadir/repair_record.h"
 #include "datadir/restored.h"
 #include "offline/export.h"
 #include "offline/files.h"
@@ -124,7 +126,14 @@ static bool wal_is_left_over(struct restoring *self)
            bytes_equal(bytes_of(text, len), mark_text(self, log_id)) && wal_is_unused(self, log_id);
 }
 
-/* A directory that is not there, or is empty except for `passed`, lost+found and the log's
+/* What mkfs and earlier repairs leave beside a member's files. */
+static bool is_harmless(const char *name)
+{
+    return strcmp(name, OFFLINE_LOST_AND_FOUND) == 0 || strcmp(name, REPAIR_RECORD_NAME) == 0 ||
+           strcmp(name, EVIDENCE_FOLDER) == 0;
+}
+
+/* A directory that is not there, or is empty except for `passed`, harmless names and the log's
  * directory, which is checked by itself. */
 static err check_empty(struct restoring *self, const char *path, const char *what,
                        const char *passed)
@@ -142,8 +151,7 @@ static err check_empty(struct restoring *self, const char *path, const char *wha
     bool empty = true;
     for (size_t i = 0; i < names.count; i++)
         empty &= strcmp(names.names[i].text, passed) == 0 ||
-                 (wal && strcmp(names.names[i].text, wal) == 0) ||
-                 strcmp(names.names[i].text, OFFLINE_LOST_AND_FOUND) == 0;
+                 (wal && strcmp(names.names[i].text, wal) == 0) || is_harmless(names.names[i].text);
     if (err_ok(e) && empty)
         return OK;
     *self->ret_reason =

@@ -15,6 +15,7 @@ from harness.certificates import make_certificates
 from harness.client import Client, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.load import Load
+from harness.programs import run
 from harness.replacing import (ALL, BEGINS, ENDS, WAITS, forget_last_repair, id_at, is_ready, listed, lose_disk,
                                segments, wait_ready, wait_replaced)
 from harness.verdict import leave, run_cases
@@ -86,6 +87,12 @@ def a_damaged_log_is_kept_and_a_second_repair_waits():
         forget_last_repair(sick)
         wait_replaced(sick, new_id)
         assert sorted(os.listdir(sick.dir + "/member.damaged")) == sorted([old_id, new_id])
+
+        # What the repairs have left does not stand in the way of a restore.
+        assert membership.ctl(sick, "snapshot", "save", cluster.dir + "/saved.db")[0] == 0
+        sick.stop()
+        shutil.rmtree(sick.dir + "/member")
+        run(ETCDUTL, "snapshot", "restore", cluster.dir + "/saved.db", "--data-dir", sick.dir)
 
 
 def a_running_leader_serves_on_until_it_can_be_spared():
