@@ -2,9 +2,9 @@
 """Each kind of file is flipped, cut and deleted on a stopped leader and a stopped follower, under writers. With
 --auto-repair=all the member comes back whole and as a voter, under whichever ID, and no acknowledged write is lost.
 
-    replace_files_test.py ETCD [SEED [EVERY]]
+    replace_files_test.py ETCD [SEED [KIND...]]
 
-EVERY runs only each n-th of the damages.
+A KIND is the end of a file's name, such as .wal.
 """
 import functools
 import glob
@@ -23,10 +23,10 @@ from harness.verdict import leave
 from harness.waiting import wait_for
 
 ETCD = sys.argv[1]
-SEED, EVERY = (int(word) for word in (sys.argv[2:] + ["1", "1"])[:2])
+SEED = int(sys.argv[2]) if sys.argv[2:] else 1
 STORE = "store/" + "[0-9a-f]" * 16
 KINDS = ["wal/*.wal", STORE + "/*.seg", STORE + "/*.row", STORE + "/*.checkpoint", STORE + "/*.dead", STORE + "/origin"]
-LARGE = {b"large/%02d" % i: bytes([i + 1]) * 1000000 for i in range(14)}  # so that segments are sealed
+LARGE = {b"large/%02d" % i: bytes([i + 1]) * 1000000 for i in range(6)}  # so that segments are sealed
 
 
 def used_bytes(path):
@@ -46,14 +46,22 @@ def delete(path, rng):
     os.unlink(path)
 
 
-def renew_history(member):
-    """Leaves sealed segments with dead changes in them, also in a store that came as a snapshot."""
+def files_of(member, kind):
+    return [path for path in sorted(glob.glob(member.dir + "/member/" + kind)) if used_bytes(path)]
+
+
+def write_history(member):
+    """Leaves every kind of file, also in a store that came as a snapshot. A segment that is mostly alive gets a file
+    of dead bits when a later one is cleaned."""
     client = Client(member)
-    for key, value in LARGE.items():
-        wait_for(lambda key=key, value=value: attempt(client.put, key, value)[0], "a put")
-    for value in (b"dead", b"alive"):
-        put = wait_for(lambda value=value: attempt(client.put, b"twice", value)[0], "a put")
+    for key, value in [(b"twice", b"dead"), (b"twice", b"alive"), *LARGE.items(), *[(b"filler", bytes(1000000))] * 12]:
+        put = wait_for(lambda key=key, value=value: attempt(client.put, key, value)[0], "a put")
     attempt(client.compact, put.header.revision, physical=True)
+
+
+def makes_file(member, kind):
+    write_history(member)
+    return glob.glob(member.dir + "/member/" + kind)
 
 
 def scrub_rounds(member):
@@ -79,18 +87,16 @@ def is_whole(member):
 
 def main():
     rng = random.Random(SEED)
-    damages = list(itertools.product(KINDS, (flip, cut, delete), ("leader", "follower")))
+    kinds = [kind for kind in KINDS if kind.endswith(tuple(sys.argv[3:]) or "")]
     with Cluster(ETCD, 3, [ALL, "--scrub-interval=2s"]) as cluster, cluster.logs_on_failure():
         load = Load(cluster.members, threads=2, pause_s=0.05).start()
-        for kind, damage, role in damages[SEED % EVERY::EVERY]:
+        for kind, damage, role in itertools.product(kinds, (flip, cut, delete), ("leader", "follower")):
             leader = wait_leader(cluster.members)
             member = leader if role == "leader" else rng.choice([m for m in cluster.members if m is not leader])
-            renew_history(member)
+            wait_for(functools.partial(makes_file, member, kind), "a file is " + kind, 300)
             old_id = id_at(member, member)
             member.stop()
-            paths = [path for path in sorted(glob.glob(member.dir + "/member/" + kind)) if used_bytes(path)]
-            assert paths, "no file is " + kind
-            path = rng.choice(paths)
+            path = rng.choice(files_of(member, kind))
             damage(path, rng)
             forget_last_repair(member)
             member.start()
