@@ -19,6 +19,8 @@ err link_fail(struct link *self, const char *format, ...)
 
 err link_fail_call(struct link *self, const char *what, const struct client_result *result)
 {
+    if (!self->ctl.client) /* link_done is ending the call */
+        return ERR_UNREACHABLE;
     const char *endpoint = self->endpoint == CLIENT_ANY_ENDPOINT
                                ? "any member"
                                : client_endpoint(self->ctl.client, (unsigned)self->endpoint);

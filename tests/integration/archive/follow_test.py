@@ -6,6 +6,7 @@ With --etcd, the follower follows etcd.
 """
 import errno
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -213,6 +214,26 @@ def large_revisions():
     assert part in archive.run("verify", status=1).stderr
 
 
+def a_base_that_fails():
+    """Its first part cannot be written, while the member is still sending."""
+    archive = Archive(BACKUP)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        clock = orders_for(archive)
+        follower = archive.follow(cluster.endpoints(), environment=clock.environment)
+        follower.wait_revision(1)
+        for _ in range(8):
+            follower.wait_revision(revision := client.put(b"k", bytes(1 << 20)).header.revision)
+        obstacle = pathlib.Path(archive.place, "timelines/0001/parts")
+        obstacle.touch()
+        clock.set(clock_ns=DAY_NS)
+        follower.wait_for_log("cannot take a base", str(obstacle))
+        follower.wait_revision(client.put(b"k").header.revision)
+        obstacle.unlink()
+        follower.wait_for_log("took a base", count=2)
+        follower.stop()
+    assert archive.spans() == [(1, "restorable", 1, revision + 1)]
+
+
 def leases():
     archive = Archive(BACKUP)
     with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
@@ -280,7 +301,7 @@ def tls_and_users():
 
 def wrong_arguments():
     place = Archive(BACKUP).place
-    for words, why in ((["follow"], "one argument"), (["follow", place, "--keep=7"], "--keep must be a duration"),
+    for words, why in ((["follow", place, place], "one argument"), (["follow", place, "--keep=7"], "--keep must be a duration"),
                        (["follow", place, "--interval=0"], "at least"), (["follow", "ftp://host/x"], "a folder or s3"),
                        (["follow", place, "--metrics-addr=nowhere"], "IP:PORT"), (["snapshot", place], "two arguments"),
                        (["snapshot", place, "f", "--rev=1", "--time=now"], "exclude")):
@@ -289,6 +310,6 @@ def wrong_arguments():
 
 
 if __name__ == "__main__":
-    run_cases([times_and_gaps, another_history_with_the_same_id, pruning, target_away, large_revisions, leases,
-               tls_and_users, wrong_arguments], only=CASES)
+    run_cases([times_and_gaps, another_history_with_the_same_id, pruning, target_away, large_revisions,
+               a_base_that_fails, leases, tls_and_users, wrong_arguments], only=CASES)
     leave()

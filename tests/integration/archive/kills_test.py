@@ -1,9 +1,7 @@
 """Kills the follower before and behind each call on files and sockets, from its first start to its first pruning.
 The next follower must go on in the same timeline, and the archive must be whole.
 
-    kills_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [KILLS]
-
-With KILLS, only so many of the early calls are chosen at random.
+    kills_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CALL...]
 """
 import itertools
 import os
@@ -47,21 +45,13 @@ def survives(tools, program, library, cluster, history, call, how, spare):
     return orders.get("blow_struck") > 0
 
 
-def main(etcd, ctl, utl, program, library, kills=None):
-    rng, struck = random.Random(1), 0
-    places = list(itertools.product(FILE_CALLS + SOCKET_CALLS, (KILLS_BEFORE, KILLS_BEHIND)))
+def main(etcd, ctl, utl, program, library, *calls):
     with Cluster(etcd) as cluster:
-        common = Tools(etcd, ctl, utl), program, library, cluster, History(cluster.members, rng)
-        if kills:
-            for call, how in rng.choices(places, k=int(kills)):
-                struck += survives(*common, call, how, rng.randrange(2 if call in ("connect", "unlinkat") else 8))
-        for call, how in [] if kills else places:
+        common = Tools(etcd, ctl, utl), program, library, cluster, History(cluster.members, random.Random(1))
+        for call, how in itertools.product(calls or FILE_CALLS + SOCKET_CALLS, (KILLS_BEFORE, KILLS_BEHIND)):
             count = next(spare for spare in itertools.count() if not survives(*common, call, how, spare))
             assert count, "the follower never calls " + call
-            print(call, how, count, flush=True)
-            struck += count
-    assert struck
-    print("killed the follower at %d calls" % struck)
+            print("killed %s %d calls of %s" % ("before" if how == KILLS_BEFORE else "behind", count, call), flush=True)
 
 
 if __name__ == "__main__":

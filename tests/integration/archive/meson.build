@@ -2,10 +2,13 @@
 archive_programs = [etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe]
 process_tests += [
   ['archive-kept', 'ordinary', [files('kept_test.py'), archive_programs], {'fronts': 0}],
-  ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault], {'fronts': 1}],
+  ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault, 'times_and_gaps',
+    'another_history_with_the_same_id', 'pruning', 'a_base_that_fails', 'tls_and_users', 'wrong_arguments'],
+    {'fronts': 1}],
+  ['archive-follow-all', 'long-faults', [files('follow_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-follow-etcd', 'long-versions', [files('follow_test.py'), archive_programs, disk_fault, '--etcd', '3.7'],
     {'build': 'plain'}],
-  ['archive-history', 'ordinary', [files('history_test.py'), archive_programs, '--revisions=150', '--restores=2']],
+  ['archive-history', 'ordinary', [files('history_test.py'), archive_programs, '--revisions=100', '--restores=2']],
   ['archive-history-1000', 'long-seeds', [files('history_test.py'), archive_programs], {'build': 'plain'}],
   ['archive-kills', 'long-kills', [files('kills_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-bucket-mock', 'ordinary', [files('bucket_test.py'), archive_programs, 'mock'], {'fronts': 0}],
