@@ -130,9 +130,9 @@ static err prune(struct pruning *self)
 {
     TRY(archive_list(self->archive, self->timeline, ARCHIVE_BASE, &self->bases));
     choose_keeper(self);
-    if (self->keeper)
-        TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, note_oldest_changes,
-                         self));
+    if (!self->keeper)
+        return OK;
+    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, note_oldest_changes, self));
     if (!self->has_work)
         return OK;
     TRY(verify_keeper(self));
