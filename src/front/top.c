@@ -175,7 +175,7 @@ static void settle_some(void *ctx)
     struct top *self = ctx;
     for (unsigned i = 0; i < SETTLE_TABS_MAX && !list_empty(&self->unsettled); i++) {
         struct request *request = LIST_ENTRY(list_pop(&self->unsettled), struct request, tab.node);
-        request->tab.node = (struct list){0};
+        request->tab.is_listed = false;
         if (request->call || request->exchange)
             top_settle(request);
     }
@@ -185,9 +185,10 @@ static void settle_some(void *ctx)
 
 void top_settle_soon(struct request *request)
 {
-    if (request->tab.node.next)
+    if (request->tab.is_listed)
         return;
     struct top *self = request->front->top;
+    request->tab.is_listed = true;
     list_push(&self->unsettled, &request->tab.node);
     if (!self->timer.deadline.armed)
         io_loop_timer_after(self->loop, &self->timer, SETTLE_MS);

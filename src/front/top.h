@@ -32,10 +32,11 @@ struct top_host {
  * and bytes are turned into processor time later. */
 struct top_tab {
     uint64_t counts[TOP_COUNTS];
-    struct list node;    /* in the list of tabs to settle soon; else zeroed */
+    struct list node;    /* in the list of tabs to settle soon, if is_listed */
     const char *page;    /* the registered path of an exchange without a method, or NULL */
     uint64_t body_bytes; /* of an exchange's response, as far as they are settled */
     uint64_t prefix_tag; /* 0: no prefix */
+    bool is_listed;
     uint8_t prefix_len;
     uint8_t prefix[TOP_NAME_BYTES];
 };
@@ -59,7 +60,7 @@ void top_settle(struct request *request);
 /* The request is about to be freed. */
 static inline void top_forget(struct top_tab *tab)
 {
-    if (tab->node.next)
+    if (tab->is_listed)
         list_remove(&tab->node);
 }
 
