@@ -45,12 +45,11 @@ ROWS = [
 # ── top ──────────────────────────────────────────────────────────────────────────────────────
 
 
-class Counted(Member):
-    """A member under callgrind, which counts instructions whatever else the machine does."""
-
-    def args(self) -> list[str]:
-        return ["valgrind", "--tool=callgrind", "--compress-strings=no", "--compress-pos=no",
-                "--callgrind-out-file=" + self.dir + ".counts", *super().args()]
+def run_under_callgrind(member: Member) -> None:
+    """It counts instructions, whatever else the machine does."""
+    command = ["valgrind", "--tool=callgrind", "--compress-strings=no", "--compress-pos=no",
+               "--callgrind-out-file=" + member.dir + ".counts", *member.args()]
+    member.args = lambda: command
 
 
 def percent_in_top(path: str) -> float:
@@ -91,7 +90,7 @@ def counting_cost(binary: str, bench: Bench, quick: bool) -> Figures:
     for name, options in LOADS.items():
         cluster = Cluster(binary, 1, ["--unsafe-no-fsync"])
         member = cluster.members[0]
-        member.__class__ = Counted
+        run_under_callgrind(member)
         with cluster:
             bench.run([member], kind="put", sequential=True, total=1000, warm_up=0, **PATH_KEYS)
             total = (30000 if quick else 200000) // (20 if name == "watch" else 1)
@@ -143,7 +142,8 @@ def heavy_among_light(binary: str, bench: Bench, quick: bool) -> Figures:
         for number in range(LIGHT_CLIENTS, 5 * LIGHT_CLIENTS):
             with contextlib.closing(connect(member, number)) as connection:
                 read(connection, number)
-        return {"top_found": found_s, "top_memory": (memory_kib(member) - before_kib) / MEGABYTE_KIB}
+        grown_kib = memory_kib(member) - before_kib
+    return {"top_found": found_s, "top_memory": grown_kib / MEGABYTE_KIB}
 
 
 def group_top(binary: str, bench: Bench, quick: bool) -> Figures:

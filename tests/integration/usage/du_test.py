@@ -154,7 +154,7 @@ def random_history(seed):
             if step == "restart":
                 member.stop()
                 member.start().wait_healthy()
-                client.get(b"k", wait=True)
+                wait_for(lambda: not error_of(client.get, b"k", wait=True), "the client has a new connection")
             if step == "defragment":
                 client.maintenance.Defragment(rpc.DefragmentRequest())
             compare(step + ", compacted")
