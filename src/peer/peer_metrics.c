@@ -74,6 +74,8 @@ static void register_all(struct peer_metrics *self)
         METRIC_GAUGE, self->to_label);
     add(&self->disk_stalled, "coracle_peer_disk_stalled",
         "Whether a peer says that its disk does not answer.", METRIC_GAUGE, self->to_label);
+    add(&self->is_replica, "coracle_peer_is_read_replica",
+        "Whether a peer last said that it is a read replica.", METRIC_GAUGE, self->to_label);
     add(&self->fit, "coracle_peer_healthy",
         "Whether a peer is reachable, is not behind and has a working disk.", METRIC_GAUGE,
         self->to_label);

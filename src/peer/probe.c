@@ -45,7 +45,13 @@ static void report_learners(struct probe *self, struct bytes header)
 {
     struct peers *peers = self->peer->peers;
     const struct learner_report report = learner_report_read(header);
-    if (peers->handler.learner_report && !self->is_foreign)
+    if (self->is_foreign)
+        return;
+    const struct member *member =
+        membership_find(peers->handler.view(peers->ctx)->members, self->peer->id);
+    metric_set(&self->peer->metrics->is_replica,
+               member && member->learner && report.role == LEARNER_REPLICA);
+    if (peers->handler.learner_report)
         peers->handler.learner_report(peers->ctx, self->peer->id, &report);
 }
 

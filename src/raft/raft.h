@@ -100,6 +100,9 @@ struct raft_config {
      * the leader and that follower are a quorum, the leader answers without a round of heartbeats.
      * The caller must use each answer only for reads that began before it asked. */
     bool term_in_reads;
+    /* The heartbeats that confirm reads leave out learners, whose answers count for nothing.
+     * Otherwise each read replica would make the reads at all others cost more. */
+    bool reads_ask_voters;
     uint64_t seed; /* of the randomized election timeouts; differs between members */
     /* Receives log lines; may be NULL. text is valid during the call. */
     void (*trace)(void *ctx, enum raft_trace_level level, const char *text);

@@ -140,7 +140,7 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
 /* The same for all; with group_appends when the ready is taken. */
 void raft_broadcast_append(struct raft *self);
 void raft_flush_appends(struct raft *self);
-void raft_broadcast_heartbeat(struct raft *self);
+void raft_broadcast_heartbeat(struct raft *self, bool to_learners);
 /* Commits what a quorum holds, if it is of this term (R 5.4.2). */
 bool raft_try_commit(struct raft *self);
 err raft_recv_beat(struct raft *self, const struct raft_message *m);

@@ -211,7 +211,7 @@ err raft_ready_take(struct raft *self, struct raft_ready *ret_ready)
     TRY(take_committed(self, &ready));
     raft_flush_appends(self);
     if (self->reads.round_due)
-        raft_broadcast_heartbeat(self);
+        raft_broadcast_heartbeat(self, !self->config.reads_ask_voters);
     describe(self, &ready);
     if (self->config.async_storage_writes) {
         send_to_append_thread(self, &ready);

@@ -169,7 +169,7 @@ void raft_flush_appends(struct raft *self)
 
 /* Heartbeats keep followers from campaigning (paper 5.2). If reads wait, they carry the number of
  * the newest one (thesis 6.4). */
-void raft_broadcast_heartbeat(struct raft *self)
+void raft_broadcast_heartbeat(struct raft *self, bool to_learners)
 {
     uint8_t raw[8];
     struct bytes context = BYTES_NONE;
@@ -181,7 +181,7 @@ void raft_broadcast_heartbeat(struct raft *self)
     }
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
-        if (peer->id == self->config.id)
+        if (peer->id == self->config.id || (peer->is_learner && !to_learners))
             continue;
         /* Heartbeats can overtake appends, so never announce a commit beyond the member's match. It
          * could commit entries that differ from ours. */
@@ -219,7 +219,7 @@ bool raft_try_commit(struct raft *self)
 err raft_recv_beat(struct raft *self, const struct raft_message *m)
 {
     (void)m;
-    raft_broadcast_heartbeat(self);
+    raft_broadcast_heartbeat(self, true);
     return OK;
 }
 

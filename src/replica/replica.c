@@ -35,6 +35,7 @@ static err raft_start(struct replica *self, const struct replica_config *config)
         .light_probes = true,
         .commit_in_votes = !BUG(votes_without_commit),
         .term_in_reads = true,
+        .reads_ask_voters = !BUG(learner_confirms_reads),
         .seed = config->seed,
         .trace = config->trace ? trace_line : NULL,
         .trace_ctx = self,

@@ -49,7 +49,8 @@ function pageOf(member) {
 function memberCard(report, member) {
   const page = !member.own && pageOf(member), name = visible(member.name);
   const leads = member.id === report.leader_id;
-  const role = leads ? "Leader" : member.learner ? "Learner" : hasLeader(report) && member.reachable ? "Follower" : "Voter";
+  const learner = member.replica ? "Read replica" : "Learner";
+  const role = leads ? "Leader" : member.learner ? learner : hasLeader(report) && member.reachable ? "Follower" : "Voter";
   return html("li", {class: "card"},
     html("div", {class: "row spread"},
       html("h2", {}, page ? html("a", {href: page}, name) : name, member.own && html("small", {}, " this member")),

@@ -9,6 +9,7 @@ from harness import foreign
 from harness.certificates import make_certificates
 from harness.client import Client, attempt, error_of, rpc, try_post, wait_leader, wait_same
 from harness.cluster import Cluster, http_get
+from harness.damage import damage_value
 from harness.load import Load
 from harness.membership import add_learner, ctl, enable_users, ids, new_member, wait_voter
 from harness.verdict import leave, run_cases
@@ -76,6 +77,8 @@ def serves():
         check_service(cluster.members[0], replica)
         for asked in cluster.members:
             check_stays_a_learner(asked, replica)
+        sample = 'coracle_peer_is_read_replica{To="%s"}' % ids(replica)[replica.peer_url][0]
+        wait_for(lambda: cluster.members[0].metric(sample) == 1, "the status page can name it")
 
 
 def counts_in_no_majority():
@@ -123,6 +126,18 @@ def limits():
         assert ids(late) == ids(second)
 
 
+def absent_in_a_corruption_check():
+    with Cluster(ETCD, 3, flags=["--max-learners=3", "--corrupt-check-time=1s"]) as cluster:
+        voters = list(cluster.members)
+        for number in range(3):
+            add_learner(cluster, "absent%d" % number, ETCD)
+        answer(Client(voters[2]).put, b"victim", b"value-07")
+        voters[2].stop()
+        damage_value(voters[2].dir, b"victim", b"value-07", b"VALUE-07")
+        voters[2].start()
+        wait_for(lambda: attempt(Client(voters[0]).alarms)[0], "the two other voters decide")
+
+
 def becomes_a_voter():
     with Cluster(ETCD) as cluster:
         replica = start_replica(cluster)
@@ -155,7 +170,8 @@ def under(name, base):
 
 
 ORDINARY = [serves, counts_in_no_majority]
-LONG = [limits, becomes_a_voter, with_users, under("etcd_3_4", lambda: foreign.etcd("3.4")),
+LONG = [limits, absent_in_a_corruption_check, becomes_a_voter, with_users,
+        under("etcd_3_4", lambda: foreign.etcd("3.4")),
         under("etcd_3_7", lambda: foreign.etcd("3.7")),
         under("our_release", lambda: foreign.program("coracle-8ee299e") + "/etcd")]
 
