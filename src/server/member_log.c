@@ -124,9 +124,9 @@ static void say(const struct member_log *self, const struct line *line, const st
                                        LOG_HEX("local-member-id", self->member_id),
                                        LOG_HEX(line->id, member->id), LOG_STRS(line->urls, urls),
                                        LOG_BOOL(line->learner, member->learner)};
-    unsigned count = line->urls ? 5 : 3;
-    chronicle_add(CHRONICLE_MEMBERS, LOG_INFO, line->msg, fields, count);
-    log_line(LOG_INFO, NULL, __FILE__, __LINE__, line->msg, fields, count);
+    log_line(LOG_INFO, NULL, __FILE__, __LINE__, line->msg, fields, line->urls ? 5 : 3);
+    CHRONICLE_UNLOGGED(CHRONICLE_MEMBERS, LOG_INFO, line->msg, LOG_HEX("member-id", member->id),
+                       LOG_STRS("peer-urls", urls), LOG_BOOL("learner", member->learner));
 }
 
 static bool urls_equal(struct text_list a, struct text_list b)

@@ -16,13 +16,14 @@ class Failure extends Error {
   }
 }
 
+function lost(error) {
+  throw new Failure(0, {message: `This member does not answer (${error.message})`});
+}
+
+const bodyOf = response => response.json().catch(lost);
+
 async function send(url, options) {
-  let response;
-  try {
-    response = await fetch(url, {cache: "no-store", ...options});
-  } catch (error) {
-    throw new Failure(0, {message: `This member does not answer (${error.message})`});
-  }
+  const response = await fetch(url, {cache: "no-store", ...options}).catch(lost);
   if (response.ok) return response;
   const body = await response.json().catch(() => null);
   const message = body?.message ?? body?.error?.message ?? `HTTP status ${response.status}`;
@@ -45,10 +46,10 @@ const limited = (signal, ms) => AbortSignal.any([signal, AbortSignal.timeout(ms)
 // A byte string as a parameter.
 export const base64url = bytes => btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 
-export const fetchReport = async () => (await get("data", {}, AbortSignal.timeout(TIMEOUT_MS))).json();
+export const fetchReport = () => get("data", {}, AbortSignal.timeout(TIMEOUT_MS)).then(bodyOf);
 
 // One of the paths of parts.h.
-export const ask = async (path, query, signal) => (await get(path, query, limited(signal, SLOW_TIMEOUT_MS))).json();
+export const ask = (path, query, signal) => get(path, query, limited(signal, SLOW_TIMEOUT_MS)).then(bodyOf);
 
 // One of etcd's methods, with a message as the JSON gateway takes it.
 export const call = (method, message, signal) => ask(method, {q: base64url(JSON.stringify(message))}, signal);
@@ -71,5 +72,5 @@ export async function* stream(method, messages, signal) {
 export async function signIn(name, password) {
   const body = JSON.stringify({name, password});
   const response = await send("login", {method: "POST", body, signal: AbortSignal.timeout(SLOW_TIMEOUT_MS)});
-  token = (await response.json()).token;
+  token = (await bodyOf(response)).token;
 }

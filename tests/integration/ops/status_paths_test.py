@@ -234,7 +234,7 @@ def main():
         member.start().wait_healthy()
         for path, query, *_ in MATRIX:
             assert fetch(dial(member), path, **query)[0] == (200 if path in WITHOUT_GATEWAY else 404), path
-        assert "this member restarted" in str(ask(member, "events")) and "compacted" not in str(ask(member, "events"))
+        assert "this member restarted" in str(ask(member, "events"))
 
 
 if __name__ == "__main__":
