@@ -54,15 +54,16 @@ export const ask = (path, query, signal) => get(path, query, limited(signal, SLO
 // One of etcd's methods, with a message as the JSON gateway takes it.
 export const call = (method, message, signal) => ask(method, {q: base64url(JSON.stringify(message))}, signal);
 
-// A streaming method. Yields each line of its answer, unparsed.
-export async function* stream(method, messages, signal) {
+// A streaming method. Yields each message of its answer. `onBytes` is told what arrives, and may throw.
+export async function* stream(method, messages, onBytes, signal) {
   const response = await get(method, {q: base64url(messages.map(m => JSON.stringify(m)).join(""))}, signal);
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let line = "";
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    onBytes(chunk.value.length);
     const parts = chunk.value.split("\n");
     for (const part of parts.slice(0, -1)) {
-      yield line + part;
+      yield JSON.parse(line + part);
       line = "";
     }
     line += parts.at(-1);

@@ -8,8 +8,8 @@ import {fromBase64} from "./text.js";
 const ROWS_MAX = 20;
 const DRAW_MS = 500;
 const KEY_BYTES_MAX = 1024; // as in reply.h
-// A watch that brings more than this in one period is ended, before it slows the browser or the member.
-const PERIOD_MS = 5000, PERIOD_BYTES_MAX = 20e6;
+// A watch that brings more than this in one period or one message is ended, before it slows the browser.
+const PERIOD_MS = 5000, BYTES_MAX = 20e6;
 
 function changeOf({type, kv}) {
   const key = fromBase64(kv.key), value = kv.value ?? "";
@@ -22,12 +22,16 @@ function changeOf({type, kv}) {
 
 // Yields the events of each answer, and throws when the watch ends.
 async function* eventsOf(ranges, signal) {
-  let periodStart = 0, periodBytes = 0;
-  for await (const line of stream("watch", ranges.map(range => ({create_request: {...range, fragment: true}})), signal)) {
+  let periodStart = 0, periodBytes = 0, messageBytes = 0;
+  // Bytes are counted as they come, because one message holds a whole revision, however large it is.
+  function onBytes(count) {
     if (performance.now() - periodStart > PERIOD_MS) [periodStart, periodBytes] = [performance.now(), 0];
-    periodBytes += line.length;
-    if (periodBytes > PERIOD_BYTES_MAX) throw new Error("Too much changes here to follow. Choose a longer prefix.");
-    const {result, error} = JSON.parse(line);
+    periodBytes += count;
+    messageBytes += count;
+    if (Math.max(periodBytes, messageBytes) > BYTES_MAX) throw new Error("Too much changes here to follow. Choose a longer prefix.");
+  }
+  for await (const {result, error} of stream("watch", ranges.map(range => ({create_request: range})), onBytes, signal)) {
+    messageBytes = 0;
     if (error || result.canceled) throw new Error(error?.message ?? result.cancel_reason ?? "A compaction has overtaken it.");
     yield result.events ?? [];
     await new Promise(resolve => setTimeout(resolve)); // lets the browser draw, and take input
@@ -45,7 +49,7 @@ const changeTable = changes => table([
   ["Seen", change => clock(change.at), "number"],
 ], changes);
 
-// `ranges` resolves to [{key, range_end}] in base64. `onChange` is called after changes, and never overlaps itself.
+// `ranges` resolves to [{key, range_end}] in base64. `onChange` is called after changes, and if the watch breaks.
 export function watchCard(subject, ranges, onChange, signal) {
   const node = html("section", {class: "card stack", "aria-label": "Live watch"});
   let running = null, changes = [], total = 0, status = `See changes to ${subject} as they happen.`, isDrawDue = false;
@@ -87,7 +91,9 @@ export function watchCard(subject, ranges, onChange, signal) {
         drawSoon();
       }
     } catch (error) {
-      if (running === own) stop(`The watch has ended. ${error.message}`);
+      if (running !== own || signal.aborted) return;
+      stop(`The watch has ended. ${error.message}`);
+      onChange();
     }
   }
 
