@@ -214,7 +214,7 @@ def check_archive(image, members):
         os.link(members.secret / item["key"], tls / item["path"])
     (tls / "s3.crt").write_bytes(authority.pem)
     (commands, _), = blocks("containers.md", "Back up to S3")
-    echoed = run("bash", "-ec", 'kubectl() { echo "$@"; }\n' + commands,
+    echoed = run("bash", "-ec", 'kubectl() { echo kubectl "$@"; }\n' + commands,
                  env={"S3_URL": "https://bucket:9000", "S3_KEY_ID": s3.KEY_ID, "S3_SECRET": s3.SECRET}).stdout
     env = dict(re.findall(r"--from-literal=(\w+)=(\S+)", echoed), AWS_CA_BUNDLE="/etc/etcd/tls/s3.crt")
     env |= {variable["name"]: variable["value"] for variable in container["env"]}
