@@ -302,6 +302,22 @@ static bool page_read(struct page *self, DIR *listing, const char *after)
     return true;
 }
 
+/* Returns false and sets errno if it fails. Takes the slash off a folder's name. */
+static bool describe(DIR *listing, char *name, struct objects_entry *ret_entry)
+{
+    char *slash = strchr(name, '/');
+    struct stat status = {0};
+    if (slash)
+        *slash = '\0';
+    else if (fstatat(dirfd(listing), name, &status, 0) != 0)
+        return false;
+    *ret_entry = (struct objects_entry){.name = name,
+                                        .is_folder = slash != NULL,
+                                        .size_bytes = (uint64_t)status.st_size,
+                                        .modified_s = status.st_mtime};
+    return true;
+}
+
 static err folder_list(struct objects *self, const char *folder, const char *after,
                        err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx)
 {
@@ -312,29 +328,23 @@ static err folder_list(struct objects *self, const char *folder, const char *aft
         return errno == ENOENT || errno == ENOTDIR ? OK : fail_errno(self, "list", folder);
     char last[NAME_MAX + 2];
     snprintf(last, sizeof last, "%s", after);
-    for (bool has_more = true; has_more;) {
-        AUTO(page_done) struct page page = {0};
+    err result = OK;
+    for (bool has_more = true; has_more && err_ok(result);) {
+        struct page page = {0};
         if (!page_read(&page, listing, last))
-            return fail_errno(self, "list", folder);
-        has_more = page.has_more;
-        for (size_t i = 0; i < page.count; i++) {
+            result = fail_errno(self, "list", folder);
+        for (size_t i = 0; i < page.count && err_ok(result); i++) {
+            struct objects_entry entry;
             snprintf(last, sizeof last, "%s", page.names[i]);
-            char *slash = strchr(page.names[i], '/');
-            struct stat status = {0};
-            if (slash)
-                *slash = '\0';
-            else if (fstatat(dirfd(listing), page.names[i], &status, 0) != 0) {
-                if (errno == ENOENT)
-                    continue;
-                return fail_errno(self, "list", folder);
-            }
-            TRY(visit(ctx, &(struct objects_entry){.name = page.names[i],
-                                                   .is_folder = slash != NULL,
-                                                   .size_bytes = (uint64_t)status.st_size,
-                                                   .modified_s = status.st_mtime}));
+            if (describe(listing, page.names[i], &entry))
+                result = visit(ctx, &entry);
+            else if (errno != ENOENT) /* else it was deleted meanwhile */
+                result = fail_errno(self, "list", folder);
         }
+        has_more = page.has_more;
+        page_done(&page);
     }
-    return OK;
+    return result;
 }
 
 const struct objects_kind objects_kind_folder = {
