@@ -48,7 +48,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
             - {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
       volumes:
-        - {name: tmp, emptyDir: {}}
+        - {name: tmp, emptyDir: {}} # for `kubectl exec ... etcd-backup verify`
         - name: tls
           secret:
             secretName: etcd-tls
