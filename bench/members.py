@@ -26,7 +26,7 @@ HEALTHY_S = 5  # for so long members must have been connected before they admit 
 def group_replace(binary: str, bench: Bench, quick: bool) -> Figures:
     """From the command's start to its end. Members of etcd are replaced by the same command."""
     with Cluster(binary, 3) as cluster:
-        fill_and_release_log(cluster.members[0], bench, 20000 if quick else 100000)
+        fill_and_release_log(cluster.members[0], bench, 50000 if quick else 100000)
         seed = leader(cluster)
         lost = next(m for m in cluster.members if m is not seed)
         lost.kill()
