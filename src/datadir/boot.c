@@ -8,6 +8,7 @@
 #include "datadir/lineage.h"
 #include "datadir/log_metadata.h"
 #include "datadir/remedy.h"
+#include "datadir/repair_record.h"
 #include "raft/codec.h"
 #include "state/state.h"
 #include "wal/start.h"
@@ -300,7 +301,10 @@ static err open_condemned(struct boot *self, const struct boot_config *config,
     err e = storage_store_there(config->fs, self->store_parent, recorded, ".staged", &is_staged);
     if (err_ok(e) && is_staged && recorded > self->store_index)
         return install(self, config, ret_reason);
-    return boot_open_store(self, config, self->store_index, ret_reason);
+    e = boot_open_store(self, config, self->store_index, ret_reason);
+    if (err_is(e, ERR_CORRUPT)) /* only a new ID can help now */
+        repair_record_withdraw(config->fs, config->settings.data_dir);
+    return e;
 }
 
 static err keep_evidence(struct boot *self, const struct boot_config *config)

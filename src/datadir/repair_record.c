@@ -35,6 +35,15 @@ uint64_t repair_record_wait_s(const struct io_fs *fs, const char *data_dir, uint
     return then_s + REPAIR_PAUSE_S > now_s ? then_s + REPAIR_PAUSE_S - now_s : 0;
 }
 
+void repair_record_withdraw(const struct io_fs *fs, const char *data_dir)
+{
+    int dir;
+    if (io_open(fs, IO_CWD, data_dir, IO_READ | IO_DIRECTORY, 0, &dir).code)
+        return;
+    (void)io_unlink(fs, dir, REPAIR_RECORD_NAME).code;
+    io_close(fs, dir);
+}
+
 static err write_in(const struct io_fs *fs, int dir, uint64_t now_s, const char *evidence)
 {
     char seconds[SECONDS_BYTES], newline = '\n';

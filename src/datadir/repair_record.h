@@ -14,6 +14,9 @@
 /* Seconds until the next repair may begin; 0: now. now_s is the wall clock's. A record that is
  * missing, damaged or more than the pause ahead of the clock delays nothing. */
 uint64_t repair_record_wait_s(const struct io_fs *fs, const char *data_dir, uint64_t now_s);
+/* The recorded repair cannot be finished, and is not to delay one of another kind. If the record
+ * stays, that repair only waits. */
+void repair_record_withdraw(const struct io_fs *fs, const char *data_dir);
 /* Durably replaces the record. Call it before the step that moves the damaged files to `evidence`.
  * Fails: errors of files. */
 MUST err repair_record_write(const struct io_fs *fs, const char *data_dir, uint64_t now_s,

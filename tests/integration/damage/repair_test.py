@@ -13,7 +13,7 @@ from harness.certificates import make_certificates
 from harness.client import Client, attempt, b64, rpc, try_post, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.history import History
-from harness.membership import enable_users
+from harness.membership import enable_users, wait_voter
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
@@ -202,6 +202,38 @@ def a_log_is_not_repaired_under_the_same_id():
             assert not sick.log_lines(ASKS) and not os.path.exists(sick.dir + "/last-repair")
 
 
+def wait_new_id(member, old_id):
+    def has_one():
+        with Client(member) as client:
+            status, _ = attempt(client.status)
+        return status and status.header.member_id != old_id
+    wait_for(has_one, "a new ID")
+    wait_voter(member)
+
+
+def a_damaged_log_leads_to_a_new_id_if_allowed():
+    with running(flags=[*SCRUB, "--auto-repair=all"]) as cluster, checked_writers(cluster.members):
+        sick = wait_leader(cluster.members)
+        old_id = Client(sick).member_id()
+        flip(*glob.glob(sick.dir + "/member/wal/*.wal"))
+        wait_new_id(sick, old_id)
+
+
+def a_repair_that_a_kill_ends_does_not_delay_a_new_id():
+    with running(flags=[*SCRUB, "--auto-repair=all"]) as cluster:
+        away, sick, _ = cluster.members
+        old_id = Client(sick).member_id()
+        wait_same(cluster.members)
+        away.stop()
+        rot.flip(wait_for(lambda: rot.store_files(sick, "*.seg"), "a segment")[0], 0)  # no start opens this store
+        sick.wait_for_log(ASKS)
+        sick.kill()
+        away.start()
+        sick.start()
+        wait_new_id(sick, old_id)
+        wait_same(cluster.members)
+
+
 def two_of_three():
     with running() as cluster, checked_writers(cluster.members):
         first, second = wait_leader(cluster.members), follower_of(cluster.members)
@@ -309,7 +341,8 @@ def no_false_alarm_under_churn():
 
 
 CASES = [a_value_that_nobody_reads, a_write_needs_the_damaged_value, each_kind_of_file_on_the_leader,
-         each_kind_of_file_on_a_follower, a_log_is_not_repaired_under_the_same_id, two_of_three,
+         each_kind_of_file_on_a_follower, a_log_is_not_repaired_under_the_same_id,
+         a_damaged_log_leads_to_a_new_id_if_allowed, a_repair_that_a_kill_ends_does_not_delay_a_new_id, two_of_three,
          the_others_are_no_majority, members_that_only_report, the_alarm_corrupt_stays_with_the_operator,
          with_tls_and_users, beside_etcd, beside_the_last_release, no_false_alarm_under_churn]
 
