@@ -9,7 +9,7 @@
  *  4. the damaged store is kept;
  *  5. a member begins one repair in an hour;
  *  6. a member whose log is damaged asks for no store;
- *  7. nobody finds damage in sound files.
+ *  7. nobody finds damage in sound files, and damage is known once the scrub's interval is over.
  *
  * `quota`: the churn profile with a small quota, and no client compacts.
  *  8. no revision is compacted before the kept time is over, whoever leads;
@@ -23,6 +23,8 @@
 #include <stdlib.h>
 
 #define HOUR_US       (10 * SECOND)
+#define LATE_US       (3 * SECOND) /* what the slices themselves may take */
+#define ROW_FLIPS     40           /* most of a small row file is padding */
 #define REVISIONS_MAX 65536
 #define DRIFT_PERCENT 3
 
@@ -34,6 +36,7 @@ struct patient {
     bool has_log_rot;
     bool must_be_sound;   /* its next start finds no damage */
     bool awaits_install;  /* its log has the record of a store that it asked for */
+    uint64_t known_by_us; /* by when it must know of the last rot; 0: that was checked */
     uint64_t asked_us;    /* when it last asked for a store; 0: never */
     uint64_t asked_store; /* the index of the damaged store then */
     uint64_t asked_life;
@@ -42,7 +45,7 @@ struct patient {
 struct upkeep {
     uint64_t scrub_interval_ms;
     struct replica_compaction compaction;
-    bool rots_log, has_struck;
+    bool rots_log, rots_rows, has_struck;
     struct patient patients[SIM_MEMBERS_MAX];
     int64_t revision, compacted;     /* the highest that any member has reached */
     uint64_t made_us[REVISIONS_MAX]; /* when a member first had the revision */
@@ -58,15 +61,17 @@ static struct patient *patient_of(const struct node *member)
 static void plan_scrub(struct sim *sim)
 {
     struct sim_plan *plan = &sim->plan;
-    sim->upkeep->scrub_interval_ms = 1000 + sim_below(sim, 5000);
-    sim->upkeep->rots_log = sim_chance(sim, 150);
+    /* A sweep is to meet damaged rows before the scrub does. */
+    sim->upkeep->rots_rows = sim_chance(sim, 300);
+    sim->upkeep->scrub_interval_ms = sim->upkeep->rots_rows ? 15000 : 1000 + sim_below(sim, 2000);
+    sim->upkeep->rots_log = sim_chance(sim, 200);
     sim->slots = plan->members = plan->members < 3 ? 3 : plan->members;
     plan->chaos_us = 12 * SECOND + sim_below(sim, 12 * SECOND);
     plan->calm_us = 90 * SECOND;
     plan->clients = 1 + (unsigned)sim_below(sim, 2);
     plan->think_us = 60 * MS + sim_below(sim, 100 * MS);
     plan->weight_txn = 40;
-    plan->weight_compact = 2;
+    plan->weight_compact = sim_chance(sim, 500) || sim->upkeep->rots_rows ? 4 : 0;
     plan->release_log = true;
     plan->change_permille = plan->relapse_permille = 0;
     plan->piece_bytes = plan->piece_bytes ? 4096 : 0;
@@ -131,6 +136,37 @@ static void rot_log(void *ctx)
     patient_of(member)->has_log_rot = member->suspect;
 }
 
+static void read_all_records(void *ctx)
+{
+    struct node *member = ctx;
+    const struct mvcc_view *view = member_view_enter(member)->mvcc;
+    struct revlog_fault fault;
+    for (uint64_t seq = 1; seq <= view->seq; seq++) {
+        struct mvcc_record record;
+        (void)revlog_read(view->log, seq, &record, NULL).code; /* the log notes any damage */
+    }
+    if (revlog_is_damaged(view->log, &fault))
+        sim_fail(member->sim, "m%u has damage left: %s at %llu", member->at, fault.file,
+                 (unsigned long long)fault.offset);
+    member_view_leave(member);
+}
+
+static void expect_scrubbed(struct node *member)
+{
+    struct sim *sim = member->sim;
+    patient_of(member)->known_by_us = sim->now_us + sim->upkeep->scrub_interval_ms * MS + LATE_US;
+}
+
+static void check_scrubbed(struct node *member)
+{
+    struct patient *patient = patient_of(member);
+    if (!member_runs(member) || !patient->known_by_us || member->sim->now_us < patient->known_by_us)
+        return;
+    patient->known_by_us = 0;
+    if (!revlog_is_damaged(member->life->boot.store.recovery.log, NULL))
+        (void)member_inside(member, read_all_records, member);
+}
+
 void upkeep_rot(struct sim *sim)
 {
     static const char *const suffixes[] = {".seg", ".seg", ".seg", ".row", ".checkpoint", ".dead"};
@@ -139,13 +175,18 @@ void upkeep_rot(struct sim *sim)
         return;
     if (sim->upkeep->rots_log)
         (void)member_inside(member, rot_log, member);
+    else if (sim->upkeep->rots_rows)
+        for (unsigned i = 0; i < ROW_FLIPS; i++)
+            nemesis_rot(sim, member, ".row", true);
     else
         nemesis_rot(sim, member, suffixes[sim_below(sim, 6)], sim_chance(sim, 800));
+    expect_scrubbed(member);
 }
 
 void upkeep_probe(struct sim *sim)
 {
     for (unsigned a = 0; a < sim->slots; a++) {
+        check_scrubbed(sim->members[a]);
         for (unsigned b = 0; b < sim->slots; b++) {
             struct node *from = sim->members[a], *to = sim->members[b];
             if (!sim->linked[a][b] || !member_runs(from) || !member_runs(to))
@@ -180,6 +221,8 @@ void upkeep_opened(struct node *member, err outcome, const char *reason)
         sim_fail(sim, "m%u has not kept its damaged store", member->at);
     sim->counts->stores_renewed += patient->awaits_install;
     patient->awaits_install = false;
+    if (patient->known_by_us) /* the scrub begins anew */
+        expect_scrubbed(member);
 }
 
 void upkeep_configure_replica(const struct node *member, struct replica_config *replica)
@@ -273,21 +316,6 @@ void upkeep_ends(struct node *member)
     const struct replica_view *view = replica_view_get(member_replica(member));
     if (view->files != FILES_DAMAGED && view->leader_id != member->id)
         sim_fail(member->sim, "m%u ends, although it could wait for a store", member->at);
-}
-
-static void read_all_records(void *ctx)
-{
-    struct node *member = ctx;
-    const struct mvcc_view *view = member_view_enter(member)->mvcc;
-    struct revlog_fault fault;
-    for (uint64_t seq = 1; seq <= view->seq; seq++) {
-        struct mvcc_record record;
-        (void)revlog_read(view->log, seq, &record, NULL).code; /* the log notes any damage */
-    }
-    if (revlog_is_damaged(view->log, &fault))
-        sim_fail(member->sim, "m%u has not healed: %s at %llu", member->at, fault.file,
-                 (unsigned long long)fault.offset);
-    member_view_leave(member);
 }
 
 static void check_compacted(struct sim *sim, struct node *member)
