@@ -17,7 +17,7 @@ foreach t : [
   ['losses', ['ordinary'], 300, ['--quiet', '--profile', 'losses', '--from', '1', '--seeds', is_plain ? '12' : '2']],
   ['losses-fresh', ['long-seeds'], 600, ['--profile', 'losses', '--fresh', '--seconds', '120']],
   ['scrub', ['ordinary'], 300, ['--quiet', '--profile', 'scrub', '--from', '1', '--seeds', is_plain ? '8' : '2']],
-  ['scrub-each-call', ['long-crashes', 'plain'], 1200, ['--profile', 'scrub', '--from', '1', '--seeds', '600']],
+  ['scrub-calls', ['long-crashes', 'plain'], 1200, ['--profile', 'scrub', '--from', '1', '--seeds', '1800']],
   ['quota', ['ordinary'], 300, ['--quiet', '--profile', 'quota', '--from', '1', '--seeds', is_plain ? '6' : '1']],
   ['quota-fresh', ['long-seeds'], 600, ['--profile', 'quota', '--fresh', '--seconds', '60']],
   ['links', ['ordinary'], 300, ['--quiet', '--profile', 'links', '--from', '1', '--seeds', is_plain ? '20' : '2']],

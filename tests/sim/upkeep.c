@@ -67,11 +67,13 @@ static void plan_scrub(struct sim *sim)
     sim->upkeep->rots_log = sim_chance(sim, 200);
     sim->slots = plan->members = plan->members < 3 ? 3 : plan->members;
     plan->chaos_us = 12 * SECOND + sim_below(sim, 12 * SECOND);
-    plan->calm_us = 90 * SECOND;
+    plan->calm_us = 70 * SECOND;
     plan->clients = 1 + (unsigned)sim_below(sim, 2);
     plan->think_us = 60 * MS + sim_below(sim, 100 * MS);
     plan->weight_txn = 40;
-    plan->weight_compact = sim_chance(sim, 500) || sim->upkeep->rots_rows ? 4 : 0;
+    plan->weight_compact = sim->upkeep->rots_rows ? 100 : sim_chance(sim, 500) ? 4 : 0;
+    plan->weight_put = 100;
+    plan->weight_list = plan->weight_auth = 0;
     plan->release_log = true;
     plan->change_permille = plan->relapse_permille = 0;
     plan->piece_bytes = plan->piece_bytes ? 4096 : 0;
@@ -79,7 +81,7 @@ static void plan_scrub(struct sim *sim)
     memset(plan->rate_ms, 0, sizeof(plan->rate_ms));
     plan->rate_ms[HIT_cut] = cut_ms;
     plan->rate_ms[HIT_crash] = sim_chance(sim, 300) ? 6000 : 0;
-    plan->rate_ms[HIT_rot] = 1500 + (unsigned)sim_below(sim, 5000);
+    plan->rate_ms[HIT_rot] = 1000 + (unsigned)sim_below(sim, 3000);
 }
 
 static void plan_quota(struct sim *sim)
