@@ -55,7 +55,7 @@ def group_scrub(binary: str, bench: Bench, quick: bool) -> Figures:
 
 def is_repaired(member: Member) -> bool:
     assert member.alive(), "it has ended: " + member.log_tail()
-    return bool(member.metric("coracle_store_repairs_total")) and http_get("http://%s/readyz" % member.client)[0] == 200
+    return bool(member.log_lines("replaced the damaged store")) and http_get("http://%s/readyz" % member.client)[0] == 200
 
 
 def group_flipped(binary: str, bench: Bench, quick: bool) -> Figures:

@@ -61,7 +61,7 @@ def fill(client, key_of):
 
 
 def one_key_under_a_watcher():
-    with running(1, "200ms") as cluster:
+    with running(1, "0s") as cluster:
         member, = cluster.members
         client = Client(member)
         client.put(b"live", b"stays")
@@ -104,7 +104,7 @@ def etcd_applies_the_compactions():
     cluster = Cluster([ETCD, ETCD, foreign.program("etcd-3.7")])
     *ours, theirs = cluster.members
     for member in ours:
-        member.flags = flags("200ms")
+        member.flags = flags("0s")
     with cluster, cluster.logs_on_failure():
         move = rpc.MoveLeaderRequest(targetID=Client(ours[0]).member_id())
 
