@@ -5,7 +5,7 @@ static bool is_same_member(const Doctorpb__Chart *a, const Doctorpb__Chart *b)
     if (a->kind == DOCTORPB__KIND__CLIENT || b->kind == DOCTORPB__KIND__CLIENT)
         return false;
     if (a->kind == DOCTORPB__KIND__OTHER || b->kind == DOCTORPB__KIND__OTHER)
-        return a->member_id == b->member_id || strcmp(a->name, b->name) == 0;
+        return (a->member_id && a->member_id == b->member_id) || strcmp(a->name, b->name) == 0;
     return a->member_id == b->member_id && a->cluster_id == b->cluster_id &&
            strcmp(a->name, b->name) == 0 && a->n_peer_urls == b->n_peer_urls &&
            (a->n_peer_urls == 0 || strcmp(a->peer_urls[0], b->peer_urls[0]) == 0);

@@ -75,6 +75,12 @@ static void the_fuller_chart_of_a_member_is_kept(void **state)
     assert_ptr_equal(charts_add(&charts, full), full);
     assert_ptr_equal(charts_add(&charts, brief), full);
     assert_int_equal(charts.count, 1);
+    for (char name[] = "a"; name[0] < 'c'; name[0]++) { /* members of etcd, known by name alone */
+        Doctorpb__Chart *other = CHART_NEW(&arena, Chart, chart);
+        other->kind = DOCTORPB__KIND__OTHER;
+        other->name = chart_text(&arena, name);
+        assert_ptr_equal(charts_add(&charts, other), other);
+    }
 }
 
 static void metrics_of_etcd_are_read(void **state)
