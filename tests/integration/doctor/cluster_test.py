@@ -104,7 +104,7 @@ def sound_before_and_after_the_start():
         assert asking.wait() == 1
         last.kill()
         until(lambda: on_host(first), lambda report: report.has("fail", "no-leader", "m0") and
-              report.has("fail", "refused", "m0 → m2:", "Start the member") and report.has("unknown", "unheard", "m1, m2"))
+              report.has("fail", "refused", "m0 → m2:", "Start the member") and report.has("unknown", "unheard", "m1", "m2"))
         assert on_host(last).has("fail", "stopped", "m2")
 
 
