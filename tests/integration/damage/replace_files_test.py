@@ -18,7 +18,7 @@ from harness import rot
 from harness.client import Client, attempt, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.load import Load
-from harness.replacing import ALL, forget_last_repair, id_at, is_ready, listed
+from harness.replacing import ALL, forget_last_repair, id_at, is_ready, listed, wait_ready
 from harness.verdict import leave
 from harness.waiting import wait_for
 
@@ -59,9 +59,18 @@ def write_history(member):
     attempt(client.compact, put.header.revision, physical=True)
 
 
-def makes_file(member, kind):
-    write_history(member)
-    return glob.glob(member.dir + "/member/" + kind)
+def stop_with_file(cluster, role, kind, rng):
+    """Returns a stopped member, its ID and one of its files. Some files come and go with the cleaning."""
+    for _ in range(20):
+        leader = wait_leader(cluster.members)
+        member = leader if role == "leader" else rng.choice([m for m in cluster.members if m is not leader])
+        write_history(member)
+        member_id = id_at(member, member)
+        member.stop()
+        if paths := files_of(member, kind):
+            return member, member_id, rng.choice(paths)
+        wait_ready(member.start())
+    raise AssertionError("no file is " + kind)
 
 
 def scrub_rounds(member):
@@ -91,12 +100,7 @@ def main():
     with Cluster(ETCD, 3, [ALL, "--scrub-interval=2s"]) as cluster, cluster.logs_on_failure():
         load = Load(cluster.members, threads=2, pause_s=0.05).start()
         for kind, damage, role in itertools.product(kinds, (flip, cut, delete), ("leader", "follower")):
-            leader = wait_leader(cluster.members)
-            member = leader if role == "leader" else rng.choice([m for m in cluster.members if m is not leader])
-            wait_for(functools.partial(makes_file, member, kind), "a file is " + kind, 300)
-            old_id = id_at(member, member)
-            member.stop()
-            path = rng.choice(files_of(member, kind))
+            member, old_id, path = stop_with_file(cluster, role, kind, rng)
             damage(path, rng)
             forget_last_repair(member)
             member.start()
