@@ -1,10 +1,12 @@
 """What a cluster does for itself: the scrub, the repair of a flipped bit, and compaction before the quota fills.
 etcd does none of it, so it has figures only for the quota."""
+import json
 import os
+import signal
 import time
 
 from live import BIG_QUOTA, PACE
-from measure import Bench, Cluster, Figures, Group, Member, Row, http_get, leader, wait_for, wait_for_disk
+from measure import Bench, Cluster, Figures, Group, Load, Member, Report, Row, http_get, leader, wait_for, wait_for_disk
 
 from harness import rot
 from harness.client import try_post
@@ -20,6 +22,12 @@ ROWS = [
     Row("flipped_p99", "… their p99 against that before", "×", limit=2),
     Row("quota_failed", "100 times a quota of 64 MiB written to ten keys, at 20 MB/s: writes that fail", "", limit=0),
 ]
+
+
+def report_of(load: Load) -> Report:
+    """Also if calls have failed, which Bench.wait takes for a failure of the measurement."""
+    report: Report = json.loads(load.process.communicate(timeout=600)[0])
+    return report
 
 
 def fill(cluster: Cluster, bench: Bench, quick: bool) -> None:
@@ -55,7 +63,8 @@ def group_scrub(binary: str, bench: Bench, quick: bool) -> Figures:
 
 def is_repaired(member: Member) -> bool:
     assert member.alive(), "it has ended: " + member.log_tail()
-    return bool(member.log_lines("replaced the damaged store")) and http_get("http://%s/readyz" % member.client)[0] == 200
+    has_store = bool(member.log_lines("replaced the damaged store"))
+    return has_store and http_get("http://%s/readyz" % member.client)[0] == 200
 
 
 def group_flipped(binary: str, bench: Bench, quick: bool) -> Figures:
@@ -77,17 +86,19 @@ def group_flipped(binary: str, bench: Bench, quick: bool) -> Figures:
             wait_for(lambda: is_repaired(sick), "the repair", 500)
             took_s = time.monotonic() - begin
         finally:
-            during = bench.end(load)
+            load.process.send_signal(signal.SIGINT)
+            during = report_of(load)
     return {"flipped": took_s, "flipped_failed": during["errors"], "flipped_p99": during["p99_us"] / before["p99_us"]}
 
 
 def group_quota(binary: str, bench: Bench, quick: bool) -> Figures:
     flags = [] if is_go_program(binary) else ["--auto-compaction-at-quota=80", "--auto-compaction-keep=1s"]
     with Cluster(binary, 3, ["--quota-backend-bytes=%d" % QUOTA_BYTES, *flags]) as cluster:
-        seconds = (3 if quick else 100) * QUOTA_BYTES // (200 * VALUE_BYTES) + 1
-        report = bench.run(cluster.members, kind="put", rate=200, duration=seconds, key_space=10,
+        rate, quotas = (40, 3) if quick else (200, 100)
+        seconds = quotas * QUOTA_BYTES // (rate * VALUE_BYTES) + 1
+        load = bench.begin(cluster.members, kind="put", rate=rate, duration=seconds, key_space=10,
                            value_bytes=VALUE_BYTES, warm_up=0, **PACE)
-    return {"quota_failed": report["errors"]}
+        return {"quota_failed": report_of(load)["errors"]}
 
 
 GROUPS: dict[str, Group] = {"scrub": group_scrub, "flipped": group_flipped, "quota": group_quota}

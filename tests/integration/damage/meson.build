@@ -11,7 +11,7 @@ process_tests += [
   ['damage-replace-files', 'long-faults', [files('replace_files_test.py'), etcd_exe]],
   ['damage-repair', 'ordinary', [files('repair_test.py'), etcd_exe, etcdutl_exe,
     'a_value_that_nobody_reads', 'a_write_needs_the_damaged_value']],
-  ['damage-repair-all', 'long-faults', [files('repair_test.py'), etcd_exe, etcdutl_exe], {'timeout': 1800}],
+  ['damage-repair-all', 'long-faults', [files('repair_test.py'), etcd_exe, etcdutl_exe]],
   ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '1', '24']],
   ['damage-flips-long', 'long-faults', [files('flips_test.py'), etcd_exe, '2', '600']],
   ['damage-flips-one-thread', 'long-faults', [files('flips_test.py'), etcd_exe, '3', '200'], {'fronts': 0}],
