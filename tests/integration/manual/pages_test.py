@@ -40,7 +40,7 @@ def internals():
     for page in INTERNALS:
         if page != index and "(%s)" % page.name not in prose(index):
             yield "internals/README.md has no link to " + page.name
-        for path in re.findall(r"\b\w+/\w+\.[ch]\b", page.read_text()):
+        for path in re.findall(r"\b(?:\w+/)+\w+\.[ch]\b", page.read_text()):
             if not (ROOT / "src" / path).exists():
                 yield "internals/%s: there is no file src/%s" % (page.name, path)
 
