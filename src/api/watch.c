@@ -82,11 +82,12 @@ static size_t part_limit(const struct watch_client *self)
 
 static bool goes_in_parts(const struct watch_client *self, const struct watch_delivery *delivery)
 {
-    if (!self->request->call)
-        return delivery->count > 1 && delivery->bytes > WATCH_EVENTS_BYTES_MAX &&
-               delivery->bytes <= GATEWAY_ANSWER_BYTES_MAX;
-    return (delivery->flags & WATCH_FRAGMENT) && delivery->count > 1 &&
-           delivery->bytes >= part_limit(self);
+    if (delivery->count <= 1)
+        return false;
+    if ((delivery->flags & WATCH_FRAGMENT) && delivery->bytes >= part_limit(self))
+        return true;
+    return !self->request->call && delivery->bytes > WATCH_EVENTS_BYTES_MAX &&
+           delivery->bytes <= GATEWAY_ANSWER_BYTES_MAX;
 }
 
 static void work_begin(struct watch_client *self)

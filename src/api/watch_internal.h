@@ -90,7 +90,7 @@ size_t watch_head_put(const struct request *request, const struct watch_head *he
 /* Sends a delivery that carries no bytes. */
 void watch_send_large(struct request *request, const struct watch_delivery *delivery);
 /* Begins one that is larger than a client takes in one message: parts below limit bytes of events,
- * or of one event. At the gateway the response is only built in parts, and sent whole. */
+ * or of one event. Without `fragment`, the gateway builds it in parts and sends it whole. */
 struct watch_parts *watch_parts_new(struct request *request, const struct watch_delivery *delivery,
                                     size_t limit);
 /* Queues the next parts. *ret_waits: the client must read first. *ret_done: all parts are queued.

@@ -208,6 +208,49 @@ static void send_source(struct request *request, const struct watch_reader *read
     rpc_call_send_source(request->call, &source);
 }
 
+/* ── At the gateway ───────────────────────────────────────────────────────────────────────────── */
+
+/* Appends the next events, for one slice of work. */
+static err gather(struct watch_reader *reader, const struct mvcc_view *view, unsigned *budget,
+                  struct buf *out)
+{
+    size_t enough = out->len + WATCH_EVENTS_BYTES_MAX;
+    while (*budget > 0 && out->len < enough && reader->next <= reader->last) {
+        struct watch_event event;
+        bool found;
+        TRY(watch_reader_next(reader, view, budget, &event, &found));
+        if (!found)
+            continue;
+        TRY(buf_reserve(out, watch_event_size(&event, event.kv.len, event.before.len)));
+        uint8_t *at = out->data + out->len;
+        out->len += (size_t)(watch_event_put(&event, at) - at);
+    }
+    return OK;
+}
+
+/* The gateway writes whole messages. */
+static void send_gathered(struct request *request, struct watch_reader reader,
+                          const struct watch_head *head, size_t event_bytes)
+{
+    uint8_t bytes[WATCH_HEAD_BYTES_MAX];
+    struct buf events;
+    buf_init(&events, 0);
+    err e = event_bytes > GATEWAY_ANSWER_BYTES_MAX ? ERR_LIMIT : OK;
+    while (err_ok(e) && reader.next <= reader.last) {
+        unsigned budget = READ_BUDGET;
+        e = gather(&reader, front_view(request->front)->mvcc, &budget, &events);
+    }
+    struct bytes parts[] = {bytes_of(bytes, watch_head_put(request, head, bytes)),
+                            buf_bytes(&events)};
+    if (err_is(e, ERR_CORRUPT))
+        request_fail(request, e);
+    else if (e.code)
+        request_fail(request, err_is(e, ERR_LIMIT) ? ERR_RESPONSE_TOO_LARGE : ERR_UNHEALTHY);
+    else
+        request_send(request, parts, 2);
+    buf_done(&events);
+}
+
 /* ── In parts ───────────────────────────────────────────────────────────────────────────────── */
 
 struct watch_parts {
@@ -218,7 +261,8 @@ struct watch_parts {
     size_t bytes;              /* of it; 0: none yet */
     size_t left;               /* of all events, this part's included */
     size_t limit;
-    struct buf line; /* at the gateway: the JSON so far */
+    bool is_one_line; /* at the gateway, unless the client takes fragments */
+    struct buf line;  /* its JSON so far */
     uint8_t span[];
 };
 
@@ -234,6 +278,7 @@ struct watch_parts *watch_parts_new(struct request *request, const struct watch_
     keep_span(&self->ahead, self->span);
     self->left = delivery->bytes;
     self->limit = limit;
+    self->is_one_line = !(delivery->flags & WATCH_FRAGMENT) || delivery->bytes < limit;
     buf_init(&self->line, 0);
     self->keep = watch_keep_from(watch_front_of(request->front)->hub, delivery);
     return self;
@@ -258,7 +303,10 @@ static void send_part(struct watch_parts *self, struct request *request)
     CHECK(self->bytes <= self->left);
     self->left -= self->bytes;
     self->head.fragment = self->left > 0;
-    send_source(request, &part, &self->head, self->bytes, watch_keep_ref(self->keep));
+    if (request->call)
+        send_source(request, &part, &self->head, self->bytes, watch_keep_ref(self->keep));
+    else
+        send_gathered(request, part, &self->head, self->bytes);
     self->bytes = 0;
 }
 
@@ -273,24 +321,6 @@ static bool part_add(struct watch_parts *self, const struct watch_event *event)
     self->last = event->seq;
     self->bytes += bytes;
     return true;
-}
-
-/* Appends the next events, for one slice of work. */
-static err gather(struct watch_reader *reader, const struct mvcc_view *view, unsigned *budget,
-                  struct buf *out)
-{
-    size_t enough = out->len + WATCH_EVENTS_BYTES_MAX;
-    while (*budget > 0 && out->len < enough && reader->next <= reader->last) {
-        struct watch_event event;
-        bool found;
-        TRY(watch_reader_next(reader, view, budget, &event, &found));
-        if (!found)
-            continue;
-        TRY(buf_reserve(out, watch_event_size(&event, event.kv.len, event.before.len)));
-        uint8_t *at = out->data + out->len;
-        out->len += (size_t)(watch_event_put(&event, at) - at);
-    }
-    return OK;
 }
 
 /* Adds events to the line, and leaves their list open: {"result":{"header":{…},"events":[{…},{…} */
@@ -347,7 +377,7 @@ err watch_parts_run(struct watch_parts *self, struct request *request, unsigned 
     const struct mvcc_view *view = front_view(front)->mvcc;
     *ret_waits = *ret_done = false;
     watch_keep_touch(self->keep, io_loop_now_ms(front->config.loop));
-    if (!request->call)
+    if (self->is_one_line)
         return json_run(self, request, budget, ret_done);
     while (*budget > 0 && !*ret_waits && !*ret_done) {
         struct watch_reader before = self->ahead;
@@ -369,32 +399,10 @@ err watch_parts_run(struct watch_parts *self, struct request *request, unsigned 
         }
         send_part(self, request);
         *ret_done = self->left == 0;
+        if (!request->call) /* writing JSON has used up the slice, and may have ended the request */
+            *budget = 0;
     }
     return OK;
-}
-
-/* The gateway writes whole messages. */
-static void send_gathered(struct request *request, const struct watch_delivery *delivery)
-{
-    uint8_t bytes[WATCH_HEAD_BYTES_MAX];
-    struct watch_head head = {.revision = delivery->revision, .watch_id = delivery->watch_id};
-    struct buf events;
-    struct watch_reader reader = delivery->reader;
-    buf_init(&events, 0);
-    err e = delivery->bytes > GATEWAY_ANSWER_BYTES_MAX ? ERR_LIMIT : OK;
-    while (err_ok(e) && reader.next <= reader.last) {
-        unsigned budget = READ_BUDGET;
-        e = gather(&reader, front_view(request->front)->mvcc, &budget, &events);
-    }
-    struct bytes parts[] = {bytes_of(bytes, watch_head_put(request, &head, bytes)),
-                            buf_bytes(&events)};
-    if (err_is(e, ERR_CORRUPT))
-        request_fail(request, e);
-    else if (e.code)
-        request_fail(request, err_is(e, ERR_LIMIT) ? ERR_RESPONSE_TOO_LARGE : ERR_UNHEALTHY);
-    else
-        request_send(request, parts, 2);
-    buf_done(&events);
 }
 
 void watch_send_large(struct request *request, const struct watch_delivery *delivery)
@@ -404,5 +412,5 @@ void watch_send_large(struct request *request, const struct watch_delivery *deli
         send_source(request, &delivery->reader, &head, delivery->bytes,
                     watch_keep_from(watch_front_of(request->front)->hub, delivery));
     else
-        send_gathered(request, delivery);
+        send_gathered(request, delivery->reader, &head, delivery->bytes);
 }

@@ -105,9 +105,25 @@ def gateway(cluster, side):
         answer.close()
     return "%d events" % len(keys)
 
-CASES = [fragments, sizes, headers, stalled, physical, independent, gateway]
+
+def gateway_fragments(cluster, side):
+    keys = [b"k/%d" % i for i in range(7)]
+    for key in keys:
+        put(side, key, b"v" * 200000)
+    body = b'{"create_request":{"key":"ay8=","range_end":"azA=","prev_kv":true,"fragment":true}}'
+    with urllib.request.urlopen("http://%s/v3/watch" % cluster.members[0].client, body, 60) as answer:
+        assert json.loads(answer.readline())["result"]["created"]
+        delete(side, *PREFIX)
+        put(side, b"k/", b"")
+        results = [json.loads(answer.readline())["result"] for _ in range(4)]
+    assert [result.get("fragment") for result in results] == [True, True, None, None]
+    assert [base64.b64decode(event["kv"]["key"]) for result in results for event in result["events"]] == keys + [b"k/"]
+    return "3 fragments"
+
+
+CASES = [fragments, sizes, headers, stalled, physical, independent, gateway, gateway_fragments]
 FLAGS = {independent: ["--max-txn-ops=10000", "--watch-progress-notify-interval=100ms"],
-         gateway: ["--max-txn-ops=10000"]}
+         gateway: ["--max-txn-ops=10000"], gateway_fragments: ["--max-request-bytes=210000"]}
 
 
 def main():
