@@ -37,7 +37,12 @@ void etcd_metrics_read(Doctorpb__Chart *chart, struct bytes page, struct arena *
     int64_t value, fast;
     if (find(page, "etcd_server_quota_backend_bytes", &value))
         chart->quota_bytes = value < 0 ? -1 : value;
-    if (find(page, "etcd_mvcc_db_total_size_in_bytes", &value))
+    /* etcd's quota limits its file, and that of our earlier releases the bytes in use. */
+    bool is_ours = find(page, "coracle_leases", &value);
+    if (find(page,
+             is_ours ? "etcd_mvcc_db_total_size_in_use_in_bytes"
+                     : "etcd_mvcc_db_total_size_in_bytes",
+             &value))
         chart->used_bytes = value;
     if (find(page, "etcd_server_has_leader", &value))
         chart->is_leaderless = value == 0;

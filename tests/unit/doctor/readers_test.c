@@ -100,6 +100,12 @@ static void metrics_of_etcd_are_read(void **state)
     assert_true(chart->is_leaderless);
     assert_int_equal(chart->syncs->count, 100);
     assert_int_equal(chart->syncs->slow_count, 10);
+
+#define SIZES "etcd_mvcc_db_total_size_in_bytes 9\netcd_mvcc_db_total_size_in_use_in_bytes 5\n"
+    etcd_metrics_read(chart, BYTES_LIT(SIZES), &arena);
+    assert_int_equal(chart->used_bytes, 9);
+    etcd_metrics_read(chart, BYTES_LIT("coracle_leases 0\n" SIZES), &arena);
+    assert_int_equal(chart->used_bytes, 5);
 }
 
 static void findings_stay_text(void **state)
