@@ -103,6 +103,7 @@ static void caught_up(struct request *request, const struct replica_reply *reply
 static void keep(struct request *request, struct bytes input, request_input_fn *again)
 {
     if (request->held.len) { /* for the second time: the input is the end of what was kept */
+        CHECK(input.len <= request->held.len);
         memmove(request->held.data, input.data, input.len);
         explicit_bzero(request->held.data + input.len, request->held.len - input.len);
         request->held.len = input.len;

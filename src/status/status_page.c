@@ -1,6 +1,7 @@
 #include "status/status_page.h"
 
 #include "base/check.h"
+#include "front/audit.h"
 #include "front/gateway.h"
 #include "front/pages.h"
 #include "status/parts.h"
@@ -103,6 +104,29 @@ static bool is_from_another_site(const struct request *request)
            bytes_equal(site, BYTES_LIT("cross-site")) || bytes_equal(site, BYTES_LIT("same-site"));
 }
 
+/* The gateway takes no certificate, so a certificate must show keys only to those who could speak
+ * gRPC with it. That rules out the clients of a reverse proxy, and of a port for HTTP alone. */
+static bool needs_password(const struct request *request)
+{
+    static const char *const proxy_headers[] = {"forwarded", "via", "x-forwarded-for", "x-real-ip"};
+    if (!request->access.by_certificate || !front_view(request->front)->auth.enabled)
+        return false;
+    for (size_t i = 0; i < sizeof(proxy_headers) / sizeof(proxy_headers[0]); i++)
+        if (http_exchange_header(request->exchange, proxy_headers[i]).data)
+            return true;
+    /* By default nginx adds only this header, which no browser sends. */
+    return bytes_equal(http_exchange_header(request->exchange, "connection"), BYTES_LIT("close")) ||
+           request->conn->kind == FRONT_HTTP;
+}
+
+static void ask_for_password(struct request *request)
+{
+    audit_refusal(request, NULL, ERR_PERMISSION_DENIED);
+    status_reply_send(request, 403, "Content-Type", "application/json",
+                      BYTES_LIT("{\"message\":\"Behind a proxy or on a port without gRPC, a "
+                                "certificate shows no keys or clients. Choose Switch user.\"}\n"));
+}
+
 /* The parameter q is what would be the body at the gateway. */
 static void call_method(struct request *request, const char *method_path)
 {
@@ -125,8 +149,12 @@ static void serve_question(struct request *request, struct bytes body)
     const struct question *question = question_at(request->path);
     if (is_from_another_site(request))
         request_fail(request, ERR_PERMISSION_DENIED);
+    else if (body.len) /* a request that is held has room for its body or for q, but not for both */
+        request_fail(request, ERR_SYNTAX);
     else if (question->needs_gateway && !request->front->config.gateway)
         pages_answer(request, 404, PAGE_TEXT_PLAIN, BYTES_LIT("--enable-grpc-gateway is off\n"));
+    else if (question->needs_gateway && needs_password(request))
+        ask_for_password(request);
     else if (question->part)
         status_reply_start(request, question->part);
     else

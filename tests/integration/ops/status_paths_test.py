@@ -3,7 +3,9 @@
 
     status_paths_test.py BUILD [SEED]
 """
+import contextlib
 import http.client
+import json
 import random
 import re
 import ssl
@@ -18,7 +20,7 @@ from harness.waiting import PATIENCE_S, wait_for
 
 from listeners import AUTHORITY, add_tls_listener
 from ops_common import ETCD, ROOT, enable_auth
-from status_common import PASSWORD, add_user, as_root, ask, dial, fetch, log_in, put_all
+from status_common import PASSWORD, add_user, as_root, ask, dial, fetch, log_in, parameter, put_all
 
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else 1
 CUT = 1024
@@ -150,18 +152,25 @@ def status_of(answer):
     return 403 if "permission denied" in answer[1] else answer[0]
 
 
+def by_certificate(url, name):
+    context = ssl.create_default_context(cadata=AUTHORITY.pem.decode())
+    cert = Cert(name, AUTHORITY)
+    context.load_cert_chain(cert.file, cert.key_file)
+    return lambda: http.client.HTTPSConnection(url.removeprefix("https://"), context=context, timeout=PATIENCE_S)
+
+
+def check_certificate_shows_no_keys(connect, root_token, headers):
+    for path, query, *_ in MATRIX:
+        assert fetch(connect(), path, headers, **query)[0] == (200 if path in WITHOUT_GATEWAY else 403), (path, headers)
+    assert fetch(connect(), "keys", headers | root_token)[0] == 200
+
+
 def check_matrix(member, tls_url):
     paths = re.findall(r'^ +X\("(\w+)"', (ROOT / "src/status/status_page.c").read_text(), re.MULTILINE)
     assert set(paths) == {row[0] for row in MATRIX}, "each path needs a row"
 
-    def by_certificate(name):
-        context = ssl.create_default_context(cadata=AUTHORITY.pem.decode())
-        cert = Cert(name, AUTHORITY)
-        context.load_cert_chain(cert.file, cert.key_file)
-        return lambda: http.client.HTTPSConnection(tls_url.removeprefix("https://"), context=context, timeout=PATIENCE_S)
-
     tokens = {"anonymous": {}, "invalid": {"Authorization": "x"}} | {name: log_in(member, name) for name in CALLERS[2:]}
-    certified = {name: by_certificate(name) for name in CALLERS[2:]}
+    certified = {name: by_certificate(tls_url, name) for name in CALLERS[2:]}
     for path, query, *statuses in MATRIX:
         for caller, expected in zip(CALLERS, statuses, strict=True):
             answers = [fetch(dial(member), path, tokens[caller], **query)]
@@ -172,7 +181,9 @@ def check_matrix(member, tls_url):
         for headers in ({"Origin": "https://other.example"}, {"Sec-Fetch-Site": "cross-site"}):
             assert fetch(certified["root"](), path, headers, **query)[0] == 403, (path, headers)
         assert fetch(dial(member), path, tokens["root"], "POST", **query)[0] == 405
-    assert fetch(by_certificate("nobody")(), "keys")[0] == 403
+    assert fetch(by_certificate(tls_url, "nobody")(), "keys")[0] == 403
+    for of_a_proxy in ({"X-Forwarded-For": "192.0.2.1"}, {"Connection": "close"}):
+        check_certificate_shows_no_keys(certified["root"], tokens["root"], of_a_proxy)
     for path in ("", "web/app.js", "web/style.css"):
         assert fetch(dial(member), path)[0] == 200
 
@@ -198,6 +209,25 @@ def check_bad_queries(member):
     assert fetch(dial(member), "watch", verb="HEAD")[0] == fetch(dial(member), "login")[0] == 405
 
 
+def check_body_is_refused(member):
+    """A request that was held with its body, and then again with its longer query, overran the member's buffer."""
+    with contextlib.closing(dial(member)) as connection:
+        connection.request("GET", "/status/range?q=" + parameter(SECRET), body=b"{}")
+        assert connection.getresponse().status == 400
+
+
+def check_port_without_grpc(member, tls_url):
+    member.stop()
+    member.flags += ["--listen-client-urls", "http://" + member.client, "--listen-client-http-urls", tls_url]
+    connect = by_certificate(tls_url, "root")
+    member.start().wait_for_log("ready to serve", count=2)
+    with contextlib.closing(connect()) as connection:
+        connection.request("POST", "/status/login", json.dumps({"name": "root", "password": PASSWORD}).encode())
+        token = json.load(connection.getresponse())["token"]
+    check_certificate_shows_no_keys(connect, {"Authorization": token}, {})
+    del member.flags[-4:]
+
+
 def check_history(member):
     rows = wait_for(lambda: ask(member, "history")["rows"], "a sample")
     assert all(row[0] > rows[0][0] for row in ask(member, "history", after=rows[0][0])["rows"])
@@ -216,6 +246,7 @@ def main():
         sizes |= {key: 1 for keys in leases.values() for key in keys}
         check_leases(member, leases, lambda key: True)
         check_bad_queries(member)
+        check_body_is_refused(member)
         check_history(member)
 
         add_user(member, "reader", *ROLES)
@@ -227,6 +258,7 @@ def main():
         check_leases(member, leases, may_read, reader)
         check_matrix(member, tls_url)
         check_events(member)
+        check_port_without_grpc(member, tls_url)
 
         as_root(member, "auth", "disable")
         member.stop()
