@@ -21,6 +21,7 @@ void replica_peer_files(struct replica *self, uint64_t id, enum files_state stat
     if (state == FILES_SOUND)
         *peer = (struct renewal_peer){0};
     peer->files = state;
+    peer->told_ms = self->now_ms;
     peer->is_known = peer->is_fresh = true;
 }
 

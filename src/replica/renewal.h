@@ -47,6 +47,7 @@ struct renewal_peer {
     enum files_state files;
     bool is_known; /* told over the present connection */
     bool is_fresh; /* told since the last tick */
+    uint64_t told_ms;
     unsigned tries;
     uint64_t try_after_ms;
 };

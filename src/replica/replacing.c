@@ -3,6 +3,11 @@
 #include "base/bug.h"
 #include "replica/replica_internal.h"
 
+/* Members are probed every four seconds. */
+#define REPORT_AGE_MS_MAX 6000
+/* By then a member has had a newer report of ours, or has acted on its older one and is gone. */
+#define PRECEDENCE_MS (2 * REPORT_AGE_MS_MAX)
+
 static bool has_urls(const struct member *member, struct text_list urls)
 {
     if (member->peer_urls.count != urls.count)
@@ -98,4 +103,26 @@ err replica_check_replaceable(const struct replica *self)
         return ERR_UNHEALTHY;
     TRY(may_spare(self, own));
     return has_helper(self) ? OK : ERR_UNSUPPORTED;
+}
+
+static bool stays(const struct replica *self, const struct replica_peer *peer, uint64_t damaged_ms)
+{
+    const struct renewal_peer *report = &peer->renewal;
+    if (!report->is_known || report->told_ms + REPORT_AGE_MS_MAX < self->now_ms)
+        return false;
+    if (report->files == FILES_DAMAGED)
+        return peer->id > self->member_id && report->told_ms >= damaged_ms + PRECEDENCE_MS;
+    /* An earlier report may have crossed ours on the way. */
+    return report->files != FILES_WANT_STORE && report->told_ms >= damaged_ms + election_ms(self);
+}
+
+bool replica_others_stay(const struct replica *self, uint64_t damaged_ms)
+{
+    const struct raft_conf_state *conf = raft_conf(self->raft);
+    uint32_t staying = 0;
+    for (size_t i = 0; i < self->peers.count; i++) {
+        const struct replica_peer *peer = &self->peers.items[i];
+        staying += raft_conf_state_is_voter(conf, peer->id) && stays(self, peer, damaged_ms);
+    }
+    return staying > conf->voters.count / 2 || !raft_conf_state_is_voter(conf, self->member_id);
 }

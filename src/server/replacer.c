@@ -113,7 +113,11 @@ static const char *obstacle_of(const struct replacer *self)
     if (replica_view_get(replica)->auth.enabled && !shows_certificate(config->config))
         return err_text(ERR_PEER_UNCERTIFIED);
     err e = replica_check_replaceable(replica);
-    return e.code ? replacement_refusal_text(e) : NULL;
+    if (e.code)
+        return replacement_refusal_text(e);
+    if (!replica_others_stay(replica, self->damaged_ms))
+        return "too few of the others have reported sound files since the damage was found";
+    return NULL;
 }
 
 static void damage_timer_fired(void *ctx)
@@ -137,6 +141,7 @@ void replacer_log_damaged(struct replacer *self)
     if (self->is_damaged || !replacement_is_allowed(self->config.config))
         return;
     self->is_damaged = true;
+    self->damaged_ms = io_loop_now_ms(self->config.loop);
     self->replacement.cause = "the write-ahead log is damaged";
     io_loop_timer_after(self->config.loop, &self->damage_timer, 0);
 }

@@ -33,6 +33,7 @@ struct replacer {
     struct peer_lobby *lobby; /* takes the peer port's connections; NULL: the member does */
     struct io_timer pause_timer, damage_timer;
     bool is_damaged;
+    uint64_t damaged_ms;
     uint32_t said_crc; /* of the reason for waiting that was logged last, */
     uint64_t said_ms;  /* and when */
 };

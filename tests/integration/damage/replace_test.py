@@ -7,6 +7,7 @@ import filecmp
 import glob
 import os
 import shutil
+import socket
 import sys
 from pathlib import Path
 
@@ -111,6 +112,30 @@ def a_running_leader_serves_on_until_it_can_be_spared():
         wait_replaced(sick, old_id)
         assert process.poll() is None and sick.log_lines("restarting to be replaced", "log is damaged")
         load.finish(other)
+
+
+def two_running_members_leave_one_after_the_other():
+    """Both wait for the third. If each then counted on the other, neither could ever start again."""
+    with Cluster(ETCD, 3, [ALL, "--scrub-interval=1s"]) as cluster, cluster.logs_on_failure():
+        write_precious(cluster)
+        sound, *sick = cluster.members
+        old_ids = {member: id_at(sound, member) for member in sick}
+        sound.stop()
+        for member in sick:
+            member.wait_for_log("peer became inactive")
+            damage_log(segments(member)[0])
+        for member in sick:
+            member.wait_for_log("cannot be replaced yet, and serves on", "no majority")
+        # An unfinished call makes a stop last, and the member stays connected meanwhile.
+        calls = [socket.create_connection(member.client.rsplit(":", 1)) for member in sick]
+        for call in calls:
+            call.sendall(b"POST /v3/kv/range HTTP/1.1\r\nHost: etcd\r\nContent-Length: 2\r\n\r\n{")
+        sound.start()
+        for member in sorted(sick, key=lambda m: int(old_ids[m], 16)):
+            wait_replaced(member, old_ids[member])
+        for call in calls:
+            call.close()
+        assert Client(sound).get(b"k").kvs
 
 
 def two_of_three_are_emptied():
@@ -280,7 +305,8 @@ def a_lone_member_keeps_its_files():
 
 
 CASES = [an_emptied_leader_whose_settings_would_found, a_damaged_log_is_kept_and_a_second_repair_waits,
-         a_running_leader_serves_on_until_it_can_be_spared, two_of_three_are_emptied,
+         a_running_leader_serves_on_until_it_can_be_spared, two_running_members_leave_one_after_the_other,
+         two_of_three_are_emptied,
          a_copied_settings_file_evicts_nobody, a_removed_member_stays_out,
          it_waits_for_a_learners_place, an_older_copy_restarts_to_be_replaced, it_resumes_after_kills,
          with_tls_and_users, with_users_it_needs_a_certificate, a_replica_stays_a_replica,
