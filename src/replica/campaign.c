@@ -100,11 +100,14 @@ static void wait_for_turn(struct replica *self, uint64_t first_turn_ms)
         first_turn_ms + campaign_rank(self, campaign->leader, RAFT_NONE) * turn_ms(self);
 }
 
+/* A learner never campaigns, so nothing else would make a read replica forget a lost leader. */
 static bool may_hasten(const struct replica *self)
 {
+    bool is_wanted =
+        self->settings.fast_failover && (self->settings.pre_vote || BUG(haste_without_pre_vote));
     return self->campaign.state == CAMPAIGN_FOLLOWING &&
-           self->campaign.leader_term == raft_term(self->raft) && self->settings.fast_failover &&
-           (self->settings.pre_vote || BUG(haste_without_pre_vote));
+           self->campaign.leader_term == raft_term(self->raft) &&
+           (is_wanted || !raft_conf_state_is_voter(raft_conf(self->raft), self->member_id));
 }
 
 static void begin_haste(struct replica *self, const char *reason)

@@ -104,6 +104,22 @@ def counts_in_no_majority():
         assert not replicas[1].healthy()
 
 
+def knows_when_it_is_cut_off():
+    """A learner never campaigns, so raft alone would name the lost leader for ever, and watches would go stale."""
+    for flags in [], ["--pre-vote=false"]:
+        with Cluster(ETCD, flags=flags) as cluster:
+            voter, replica = cluster.members[0], start_replica(cluster)
+            here = Client(replica)
+            create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key"))
+            watch = rpc.WatchStub(here.channel).Watch(iter([create]), timeout=PATIENCE_S, metadata=[("hasleader", "true")])
+            assert next(watch).created
+            voter.signal(signal.SIGSTOP)
+            assert "no leader" in str(error_of(next, watch))
+            assert not replica.metric("etcd_server_has_leader") and not replica.healthy()
+            voter.signal(signal.SIGCONT)
+            answer(here.put, b"key", b"again")
+
+
 def limits():
     """A learner that was refused under the old limit is in the log, and must not appear under the new one."""
     with Cluster(ETCD, 2) as cluster:
@@ -170,7 +186,7 @@ def under(name, base):
 
 
 ORDINARY = [serves, counts_in_no_majority]
-LONG = [limits, absent_in_a_corruption_check, becomes_a_voter, with_users,
+LONG = [knows_when_it_is_cut_off, limits, absent_in_a_corruption_check, becomes_a_voter, with_users,
         under("etcd_3_4", lambda: foreign.etcd("3.4")),
         under("etcd_3_7", lambda: foreign.etcd("3.7")),
         under("our_release", lambda: foreign.program("coracle-8ee299e") + "/etcd")]
