@@ -161,8 +161,10 @@ int command_run_member_replace(struct ctl *ctl, const void *opaque, struct strin
     const struct member_change_options *options = opaque;
     if (args.count != 1)
         return ctl_fail(CTL_BAD_ARGS, "member replace needs one member's name or ID");
-    struct member_plan plan = {
-        .name = args.items[0], .promotes = true, .timeout_ns = options->wait_timeout_ns};
+    struct member_plan plan = {.name = args.items[0],
+                               .promotes = true,
+                               .may_be_replica = true,
+                               .timeout_ns = options->wait_timeout_ns};
     const Etcdserverpb__MemberListResponse *list = NULL;
     const Etcdserverpb__Member *old = NULL;
     int code =
@@ -187,7 +189,8 @@ int command_run_member_replace(struct ctl *ctl, const void *opaque, struct strin
     if (code)
         return code;
     const struct survey survey = survey_of(ctl, list, old);
-    if (old->islearner && survey.old_runs && member_with_any_url(list, &plan.urls) == old)
+    if (old->islearner && survey.old_runs && !options->force &&
+        member_with_any_url(list, &plan.urls) == old)
         return member_plan_run(ctl, &plan); /* the successor itself */
     code = check_removal(&survey, &plan, options->force);
     if (code)

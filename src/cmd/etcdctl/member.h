@@ -90,9 +90,10 @@ bool member_metric(const char *page, const char *sample, double *ret_value);
 struct member_plan {
     const char *name;
     struct member_urls urls;
-    uint64_t old_id;    /* to be removed first; 0: none */
-    bool promotes;      /* else the plan is done once the new learner has started */
-    int64_t timeout_ns; /* 0: none */
+    uint64_t old_id;     /* to be removed first; 0: none */
+    bool promotes;       /* else the plan is done once the new learner has started */
+    bool may_be_replica; /* it is done too if the learner turns out to be a read replica */
+    int64_t timeout_ns;  /* 0: none */
 };
 
 int member_plan_run(struct ctl *ctl, const struct member_plan *plan);

@@ -155,6 +155,25 @@ static int trial_broken(struct steps *self, const char *who, const struct member
                                        status->url ? status->url : "no URL", status->failure));
 }
 
+/* Only the learner itself is sure to know its role. A leader that runs etcd would promote it. */
+static bool is_read_replica(struct steps *self, const char *url)
+{
+    double value;
+    return member_metric(member_ask_metrics(self->ctl, url, &self->round),
+                         "coracle_is_read_replica", &value) &&
+           value > 0;
+}
+
+static int end_with_replica(struct steps *self, const Etcdserverpb__Member *replica)
+{
+    progress_end();
+    if (self->plan->may_be_replica)
+        return member_print_change(self->ctl, MEMBER_ANSWER(self->list), replica->id,
+                                   "started as learner in");
+    return ctl_fail(CTL_ERROR, "%s runs as a read replica, so it is not promoted",
+                    member_label(&self->round, replica));
+}
+
 static int try_learner(struct steps *self, const Etcdserverpb__Member *learner)
 {
     const struct member_status *its = member_ask_status(self->ctl, &learner, 1, &self->round);
@@ -172,7 +191,8 @@ static int try_learner(struct steps *self, const Etcdserverpb__Member *learner)
     if (!keeps_up)
         self->trial_since_ms = now_ms;
     if (now_ms - self->trial_since_ms >= TRIAL_MS)
-        return promote(self, leaders->url);
+        return is_read_replica(self, its->url) ? end_with_replica(self, learner)
+                                               : promote(self, leaders->url);
     return wait_for(self,
                     arena_printf(&self->round, "until %s has kept up with the leader for %d s",
                                  self->plan->name, TRIAL_MS / 1000));

@@ -185,13 +185,16 @@ def replace_forced():
         wait_same(cluster.members)
 
 
-def replace_a_replica():
-    with Cluster(ETCD) as cluster:
+def replace_a_replica(base=ETCD):
+    """Run again, the command finds a learner that runs. A leader that runs etcd would promote it."""
+    with Cluster(base) as cluster:
         first = cluster.members[0]
         old = add_learner(cluster, "far", ETCD, "--learner-role=replica").start()
         old.wait_healthy()
         wait_for(lambda: ids(first)[old.peer_url][1], "it has started")
-        assert "not a read replica" in ask([first], "member", "replace", "far", status=1).stderr
+        assert "started as learner" in ask([first], "member", "replace", "far").stdout
+        done = ask([first], "member", "add", "far", "--peer-urls", old.peer_url, "--promote", status=1)
+        assert "runs as a read replica" in done.stderr and ids(first)[old.peer_url][2]
         successor = lose(cluster, old)
         successor.flags = old.flags
         command = begin(first.client, ["member", "replace", "far"], STARTS)
@@ -238,6 +241,7 @@ def under(name, base):
     def part():
         add_and_promote(base())
         replace_interrupted(base())
+        replace_a_replica(base())
     part.__name__ = "under_" + name
     return part
 
