@@ -5,9 +5,10 @@
 #include "base/err.h"
 
 /* For a member whose own files cannot be used any more. */
-#define REMEDY_REPLACE                                                                         \
-    "replace this member (etcdctl member remove, empty its data and WAL directories, etcdctl " \
-    "member add); if the other members have no majority, restore a snapshot on all of them"
+#define REMEDY_REPLACE                                                                           \
+    "replace this member (etcdctl member replace NAME; start it with empty data and WAL "        \
+    "directories and --join); if the other members have no majority, restore a snapshot on all " \
+    "of them"
 
 /* For a call on a member's files that has failed so. Never NULL. */
 const char *remedy_of(err e);
