@@ -1,5 +1,5 @@
 /* The program's log: JSON lines as etcd writes them (level, ts, [logger], caller, msg, fields),
- * or console form. Library code below src/server never logs; it returns errors and events.
+ * or console form. The core and the folders below it never log; they return errors and events.
  * Lines go into a bounded ring and a thread of their own writes them: a blocked reader of the
  * log never blocks the server, the lines that find no room are counted and the count is logged.
  * Thread: any. */

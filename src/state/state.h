@@ -162,9 +162,9 @@ MUST err state_apply_conf_change(struct state *self, enum state_conf_type type, 
 const struct mvcc_view *state_publish(struct state *self);
 void state_retire(struct state *self);
 struct mvcc_store *state_store(struct state *self);
+unsigned state_learners_max(const struct state *self);
 /* Each stays valid until it has been replaced and all guards that were entered before that have
  * been left. */
-unsigned state_learners_max(const struct state *self);
 const struct membership *state_members(const struct state *self);
 const struct alarms *state_alarms(const struct state *self);
 /* Is one of this type raised by anyone? */
