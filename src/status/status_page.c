@@ -104,27 +104,19 @@ static bool is_from_another_site(const struct request *request)
            bytes_equal(site, BYTES_LIT("cross-site")) || bytes_equal(site, BYTES_LIT("same-site"));
 }
 
-/* The gateway takes no certificate, so a certificate must show keys only to those who could speak
- * gRPC with it. That rules out the clients of a reverse proxy, and of a port for HTTP alone. */
+/* As at the gateway. The certificate may be that of a reverse proxy, which speaks for anybody. */
 static bool needs_password(const struct request *request)
 {
-    static const char *const proxy_headers[] = {"forwarded", "via", "x-forwarded-for", "x-real-ip"};
-    if (!request->access.by_certificate || !front_view(request->front)->auth.enabled)
-        return false;
-    for (size_t i = 0; i < sizeof(proxy_headers) / sizeof(proxy_headers[0]); i++)
-        if (http_exchange_header(request->exchange, proxy_headers[i]).data)
-            return true;
-    /* By default nginx adds only this header, which no browser sends. */
-    return bytes_equal(http_exchange_header(request->exchange, "connection"), BYTES_LIT("close")) ||
-           request->conn->kind == FRONT_HTTP;
+    return request->access.by_certificate && front_view(request->front)->auth.enabled;
 }
 
 static void ask_for_password(struct request *request)
 {
     audit_refusal(request, NULL, ERR_PERMISSION_DENIED);
-    status_reply_send(request, 403, "Content-Type", "application/json",
-                      BYTES_LIT("{\"message\":\"Behind a proxy or on a port without gRPC, a "
-                                "certificate shows no keys or clients. Choose Switch user.\"}\n"));
+    status_reply_send(
+        request, 403, "Content-Type", "application/json",
+        BYTES_LIT("{\"message\":\"A certificate shows no keys or clients. Choose Switch user, "
+                  "and give a password.\"}\n"));
 }
 
 /* The parameter q is what would be the body at the gateway. */

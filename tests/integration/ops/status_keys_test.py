@@ -208,8 +208,7 @@ def with_certificate(url, name):
 def check_certificate(page, member, url):
     with with_certificate(url, ODD_USER) as address:
         page.driver.get(f"http://{address}/status/#/key?key=/app/mine")
-        page.click("Show the value")
-        page.shows("Signed in as <img.* Value at revision")
+        page.shows("Signed in as <img.* A certificate shows no keys")
         page.click("Switch user")
         page.sign_in("root", PASSWORD)
         page.shows("Signed in as root")

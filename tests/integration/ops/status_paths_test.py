@@ -5,7 +5,6 @@
 """
 import contextlib
 import http.client
-import json
 import random
 import re
 import ssl
@@ -159,10 +158,10 @@ def by_certificate(url, name):
     return lambda: http.client.HTTPSConnection(url.removeprefix("https://"), context=context, timeout=PATIENCE_S)
 
 
-def check_certificate_shows_no_keys(connect, root_token, headers):
+def check_certificate_shows_no_keys(connect, root_token):
     for path, query, *_ in MATRIX:
-        assert fetch(connect(), path, headers, **query)[0] == (200 if path in WITHOUT_GATEWAY else 403), (path, headers)
-    assert fetch(connect(), "keys", headers | root_token)[0] == 200
+        assert fetch(connect(), path, **query)[0] == (200 if path in WITHOUT_GATEWAY else 403), path
+    assert fetch(connect(), "keys", root_token)[0] == 200
 
 
 def check_matrix(member, tls_url):
@@ -174,7 +173,8 @@ def check_matrix(member, tls_url):
     for path, query, *statuses in MATRIX:
         for caller, expected in zip(CALLERS, statuses, strict=True):
             answers = [fetch(dial(member), path, tokens[caller], **query)]
-            answers += [fetch(certified[caller](), path, **query)] if caller in certified else []
+            if caller in certified and path in WITHOUT_GATEWAY:
+                answers.append(fetch(certified[caller](), path, **query))
             for answer in answers:
                 assert status_of(answer) == expected, (path, query, caller, answer)
                 assert caller == "root" or not re.search("secret|c2VjcmV0", answer[1]), answer
@@ -182,8 +182,7 @@ def check_matrix(member, tls_url):
             assert fetch(certified["root"](), path, headers, **query)[0] == 403, (path, headers)
         assert fetch(dial(member), path, tokens["root"], "POST", **query)[0] == 405
     assert fetch(by_certificate(tls_url, "nobody")(), "keys")[0] == 403
-    for of_a_proxy in ({"X-Forwarded-For": "192.0.2.1"}, {"Connection": "close"}):
-        check_certificate_shows_no_keys(certified["root"], tokens["root"], of_a_proxy)
+    check_certificate_shows_no_keys(certified["root"], tokens["root"])
     for path in ("", "web/app.js", "web/style.css"):
         assert fetch(dial(member), path)[0] == 200
 
@@ -216,18 +215,6 @@ def check_body_is_refused(member):
         assert connection.getresponse().status == 400
 
 
-def check_port_without_grpc(member, tls_url):
-    member.stop()
-    member.flags += ["--listen-client-urls", "http://" + member.client, "--listen-client-http-urls", tls_url]
-    connect = by_certificate(tls_url, "root")
-    member.start().wait_for_log("ready to serve", count=2)
-    with contextlib.closing(connect()) as connection:
-        connection.request("POST", "/status/login", json.dumps({"name": "root", "password": PASSWORD}).encode())
-        token = json.load(connection.getresponse())["token"]
-    check_certificate_shows_no_keys(connect, {"Authorization": token}, {})
-    del member.flags[-4:]
-
-
 def check_history(member):
     rows = wait_for(lambda: ask(member, "history")["rows"], "a sample")
     assert all(row[0] > rows[0][0] for row in ask(member, "history", after=rows[0][0])["rows"])
@@ -258,7 +245,6 @@ def main():
         check_leases(member, leases, may_read, reader)
         check_matrix(member, tls_url)
         check_events(member)
-        check_port_without_grpc(member, tls_url)
 
         as_root(member, "auth", "disable")
         member.stop()
