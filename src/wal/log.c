@@ -220,7 +220,8 @@ static void spare_look_after(struct wal_log *self)
     log_files_spare_want(self);
 }
 
-/* Room for the first waiting batch: in this segment or, once that is synced, in the next. */
+/* Room for the first waiting batch: in this segment or, once that is synced, in the next. The core
+ * learns of a segment from its batches, so one that has none yet grows instead of being closed. */
 static bool room_make(struct wal_log *self, uint64_t bytes)
 {
     if (log_files_fit(self, bytes))
@@ -231,7 +232,7 @@ static bool room_make(struct wal_log *self, uint64_t bytes)
             log_fatal_open(self, "fdatasync", e);
         wal_plan_written(&self->plan, true);
     }
-    err e = log_files_cut(self);
+    err e = self->awaits_first_batch ? OK : log_files_cut(self);
     if (err_ok(e) && !log_files_fit(self, bytes))
         e = log_files_grow(self, bytes);
     if (!err_ok(e)) {
@@ -373,6 +374,7 @@ void wal_log_finish(struct wal_log *self)
     }
     struct mailbox_node *node = self->flying;
     self->flying = NULL;
+    self->awaits_first_batch = false;
     PAUSE_HERE("log written");
     while (node) {
         struct mailbox_node *next = node->next;

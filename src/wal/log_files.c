@@ -235,6 +235,7 @@ err log_files_cut(struct wal_log *self)
     (void)atomic_compare_exchange_strong(&self->spare_state, &taken, LOG_SPARE_NONE);
     log_held_add(self, name, file);
     self->file_bytes = self->room_bytes;
+    self->awaits_first_batch = true;
     /* The old file ends where its records do, as etcd leaves it. The zeros it loses mean nothing,
      * so nothing waits for this to be durable. */
     e = io_truncate(fs, old.file, end);

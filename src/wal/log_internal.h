@@ -105,6 +105,7 @@ struct wal_log {
     uint64_t last_index; /* of the log as written: what the next segment is named after */
     struct mailbox_node *waiting, **waiting_end; /* taken, not yet written */
     struct mailbox_node *flying, **flying_end;   /* written, not yet finished */
+    bool awaits_first_batch; /* the open segment is new, and the core does not know it yet */
     bool sync_wanted;
     bool snapshot_flies; /* `flying` holds a snapshot record */
     uint64_t write_ns;   /* when its writing began */
@@ -127,7 +128,7 @@ struct wal_log {
 
     /* core */
     struct wal_places places;
-    struct log_segment *segments; /* oldest first */
+    struct log_segment *segments; /* oldest first, without a gap */
     size_t segment_count, segment_cap;
     uint64_t release_index; /* segments at or below wait for their lent entries */
     struct wal_fault read_fault;

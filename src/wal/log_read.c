@@ -173,7 +173,7 @@ void log_segment_add(struct wal_log *self, struct wal_name name, uint64_t bytes)
         last->bytes = bytes;
         return;
     }
-    CHECK(!last || name.sequence > last->name.sequence);
+    CHECK(!last || name.sequence == last->name.sequence + 1);
     if (self->segment_count == self->segment_cap) {
         self->segment_cap = self->segment_cap ? self->segment_cap * 2 : 8;
         self->segments = realloc(self->segments, self->segment_cap * sizeof(*self->segments));

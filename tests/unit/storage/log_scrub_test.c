@@ -89,9 +89,22 @@ static void a_segment_that_is_released_meanwhile_is_no_damage(void **state)
     assert_string_equal(round_of(f), "");
 }
 
+static void a_batch_that_is_larger_than_a_segment_is_no_damage(void **state)
+{
+    struct fixture *f = *state;
+    fill(f);
+    for (uint64_t index = ENTRIES + 1; index <= ENTRIES + 3; index++) {
+        submit_entry(f, index, 1, 100000);
+        steps_run(f);
+    }
+    assert_string_equal(round_of(f), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_batch_that_is_larger_than_a_segment_is_no_damage, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_flipped_bit_is_found, setup, teardown),
         cmocka_unit_test_setup_teardown(zeros_behind_a_closed_segment_are_sound_and_a_cut_is_not,
                                         setup, teardown),
