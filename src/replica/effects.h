@@ -138,7 +138,7 @@ struct replica_act {
     enum replica_act_kind {
         ACT_COMPACTED,    /* relief.h: a round has ended at `revision` */
         ACT_STAYS_FULL,   /* and has freed next to nothing */
-        ACT_LIFTED_ALARM, /* its own NOSPACE */
+        ACT_LIFTED_ALARM, /* the NOSPACE of member_id */
         ACT_SENDS_STORE,  /* renewal.h: to member_id */
         ACT_ASKS_TO_LEAD, /* so that it can send member_id a store */
     } kind;

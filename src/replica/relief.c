@@ -154,17 +154,31 @@ static void compact(struct replica *self)
 
 /* --- the alarm --------------------------------------------------------------------------- */
 
+/* Whose NOSPACE this member looks after; 0: nobody's. */
+static uint64_t alarmed_member(const struct replica *self)
+{
+    if (disk_alarm_is_raised(self, self->member_id))
+        return self->member_id;
+    const struct alarms *alarms = state_alarms(self->state);
+    for (size_t i = 0; self->leading && i < alarms->count; i++)
+        if (alarms->items[i].type == ALARM_NOSPACE &&
+            membership_was_removed(state_members(self->state), alarms->items[i].member_id))
+            return alarms->items[i].member_id;
+    return 0;
+}
+
 static void lift_alarm(struct replica *self)
 {
     struct relief *relief = &self->relief;
-    bool is_raised = disk_alarm_is_raised(self, self->member_id);
-    if (relief->is_lifting && !is_raised)
-        publish_act(self,
-                    (struct replica_act){.kind = ACT_LIFTED_ALARM, .in_use_bytes = in_use(self)});
-    if (!is_raised || in_use(self) >= low_mark(self) || disk_is_full(self) ||
-        barriers_is_behind(self)) {
-        relief->lift_ms = 0;
-        relief->is_lifting = false;
+    if (relief->lifting_id && !disk_alarm_is_raised(self, relief->lifting_id)) {
+        publish_act(self, (struct replica_act){.kind = ACT_LIFTED_ALARM,
+                                               .member_id = relief->lifting_id,
+                                               .in_use_bytes = in_use(self)});
+        relief->lifting_id = 0;
+    }
+    uint64_t id = alarmed_member(self);
+    if (!id || in_use(self) >= low_mark(self) || disk_is_full(self) || barriers_is_behind(self)) {
+        relief->lift_ms = relief->lifting_id = 0;
         return;
     }
     if (!relief->lift_ms)
@@ -173,11 +187,11 @@ static void lift_alarm(struct replica *self)
         return;
     struct arena arena;
     arena_init(&arena, 256);
-    cluster_propose_or_drop(self, request_alarm(&arena, request_ids_take(self->ids, 1),
-                                                self->member_id, ALARM_NOSPACE, false));
+    cluster_propose_or_drop(
+        self, request_alarm(&arena, request_ids_take(self->ids, 1), id, ALARM_NOSPACE, false));
     arena_done(&arena);
     relief->lift_ms = self->now_ms + request_timeout_ms(self);
-    relief->is_lifting = true;
+    relief->lifting_id = id;
 }
 
 void relief_run(struct replica *self)

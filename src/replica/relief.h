@@ -14,7 +14,7 @@
  *     compactions without end. The pause ends early if the store grows, because that may be
  *     history.
  *  4. A member lifts only the NOSPACE that names it, after 10 s below the low mark. Another member
- *     may still be full.
+ *     may still be full. The leader does the same for a removed member, which no longer can.
  *
  * A part of struct replica; private to this folder. */
 #pragma once
@@ -40,8 +40,8 @@ struct relief {
     int64_t futile_bytes; /* in use then */
     bool told_full;       /* since the store was last below the low mark */
 
-    uint64_t lift_ms; /* when this member's alarm may be lifted; 0: it is not due */
-    bool is_lifting;
+    uint64_t lift_ms;    /* when an alarm may be lifted; 0: none is due */
+    uint64_t lifting_id; /* the member whose alarm it has proposed to lift; 0: none */
 };
 
 /* At the beginning of each pass, because fast writers fill a small quota within a tick. */

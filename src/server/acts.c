@@ -15,7 +15,7 @@ static struct metric stays_full = {.name = "coracle_quota_stays_full_total",
                                    .help = "Times that no compaction could relieve the quota.",
                                    .kind = METRIC_COUNTER};
 static struct metric lifted = {.name = "coracle_quota_alarms_lifted_total",
-                               .help = "Times that this member has lifted its alarm NOSPACE.",
+                               .help = "Times that this member has lifted an alarm NOSPACE.",
                                .kind = METRIC_COUNTER};
 
 void acts_register_metrics(void)
@@ -49,8 +49,8 @@ void acts_tell(const struct replica_act *act)
     case ACT_LIFTED_ALARM:
         metric_add(&lifted, 1);
         CHRONICLE(CHRONICLE_ALARM, LOG_INFO,
-                  "lifted this member's alarm NOSPACE, because there is room again",
-                  LOG_INT("bytes-in-use", act->in_use_bytes));
+                  "lifted the alarm NOSPACE, because there is room again",
+                  LOG_HEX("member-id", act->member_id), LOG_INT("bytes-in-use", act->in_use_bytes));
         return;
     case ACT_SENDS_STORE:
         CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "sending a new store to a member with a damaged one",

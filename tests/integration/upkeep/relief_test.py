@@ -89,7 +89,7 @@ def live_keys_fill_the_quota():
         client.delete(b"live/", end=b"live0")
         wait_for(lambda: not client.alarms(), "the alarm is lifted")
         client.put(b"k", VALUE)
-        wait_for(lambda: any(each.log_lines("lifted this member's alarm") for each in cluster.members), "its log line")
+        wait_for(lambda: any(each.log_lines("lifted the alarm") for each in cluster.members), "its log line")
         wait_same(cluster.members)
 
 

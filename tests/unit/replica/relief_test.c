@@ -122,6 +122,25 @@ static void a_member_lifts_only_its_own_alarm_and_only_after_a_while(void **ctx)
     world_end(&w);
 }
 
+static void the_leader_lifts_the_alarm_of_a_removed_member(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, SECOND_MS), *gone = &w.nodes[(leader->at + 1) % 3];
+    replica_raise_alarm(leader->replica, gone->id, ALARM_NOSPACE);
+    world_kill(&w, gone->at);
+    world_run(&w, 20 * SECOND_MS);
+    assert_true(is_raised(leader, gone, ALARM_NOSPACE));
+    set_in_use(leader, 71);
+    const struct member_change removal = {MEMBER_REMOVE, {.id = gone->id, .name = ""}};
+    assert_true(err_ok(world_await(&w, node_change(leader, &removal), 900)->result.error));
+    world_run(&w, 20 * SECOND_MS);
+    assert_true(is_raised(leader, gone, ALARM_NOSPACE));
+    set_in_use(leader, 69);
+    world_run(&w, 11 * SECOND_MS);
+    assert_false(is_raised(leader, gone, ALARM_NOSPACE));
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +148,7 @@ int main(void)
         cmocka_unit_test(a_restarted_leader_waits_for_its_samples),
         cmocka_unit_test(a_futile_round_pauses_until_time_passes_or_the_store_grows),
         cmocka_unit_test(a_member_lifts_only_its_own_alarm_and_only_after_a_while),
+        cmocka_unit_test(the_leader_lifts_the_alarm_of_a_removed_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
