@@ -7,6 +7,7 @@ import contextlib
 import glob
 import os
 import sys
+from pathlib import Path
 
 from harness import foreign, rot
 from harness.certificates import make_certificates
@@ -97,11 +98,11 @@ def a_value_that_nobody_reads():
         sick = wait_leader(cluster.members)
         revision = put(sick, b"k", VALUE)
         with repairing(sick):
-            path = flip_value(sick, revision)
+            flip_value(sick, revision)
         assert Client(sick).get(b"k", serializable=True).kvs[0].value == VALUE
         first, = evidence_of(sick)
-        with open(os.path.join(first, os.path.basename(path)), "rb") as f:
-            assert VALUE[:-1] + bytes([VALUE[-1] ^ 1]) in f.read()
+        flipped = VALUE[:-1] + bytes([VALUE[-1] ^ 1])  # its segment may have been sealed, and so renamed
+        assert any(flipped in path.read_bytes() for path in Path(first).glob("*.seg"))
         metrics = sick.metrics()
         assert metrics["coracle_store_repairs_total"] == 1 and metrics["coracle_files_damaged"] == 0
 
