@@ -25,10 +25,9 @@ static const char *keys_text(struct ctl *ctl, uint64_t count)
 static void print_keys(const struct undelete *self)
 {
     static const char *const words[] = {
-        [UNDELETE_ABSENT] = "absent",
-        [UNDELETE_RESTORED] = "restored",
-        [UNDELETE_EXISTS] = "exists",
-        [UNDELETE_LEASE_ENDED] = "lease ended",
+        [UNDELETE_ABSENT] = "absent",       [UNDELETE_RESTORED] = "restored",
+        [UNDELETE_EXISTS] = "exists",       [UNDELETE_LEASE_ENDED] = "lease ended",
+        [UNDELETE_TOO_LARGE] = "too large",
     };
     for (size_t i = 0; i < self->count; i++) {
         printf("%-12s", words[self->keys[i].fate]);
@@ -56,22 +55,28 @@ static void print_earlier(struct ctl *ctl, const struct undelete_history *histor
     }
 }
 
+static uint64_t count_of(const struct undelete *self, enum undelete_fate fate)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < self->count; i++)
+        count += self->keys[i].fate == fate;
+    return count;
+}
+
 static void print_summary(const struct undelete *self, const struct undelete_options *options,
                           int64_t revision)
 {
-    uint64_t counts[UNDELETE_LEASE_ENDED + 1] = {0};
-    for (size_t i = 0; i < self->count; i++)
-        counts[self->keys[i].fate]++;
+    uint64_t absent = count_of(self, UNDELETE_ABSENT);
     if (revision)
         printf("Revision %" PRId64 " deleted ", revision);
     else
         printf("The snapshot holds ");
     printf("%s: %" PRIu64 " %s, %" PRIu64 " existing, %" PRIu64 " with an ended lease.\n",
            keys_text(self->ctl, self->count),
-           counts[options->apply ? UNDELETE_RESTORED : UNDELETE_ABSENT],
-           options->apply ? "restored" : "absent", counts[UNDELETE_EXISTS],
-           counts[UNDELETE_LEASE_ENDED]);
-    if (!counts[UNDELETE_ABSENT])
+           options->apply ? count_of(self, UNDELETE_RESTORED) : absent,
+           options->apply ? "restored" : "absent", count_of(self, UNDELETE_EXISTS),
+           count_of(self, UNDELETE_LEASE_ENDED));
+    if (!absent)
         return;
     /* By the next run, another deletion may be the newest. */
     const char *pin = revision == options->revision
@@ -79,7 +84,7 @@ static void print_summary(const struct undelete *self, const struct undelete_opt
                           : arena_printf(&self->ctl->arena, " --rev %" PRId64, revision);
     if (options->apply)
         printf("To restore the other %s, run the command again%s%s.\n",
-               keys_text(self->ctl, counts[UNDELETE_ABSENT]), *pin ? " with" : "", pin);
+               keys_text(self->ctl, absent), *pin ? " with" : "", pin);
     else
         printf("Nothing was changed. To restore the absent keys, add%s --apply.\n", pin);
 }
@@ -124,6 +129,10 @@ static int run(struct undelete *self, const struct undelete_options *options)
     print_keys(self);
     print_earlier(self->ctl, &history);
     print_summary(self, options, revision);
+    uint64_t too_large = count_of(self, UNDELETE_TOO_LARGE);
+    if (too_large)
+        return ctl_fail(CTL_ERROR, "%s did not fit into a transaction; see --max-request-bytes",
+                        keys_text(self->ctl, too_large));
     return code;
 }
 
@@ -137,6 +146,8 @@ int command_run_undelete(struct ctl *ctl, const void *opaque, struct strings arg
         return ctl_fail(CTL_BAD_ARGS, "--rev must not be negative");
     if (ctl->format != FORMAT_SIMPLE)
         return ctl_format_unsupported(ctl);
+    if (!ctl->options.request_bytes_max) /* the members have taken these values before */
+        ctl->options.request_bytes_max = INT32_MAX;
     int code = key_range(ctl, args, options->prefix, options->from_key, &self.key, &self.range_end);
     if (!code)
         code = run(&self, options);

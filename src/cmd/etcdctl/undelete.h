@@ -17,7 +17,13 @@ struct undelete_options {
 extern const struct flag undelete_flags[];
 int command_run_undelete(struct ctl *ctl, const void *options, struct strings args);
 
-enum undelete_fate { UNDELETE_ABSENT, UNDELETE_RESTORED, UNDELETE_EXISTS, UNDELETE_LEASE_ENDED };
+enum undelete_fate {
+    UNDELETE_ABSENT,
+    UNDELETE_RESTORED,
+    UNDELETE_EXISTS,
+    UNDELETE_LEASE_ENDED,
+    UNDELETE_TOO_LARGE,
+};
 
 struct undelete_key {
     struct bytes key, value; /* in the ctl's arena */

@@ -1,12 +1,18 @@
 /* Each key is a transaction of its own, "if it does not exist, put it", nested in one that carries
- * a batch. So a key that somebody has just written is left alone, and its batch goes on. */
+ * a batch. So a key that somebody has just written is left alone, and its batch goes on.
+ *
+ * The batches of a round are sent together, so that the members sync once for many of them. */
 #include "etcdctl/undelete.h"
 
 #include "base/map.h"
+#include "base/units.h"
 #include "wire/binary.h"
 
 #define BATCH_KEYS_MAX  127 /* the default of --max-txn-ops, less one for the nested operation */
 #define BATCH_BYTES_MAX (1 << 20)
+#define PUT_BYTES       32 /* about what a guarded put adds to its keys and value */
+#define ROUND_BATCHES   32
+#define ROUND_BYTES     (1 << 20) /* no batch is added to so many: all must fit into one timeout */
 
 /* ── Leases ── */
 
@@ -62,7 +68,14 @@ struct guarded_put {
 struct batch {
     struct arena arena;
     struct guarded_put puts[BATCH_KEYS_MAX];
-    size_t count;
+    size_t count, bytes;
+    bool is_answered;
+    struct client_result result;
+};
+
+/* What the cluster takes. Both shrink when it refuses a batch. */
+struct limits {
+    size_t keys, bytes;
 };
 
 static void guarded_put_init(struct guarded_put *self, struct undelete_key *key)
@@ -91,26 +104,35 @@ static void guarded_put_init(struct guarded_put *self, struct undelete_key *key)
     self->txn_op.request_txn = &self->txn;
 }
 
-/* Takes absent keys from `first` on. */
-static void batch_fill(struct batch *self, const struct undelete *all, size_t first,
-                       size_t keys_max)
+/* Takes absent keys from `first` on, and returns where the next batch begins. */
+static size_t batch_fill(struct batch *self, const struct undelete *all, size_t first,
+                         struct limits limits)
 {
-    size_t bytes = 0;
+    size_t at = first;
     arena_reset(&self->arena);
-    self->count = 0;
-    for (size_t i = first; i < all->count && self->count < keys_max; i++) {
-        struct undelete_key *key = &all->keys[i];
+    self->count = self->bytes = 0;
+    for (; at < all->count && self->count < limits.keys; at++) {
+        struct undelete_key *key = &all->keys[at];
         if (key->fate != UNDELETE_ABSENT)
             continue;
-        bytes += 2 * key->key.len + key->value.len;
-        if (self->count && bytes > BATCH_BYTES_MAX)
+        size_t bytes = PUT_BYTES + 2 * key->key.len + key->value.len;
+        if (self->count && self->bytes + bytes > limits.bytes)
             break;
+        self->bytes += bytes;
         guarded_put_init(&self->puts[self->count++], key);
     }
+    return at;
+}
+
+static void on_answer(void *ctx, const struct client_result *result)
+{
+    struct batch *self = ctx;
+    self->result = *result;
+    self->is_answered = true;
 }
 
 /* A single key goes without nesting, which passes any limit on operations. */
-static struct client_result batch_send(struct batch *self, struct ctl *ctl)
+static void batch_send(struct batch *self, struct ctl *ctl)
 {
     Etcdserverpb__RequestOp *ops[BATCH_KEYS_MAX];
     Etcdserverpb__TxnRequest outer = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -124,12 +146,16 @@ static struct client_result batch_send(struct batch *self, struct ctl *ctl)
         .timeout_ms = ctl_timeout_ms(ctl),
         .endpoint = CLIENT_ANY_ENDPOINT,
         .arena = &self->arena,
+        .done = on_answer,
+        .ctx = self,
     };
-    return client_call_wait(ctl->client, &request);
+    self->is_answered = false;
+    (void)client_call_start(ctl->client, &request);
 }
 
-static int batch_record(struct batch *self, const Etcdserverpb__TxnResponse *response)
+static int batch_record(struct batch *self)
 {
+    const Etcdserverpb__TxnResponse *response = (const void *)self->result.response;
     for (size_t i = 0; i < self->count; i++) {
         const Etcdserverpb__TxnResponse *own = response;
         if (self->count > 1) {
@@ -150,8 +176,10 @@ static bool says(const struct client_result *result, err error)
 
 static bool is_too_large(const struct client_result *result)
 {
-    return says(result, ERR_TOO_MANY_OPS) || says(result, ERR_REQUEST_TOO_LARGE) ||
-           (result->status == GRPC_RESOURCE_EXHAUSTED && !says(result, ERR_NO_SPACE));
+    const struct bytes by_grpc = BYTES_LIT("larger than max");
+    return says(result, ERR_REQUEST_TOO_LARGE) ||
+           (result->status == GRPC_RESOURCE_EXHAUSTED && result->text.len &&
+            memmem(result->text.data, result->text.len, by_grpc.data, by_grpc.len));
 }
 
 /* A lease has ended since we asked about it. Returns whether that explains the failure. */
@@ -166,35 +194,69 @@ static bool drop_ended_leases(struct batch *self, struct ctl *ctl)
     return false;
 }
 
-static int write_batches(struct undelete *self, struct batch *batch)
+static void lower(size_t *limit, size_t to)
 {
-    size_t keys_max = BATCH_KEYS_MAX;
-    for (size_t first = 0; first < self->count;) {
-        if (self->keys[first].fate != UNDELETE_ABSENT) {
-            first++;
-            continue;
-        }
-        batch_fill(batch, self, first, keys_max);
-        struct client_result result = batch_send(batch, self->ctl);
-        if (result.status == GRPC_OK) {
-            int code = batch_record(batch, (const void *)result.response);
-            if (code)
-                return code;
-        } else if (batch->count > 1 && is_too_large(&result)) {
-            keys_max = batch->count / 2;
-        } else if (!says(&result, ERR_LEASE_NOT_FOUND) || !drop_ended_leases(batch, self->ctl)) {
-            ctl_log_failure(self->ctl, client_kv_txn.path, &result);
-            return ctl_fail(CTL_ERROR, "%s", ctl_error_text(self->ctl, &result));
-        }
+    *limit = to < *limit ? to : *limit;
+}
+
+/* Succeeds if the next round will not be refused in the same way. */
+static int batch_adapt(struct batch *self, struct ctl *ctl, struct limits *limits)
+{
+    const struct client_result *result = &self->result;
+    if (self->count > 1 && says(result, ERR_TOO_MANY_OPS)) {
+        lower(&limits->keys, self->count / 2);
+    } else if (self->count > 1 && is_too_large(result)) {
+        lower(&limits->bytes, self->bytes / 2);
+    } else if (is_too_large(
+                   result)) { /* a plain put has passed, but its condition needs room too */
+        self->puts[0].key->fate = UNDELETE_TOO_LARGE;
+    } else if (!says(result, ERR_LEASE_NOT_FOUND) || !drop_ended_leases(self, ctl)) {
+        ctl_log_failure(ctl, client_kv_txn.path, result);
+        return ctl_fail(CTL_ERROR, "%s", ctl_error_text(ctl, result));
     }
     return CTL_OK;
 }
 
+/* ── Rounds ── */
+
+static int write_round(struct undelete *self, struct batch *batches, size_t first,
+                       struct limits *limits)
+{
+    size_t count = 0;
+    io_loop_refresh(self->ctl->loop);
+    for (size_t bytes = 0; count < ROUND_BATCHES && bytes < ROUND_BYTES; count++) {
+        first = batch_fill(&batches[count], self, first, *limits);
+        if (!batches[count].count)
+            break;
+        batch_send(&batches[count], self->ctl);
+        bytes += batches[count].bytes;
+    }
+    for (size_t i = 0; i < count; i++)
+        while (!batches[i].is_answered)
+            io_loop_run_once(self->ctl->loop, MS_PER_S);
+    int code = CTL_OK;
+    for (size_t i = 0; i < count && !code; i++)
+        code = batches[i].result.status == GRPC_OK ? batch_record(&batches[i]) : CTL_OK;
+    for (size_t i = 0; i < count && !code; i++)
+        if (batches[i].result.status != GRPC_OK)
+            code = batch_adapt(&batches[i], self->ctl, limits);
+    return code;
+}
+
 int undelete_write(struct undelete *self)
 {
-    struct batch *batch = ARENA_NEW(&self->ctl->arena, struct batch);
-    arena_init(&batch->arena, 0);
-    int code = write_batches(self, batch);
-    arena_done(&batch->arena);
+    struct batch *batches = ARENA_ARRAY(&self->ctl->arena, struct batch, ROUND_BATCHES);
+    struct limits limits = {BATCH_KEYS_MAX, BATCH_BYTES_MAX};
+    int code = CTL_OK;
+    for (size_t i = 0; i < ROUND_BATCHES; i++)
+        arena_init(&batches[i].arena, 0);
+    for (size_t first = 0; first < self->count && !code;) {
+        if (self->keys[first].fate == UNDELETE_ABSENT)
+            code = write_round(self, batches, first, &limits);
+        else
+            first++;
+    }
+    for (size_t i = 0; i < ROUND_BATCHES; i++)
+        arena_done(&batches[i].arena);
     return code;
 }

@@ -15,6 +15,7 @@ from harness.verdict import leave, run_cases
 
 ETCDCTL, SERVER = sys.argv[1:3]
 FINDS_DELETIONS = SERVER != "3.4"
+REQUEST_BYTES = 2_300_000
 
 
 class Store(Client):
@@ -103,6 +104,24 @@ def large_deletion_beside_a_writer(store):
     assert store.read(b"/c/") == old | newer
 
 
+def values_near_the_limit(store):
+    """The limit is above the client's usual one. A key that fits only into a plain put holds up no other."""
+    old = {b"/g/b": bytes(REQUEST_BYTES - 100_000), b"/g/c": b"v"}
+    tight = b"/g/a" + 2000 * b"a"
+    for key, value in (old | {tight: bytes(REQUEST_BYTES - 3000)}).items():
+        store.put(key, value)
+    said = store.undelete("/g/", store.wipe(b"/g/"), "--apply", status=1)
+    assert 'too large   "/g/aaa' in said and "2 restored" in said and "--max-request-bytes" in said, said
+    assert store.read(b"/g/") == old
+
+    old = {b"/h/%03d" % i: bytes(9000 if i < 5 else 1) for i in range(200)}
+    store.fill(old)
+    deletion = store.wipe(b"/h/")
+    store.undelete("/h/", deletion, "--apply", "--max-request-bytes=10000")
+    assert store.read(b"/h/") == old
+    assert store.get(b"/h/").header.revision < int(deletion.split("=")[1]) + 20, "small keys still share transactions"
+
+
 def after_a_compaction(store):
     with tempfile.TemporaryDirectory(prefix="coracle-test-") as folder:
         early, late = Path(folder, "early.db"), Path(folder, "late.db")
@@ -146,9 +165,10 @@ def as_a_user_of_one_prefix(store):
 
 def main():
     server = SERVER if os.path.exists(SERVER) else foreign.etcd(SERVER)
-    with Cluster(server, flags=["--max-txn-ops=50", "--bcrypt-cost=4"]) as cluster, Store(cluster.members[0]) as store:
+    flags = ["--max-txn-ops=50", "--max-request-bytes=%d" % REQUEST_BYTES, "--bcrypt-cost=4"]
+    with Cluster(server, flags=flags) as cluster, Store(cluster.members[0]) as store:
         run_cases([shows_then_restores, finds_the_newest, large_deletion_beside_a_writer, after_a_compaction,
-                   as_a_user_of_one_prefix], store)
+                   values_near_the_limit, as_a_user_of_one_prefix], store)
 
 
 if __name__ == "__main__":
