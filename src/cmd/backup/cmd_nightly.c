@@ -199,8 +199,7 @@ int backup_run_nightly(struct ctl *ctl, const void *options, struct strings args
 {
     struct nightly self;
     if (args.count)
-        return backup_say(BACKUP_EXIT_WRONG_SETTING,
-                          "usage: etcd-backup [--config FILE] [--check]");
+        return backup_say(BACKUP_EXIT_WRONG_SETTING, BACKUP_USAGE);
     if (!nightly_init(&self, ctl))
         return BACKUP_EXIT_WRONG_SETTING;
     signal(SIGCHLD, SIG_DFL);

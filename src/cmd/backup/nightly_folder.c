@@ -130,16 +130,8 @@ static bool fetch_from(const struct nightly *self, struct strings endpoint, int6
 static bool take_connection_settings(struct ctl *ctl)
 {
     unsetenv("ETCDCTL_WRITE_OUT");
-    if (!flag_given(&ctl->flags, "endpoints")) {
-        /* Spaces separate endpoints too. */
-        const char *given = setting_or("ETCDCTL_ENDPOINTS", "http://127.0.0.1:2379"), *list = "";
-        for (char *rest = arena_copy_str(&ctl->arena, bytes_str(given)); rest;) {
-            const char *endpoint = strsep(&rest, ", \t\n");
-            list =
-                arena_printf(&ctl->arena, "%s%s%s", list, *list && *endpoint ? "," : "", endpoint);
-        }
-        setenv("ETCDCTL_ENDPOINTS", list, true);
-    }
+    if (!flag_given(&ctl->flags, "endpoints") && !setting_or("ETCDCTL_ENDPOINTS", NULL))
+        setenv("ETCDCTL_ENDPOINTS", "http://127.0.0.1:2379", true);
     return !ctl_environment(ctl) && !ctl_check(ctl);
 }
 

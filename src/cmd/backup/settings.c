@@ -1,5 +1,6 @@
 #include "backup/settings.h"
 
+#include "backup/backup.h"
 #include "backup/settings_file.h"
 #include "base/check.h"
 #include "tool/command.h"
@@ -86,6 +87,34 @@ static void add_flag(const char **words, unsigned *count, const char *flag, cons
     words[(*count)++] = getenv(name);
 }
 
+/* Without a command, a wrong word must fail as a wrong setting does. Other programs would print
+ * their help and succeed, and so a cron job would look well and save nothing. */
+static bool is_wrong_call(const char *const *words, unsigned count)
+{
+    static const char *const alone[] = {"--check", "-h", "--help", "--version"};
+    unsigned known = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (command_find(&backup_root, words[i]))
+            return false;
+        for (unsigned j = 0; j < COUNT(alone); j++)
+            known += strcmp(words[i], alone[j]) == 0;
+    }
+    return known < count;
+}
+
+/* Spaces separate the endpoints of the services too. */
+static void separate_endpoints(struct arena *arena)
+{
+    const char *given = setting_or("ETCDCTL_ENDPOINTS", NULL), *list = "";
+    if (!given)
+        return;
+    for (char *rest = arena_copy_str(arena, bytes_str(given)); rest;) {
+        const char *endpoint = strsep(&rest, ", \t\n");
+        list = arena_printf(arena, "%s%s%s", list, *list && *endpoint ? "," : "", endpoint);
+    }
+    CHECK(setenv("ETCDCTL_ENDPOINTS", list, true) == 0);
+}
+
 int settings_apply(struct strings *args, struct arena *arena)
 {
     enum { ADDED_MAX = 6 };
@@ -104,6 +133,8 @@ int settings_apply(struct strings *args, struct arena *arena)
         else
             words[count++] = word;
     }
+    if (is_wrong_call(words, count))
+        return backup_say(BACKUP_EXIT_WRONG_SETTING, BACKUP_USAGE);
     if (count == 0 || strcmp(words[0], "--check") == 0) {
         memmove(words + 1, words, count++ * sizeof *words);
         words[0] = "nightly";
@@ -115,6 +146,7 @@ int settings_apply(struct strings *args, struct arena *arena)
     int code = path ? load_file(path, arena) : 0;
     if (code)
         return code;
+    separate_endpoints(arena);
     if (is_bare_follow) {
         words[count++] = setting_or("BACKUP_ARCHIVE", NULL);
         if (!words[1])

@@ -10,6 +10,8 @@
 #define BACKUP_EXIT_FAILED        1
 #define BACKUP_EXIT_WRONG_SETTING 2
 
+#define BACKUP_USAGE "usage: etcd-backup [--config FILE] [--check]; --help lists the commands"
+
 /* Takes --config off the arguments, reads the file, and completes those two calls. Returns an exit
  * code, and has said its error. */
 int settings_apply(struct strings *args, struct arena *arena);

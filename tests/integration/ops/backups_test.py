@@ -115,6 +115,9 @@ def check_wrong_settings(backups):
         backups.config.write_bytes(good + b"\n" + line.encode())
         assert message in backups.run("--check", status=2), line
     backups.config.write_bytes(good)
+    for words in "--chek", "chek", "--endpoints=127.0.0.1:1", "--check --now", "--check now":
+        assert "usage" in backups.run(*words.split(), status=2), words
+    assert "follow" in backups.run("--help")
 
 
 def check_tls_and_user(backups, member, https):
