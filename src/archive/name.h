@@ -49,6 +49,8 @@ MUST err archive_name_parse_timeline(const char *text, uint32_t *ret_timeline);
 
 /* The present, as names hold it. */
 uint64_t archive_now_ms(void);
+/* A name that is dated further ahead comes from a wrong clock. */
+#define ARCHIVE_CLOCK_SLACK_MS UINT64_C(3600000)
 
 struct archive_names {
     struct archive_name *items;

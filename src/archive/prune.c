@@ -43,14 +43,21 @@ static err delete_object(struct pruning *self, const struct archive_name *name)
 
 static bool is_obsolete(const struct pruning *self, const struct archive_name *base)
 {
-    return base < self->keeper && base->time_ms <= self->cutoff_ms;
+    return base < self->keeper;
 }
 
+/* The order of the bases is sure, and their times are not. One that is dated too early must not
+ * push out those before it, and one that is dated in the future must not hold all later changes. */
 static void choose_keeper(struct pruning *self)
 {
-    for (size_t i = 0; i < self->bases.count; i++)
-        if (self->bases.items[i].time_ms <= self->cutoff_ms)
-            self->keeper = &self->bases.items[i];
+    uint64_t future_ms = archive_now_ms() + ARCHIVE_CLOCK_SLACK_MS;
+    for (size_t i = 0; i < self->bases.count; i++) {
+        const struct archive_name *base = &self->bases.items[i];
+        if (base->time_ms <= self->cutoff_ms)
+            self->keeper = base;
+        else if (base->time_ms <= future_ms)
+            break;
+    }
     self->floor = INT64_MAX;
     for (size_t i = 0; self->keeper && i < self->bases.count; i++) {
         const struct archive_name *base = &self->bases.items[i];

@@ -6,13 +6,19 @@
 #include "backup/follow_metrics.h"
 #include "backup/metrics_server.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/url.h"
 #include "tool/tool_log.h"
 
 #include <malloc.h>
 #include <signal.h>
+#include <time.h>
+#include <unistd.h>
 
 #define DRAIN_MS             10000
+#define ABANDON_MS           2000
+#define CALLS_UNTIL_STOP     3 /* that the watcher may make before it sees the stop */
+#define JOIN_PAUSE_NS        (5 * NS_PER_MS)
 #define INTERVAL_MS_MIN      10
 #define MMAP_THRESHOLD_BYTES (256 << 10)
 
@@ -68,8 +74,19 @@ static void on_signal(void *loop, int number)
     io_loop_stop(loop);
 }
 
-/* Returns false if changes that had arrived could not be stored. */
-static bool follow_until_signal(struct io_loop *loop, const struct follow_settings *settings)
+/* A call into a dead file server cannot be interrupted, so a thread may never end. */
+static bool joins(pthread_t thread, uint64_t until_ms)
+{
+    while (pthread_tryjoin_np(thread, NULL) != 0) {
+        if (clock_mono_ms() >= until_ms)
+            return false;
+        (void)nanosleep(&(struct timespec){.tv_nsec = JOIN_PAUSE_NS}, NULL);
+    }
+    return true;
+}
+
+/* Fails if changes that had arrived could not be stored. */
+static int follow_until_signal(struct ctl *ctl, const struct follow_settings *settings)
 {
     struct follow follow;
     pthread_t watcher, writer, keeper;
@@ -77,19 +94,25 @@ static bool follow_until_signal(struct io_loop *loop, const struct follow_settin
     CHECK(pthread_create(&writer, NULL, follow_writer_main, &follow) == 0 &&
           pthread_create(&watcher, NULL, follow_watcher_main, &follow) == 0 &&
           pthread_create(&keeper, NULL, follow_keeper_main, &follow) == 0);
-    io_loop_run(loop);
+    io_loop_run(ctl->loop);
 
     follow_end(&follow, &follow.stopping);
-    CHECK(pthread_join(watcher, NULL) == 0 && pthread_join(keeper, NULL) == 0);
-    bool is_drained = follow_drains(&follow, DRAIN_MS);
+    uint64_t until_ms = clock_mono_ms() + CALLS_UNTIL_STOP * ctl_timeout_ms(ctl);
+    bool has_watcher_ended = joins(watcher, until_ms + ABANDON_MS);
+    int code = follow_drains(&follow, DRAIN_MS) && has_watcher_ended ? CTL_OK : CTL_ERROR;
     follow_end(&follow, &follow.abandoning);
-    CHECK(pthread_join(writer, NULL) == 0);
-    if (is_drained)
-        LOGI("stopped", LOG_INT("revision", follow.stored.position.revision));
-    else
+    if (code)
         LOGE("stopped with changes that are not in the archive");
+    else
+        LOGI("stopped", LOG_INT("revision", follow_stored(&follow).position.revision));
+    until_ms += DRAIN_MS + ABANDON_MS;
+    if (!has_watcher_ended || !joins(writer, until_ms) || !joins(keeper, until_ms)) {
+        LOGW("gave up waiting for the target or the cluster");
+        log_done();
+        _exit(code);
+    }
     follow_done(&follow);
-    return is_drained;
+    return code;
 }
 
 int backup_run_follow(struct ctl *ctl, const void *options_ptr, struct strings args)
@@ -111,8 +134,8 @@ int backup_run_follow(struct ctl *ctl, const void *options_ptr, struct strings a
     (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
     follow_metrics_begin();
     tool_log_begin(LOG_JSON);
-    bool is_complete = follow_until_signal(ctl->loop, &settings);
+    code = follow_until_signal(ctl, &settings);
     log_done();
     metrics_server_free(server);
-    return is_complete ? CTL_OK : CTL_ERROR;
+    return code;
 }

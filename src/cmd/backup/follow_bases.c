@@ -20,7 +20,6 @@
 #define MINUTE_MS         ((uint64_t)60 * MS_PER_S)
 #define AUTH_BASE_MS      (10 * MINUTE_MS) /* between bases for changes of users */
 #define LOOK_MS           (10 * MINUTE_MS) /* between looks at the archive */
-#define CLOCK_SLACK_MS    (60 * MINUTE_MS) /* a base dated later than this is not counted */
 #define STALL_MS          (10 * MINUTE_MS)
 #define RETRY_MS_MIN      500
 #define RETRY_MS_MAX      (5 * MINUTE_MS)
@@ -206,7 +205,7 @@ static err note_base(void *ctx, const struct archive_name *name)
 {
     struct keeper *self = ctx;
     if (name->after >= self->mark.run_after && name->time_ms >= self->base.time_ms &&
-        name->time_ms <= archive_now_ms() + CLOCK_SLACK_MS)
+        name->time_ms <= archive_now_ms() + ARCHIVE_CLOCK_SLACK_MS)
         self->base = *name;
     return OK;
 }

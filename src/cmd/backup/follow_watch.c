@@ -266,7 +266,9 @@ static err check_progress(struct watch *self)
         self->heard_ms = clock_mono_ms();
     if (clock_mono_ms() - self->heard_ms < STALL_MS)
         return OK;
-    if (self->is_verified || !self->is_open)
+    /* If later revisions exist, their events will decide, and a new timeline would lose them. */
+    bool is_idle = self->newest.revision == self->mark->position.revision;
+    if (self->is_verified || !self->is_open || !is_idle)
         return link_fail(&self->link, "the watch does not send its events");
     diverge(self, "the last archived revision has no changes");
     return OK;

@@ -11,17 +11,21 @@ import random
 import re
 import shutil
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
 
 from harness import foreign
 from harness.archives import ALL, Archive, History, check_restore, keys_of, moment
 from harness.certificates import make_certificates
-from harness.client import Client, rpc
+from harness.client import Client, channel_to, rpc
 from harness.cluster import Cluster
 from harness.faults import WRITE, Orders
 from harness.programs import etcdctl, run
 from harness.snapshots import Restored, Tools
 from harness.verdict import leave, run_cases
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, CTL, UTL, BACKUP, LIBRARY, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
@@ -157,6 +161,81 @@ def pruning():
     archive.run("verify")
     assert "timeline 1 reaches a higher revision" in archive.refusal()
     check_restore(TOOLS, archive, last, history.ranges[last], "--timeline", 1)
+
+
+def pruning_after_a_wrong_clock():
+    """A base from last year pushes no good one out, and one from next year does not stay until then."""
+    archive = Archive(BACKUP)
+    clock = orders_for(archive)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        def follow_on(day, keep):
+            """Returns the follower, and the revision of its base."""
+            revision = client.put(b"k").header.revision
+            clock.set(clock_ns=day * DAY_NS)
+            follower = archive.follow(cluster.endpoints(), "--keep=" + keep, environment=clock.environment)
+            follower.wait_for_log("took a base")
+            return follower, revision
+
+        bases = []
+        for day in 0, 400, 2, 10, -400:
+            follower, revision = follow_on(day, "0")
+            follower.stop()
+            bases.append(revision)
+        follower, revision = follow_on(12, "7d")
+        follower.wait_for_log("pruned the archive")
+        follower.stop()
+    assert archive.spans() == [(1, "restorable", bases[2], revision)] and len(archive.files("bases")) == 4
+
+
+class SilentWatches(grpc.GenericRpcHandler):
+    """Passes calls on to a member. Its watches send nothing, as if the member took long to read its history."""
+
+    def __init__(self, member):
+        self.channel, self.over = channel_to(member.client), threading.Event()
+
+    def service(self, handler_call_details):
+        def watch(requests, context):
+            self.over.wait()
+            yield b""
+        if handler_call_details.method.endswith("/Watch"):
+            return grpc.stream_stream_rpc_method_handler(watch)
+        call = self.channel.unary_unary(handler_call_details.method)
+        return grpc.unary_unary_rpc_method_handler(lambda request, context: call(request, timeout=PATIENCE_S))
+
+
+def a_slow_watch_is_no_other_history():
+    archive = Archive(BACKUP)
+    with Cluster(ETCD) as cluster:
+        history, silent = History(cluster.members, random.Random(7)), SilentWatches(cluster.members[0])
+        archive_some(archive, cluster, history)
+        history.write(5)
+        relay = grpc.server(ThreadPoolExecutor(8), [silent])
+        port = relay.add_insecure_port("127.0.0.1:0")
+        relay.start()
+        try:
+            follower = archive.follow("127.0.0.1:%d" % port, "--interval=1s")
+            wait_for(lambda: follower.log_lines("does not send") or follower.log_lines("does not continue"),
+                     "the follower gives the watch up", 30 + PATIENCE_S)
+            follower.stop()
+            assert not follower.log_lines("does not continue"), follower.log_text()
+        finally:
+            silent.over.set()
+            relay.stop(0)
+        archive_some(archive, cluster, history)
+    assert archive.spans() == [(1, "restorable", 1, history.revision)], archive.spans()
+
+
+def stop_while_the_target_hangs():
+    archive = Archive(BACKUP)
+    disk = orders_for(archive)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        follower = archive.follow(cluster.endpoints(), "--command-timeout=2s", environment=disk.environment)
+        follower.wait_revision(1)
+        disk.set(stall=WRITE)
+        client.put(b"k")
+        wait_for(lambda: disk.get("stalled"), "the write hangs")
+        follower.stop(status=1)
+        assert follower.log_lines("not in the archive")
 
 
 def target_away():
@@ -310,6 +389,7 @@ def wrong_arguments():
 
 
 if __name__ == "__main__":
-    run_cases([times_and_gaps, another_history_with_the_same_id, pruning, target_away, large_revisions,
+    run_cases([times_and_gaps, another_history_with_the_same_id, pruning, pruning_after_a_wrong_clock,
+               a_slow_watch_is_no_other_history, stop_while_the_target_hangs, target_away, large_revisions,
                a_base_that_fails, leases, tls_and_users, wrong_arguments], only=CASES)
     leave()
