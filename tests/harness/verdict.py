@@ -3,6 +3,7 @@ import atexit
 import concurrent.futures
 import glob
 import os
+import re
 import secrets
 import sys
 import tempfile
@@ -21,6 +22,8 @@ SANITIZER_OPTIONS = {
     "UBSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:print_stacktrace=1:print_summary=1",
     "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1",
 }
+
+LOST_THREAD = re.compile(r"==Unable to get registers from thread \d+\.$")
 
 _faults = []
 
@@ -82,8 +85,9 @@ def _conclude():
         with open(path, errors="replace") as f:
             report = f.read(20000)
         os.unlink(path)
-        # A process that was killed just as it opened the file has left it empty.
-        if report:
+        # A process that was killed just as it opened the file has left it empty. If it was killed during the leak
+        # check, the checker says only that it has lost the threads.
+        if any(line and not LOST_THREAD.search(line) for line in report.splitlines()):
             summary = [line for line in report.splitlines() if line.startswith("SUMMARY: ")]
             fail("a sanitizer reported in %s: %s\n%s" % (path[len(REPORTS) + 1:], "".join(summary[:1]), report))
     if _faults:
