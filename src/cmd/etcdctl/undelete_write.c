@@ -207,8 +207,8 @@ static int batch_adapt(struct batch *self, struct ctl *ctl, struct limits *limit
         lower(&limits->keys, self->count / 2);
     } else if (self->count > 1 && is_too_large(result)) {
         lower(&limits->bytes, self->bytes / 2);
-    } else if (is_too_large(
-                   result)) { /* a plain put has passed, but its condition needs room too */
+    } else if (is_too_large(result)) {
+        /* A plain put has passed, but its condition needs room too. */
         self->puts[0].key->fate = UNDELETE_TOO_LARGE;
     } else if (!says(result, ERR_LEASE_NOT_FOUND) || !drop_ended_leases(self, ctl)) {
         ctl_log_failure(ctl, client_kv_txn.path, result);
