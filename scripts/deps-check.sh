@@ -31,7 +31,6 @@ library libprotobuf-c 1.4   libprotobuf-c-dev   protobuf-c-devel
 library libnghttp2    1.52  libnghttp2-dev      libnghttp2-devel
 library libuv         1.44  libuv1-dev          libuv-devel
 library libssl        3.0   libssl-dev          openssl-devel
-library json-c        0     libjson-c-dev       json-c-devel
 library yaml-0.1      0     libyaml-dev         libyaml-devel
 library libcares      0     libc-ares-dev       c-ares-devel
 library libxcrypt     0     libcrypt-dev        libxcrypt-devel

@@ -5,27 +5,26 @@
 #include "conns/profile_page.h"
 #include "front/pages.h"
 #include "wire/json.h"
+#include "wire/json_tree.h"
 
-#include <json-c/json.h>
 #include <strings.h>
 
 #define LEVEL_BODY_BYTES_MAX 1024
+#define JSON_DEPTH_MAX       32
 
 /* ── PUT /config/local/log {"Level":"DEBUG"} ────────────────────────────────────────────────── */
 
 /* NULL if the body is not such an object. */
 static const char *level_name_in(struct bytes body, struct arena *arena)
 {
-    if (body.len > LEVEL_BODY_BYTES_MAX)
+    const struct json *root;
+    if (body.len > LEVEL_BODY_BYTES_MAX ||
+        !err_ok(json_read_first(body, JSON_DEPTH_MAX, arena, &root)))
         return NULL;
-    struct json_object *root = json_tokener_parse(arena_copy_str(arena, body)), *level;
-    const char *name = NULL;
-    if ((json_object_object_get_ex(root, "Level", &level) ||
-         json_object_object_get_ex(root, "level", &level)) &&
-        json_object_is_type(level, json_type_string))
-        name = arena_copy_str(arena, bytes_str(json_object_get_string(level)));
-    json_object_put(root);
-    return name;
+    const struct json *level = json_get(root, "Level");
+    if (level->kind == JSON_ABSENT)
+        level = json_get(root, "level");
+    return level->kind == JSON_STRING ? arena_copy_str(arena, level->text) : NULL;
 }
 
 /* The page dates from etcd's first logger, which had three more levels. */

@@ -23,7 +23,7 @@ tool_dep = declare_dependency(dependencies: tool_deps, link_with: static_library
 ), dependencies: tool_deps))
 
 # etcdctl with ETCDCTL_API=2.
-ctl_v2_deps = [tool_dep, offline_dep, jsonc_dep]
+ctl_v2_deps = [tool_dep, offline_dep]
 ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_library('ctl_v2', files(
   'ctl_v2/v2.c',
   'ctl_v2/v2_auth.c',

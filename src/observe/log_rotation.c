@@ -5,10 +5,10 @@
 #include "io/file.h"
 #include "io/worker.h"
 #include "observe/gzip.h"
+#include "wire/json_tree.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -18,10 +18,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DEFAULT_MIB  100
-#define PIECE_BYTES  ((size_t)1 << 20)
-#define STAMP_FORMAT "%Y-%m-%dT%H-%M-%S"
-#define S_PER_DAY    86400
+#define DEFAULT_MIB    100
+#define PIECE_BYTES    ((size_t)1 << 20)
+#define STAMP_FORMAT   "%Y-%m-%dT%H-%M-%S"
+#define JSON_DEPTH_MAX 32
+#define S_PER_DAY      86400
 
 struct log_rotation {
     struct io_job tidy; /* first: the job finds its object by a cast */
@@ -38,46 +39,44 @@ struct log_rotation {
 /* ── The policy ─────────────────────────────────────────────────────────────────────────────── */
 
 /* Returns what the value should have been, or NULL if it is good. */
-static const char *take_number(struct json_object *value, uint64_t *ret_number)
+static const char *take_number(const struct json *value, uint64_t *ret_number)
 {
-    if (!json_object_is_type(value, json_type_int) || json_object_get_int(value) < 0)
+    int64_t number = json_int64(value);
+    if (value->kind != JSON_INTEGER || number < 0)
         return "a whole number, 0 or more";
-    *ret_number = (uint64_t)json_object_get_int(value);
+    *ret_number = number < INT32_MAX ? (uint64_t)number : INT32_MAX; /* it will be multiplied */
     return NULL;
 }
 
-static const char *take_bool(struct json_object *value, bool *ret_bool)
+static const char *take_bool(const struct json *value, bool *ret_bool)
 {
-    if (!json_object_is_type(value, json_type_boolean))
+    if (value->kind != JSON_TRUE && value->kind != JSON_FALSE)
         return "true or false";
-    *ret_bool = json_object_get_boolean(value);
+    *ret_bool = value->kind == JSON_TRUE;
     return NULL;
-}
-
-static void json_release(struct json_object **object)
-{
-    json_object_put(*object);
 }
 
 err log_rotation_policy_parse(const char *json, struct arena *arena,
                               struct log_rotation_policy *ret_policy, const char **ret_reason)
 {
-    enum json_tokener_error error;
-    AUTO(json_release) struct json_object *root = json_tokener_parse_verbose(json, &error);
-    if (error != json_tokener_success) {
+    const struct json *root;
+    err e = json_read_first(bytes_str(json), JSON_DEPTH_MAX, arena, &root);
+    if (!err_ok(e)) {
         *ret_reason = arena_printf(arena, "improperly formatted log rotation config: %s",
-                                   json_tokener_error_desc(error));
+                                   err_is(e, ERR_TORN)    ? "unexpected end of data"
+                                   : err_is(e, ERR_LIMIT) ? "nesting too deep"
+                                                          : "unexpected character");
         return ERR_SYNTAX;
     }
-    if (!json_object_is_type(root, json_type_object)) {
+    if (root->kind != JSON_OBJECT) {
         *ret_reason = "invalid log rotation config: a JSON object is expected";
         return ERR_SYNTAX;
     }
     struct log_rotation_policy policy = {0};
     uint64_t mib = 0;
-    json_object_object_foreach(root, key, value)
-    {
-        const char *expected = NULL;
+    for (size_t i = 0; i < root->count; i++) {
+        const struct json *value = &root->items[i];
+        const char *key = arena_copy_str(arena, value->name), *expected = NULL;
         if (strcasecmp(key, "maxsize") == 0)
             expected = take_number(value, &mib);
         else if (strcasecmp(key, "maxage") == 0)
@@ -88,10 +87,11 @@ err log_rotation_policy_parse(const char *json, struct arena *arena,
             expected = take_bool(value, &policy.local_time);
         else if (strcasecmp(key, "compress") == 0)
             expected = take_bool(value, &policy.compress);
-        if (expected && value) {
+        if (expected && json_is_set(value)) {
+            const char *quote = value->kind == JSON_STRING ? "\"" : "";
             *ret_reason =
-                arena_printf(arena, "invalid log rotation config: %s is %s and must be %s", key,
-                             json_object_to_json_string(value), expected);
+                arena_printf(arena, "invalid log rotation config: %s is %s%s%s and must be %s", key,
+                             quote, arena_copy_str(arena, value->text), quote, expected);
             return ERR_SYNTAX;
         }
     }

@@ -1,5 +1,5 @@
 observe_inc = declare_dependency(compile_args: '-I' + inc_root / 'observe')
-observe_deps = [base_dep, wire_dep, io_dep, observe_proto_dep, deflate_dep, jsonc_dep, m_dep]
+observe_deps = [base_dep, wire_dep, io_dep, observe_proto_dep, deflate_dep, m_dep]
 observe_src = files(
   'audit_log.c',
   'gzip.c',

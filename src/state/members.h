@@ -108,8 +108,6 @@ MUST err member_put_json(const struct member *self, struct buf *out);
 MUST err member_put_attributes_json(const struct member *self, struct buf *out);
 /* JSON of raft attributes as the v2 store has it: {"peerURLs":["u"],"isLearner":true}. */
 MUST err member_put_raft_attributes_json(const struct member *self, struct buf *out);
-/* A text with its quotes, as Go writes it. */
-MUST err member_put_json_text(struct buf *out, const char *text);
 /* Reads any of these forms; texts lie in the arena. Unknown keys are passed over,
  * what is absent is empty. *ret_promote: "isPromote" was true.
  * Fails: ERR_SYNTAX, ERR_LIMIT. */

@@ -1,8 +1,9 @@
-#include "base/check.h"
 #include "state/members.h"
 
+#include "wire/json.h"
+#include "wire/json_tree.h"
+
 #include <inttypes.h>
-#include <json-c/json.h>
 
 #define JSON_DEPTH_MAX 8
 #define JSON_BYTES_MAX (1u << 20)
@@ -12,44 +13,13 @@ static err put_text(struct buf *out, const char *text)
     return buf_append(out, bytes_str(text));
 }
 
-/* Escapes like Go's encoding/json: short forms for \n \r \t (and \b \f since Go 1.22), and \uXXXX
- * for other controls, for < > & and for U+2028 and U+2029. The text is known to be valid UTF-8. */
-err member_put_json_text(struct buf *out, const char *text)
-{
-    TRY(put_text(out, "\""));
-    for (const uint8_t *p = (const uint8_t *)text; *p; p++) {
-        if (*p == '"' || *p == '\\') {
-            const uint8_t pair[2] = {'\\', *p};
-            TRY(buf_append(out, bytes_of(pair, 2)));
-        } else if (*p == '\n') {
-            TRY(put_text(out, "\\n"));
-        } else if (*p == '\r') {
-            TRY(put_text(out, "\\r"));
-        } else if (*p == '\t') {
-            TRY(put_text(out, "\\t"));
-        } else if (*p == '\b') {
-            TRY(put_text(out, "\\b"));
-        } else if (*p == '\f') {
-            TRY(put_text(out, "\\f"));
-        } else if (*p < 0x20 || *p == '<' || *p == '>' || *p == '&') {
-            TRY(buf_printf(out, "\\u%04x", *p));
-        } else if (p[0] == 0xe2 && p[1] == 0x80 && (p[2] == 0xa8 || p[2] == 0xa9)) {
-            TRY(buf_printf(out, "\\u20%x", p[2] & 0x2fu));
-            p += 2;
-        } else {
-            TRY(buf_append(out, bytes_of(p, 1)));
-        }
-    }
-    return put_text(out, "\"");
-}
-
 static err put_list(struct buf *out, struct text_list list)
 {
     TRY(put_text(out, "["));
     for (size_t i = 0; i < list.count; i++) {
         if (i)
             TRY(put_text(out, ","));
-        TRY(member_put_json_text(out, list.items[i]));
+        TRY(wire_json_write_string(bytes_str(list.items[i]), WIRE_JSON_GO, out));
     }
     return put_text(out, "]");
 }
@@ -65,7 +35,7 @@ err member_put_json(const struct member *self, struct buf *out)
         TRY(put_text(out, ",\"isLearner\":true"));
     if (self->name && self->name[0]) {
         TRY(put_text(out, ",\"name\":"));
-        TRY(member_put_json_text(out, self->name));
+        TRY(wire_json_write_string(bytes_str(self->name), WIRE_JSON_GO, out));
     }
     if (self->client_urls.count) {
         TRY(put_text(out, ",\"clientURLs\":"));
@@ -87,7 +57,7 @@ err member_put_attributes_json(const struct member *self, struct buf *out)
     bool named = self->name && self->name[0];
     if (named) {
         TRY(put_text(out, "\"name\":"));
-        TRY(member_put_json_text(out, self->name));
+        TRY(wire_json_write_string(bytes_str(self->name), WIRE_JSON_GO, out));
     }
     if (self->client_urls.count) {
         TRY(put_text(out, named ? ",\"clientURLs\":" : "\"clientURLs\":"));
@@ -110,140 +80,85 @@ err downgrade_put_json(struct cluster_version target, struct buf *out)
                       enabled ? "true" : "false");
 }
 
-static err read_text(struct json_object *value, struct arena *arena, const char **ret_text)
+/* In all of these, a value that is absent or null leaves the field as it is. */
+static err read_text(const struct json *value, struct arena *arena, const char **ret_text)
 {
-    if (!value)
-        return OK; /* null leaves the field empty */
-    if (!json_object_is_type(value, json_type_string))
+    if (!json_is_set(value))
+        return OK;
+    if (value->kind != JSON_STRING || memchr(value->text.data, 0, value->text.len))
         return ERR_SYNTAX;
-    size_t len = (size_t)json_object_get_string_len(value);
-    const char *text = json_object_get_string(value);
-    if (memchr(text, 0, len))
-        return ERR_SYNTAX;
-    *ret_text = arena_copy_str(arena, bytes_of(text, len));
+    *ret_text = arena_copy_str(arena, value->text);
     return OK;
 }
 
-static err read_list(struct json_object *value, struct arena *arena, struct text_list *ret_list)
+static err read_list(const struct json *value, struct arena *arena, struct text_list *ret_list)
 {
-    if (!value)
+    if (!json_is_set(value))
         return OK;
-    if (!json_object_is_type(value, json_type_array))
+    if (value->kind != JSON_ARRAY)
         return ERR_SYNTAX;
-    size_t n = json_object_array_length(value);
-    if (n > MEMBER_URLS_MAX)
+    if (value->count > MEMBER_URLS_MAX)
         return ERR_LIMIT;
-    const char **items = ARENA_ARRAY(arena, const char *, n);
-    for (size_t i = 0; i < n; i++) {
+    const char **items = ARENA_ARRAY(arena, const char *, value->count);
+    for (size_t i = 0; i < value->count; i++) {
         items[i] = "";
-        TRY(read_text(json_object_array_get_idx(value, i), arena, &items[i]));
+        TRY(read_text(&value->items[i], arena, &items[i]));
     }
-    *ret_list = (struct text_list){items, n};
+    *ret_list = (struct text_list){items, value->count};
     return OK;
 }
 
-static err read_bool(struct json_object *value, bool *ret_bool)
+static err read_bool(const struct json *value, bool *ret_bool)
 {
-    if (!value)
-        return OK;
-    if (!json_object_is_type(value, json_type_boolean))
-        return ERR_SYNTAX;
-    *ret_bool = json_object_get_boolean(value);
+    if (value->kind != JSON_TRUE && value->kind != JSON_FALSE)
+        return json_is_set(value) ? ERR_SYNTAX : OK;
+    *ret_bool = value->kind == JSON_TRUE;
     return OK;
 }
 
-static err read_id(struct json_object *value, uint64_t *ret_id)
+static err read_object(struct bytes json, struct arena *arena, const struct json **ret_root)
 {
-    if (!value)
-        return OK;
-    if (!json_object_is_type(value, json_type_int))
-        return ERR_SYNTAX;
-    *ret_id = json_object_get_uint64(value);
-    return OK;
-}
-
-static err read_member(struct json_object *root, struct arena *arena, struct member *member,
-                       bool *promote)
-{
-    if (!json_object_is_type(root, json_type_object))
-        return ERR_SYNTAX;
-    json_object_object_foreach(root, key, value)
-    {
-        if (strcmp(key, "id") == 0)
-            TRY(read_id(value, &member->id));
-        else if (strcmp(key, "peerURLs") == 0)
-            TRY(read_list(value, arena, &member->peer_urls));
-        else if (strcmp(key, "isLearner") == 0)
-            TRY(read_bool(value, &member->learner));
-        else if (strcmp(key, "name") == 0)
-            TRY(read_text(value, arena, &member->name));
-        else if (strcmp(key, "clientURLs") == 0)
-            TRY(read_list(value, arena, &member->client_urls));
-        else if (strcmp(key, "isPromote") == 0)
-            TRY(read_bool(value, promote));
-    }
-    return OK;
-}
-
-/* Returns NULL unless the text is exactly one JSON value. */
-static struct json_object *parse_whole(struct bytes json)
-{
-    struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
-    CHECK(tokener);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
-    struct json_object *root =
-        json_tokener_parse_ex(tokener, (const char *)json.data, (int)json.len);
-    bool whole = json_tokener_get_error(tokener) == json_tokener_success &&
-                 json_tokener_get_parse_end(tokener) == json.len;
-    json_tokener_free(tokener);
-    if (whole)
-        return root;
-    json_object_put(root);
-    return NULL;
+    if (json.len > JSON_BYTES_MAX)
+        return ERR_LIMIT;
+    bool is_read = err_ok(json_read(json, JSON_DEPTH_MAX, arena, ret_root));
+    return is_read && (*ret_root)->kind == JSON_OBJECT ? OK : ERR_SYNTAX;
 }
 
 err member_parse_json(struct bytes json, struct arena *arena, struct member *ret_member,
                       bool *ret_promote)
 {
-    if (json.len == 0 || json.len > JSON_BYTES_MAX)
-        return json.len ? ERR_LIMIT : ERR_SYNTAX;
-    struct json_object *root = parse_whole(json);
-    struct member member = {.name = ""};
+    AUTO(arena_done) struct arena scratch;
+    arena_init(&scratch, 0);
+    const struct json *root;
+    TRY(read_object(json, &scratch, &root));
+    const struct json *id = json_get(root, "id");
+    if (json_is_set(id) && id->kind != JSON_INTEGER)
+        return ERR_SYNTAX;
+    struct member member = {.id = json_uint64(id), .name = ""};
     bool promote = false;
-    err e = root ? read_member(root, arena, &member, &promote) : ERR_SYNTAX;
-    json_object_put(root);
-    TRY(e);
+    TRY(read_list(json_get(root, "peerURLs"), arena, &member.peer_urls));
+    TRY(read_bool(json_get(root, "isLearner"), &member.learner));
+    TRY(read_text(json_get(root, "name"), arena, &member.name));
+    TRY(read_list(json_get(root, "clientURLs"), arena, &member.client_urls));
+    TRY(read_bool(json_get(root, "isPromote"), &promote));
     *ret_member = member;
     *ret_promote = promote;
     return OK;
 }
 
-static err read_downgrade(struct json_object *root, struct cluster_version *target)
-{
-    struct json_object *value;
-    bool enabled = false;
-    if (!json_object_is_type(root, json_type_object))
-        return ERR_SYNTAX;
-    if (json_object_object_get_ex(root, "enabled", &value))
-        TRY(read_bool(value, &enabled));
-    if (!enabled)
-        return OK;
-    if (!json_object_object_get_ex(root, "target-version", &value) ||
-        !json_object_is_type(value, json_type_string))
-        return ERR_SYNTAX;
-    size_t len = (size_t)json_object_get_string_len(value);
-    return cluster_version_parse(bytes_of(json_object_get_string(value), len), target);
-}
-
 err downgrade_parse_json(struct bytes json, struct cluster_version *ret_target)
 {
-    if (json.len == 0 || json.len > JSON_BYTES_MAX)
-        return json.len ? ERR_LIMIT : ERR_SYNTAX;
-    struct json_object *root = parse_whole(json);
+    AUTO(arena_done) struct arena scratch;
+    arena_init(&scratch, 0);
+    const struct json *root;
     struct cluster_version target = {0, 0};
-    err e = root ? read_downgrade(root, &target) : ERR_SYNTAX;
-    json_object_put(root);
-    TRY(e);
+    bool enabled = false;
+    TRY(read_object(json, &scratch, &root));
+    TRY(read_bool(json_get(root, "enabled"), &enabled));
+    const struct json *version = json_get(root, "target-version");
+    if (enabled)
+        TRY(version->kind == JSON_STRING ? cluster_version_parse(version->text, &target)
+                                         : ERR_SYNTAX);
     *ret_target = target;
     return OK;
 }

@@ -1,18 +1,17 @@
 #include "state/members_v2.h"
 
-#include "base/check.h"
 #include "base/time_text.h"
 #include "state/ids.h"
 #include "state/v2_tree.h"
 #include "wire/decode.h"
 #include "wire/json.h"
+#include "wire/json_tree.h"
 
 #include <inttypes.h>
-#include <json-c/json.h>
-#include <limits.h>
 #include <stdio.h>
 
 #define JSON_DEPTH_MAX  (2 * V2_TREE_DEPTH_MAX + 8)
+#define ARENA_BYTES     ((size_t)64 << 10)
 #define NEVER           "0001-01-01T00:00:00Z"
 #define VALUE_BYTES_MAX ((size_t)1 << 20)
 #define REMOVED_MAX     4096
@@ -32,7 +31,7 @@ static err put_node(struct buf *out, const char *name, const char *path, const c
     TRY(buf_printf(out, "\"%s\":", name));
     TRY(buf_printf(out, "{\"Path\":\"%s\",\"CreatedIndex\":0,\"ModifiedIndex\":0,", path));
     TRY(put_text(out, "\"ExpireTime\":\"" NEVER "\",\"Value\":"));
-    TRY(member_put_json_text(out, value ? value : ""));
+    TRY(wire_json_write_string(bytes_str(value ? value : ""), WIRE_JSON_GO, out));
     return put_text(out, value ? ",\"Children\":null}" : ",\"Children\":{");
 }
 
@@ -161,41 +160,19 @@ err membership_put_v2_store(const struct membership *self, const struct mvcc_vie
 
 /* ── Reading ────────────────────────────────────────────────────────────────────────────────── */
 
-static struct json_object *child_of(struct json_object *node, const char *name)
+static const struct json *children_of(const struct json *node)
 {
-    struct json_object *children, *child;
-    if (!json_object_is_type(node, json_type_object) ||
-        !json_object_object_get_ex(node, "Children", &children) ||
-        !json_object_is_type(children, json_type_object) ||
-        !json_object_object_get_ex(children, name, &child))
-        return NULL;
-    return child;
+    return json_get(node, "Children");
 }
 
-static struct json_object *children_of(struct json_object *node)
+static const struct json *child_of(const struct json *node, const char *name)
 {
-    struct json_object *children = NULL;
-    if (!json_object_is_type(node, json_type_object) ||
-        !json_object_object_get_ex(node, "Children", &children) ||
-        !json_object_is_type(children, json_type_object))
-        return NULL;
-    return children;
+    return json_get(children_of(node), name);
 }
 
-/* data NULL: no such key. */
-static struct bytes text_of(struct json_object *node, const char *field)
+static struct bytes value_of(const struct json *node)
 {
-    struct json_object *value;
-    if (!json_object_is_type(node, json_type_object) ||
-        !json_object_object_get_ex(node, field, &value) ||
-        !json_object_is_type(value, json_type_string))
-        return BYTES_NONE;
-    return bytes_of(json_object_get_string(value), (size_t)json_object_get_string_len(value));
-}
-
-static struct bytes value_of(struct json_object *node)
-{
-    return text_of(node, "Value");
+    return json_text(json_get(node, "Value"));
 }
 
 /* Memberships are immutable, so each step replaces the previous one. */
@@ -205,14 +182,14 @@ static void replace(struct membership **self, struct membership *next)
     *self = next;
 }
 
-static err read_member(const char *hex, struct json_object *node, struct membership **members)
+static err read_member(const struct json *node, struct membership **members)
 {
     struct arena arena AUTO(arena_done);
     arena_init(&arena, 4096);
     struct member raft, attributes = {.name = ""};
     uint64_t id;
     bool promote;
-    TRY(id_parse(bytes_str(hex), &id));
+    TRY(id_parse(node->name, &id));
     if ((*members)->count == MEMBERS_MAX)
         return ERR_LIMIT;
     TRY(member_parse_json(value_of(child_of(node, "raftAttributes")), &arena, &raft, &promote));
@@ -228,28 +205,18 @@ static err read_member(const char *hex, struct json_object *node, struct members
     return OK;
 }
 
-static err read_members(struct json_object *cluster, struct membership **members)
+static err read_members(const struct json *nodes, struct membership **members)
 {
-    struct json_object *children = children_of(child_of(cluster, "members"));
-    if (!children)
-        return ERR_SYNTAX;
-    json_object_object_foreach(children, hex, node)
-    {
-        TRY(read_member(hex, node, members));
-    }
+    for (size_t i = 0; i < json_object_count(nodes); i++)
+        TRY(read_member(&nodes->items[i], members));
     return (*members)->count ? OK : ERR_SYNTAX;
 }
 
-static err read_removed(struct json_object *cluster, struct membership **members)
+static err read_removed(const struct json *nodes, struct membership **members)
 {
-    struct json_object *children = children_of(child_of(cluster, "removed_members"));
-    if (!children)
-        return OK;
-    json_object_object_foreach(children, hex, node)
-    {
+    for (size_t i = 0; i < json_object_count(nodes); i++) {
         uint64_t id;
-        (void)node;
-        TRY(id_parse(bytes_str(hex), &id));
+        TRY(id_parse(nodes->items[i].name, &id));
         if ((*members)->removed_count == REMOVED_MAX)
             return ERR_LIMIT;
         replace(members, membership_with_removed(*members, id));
@@ -257,15 +224,10 @@ static err read_removed(struct json_object *cluster, struct membership **members
     return OK;
 }
 
-static err read_root(struct json_object *root, struct membership **members)
+static err read_cluster(const struct json *cluster, struct membership **members)
 {
-    struct json_object *top;
-    if (!json_object_is_type(root, json_type_object) ||
-        !json_object_object_get_ex(root, "Root", &top))
-        return ERR_SYNTAX;
-    struct json_object *cluster = child_of(top, "0");
-    TRY(read_members(cluster, members));
-    TRY(read_removed(cluster, members));
+    TRY(read_members(children_of(child_of(cluster, "members")), members));
+    TRY(read_removed(children_of(child_of(cluster, "removed_members")), members));
     struct bytes text = value_of(child_of(cluster, "version"));
     struct cluster_version version = {0, 0};
     if (text.len)
@@ -274,55 +236,14 @@ static err read_root(struct json_object *root, struct membership **members)
     return OK;
 }
 
-/* json-c cuts a name off at a NUL, so that one node would replace another. Each NUL becomes the two
- * bytes that stand for it in decoded strings (wire/decode.h). */
-static err hide_nuls(struct bytes json, struct buf *out)
-{
-    const struct bytes nul = BYTES_LIT("\\u0000");
-    size_t copied = 0;
-    for (size_t i = 0; i < json.len; i++) {
-        if (json.data[i] != '\\')
-            continue;
-        if (bytes_has_prefix(bytes_skip(json, i), nul)) {
-            TRY(buf_append(out, bytes_of(json.data + copied, i - copied)));
-            TRY(put_text(out, "\xc0\x80"));
-            copied = i + nul.len;
-        }
-        i++; /* the escaped character may be a backslash */
-    }
-    return buf_append(out, bytes_skip(json, copied));
-}
-
-static err parse(struct bytes json, struct json_object **ret_root)
-{
-    if (json.len == 0 || json.len > INT_MAX)
-        return json.len ? ERR_LIMIT : ERR_SYNTAX;
-    AUTO(buf_done) struct buf text = {0};
-    TRY(hide_nuls(json, &text));
-    json = buf_bytes(&text);
-    struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
-    CHECK(tokener);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
-    struct json_object *root =
-        json_tokener_parse_ex(tokener, (const char *)json.data, (int)json.len);
-    enum json_tokener_error error = json_tokener_get_error(tokener);
-    bool whole = error == json_tokener_success && json_tokener_get_parse_end(tokener) == json.len;
-    json_tokener_free(tokener);
-    if (!whole) {
-        json_object_put(root);
-        return error == json_tokener_error_depth ? ERR_LIMIT : ERR_SYNTAX;
-    }
-    *ret_root = root;
-    return OK;
-}
-
 err membership_parse_v2_store(struct bytes json, struct membership **ret_membership)
 {
-    struct json_object *root;
-    TRY(parse(json, &root));
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    const struct json *root;
+    TRY(json_read(json, JSON_DEPTH_MAX, &arena, &root));
     struct membership *members = membership_new();
-    err e = read_root(root, &members);
-    json_object_put(root);
+    err e = read_cluster(child_of(json_get(root, "Root"), "0"), &members);
     if (!err_ok(e)) {
         membership_free(members);
         return e;
@@ -333,31 +254,27 @@ err membership_parse_v2_store(struct bytes json, struct membership **ret_members
 
 /* ── Reading the tree ───────────────────────────────────────────────────────────────────────── */
 
-static uint64_t number_of(struct json_object *node, const char *field)
-{
-    return json_object_get_uint64(json_object_object_get(node, field));
-}
+static err load_children(const struct json *dir, struct buf *path, struct mvcc_store *store);
 
-static err load_children(struct json_object *dir, struct buf *path, struct mvcc_store *store);
-
-/* `path` holds the parent's path, and the node's afterwards. */
-static err load_node(const char *name, struct json_object *json, struct buf *path,
-                     struct mvcc_store *store)
+/* `path` holds the parent's path, and the node's afterwards. A path has the form of a decoded
+ * string, in which two bytes stand for a NUL (wire/decode.h). */
+static err load_node(const struct json *json, struct buf *path, struct mvcc_store *store)
 {
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 256);
+    const char *name = wire_string_of(&arena, json->name);
     TRY(buf_printf(path, "/%s", name));
     struct v2_tree_node node = {.path = buf_bytes(path),
-                                .value =
-                                    wire_string_bytes(&arena, (const char *)value_of(json).data),
-                                .created = number_of(json, "CreatedIndex"),
-                                .modified = number_of(json, "ModifiedIndex"),
-                                .dir = children_of(json) != NULL};
+                                .value = value_of(json),
+                                .created = json_uint64(json_get(json, "CreatedIndex")),
+                                .modified = json_uint64(json_get(json, "ModifiedIndex")),
+                                .dir = children_of(json)->kind == JSON_OBJECT};
     /* Since each node spells its path out, the tree is no larger than its JSON. */
-    if (!name[0] || strchr(name, '/') || text_of(json, "Path").len < node.path.len)
+    const char *spelled = wire_string_of(&arena, json_text(json_get(json, "Path")));
+    if (!name[0] || strchr(name, '/') || strlen(spelled) < node.path.len)
         return ERR_SYNTAX;
     /* The year 1 means never. So does, in effect, any other year that is out of range. */
-    if (time_text_parse(text_of(json, "ExpireTime"), &node.expiration_ns).code ||
+    if (time_text_parse(json_text(json_get(json, "ExpireTime")), &node.expiration_ns).code ||
         node.expiration_ns < 0)
         node.expiration_ns = 0;
     if (!bytes_equal(node.path, BYTES_LIT(V2_TREE_CLIENTS)))
@@ -365,16 +282,15 @@ static err load_node(const char *name, struct json_object *json, struct buf *pat
     return load_children(json, path, store);
 }
 
-static err load_children(struct json_object *dir, struct buf *path, struct mvcc_store *store)
+static err load_children(const struct json *dir, struct buf *path, struct mvcc_store *store)
 {
-    struct json_object *children = children_of(dir);
+    const struct json *children = children_of(dir);
     size_t dir_len = path->len;
-    if (!children)
-        return OK;
-    json_object_object_foreach(children, name, child)
-    {
-        if (dir_len > 0 || strcmp(name, "1") >= 0) /* the tree begins after /0 */
-            TRY(load_node(name, child, path, store));
+    for (size_t i = 0; i < json_object_count(children); i++) {
+        const struct json *child = &children->items[i];
+        /* The tree begins after /0. */
+        if (dir_len > 0 || bytes_compare(child->name, BYTES_LIT("1")) >= 0)
+            TRY(load_node(child, path, store));
         path->len = dir_len;
     }
     return OK;
@@ -383,11 +299,12 @@ static err load_children(struct json_object *dir, struct buf *path, struct mvcc_
 err v2_store_load_tree(struct bytes json, struct mvcc_store *store)
 {
     AUTO(buf_done) struct buf path = {0};
-    struct json_object *root;
-    TRY(parse(json, &root));
-    struct json_object *kept = json_object_object_get(root, "KeptRoot");
-    err e = load_children(kept ? kept : json_object_object_get(root, "Root"), &path, store);
-    v2_tree_set_index(store, number_of(root, "CurrentIndex"));
-    json_object_put(root);
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    const struct json *root;
+    TRY(json_read(json, JSON_DEPTH_MAX, &arena, &root));
+    const struct json *kept = json_get(root, "KeptRoot");
+    err e = load_children(json_is_set(kept) ? kept : json_get(root, "Root"), &path, store);
+    v2_tree_set_index(store, json_uint64(json_get(root, "CurrentIndex")));
     return e;
 }

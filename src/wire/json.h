@@ -19,8 +19,7 @@
  * or string, numbers like 1e3 and 2.0 where they are whole; enums by name or number; base64
  * standard or URL-safe, padded or not; null leaves a field out. Unknown fields and unknown names
  * of enums are ignored. Refused: a field or oneof given twice, numbers out of range, text that is
- * not UTF-8, null inside a list. Not json-c: it rounds numbers above 64 bits silently, takes
- * doubled names, and builds a tree many times the size of the text.
+ * not UTF-8, null inside a list.
  *
  * Thread: any.  Owns: nothing; parsed messages live in the arena whole. */
 #pragma once

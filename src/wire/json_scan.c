@@ -2,6 +2,8 @@
 
 #include "wire/utf8.h"
 
+#define REPLACEMENT 0xFFFD
+
 static void skip_space(struct json_scan *self)
 {
     while (self->at < self->end &&
@@ -184,22 +186,18 @@ static err hex_rune(const uint8_t **at, const uint8_t *end, uint32_t *ret_rune)
     return OK;
 }
 
-/* \uXXXX, a surrogate only with its other half. *at is behind the u. */
+/* \uXXXX, or two that are a surrogate pair. *at is behind the u. */
 static err unescape_rune(const uint8_t **at, const uint8_t *end, uint32_t *ret_rune)
 {
-    uint32_t rune;
-    TRY(hex_rune(at, end, &rune));
-    if (rune >= 0xD800 && rune <= 0xDFFF) {
-        uint32_t low;
-        if (rune >= 0xDC00 || end - *at < 2 || (*at)[0] != '\\' || (*at)[1] != 'u')
-            return ERR_SYNTAX;
-        *at += 2;
-        TRY(hex_rune(at, end, &low));
-        if (low < 0xDC00 || low > 0xDFFF)
-            return ERR_SYNTAX;
-        rune = 0x10000 + ((rune - 0xD800) << 10) + (low - 0xDC00);
+    uint32_t low;
+    TRY(hex_rune(at, end, ret_rune));
+    if (*ret_rune >> 10 != 0xD800 >> 10 || end - *at < 2 || (*at)[0] != '\\' || (*at)[1] != 'u')
+        return OK;
+    const uint8_t *next = *at + 2;
+    if (err_ok(hex_rune(&next, end, &low)) && low >> 10 == 0xDC00 >> 10) {
+        *ret_rune = 0x10000 + ((*ret_rune - 0xD800) << 10) + (low - 0xDC00);
+        *at = next;
     }
-    *ret_rune = rune;
     return OK;
 }
 
@@ -217,24 +215,31 @@ static err unescape_one(const uint8_t **at, const uint8_t *end, uint32_t *ret_ru
     return OK;
 }
 
-/* No escape is shorter than what it stands for, so the text's own length is room enough. A
- * backslash is never its last byte: it would have hidden the quote. */
-static err unescape(struct json_scan *self, struct bytes raw, struct bytes *ret_text)
+/* No escape is shorter than what it stands for, but a byte that is not UTF-8 becomes three. A
+ * backslash is never the last byte: it would have hidden the quote. */
+static err unescape(struct json_scan *self, struct bytes raw, bool is_utf8, struct bytes *ret_text)
 {
     void *memory;
-    TRY(builder_alloc(self->builder, raw.len, &memory));
+    TRY(builder_alloc(self->builder, is_utf8 ? raw.len : 3 * raw.len, &memory));
     uint8_t *to = memory;
     size_t n = 0;
     const uint8_t *end = bytes_end(raw);
     for (const uint8_t *at = raw.data; at < end;) {
-        if (*at != '\\') {
+        uint32_t rune = REPLACEMENT;
+        if (*at == '\\') {
+            at++;
+            TRY(unescape_one(&at, end, &rune));
+        } else if (is_utf8) {
             to[n++] = *at++;
             continue;
+        } else {
+            unsigned len = utf8_next(bytes_of(at, (size_t)(end - at)), &rune);
+            at += len ? len : 1;
         }
-        at++;
-        uint32_t rune = 0;
-        TRY(unescape_one(&at, end, &rune));
-        n += utf8_put(to + n, rune);
+        bool is_half = rune >= 0xD800 && rune <= 0xDFFF;
+        if (is_half && !self->lenient)
+            return ERR_SYNTAX;
+        n += utf8_put(to + n, is_half ? REPLACEMENT : rune);
     }
     *ret_text = bytes_of(to, n);
     return OK;
@@ -250,7 +255,7 @@ err json_string(struct json_scan *self, struct bytes *ret_text)
             return ERR_TORN;
         if (*self->at == '"')
             break;
-        if (*self->at < 0x20)
+        if (*self->at < 0x20 && !self->lenient)
             return ERR_SYNTAX;
         if (*self->at == '\\') {
             escaped = true;
@@ -260,10 +265,11 @@ err json_string(struct json_scan *self, struct bytes *ret_text)
     }
     struct bytes raw = bytes_of(from, (size_t)(self->at - from));
     self->at++;
-    if (!utf8_valid(raw))
+    bool is_utf8 = utf8_valid(raw);
+    if (!is_utf8 && !self->lenient)
         return ERR_SYNTAX;
-    if (escaped)
-        return unescape(self, raw, ret_text);
+    if (escaped || !is_utf8)
+        return unescape(self, raw, is_utf8, ret_text);
     *ret_text = raw;
     return OK;
 }

@@ -18,6 +18,7 @@ struct json_scan {
     const uint8_t *end;
     struct builder *builder;
     struct json_fault fault;
+    bool lenient; /* json_string mends a string instead of refusing it, as json_tree.h says */
 };
 
 /* Describes the failure e of a scan that started at `begin`. The text lies in the builder's arena.

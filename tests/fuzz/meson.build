@@ -31,6 +31,7 @@ fuzz_targets += {'raft_step': [files('raft_step.c'), [raft_dep, doubles_dep]]}
 fuzz_targets += {'tls_certificate': [files('tls_certificate.c'), [tls_dep]]}
 fuzz_targets += {'wire_decode': [files('wire_decode.c'), [wire_test_dep]]}
 fuzz_targets += {'wire_json': [files('wire_json.c'), [wire_test_dep]]}
+fuzz_targets += {'wire_json_tree': [files('wire_json_tree.c'), [wire_dep], 5000]}
 fuzz_targets += {'v2_account': [files('v2_account.c'), [v2_dep]]}
 fuzz_targets += {'wal_codec': [files('wal_codec.c'), [wal_dep]]}
 fuzz_targets += {'wal_snap_file': [files('wal_snap_file.c'), [wal_dep]]}

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "cli/flags.h"
 #include "client/page.h"
+#include "wire/json_tree.h"
 
 enum v2_exit {
     V2_OK = 0,
@@ -97,10 +98,8 @@ int v2_cluster_health(struct v2 *self, bool forever);
 
 /* ---- json ------------------------------------------------------------------------------- */
 
-struct json_object;
-
-/* An object, nested no deeper than any server makes it; NULL: it is none. Put it. */
-struct json_object *v2_json_read(struct bytes text);
+/* The object that the text begins with. If there is none, a value of the kind JSON_ABSENT. */
+const struct json *v2_json_read(struct bytes text, struct arena *arena);
 /* "" where it is no string. */
-const char *v2_json_string(struct json_object *object, const char *name, struct arena *arena);
-struct strings v2_json_strings(struct json_object *object, const char *name, struct arena *arena);
+const char *v2_json_string(const struct json *object, const char *name, struct arena *arena);
+struct strings v2_json_strings(const struct json *object, const char *name, struct arena *arena);

@@ -6,7 +6,6 @@
 #include "wire/base64.h"
 #include "wire/json.h"
 
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -47,14 +46,9 @@ static const char *quoted(struct v2 *self, const char *text)
     return arena_copy_str(self->arena, buf_bytes(&json));
 }
 
-static void json_done(struct json_object **object)
-{
-    json_object_put(*object);
-}
-
 /* `path` follows /v2/auth/. `body` and `ret_answer` may be NULL. */
 static int ask(struct v2 *self, const char *method, const char *path, const char *body,
-               struct json_object **ret_answer)
+               const struct json **ret_answer)
 {
     const struct v2_request request = {
         .method = method,
@@ -70,15 +64,15 @@ static int ask(struct v2 *self, const char *method, const char *path, const char
         code = v2_ask(self, &request, V2_BAD_ARGS, self->arena, &page);
     if (code)
         return code;
-    struct json_object *AUTO(json_done) answer = v2_json_read(page.body);
-    if (page.status / 100 != 2 || (ret_answer && !answer)) {
+    const struct json *answer = v2_json_read(page.body, self->arena);
+    if (page.status / 100 != 2 || (ret_answer && answer->kind == JSON_ABSENT)) {
         const char *message = v2_json_string(answer, "message", self->arena);
         return fail(message[0]
                         ? message
                         : arena_printf(self->arena, "unexpected status code %u", page.status));
     }
     if (ret_answer)
-        *ret_answer = TAKE(answer);
+        *ret_answer = answer;
     return V2_OK;
 }
 
@@ -104,13 +98,13 @@ static int report(int code, const struct kind *kind, const char *name, const cha
 }
 
 /* The names in {"roles":[{"role":NAME}]}, or in the same of users. */
-static struct strings names_in(struct v2 *self, const struct kind *kind, struct json_object *answer)
+static struct strings names_in(struct v2 *self, const struct kind *kind, const struct json *answer)
 {
-    struct json_object *list = json_object_object_get(answer, kind->many);
-    size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+    const struct json *list = json_get(answer, kind->many);
+    size_t count = json_array_count(list);
     const char **names = ARENA_ARRAY(self->arena, const char *, count);
     for (size_t i = 0; i < count; i++)
-        names[i] = v2_json_string(json_object_array_get_idx(list, i), kind->one, self->arena);
+        names[i] = v2_json_string(&list->items[i], kind->one, self->arena);
     return (struct strings){names, (unsigned)count};
 }
 
@@ -122,7 +116,7 @@ static void print_lines(const char *indent, struct strings lines)
 
 static int list_accounts(struct v2 *self, const struct kind *kind, struct strings args)
 {
-    struct json_object *AUTO(json_done) answer = NULL;
+    const struct json *answer = NULL;
     int code =
         args.count ? fail("No arguments accepted") : ask(self, "GET", kind->many, NULL, &answer);
     if (!code)
@@ -136,7 +130,7 @@ static bool names_one(struct strings args)
 }
 
 static int get_account(struct v2 *self, const struct kind *kind, struct strings args,
-                       struct json_object **ret_answer)
+                       const struct json **ret_answer)
 {
     if (!names_one(args))
         return fail(kind->no_name);
@@ -187,7 +181,7 @@ static int user_passwd(struct v2 *self, const void *options, struct strings args
 
 static int user_get(struct v2 *self, const void *options, struct strings args)
 {
-    struct json_object *AUTO(json_done) answer = NULL;
+    const struct json *answer = NULL;
     int code = get_account(self, &user, args, &answer);
     if (code)
         return code;
@@ -271,12 +265,11 @@ static int role_add(struct v2 *self, const void *options, struct strings args)
 
 static int role_get(struct v2 *self, const void *options, struct strings args)
 {
-    struct json_object *AUTO(json_done) answer = NULL;
+    const struct json *answer = NULL;
     int code = get_account(self, &role, args, &answer);
     if (code)
         return code;
-    struct json_object *kv =
-        json_object_object_get(json_object_object_get(answer, "permissions"), "kv");
+    const struct json *kv = json_get(json_get(answer, "permissions"), "kv");
     (void)printf("Role: %s\nKV Read:\n", args.items[0]);
     print_lines("\t", v2_json_strings(kv, "read", self->arena));
     (void)puts("KV Write:");

@@ -1,6 +1,5 @@
 #include "ctl_v2/v2.h"
 
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -26,14 +25,12 @@ static const struct bytes *page_get(const struct v2 *self, const char *base, con
     return NULL;
 }
 
-static bool health_read(struct bytes body, bool *ret_healthy)
+/* The value may be a string or a boolean. */
+static bool health_read(struct bytes body, struct arena *arena, bool *ret_healthy)
 {
-    struct json_object *object = v2_json_read(body), *value;
-    bool ok = object && json_object_object_get_ex(object, "health", &value);
-    if (ok)
-        *ret_healthy = strcmp(json_object_get_string(value), "true") == 0;
-    json_object_put(object);
-    return ok;
+    const struct json *value = json_get(v2_json_read(body, arena), "health");
+    *ret_healthy = bytes_equal(value->text, BYTES_LIT("true"));
+    return json_is_set(value);
 }
 
 static void print_urls(struct strings urls)
@@ -56,7 +53,7 @@ static bool member_check(const struct v2 *self, const struct v2_member *member)
         if (!body) {
             (void)printf("failed to check the health of member %s on %s: Get \"%s/health\": %s\n",
                          member->id, url, url, why);
-        } else if (!health_read(*body, &healthy)) {
+        } else if (!health_read(*body, self->arena, &healthy)) {
             (void)printf("failed to check the health of member %s on %s: %s\n", member->id, url,
                          why);
         } else {

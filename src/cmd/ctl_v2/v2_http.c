@@ -3,7 +3,6 @@
 #include "base/clock.h"
 
 #include <ctype.h>
-#include <json-c/json.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -59,41 +58,26 @@ const char *v2_form_escape(const char *text, struct arena *arena)
 
 /* ---- json ------------------------------------------------------------------------------- */
 
-struct json_object *v2_json_read(struct bytes text)
+const struct json *v2_json_read(struct bytes text, struct arena *arena)
 {
-    struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
-    struct json_object *object = NULL;
-    if (tokener && text.len <= INT32_MAX)
-        object = json_tokener_parse_ex(tokener, (const char *)text.data, (int)text.len);
-    json_tokener_free(tokener);
-    if (object && json_object_is_type(object, json_type_object))
-        return object;
-    json_object_put(object);
-    return NULL;
+    static const struct json absent = {.kind = JSON_ABSENT};
+    const struct json *value;
+    bool is_read = err_ok(json_read_first(text, JSON_DEPTH_MAX, arena, &value));
+    return is_read && value->kind == JSON_OBJECT ? value : &absent;
 }
 
-const char *v2_json_string(struct json_object *object, const char *name, struct arena *arena)
+const char *v2_json_string(const struct json *object, const char *name, struct arena *arena)
 {
-    struct json_object *value;
-    if (!json_object_object_get_ex(object, name, &value) ||
-        !json_object_is_type(value, json_type_string))
-        return "";
-    return arena_copy_str(
-        arena, bytes_of(json_object_get_string(value), (size_t)json_object_get_string_len(value)));
+    return arena_copy_str(arena, json_text(json_get(object, name)));
 }
 
-struct strings v2_json_strings(struct json_object *object, const char *name, struct arena *arena)
+struct strings v2_json_strings(const struct json *object, const char *name, struct arena *arena)
 {
-    struct json_object *list;
-    if (!json_object_object_get_ex(object, name, &list) ||
-        !json_object_is_type(list, json_type_array))
-        return (struct strings){0};
-    size_t count = json_object_array_length(list);
+    const struct json *list = json_get(object, name);
+    size_t count = json_array_count(list);
     const char **items = ARENA_ARRAY(arena, const char *, count);
-    for (size_t i = 0; i < count; i++) {
-        const char *text = json_object_get_string(json_object_array_get_idx(list, i));
-        items[i] = text ? arena_copy_str(arena, bytes_str(text)) : "";
-    }
+    for (size_t i = 0; i < count; i++)
+        items[i] = arena_copy_str(arena, json_text(&list->items[i]));
     return (struct strings){items, (unsigned)count};
 }
 
@@ -182,7 +166,7 @@ int v2_ask(struct v2 *self, const struct v2_request *request, int code, struct a
     return code;
 }
 
-static struct v2_member member_read(struct json_object *object, struct arena *arena)
+static struct v2_member member_read(const struct json *object, struct arena *arena)
 {
     return (struct v2_member){
         .id = v2_json_string(object, "id", arena),
@@ -192,20 +176,16 @@ static struct v2_member member_read(struct json_object *object, struct arena *ar
     };
 }
 
-static bool members_read(struct bytes body, struct arena *arena, struct v2_members *ret_members)
+static bool members_read(const struct json *list, struct arena *arena,
+                         struct v2_members *ret_members)
 {
-    struct json_object *object = v2_json_read(body), *list;
-    bool ok = object && json_object_object_get_ex(object, "members", &list) &&
-              json_object_is_type(list, json_type_array) &&
-              json_object_array_length(list) <= MEMBERS_MAX;
-    if (ok) {
-        ret_members->count = (unsigned)json_object_array_length(list);
-        ret_members->items = ARENA_ARRAY(arena, struct v2_member, ret_members->count);
-        for (unsigned i = 0; i < ret_members->count; i++)
-            ret_members->items[i] = member_read(json_object_array_get_idx(list, i), arena);
-    }
-    json_object_put(object);
-    return ok;
+    if (list->kind != JSON_ARRAY || list->count > MEMBERS_MAX)
+        return false;
+    ret_members->count = list->count;
+    ret_members->items = ARENA_ARRAY(arena, struct v2_member, list->count);
+    for (unsigned i = 0; i < list->count; i++)
+        ret_members->items[i] = member_read(&list->items[i], arena);
+    return true;
 }
 
 int v2_members_get(struct v2 *self, int code, struct v2_members *ret_members)
@@ -215,11 +195,10 @@ int v2_members_get(struct v2 *self, int code, struct v2_members *ret_members)
     int failed = v2_ask(self, &request, code, self->arena, &page);
     if (failed)
         return failed;
-    if (page.status == 200 && members_read(page.body, self->arena, ret_members))
+    const struct json *answer = v2_json_read(page.body, self->arena);
+    if (page.status == 200 && members_read(json_get(answer, "members"), self->arena, ret_members))
         return V2_OK;
-    struct json_object *refusal = v2_json_read(page.body);
-    const char *message = v2_json_string(refusal, "message", self->arena);
-    json_object_put(refusal);
+    const char *message = v2_json_string(answer, "message", self->arena);
     if (message[0])
         return v2_error(code, "%s", message);
     return v2_error(code,

@@ -7,7 +7,6 @@
 #include "cli/text.h"
 #include "wire/json.h"
 
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,10 +40,9 @@ static const char *leader_get(struct v2 *self)
     struct client_page page;
     if (v2_ask(self, &request, V2_BAD_ARGS, self->arena, &page))
         return NULL;
-    struct json_object *object = v2_json_read(page.body);
-    const char *id = object ? v2_json_string(object, "id", self->arena) : "";
-    const char *why = object ? v2_json_string(object, "message", self->arena) : "";
-    json_object_put(object);
+    const struct json *object = v2_json_read(page.body, self->arena);
+    const char *id = v2_json_string(object, "id", self->arena);
+    const char *why = v2_json_string(object, "message", self->arena);
     if (id[0])
         return id;
     (void)fprintf(stderr, "Failed to get leader:  %s\n", why[0] ? why : "unexpected answer");
@@ -83,9 +81,8 @@ static int plain_fail(const char *text)
 /* A refusal's {"message": …}, or what else can be said of it. */
 static int refused(struct v2 *self, const struct client_page *page)
 {
-    struct json_object *object = v2_json_read(page->body);
-    const char *why = object ? v2_json_string(object, "message", self->arena) : "";
-    json_object_put(object);
+    const struct json *object = v2_json_read(page->body, self->arena);
+    const char *why = v2_json_string(object, "message", self->arena);
     return plain_fail(
         why[0] ? why : arena_printf(self->arena, "unexpected status code %u", page->status));
 }
@@ -169,9 +166,8 @@ int v2_run_member_add(struct v2 *self, const void *options, struct strings args)
         code = change(self, "POST", MEMBERS_PATH, urls_json(self, urls), &page);
     if (code)
         return code;
-    struct json_object *object = v2_json_read(page.body);
-    const char *id = object ? v2_json_string(object, "id", self->arena) : "";
-    json_object_put(object);
+    const struct json *object = v2_json_read(page.body, self->arena);
+    const char *id = v2_json_string(object, "id", self->arena);
     (void)printf("Added member named %s with ID %s to cluster\n", args.items[0], id);
     return settings_print(self, args.items[0], id);
 }

@@ -2,7 +2,7 @@
 import re
 
 LIBRARIES = {"glibc": "GNU Lesser", "openssl": "Apache", "nghttp2": "Permission is hereby granted",
-             "libuv1": "Permission is hereby granted", "protobuf-c": "Redistribution", "json-c": "Permission is hereby",
+             "libuv1": "Permission is hereby granted", "protobuf-c": "Redistribution",
              "libyaml": "Permission is hereby granted", "c-ares": "Permission", "libdeflate": "Permission is hereby",
              "libxcrypt": "Lesser", "llhttp": "Permission is hereby granted", "curl": "Daniel Stenberg",
              "expat": "Permission is hereby granted", "libzstd": "Redistribution"}

@@ -8,7 +8,7 @@ test('wire-facts', executable('wire_facts_test', 'facts_test.c',
     dependencies: [wire_test_dep, cmocka_dep]),
   args: [meson.project_source_root() / 'tests/facts', proto_descriptor_set],
   suite: 'unit')
-foreach name : ['decode', 'encode', 'splice', 'json']
+foreach name : ['decode', 'encode', 'splice', 'json', 'json_tree']
   test('wire-' + name, executable('wire_' + name + '_test', name + '_test.c',
     dependencies: [wire_test_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
