@@ -5,6 +5,7 @@
 #include "io/file.h"
 #include "leasepb.pb-c.h"
 #include "revlog/key_value.h"
+#include "revlog/revision_key.h"
 #include "state/snapshot.h"
 #include "state/snapshot_load.h"
 #include "wire/decode.h"
@@ -17,7 +18,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define REVISION_BYTES    17 /* main, '_', sub; a tombstone adds 't' */
 #define ARENA_BLOCK_BYTES 1024
 
 void archive_image_init(struct archive_image *self, int64_t goal)
@@ -136,12 +136,11 @@ int64_t archive_image_last_change(const struct archive_image *self)
 static err take_stored_change(struct archive_image *self, struct bytes key, struct bytes value)
 {
     struct mvcc_kv kv;
-    bool deleted = key.len == REVISION_BYTES + 1 && key.data[REVISION_BYTES] == 't';
-    if ((key.len != REVISION_BYTES && !deleted) || bytes_get_be64(key.data) > INT64_MAX)
+    struct revision_key at;
+    if (!revision_key_read(key, &at))
         return ERR_CORRUPT;
     TRY(mvcc_kv_decode(value, &kv));
-    const struct archive_change change = {(int64_t)bytes_get_be64(key.data),
-                                          bytes_get_be64(key.data + 9), deleted, value};
+    const struct archive_change change = {at.main, at.sub, at.tombstone, value};
     self->base_revision = change.revision;
     if (kv.key.len) /* the change with which a restore bumps the revision has no key */
         (void)apply(self, &change, &kv, false);

@@ -3,13 +3,13 @@
 
 #include "base/check.h"
 #include "bolt/writer.h"
+#include "revlog/revision_key.h"
 #include "state/snapshot.h"
 
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#define REVISION_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
-#define PIECE_BYTES    ((size_t)1 << 20)
+#define PIECE_BYTES ((size_t)1 << 20)
 
 struct writing {
     const struct archive_image *image;
@@ -36,22 +36,13 @@ static err put(struct writing *self, struct bytes key, struct bytes value)
     return self->pages.len >= PIECE_BYTES ? flush(self) : OK;
 }
 
-static struct bytes revision_text(const struct archive_change *change,
-                                  uint8_t text[REVISION_BYTES + 1])
-{
-    bytes_put_be64(text, (uint64_t)change->revision);
-    text[8] = '_';
-    bytes_put_be64(text + 9, change->sub);
-    text[REVISION_BYTES] = 't';
-    return bytes_of(text, REVISION_BYTES + change->deleted);
-}
-
 static err put_keys(struct writing *self)
 {
     LIST_FOREACH (node, &self->image->entries) {
         const struct archive_change *change = &LIST_ENTRY(node, struct archive_entry, node)->change;
-        uint8_t text[REVISION_BYTES + 1];
-        TRY(put(self, revision_text(change, text), change->blob));
+        uint8_t text[REVISION_KEY_BYTES_MAX];
+        const struct revision_key key = {change->revision, change->sub, change->deleted};
+        TRY(put(self, revision_key_put(key, text), change->blob));
     }
     return OK;
 }
@@ -76,9 +67,8 @@ static err put_leases(struct writing *self)
 static err put_copy(struct writing *self, struct bytes root, const char *const *names)
 {
     struct bolt_cursor at;
-    uint8_t text[REVISION_BYTES + 1];
-    struct bytes goal =
-        revision_text(&(struct archive_change){.revision = self->image->goal}, text);
+    uint8_t text[REVISION_KEY_BYTES_MAX];
+    struct bytes goal = revision_key_put((struct revision_key){.main = self->image->goal}, text);
     TRY(bolt_cursor_open_value(&at, &self->image->base, root, NULL));
     for (bool found = true; found;) {
         struct bytes key, value;

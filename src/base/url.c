@@ -2,6 +2,7 @@
  * is read, and written again, as Go's net/url does it. */
 #include "base/url.h"
 
+#include "base/percent.h"
 #include "base/space.h"
 
 #include <arpa/inet.h>
@@ -49,18 +50,15 @@ void url_unescape_zone(char *host)
         memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
 }
 
-/* A % that begins no escape stays. */
+/* A % that begins no escape stays, and so does %00, which would end the text. */
 static const char *unescape(struct arena *arena, struct bytes text)
 {
-    char *plain = arena_copy_str(arena, text), *to = plain;
-    for (const char *at = plain; *at; at++) {
-        char byte = '\0';
-        if (at[0] == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2]))
-            byte = (char)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16);
-        *to++ = byte ? byte : *at;
-        at += byte ? 2 : 0;
+    char *plain = ARENA_ARRAY(arena, char, text.len + 1), *to = plain;
+    while (text.len) {
+        int escaped = percent_escape(text);
+        *to++ = (char)(escaped > 0 ? escaped : text.data[0]);
+        text = bytes_skip(text, escaped > 0 ? 3 : 1);
     }
-    *to = '\0';
     return plain;
 }
 

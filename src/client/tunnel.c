@@ -1,6 +1,9 @@
 #include "client/tunnel.h"
 
 #include "base/check.h"
+#include "base/number.h"
+#include "base/percent.h"
+#include "base/url.h"
 #include "wire/base64.h"
 
 #include <ctype.h>
@@ -24,40 +27,28 @@ static char *variable_copy(const char *name, const char *other_name)
     return copy;
 }
 
-static bool parse_number(const char *text, unsigned long max, unsigned long *ret_number)
-{
-    char *end;
-    unsigned long number = strtoul(text, &end, 10);
-    if (!isdigit((unsigned char)text[0]) || *end || number > max)
-        return false;
-    *ret_number = number;
-    return true;
-}
-
 /* Cuts "host", "host:port", "[host]:port" or a bare IPv6 address apart, in place. Returns the host,
  * or NULL if the port is no number. Without a port, *port stays. */
 static char *split_port(char *text, uint16_t *port)
 {
     char *bracket = text[0] == '[' ? strchr(text, ']') : NULL;
     char *colon = strchr(bracket ? bracket : text, ':');
-    unsigned long number = *port;
     if (colon && !strchr(colon + 1, ':')) {
-        if (colon[1] && !parse_number(colon + 1, UINT16_MAX, &number))
+        if (colon[1] && !url_read_port(bytes_str(colon + 1), port))
             return NULL;
         *colon = '\0';
     }
     if (bracket)
         *bracket = '\0';
-    *port = (uint16_t)number;
     return bracket ? text + 1 : text;
 }
 
 static bool network_holds(const char *network, const char *prefix, struct bytes ip)
 {
     struct io_address address;
-    unsigned long bits = 8 * ip.len;
+    uint64_t bits = 8 * ip.len;
     if (!err_ok(io_address_parse(network, 0, &address)) || io_address_ip(&address).len != ip.len ||
-        (prefix && !parse_number(prefix, 8 * ip.len, &bits)))
+        (prefix && !err_ok(number_read_unsigned(prefix, 10, &bits))) || bits > 8 * ip.len)
         return false;
     for (size_t bit = 0; bit < bits; bit++)
         if ((io_address_ip(&address).data[bit / 8] ^ ip.data[bit / 8]) & (0x80 >> bit % 8))
@@ -120,14 +111,8 @@ static void append_escaped(struct buf *out, const char *host)
 static void append_authorization(struct buf *out, const char *user_info)
 {
     struct buf AUTO(buf_done) plain = {0};
-    for (const char *at = user_info; *at; at++) {
-        uint8_t byte = (uint8_t)*at;
-        if (byte == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
-            byte = (uint8_t)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16);
-            at += 2;
-        }
-        CHECK(err_ok(buf_append(&plain, bytes_of(&byte, 1))));
-    }
+    CHECK(err_ok(buf_append(&plain, bytes_str(user_info))));
+    plain.len = percent_decode(buf_bytes(&plain), plain.data);
     if (!strchr(user_info, ':'))
         CHECK(err_ok(buf_append(&plain, BYTES_LIT(":"))));
     CHECK(err_ok(buf_printf(out, "Proxy-Authorization: Basic ")) &&

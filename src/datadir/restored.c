@@ -1,6 +1,7 @@
 #include "datadir/restored.h"
 
 #include "raft/codec.h"
+#include "revlog/revision_key.h"
 #include "state/ids.h"
 
 #define CONF_STATE_BYTES_MAX 4096
@@ -44,11 +45,11 @@ static err put_members(const struct membership *members, struct mvcc_store *stor
 /* As etcd does it: one change without a key far ahead, and all before it compacted. */
 static err bump_to(int64_t revision, struct mvcc_store *store)
 {
-    uint8_t key[17] = {[8] = '_'};
-    bytes_put_be64(key, (uint64_t)revision);
+    uint8_t room[REVISION_KEY_BYTES_MAX];
     TRY(mvcc_store_import(store, &(struct mvcc_import){.main = revision}));
-    return mvcc_store_import_bucket(store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
-                                    bytes_of(key, sizeof(key)));
+    return mvcc_store_import_bucket(
+        store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
+        revision_key_put((struct revision_key){.main = revision}, room));
 }
 
 static err fill(const struct restored *self, struct storage_build *build,

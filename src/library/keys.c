@@ -2,6 +2,7 @@
 #include "library/library_internal.h"
 
 #include "base/check.h"
+#include "base/prefix.h"
 
 #include <stdlib.h>
 
@@ -30,11 +31,9 @@ void library_span(struct arena *arena, struct coracle_bytes key, enum coracle_ma
     *ret_range_end = (ProtobufCBinaryData){0};
     if (match != CORACLE_PREFIX)
         return;
-    while (key.size && (uint8_t)key.data[key.size - 1] == 0xff)
-        key.size--;
-    *ret_range_end = field_copy(arena, key.size ? key : nul);
-    if (key.size)
-        ret_range_end->data[key.size - 1]++;
+    uint8_t *room = arena_alloc_bytes(arena, key.size);
+    size_t len = prefix_end(bytes_of(key.data, key.size), room).len;
+    *ret_range_end = len ? (ProtobufCBinaryData){len, room} : field_copy(arena, nul);
 }
 
 static Etcdserverpb__PutRequest *put_request(struct arena *arena, struct coracle_bytes key,

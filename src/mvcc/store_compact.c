@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "mvcc/store.h"
 #include "mvcc/store_internal.h"
+#include "revlog/revision_key.h"
 
 #include <stdlib.h>
 
@@ -29,10 +30,9 @@
 
 static void store_note_revision(struct mvcc_store *self, const char *name, int64_t revision)
 {
-    uint8_t value[META_REVISION_BYTES] = {0};
-    bytes_put_be64(value, (uint64_t)revision);
-    value[8] = '_';
-    mvcc_store_bucket_put(self, MVCC_BUCKET_META, bytes_str(name), bytes_of(value, sizeof(value)));
+    uint8_t room[REVISION_KEY_BYTES_MAX];
+    struct bytes value = revision_key_put((struct revision_key){.main = revision}, room);
+    mvcc_store_bucket_put(self, MVCC_BUCKET_META, bytes_str(name), value);
 }
 
 /* The first row that a compaction after this one has to look at: the tombstones at its revision. */

@@ -96,8 +96,6 @@ struct mvcc_store {
 /* The names of facts in the bucket meta. */
 #define META_SCHEDULED "scheduledCompactRev"
 #define META_FINISHED  "finishedCompactRev"
-/* A revision as etcd stores it: main, '_', sub 0. */
-#define META_REVISION_BYTES 17
 
 /* A view now shows the compaction: begins to wait for the guards of older views. */
 void store_compaction_published(struct mvcc_store *self);

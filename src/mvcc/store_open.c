@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "mvcc/store.h"
 #include "mvcc/store_internal.h"
+#include "revlog/revision_key.h"
 
 void mvcc_store_load_head(struct mvcc_store *self, struct bytes key, const struct mvcc_head *head)
 {
@@ -123,9 +124,10 @@ static err store_meta_revision(const struct mvcc_store *self, const char *name,
         *ret_revision = -1;
         return OK;
     }
-    if (value.len != META_REVISION_BYTES || (int64_t)bytes_get_be64(value.data) < 0)
+    struct revision_key at;
+    if (!revision_key_read(value, &at) || at.tombstone)
         return ERR_CORRUPT;
-    *ret_revision = (int64_t)bytes_get_be64(value.data);
+    *ret_revision = at.main;
     return OK;
 }
 

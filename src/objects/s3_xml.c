@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/number.h"
+#include "base/percent.h"
 #include "base/time_text.h"
 
 #include <ctype.h>
@@ -115,17 +116,12 @@ static void on_doctype(void *ctx, const char *name, const char *system_id, const
  * another one, so it becomes a different control character. */
 static void decode(char *key)
 {
-    char *to = key;
-    for (const char *at = key; *at; at++) {
-        if (*at == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
-            long byte = strtol((char[]){at[1], at[2], '\0'}, NULL, 16);
-            *to++ = (char)(byte ? byte : 1);
-            at += 2;
-        } else {
-            *to++ = *at == '+' ? ' ' : *at;
-        }
-    }
-    *to = '\0';
+    for (char *plus = key; (plus = strchr(plus, '+'));)
+        *plus = ' ';
+    size_t len = percent_decode(bytes_str(key), (uint8_t *)key);
+    for (char *zero = key; (zero = memchr(zero, 0, len - (size_t)(zero - key)));)
+        *zero = 1;
+    key[len] = '\0';
 }
 
 static int compare_listed(const void *a, const void *b)

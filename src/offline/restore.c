@@ -7,6 +7,7 @@
 #include "datadir/placeholder.h"
 #include "datadir/repair_record.h"
 #include "datadir/restored.h"
+#include "io/path.h"
 #include "offline/export.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
@@ -56,31 +57,11 @@ static err check_members(struct restoring *self)
     return e;
 }
 
-/* A path as other working directories would write it. */
-static const char *whole_path(struct restoring *self, const char *path)
-{
-    char here[PATH_MAX];
-    return path[0] == '/' || !getcwd(here, sizeof(here))
-               ? path
-               : arena_printf(self->arena, "%s/%s", here, path);
-}
-
-/* Whole, and with one slash before each name and no other. */
-static const char *plain_path(struct restoring *self, const char *path)
-{
-    char *plain = arena_copy_str(self->arena, bytes_str(whole_path(self, path)));
-    char *to = plain;
-    for (const char *from = plain; *from; from++)
-        if (*from != '/' || (from[1] && from[1] != '/'))
-            *to++ = *from;
-    *to = 0;
-    return plain;
-}
-
 /* By name: the rest of a path that lies in the folder, else NULL. */
 static const char *path_within(struct restoring *self, const char *path, const char *folder)
 {
-    const char *inner = plain_path(self, path), *outer = plain_path(self, folder);
+    const char *inner = io_path_plain(path, self->arena),
+               *outer = io_path_plain(folder, self->arena);
     size_t len = strlen(outer);
     return strncmp(inner, outer, len) == 0 && inner[len] == '/' ? inner + len + 1 : NULL;
 }
@@ -88,8 +69,8 @@ static const char *path_within(struct restoring *self, const char *path, const c
 /* The mark names the log's directory and, in ID_DIGITS, the log that is made there. */
 static struct bytes mark_text(struct restoring *self, uint64_t log_id)
 {
-    return bytes_str(
-        arena_printf(self->arena, "%016" PRIx64 " %s", log_id, whole_path(self, self->wal_apart)));
+    return bytes_str(arena_printf(self->arena, "%016" PRIx64 " %s", log_id,
+                                  io_path_absolute(self->wal_apart, self->arena)));
 }
 
 /* Whether the directory holds no log yet, or the one with this id as a restore has made it. */
@@ -195,7 +176,8 @@ static err set_owner(struct restoring *self)
                                     : "--owner must be a user of /etc/passwd, UID or UID:GID";
             return ERR_USAGE;
         }
-    } else if (!owner_choose(whole_path(self, self->data), options->for_service, &owner)) {
+    } else if (!owner_choose(io_path_absolute(self->data, self->arena), options->for_service,
+                             &owner)) {
         return OK;
     }
     offline_fs_set_owner(owner);

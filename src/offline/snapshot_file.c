@@ -3,6 +3,7 @@
 #include "base/crc.h"
 #include "base/map.h"
 #include "io/file.h"
+#include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
 
 #include <openssl/evp.h>
@@ -129,10 +130,11 @@ static err changes_next(struct changes *self, bool *ret_found, const char **ret_
     TRY(bolt_cursor_next(&self->at, &self->key, &self->value, ret_found, NULL));
     if (!*ret_found)
         return OK;
-    self->tombstone = self->key.len == 18 && self->key.data[17] == 't';
-    if ((self->key.len != 17 && !self->tombstone) || bytes_get_be64(self->key.data) > INT64_MAX)
+    struct revision_key at;
+    if (!revision_key_read(self->key, &at))
         return ERR_CORRUPT;
-    self->main = (int64_t)bytes_get_be64(self->key.data);
+    self->main = at.main;
+    self->tombstone = at.tombstone;
     TRY(mvcc_kv_decode(self->value, &self->kv));
     self->user_key = bolt_fnv(self->kv.key);
     return OK;

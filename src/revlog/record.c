@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "revlog/revision_key.h"
 
-#define FLAG_BIRTH      1
-#define BBOLT_KEY_BYTES 17
+#define FLAG_BIRTH 1
 
 const char *mvcc_bucket_name(enum mvcc_bucket bucket)
 {
@@ -52,21 +52,17 @@ uint32_t mvcc_record_crc(const struct mvcc_record *self)
 {
     if (!mvcc_record_is_key_change(self))
         return crc32c(0, self->blob);
-    uint8_t key[BBOLT_KEY_BYTES + 1];
-    bytes_put_be64(key, (uint64_t)self->main);
-    key[8] = '_';
-    bytes_put_be64(key + 9, self->sub);
-    key[BBOLT_KEY_BYTES] = 't';
-    size_t len = self->kind == MVCC_TOMBSTONE ? sizeof(key) : BBOLT_KEY_BYTES;
-    return crc32c(crc32c(0, bytes_of(key, len)), self->blob);
+    uint8_t room[REVISION_KEY_BYTES_MAX];
+    const struct revision_key key = {self->main, self->sub, self->kind == MVCC_TOMBSTONE};
+    return crc32c(crc32c(0, revision_key_put(key, room)), self->blob);
 }
 
 uint64_t mvcc_record_crc_bytes(enum mvcc_kind kind, uint64_t blob_bytes)
 {
     if (kind == MVCC_PUT)
-        return BBOLT_KEY_BYTES + blob_bytes;
+        return REVISION_KEY_BYTES + blob_bytes;
     if (kind == MVCC_TOMBSTONE)
-        return BBOLT_KEY_BYTES + 1 + blob_bytes;
+        return REVISION_KEY_BYTES_MAX + blob_bytes;
     return blob_bytes;
 }
 

@@ -97,37 +97,6 @@ void grpc_message_encode(struct bytes text, uint8_t *out)
     }
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return -1;
-}
-
-size_t grpc_message_decode(struct bytes text, uint8_t *out)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        int high = -1;
-        int low = -1;
-        if (text.data[i] == '%' && text.len - i > 2) {
-            high = hex_digit(text.data[i + 1]);
-            low = hex_digit(text.data[i + 2]);
-        }
-        if (high >= 0 && low >= 0) {
-            out[n++] = (uint8_t)(high << 4 | low);
-            i += 2;
-        } else {
-            out[n++] = text.data[i];
-        }
-    }
-    return n;
-}
-
 /* ---- paths and headers ------------------------------------------------------------------ */
 
 err grpc_path_split(struct bytes path, struct bytes *ret_service, struct bytes *ret_method)

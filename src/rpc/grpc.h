@@ -57,11 +57,8 @@ void grpc_timeout_format(uint64_t timeout_ms, char out[GRPC_TIMEOUT_TEXT_BYTES])
 /* Percent coding of grpc-message: bytes outside 0x20..0x7e and '%' become %XX.
  * Bytes that the text takes encoded. */
 size_t grpc_message_encoded_size(struct bytes text);
-/* Writes exactly that many. */
+/* Writes exactly that many. base/percent.h decodes them. */
 void grpc_message_encode(struct bytes text, uint8_t *out);
-/* Decodes into out (at least text.len bytes); a broken escape stands for itself.
- * Returns the decoded length. */
-size_t grpc_message_decode(struct bytes text, uint8_t *out);
 
 /* "/etcdserverpb.KV/Range" -> "etcdserverpb.KV", "Range"; both lie inside path.
  * Fails: ERR_SYNTAX if there is no leading or no second slash ("malformed method name"). */

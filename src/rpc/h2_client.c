@@ -5,6 +5,7 @@
 #include "rpc/client_internal.h"
 
 #include "base/check.h"
+#include "base/percent.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -149,7 +150,7 @@ static void say_closed(struct rpc_client_call *self)
     } else if (self->text) {
         struct bytes encoded = rcbuf_bytes(self->text);
         decoded = pool_alloc(pool, encoded.len);
-        text = bytes_of(decoded, grpc_message_decode(encoded, decoded));
+        text = bytes_of(decoded, percent_decode(encoded, decoded));
     }
     if (self->handler->closed)
         self->handler->closed(self->ctx, self, (enum grpc_status)self->status, text);

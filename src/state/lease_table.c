@@ -1,6 +1,7 @@
 #include "state/lease_table.h"
 
 #include "base/check.h"
+#include "base/prefix.h"
 #include "index/index_retire.h"
 #include "index/index_tree.h"
 
@@ -213,23 +214,13 @@ void lease_keys_seek(struct lease_keys *self, const struct tree_node *root, int6
     mvcc_cursor_seek(&self->at, root, buf_bytes(&key));
 }
 
-/* Computes the first prefix after the lease's keys. Returns false if there is none. */
-static bool prefix_end(const uint8_t prefix[LEASE_KEY_BYTES], uint8_t out[LEASE_KEY_BYTES])
-{
-    uint64_t id = bytes_get_be64(prefix);
-    if (id == UINT64_MAX)
-        return false;
-    bytes_put_be64(out, id + 1);
-    return true;
-}
-
 bool lease_keys_valid(const struct lease_keys *self)
 {
-    uint8_t end[LEASE_KEY_BYTES];
+    uint8_t room[LEASE_KEY_BYTES];
     if (!mvcc_cursor_valid(&self->at))
         return false;
-    return !prefix_end(self->prefix, end) ||
-           mvcc_cursor_compare(&self->at, bytes_of(end, sizeof(end))) < 0;
+    struct bytes end = prefix_end(bytes_of(self->prefix, LEASE_KEY_BYTES), room);
+    return end.len == 0 || mvcc_cursor_compare(&self->at, end) < 0;
 }
 
 void lease_keys_next(struct lease_keys *self)
@@ -253,9 +244,8 @@ uint64_t lease_keys_count(const struct tree_node *root, int64_t id)
     uint8_t begin[LEASE_KEY_BYTES];
     uint8_t end[LEASE_KEY_BYTES];
     struct mvcc_span span = {.kind = MVCC_SPAN_FROM, .key = id_key(begin, id)};
-    if (prefix_end(begin, end)) {
+    span.end = prefix_end(span.key, end);
+    if (span.end.len)
         span.kind = MVCC_SPAN_RANGE;
-        span.end = bytes_of(end, sizeof(end));
-    }
     return mvcc_root_count(root, &span);
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "mvcc/view.h"
+#include "revlog/revision_key.h"
 #include "state/ids.h"
 #include "state/snapshot_load.h"
 #include "wire/splice.h"
@@ -12,8 +13,7 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 
-#define REVISION_BYTES   17 /* main, '_', sub; a tombstone adds 't' */
-#define USER_FIELD_ROLES 3  /* of authpb.User */
+#define USER_FIELD_ROLES 3 /* of authpb.User */
 
 struct digesting {
     const struct bolt_file *file;
@@ -84,21 +84,14 @@ static err walk(struct digesting *self, enum mvcc_bucket bucket,
     }
 }
 
-static err revision_read(struct bytes key, int64_t *ret_revision)
-{
-    if (key.len < REVISION_BYTES || bytes_get_be64(key.data) > INT64_MAX)
-        return ERR_CORRUPT;
-    *ret_revision = (int64_t)bytes_get_be64(key.data);
-    return OK;
-}
-
 /* A change is known by the address of its revision in the file. */
 static err note_change(struct digesting *self, struct bytes key, struct bytes value)
 {
-    int64_t revision;
+    struct revision_key at;
     struct mvcc_kv kv;
-    TRY(revision_read(key, &revision));
-    if (revision > self->compact_revision)
+    if (!revision_key_read(key, &at))
+        return ERR_CORRUPT;
+    if (at.main > self->compact_revision)
         return OK;
     TRY(mvcc_kv_decode(value, &kv));
     (void)map_put(&self->newest, bolt_fnv(kv.key), (void *)(uintptr_t)key.data);
@@ -109,13 +102,13 @@ static err note_change(struct digesting *self, struct bytes key, struct bytes va
  * have dropped yet. The change that bumps a revision has no key. */
 static err put_change(struct digesting *self, struct bytes key, struct bytes value)
 {
-    int64_t revision;
-    TRY(revision_read(key, &revision));
-    if (revision <= self->compact_revision) {
+    struct revision_key at;
+    if (!revision_key_read(key, &at))
+        return ERR_CORRUPT;
+    if (at.main <= self->compact_revision) {
         struct mvcc_kv kv;
         TRY(mvcc_kv_decode(value, &kv));
-        if (key.len > REVISION_BYTES || kv.key.len == 0 ||
-            map_get(&self->newest, bolt_fnv(kv.key)) != key.data)
+        if (at.tombstone || kv.key.len == 0 || map_get(&self->newest, bolt_fnv(kv.key)) != key.data)
             return OK;
     }
     put_item(self, 'c', key);
@@ -180,8 +173,11 @@ static err last_revision(const struct bolt_file *file, int64_t *ret_revision)
     bool found;
     if (bolt_bucket_last(file, BYTES_LIT("key"), &key, &value, &found, NULL).code)
         return ERR_CORRUPT;
-    *ret_revision = 0;
-    return found ? revision_read(key, ret_revision) : OK;
+    struct revision_key at = {0};
+    if (found && !revision_key_read(key, &at))
+        return ERR_CORRUPT;
+    *ret_revision = at.main;
+    return OK;
 }
 
 err origin_of_file(const struct bolt_file *file, uint64_t bump_revision, struct origin *ret_origin)

@@ -3,15 +3,15 @@
 #include "base/check.h"
 #include "bolt/writer.h"
 #include "mvcc/dump.h"
+#include "revlog/revision_key.h"
 
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REVISION_KEY_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
-#define VERSION_TEXT_MAX   32
-#define FACT_BYTES_MAX     4096
+#define VERSION_TEXT_MAX 32
+#define FACT_BYTES_MAX   4096
 
 /* Sorted by name, which is their order in the file. */
 static const enum mvcc_bucket buckets[] = {
@@ -115,20 +115,6 @@ static struct bytes conf_state_json(const struct membership *members, char text[
     return bytes_of(text, at);
 }
 
-struct revision_text {
-    uint8_t bytes[REVISION_KEY_BYTES + 1];
-};
-
-static struct revision_text revision_text(int64_t main, uint64_t sub)
-{
-    struct revision_text text;
-    bytes_put_be64(text.bytes, (uint64_t)main);
-    text.bytes[8] = '_';
-    bytes_put_be64(text.bytes + 9, sub);
-    text.bytes[REVISION_KEY_BYTES] = 't';
-    return text;
-}
-
 /* Writes the entries of the bucket "meta", sorted by name. */
 static void put_meta(struct snapshot_source *self, const struct snapshot_moment *moment)
 {
@@ -142,8 +128,9 @@ static void put_meta(struct snapshot_source *self, const struct snapshot_moment 
               conf_state_json(moment->members, conf));
     small_add(small, MVCC_BUCKET_META, BYTES_LIT("consistent_index"), bytes_of(index, 8));
     if (moment->view->compact_revision >= 0) {
-        struct revision_text revision = revision_text(moment->view->compact_revision, 0);
-        struct bytes value = bytes_of(revision.bytes, REVISION_KEY_BYTES);
+        uint8_t room[REVISION_KEY_BYTES_MAX];
+        const struct revision_key compacted = {.main = moment->view->compact_revision};
+        struct bytes value = revision_key_put(compacted, room);
         small_add(small, MVCC_BUCKET_META, BYTES_LIT("finishedCompactRev"), value);
         small_add(small, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"), value);
     }
@@ -241,9 +228,9 @@ static err put_change(struct snapshot_source *self, const struct mvcc_view *view
         self->main = row->main;
         sub = self->nth;
     }
-    struct revision_text key = revision_text(record.main, sub);
-    size_t key_bytes = REVISION_KEY_BYTES + (row->kind == MVCC_TOMBSTONE);
-    return bolt_writer_put(&self->writer, bytes_of(key.bytes, key_bytes), record.blob);
+    uint8_t room[REVISION_KEY_BYTES_MAX];
+    const struct revision_key key = {record.main, sub, row->kind == MVCC_TOMBSTONE};
+    return bolt_writer_put(&self->writer, revision_key_put(key, room), record.blob);
 }
 
 /* Writes one entry or ends one bucket. Sets *ret_end at the end of the file. */

@@ -3,9 +3,8 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/meta_keys.h"
+#include "revlog/revision_key.h"
 #include "state/v2_tree.h"
-
-#define REVISION_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
 
 static err refuse(struct bolt_fault *fault, const char *what)
 {
@@ -26,9 +25,10 @@ static err fact_number(struct bytes value, uint64_t *ret_number, struct bolt_fau
 
 static err fact_revision(struct bytes value, int64_t *ret_revision, struct bolt_fault *fault)
 {
-    if (value.len != REVISION_BYTES || bytes_get_be64(value.data) > INT64_MAX)
+    struct revision_key at;
+    if (!revision_key_read(value, &at) || at.tombstone)
         return refuse(fault, "a compact revision of an unknown form");
-    *ret_revision = (int64_t)bytes_get_be64(value.data);
+    *ret_revision = at.main;
     return OK;
 }
 
@@ -124,14 +124,11 @@ void snapshot_load_begin(struct snapshot_load *self, const struct bolt_file *fil
 static err load_change(struct mvcc_store *store, struct bytes key, struct bytes value,
                        struct bolt_fault *fault)
 {
-    bool tombstone = key.len == REVISION_BYTES + 1 && key.data[REVISION_BYTES] == 't';
-    if ((key.len != REVISION_BYTES && !tombstone) || key.data[8] != '_' ||
-        bytes_get_be64(key.data) > INT64_MAX)
+    struct revision_key at;
+    if (!revision_key_read(key, &at) || key.data[8] != '_')
         return refuse(fault, "a key of an unknown form in the bucket key");
-    struct mvcc_import change = {.main = (int64_t)bytes_get_be64(key.data),
-                                 .sub = bytes_get_be64(key.data + 9),
-                                 .tombstone = tombstone,
-                                 .blob = value};
+    struct mvcc_import change = {
+        .main = at.main, .sub = at.sub, .tombstone = at.tombstone, .blob = value};
     err e = mvcc_store_import(store, &change);
     return e.code ? refuse(fault, "a change that no store can hold") : OK;
 }

@@ -2,6 +2,7 @@
  * million keys below it as with ten. No value is read. */
 #include "status/parts.h"
 
+#include "base/prefix.h"
 #include "base/varint.h"
 #include "status/query.h"
 
@@ -15,14 +16,9 @@
 /* The keys that begin with the prefix. The span's end lies in `room`. */
 static struct mvcc_span span_of_prefix(struct bytes prefix, uint8_t room[STATUS_KEY_BYTES_MAX])
 {
-    size_t len = prefix.len;
-    while (len && prefix.data[len - 1] == 0xff)
-        len--;
-    if (len == 0)
-        return (struct mvcc_span){.key = prefix, .kind = MVCC_SPAN_FROM};
-    memcpy(room, prefix.data, len);
-    room[len - 1]++;
-    return (struct mvcc_span){.key = prefix, .end = bytes_of(room, len), .kind = MVCC_SPAN_RANGE};
+    struct bytes end = prefix_end(prefix, room);
+    return (struct mvcc_span){
+        .key = prefix, .end = end, .kind = end.len ? MVCC_SPAN_RANGE : MVCC_SPAN_FROM};
 }
 
 /* Takes the first span that the caller may read off `rest`. *ret_found false: there is none. */

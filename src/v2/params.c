@@ -1,6 +1,9 @@
 /* The parameters of a request of the v2 API: query and form together, the form first. */
 #include "v2/v2_internal.h"
 
+#include "base/percent.h"
+#include "rpc/http_target.h"
+
 /* Parameters beyond this many are no request of a client. */
 #define FIELDS_MAX 64
 
@@ -13,14 +16,6 @@ struct form {
     unsigned count;
 };
 
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 /* Percent-decoded, in the arena. Fails: ERR_SYNTAX. */
 static err unescape(struct arena *arena, struct bytes text, bool plus_is_blank,
                     struct bytes *ret_text)
@@ -32,11 +27,10 @@ static err unescape(struct arena *arena, struct bytes text, bool plus_is_blank,
         if (c == '+' && plus_is_blank) {
             c = ' ';
         } else if (c == '%') {
-            int high = text.len - i > 2 ? hex_digit(text.data[i + 1]) : -1;
-            int low = high >= 0 ? hex_digit(text.data[i + 2]) : -1;
-            if (low < 0)
+            int escaped = percent_escape(bytes_skip(text, i));
+            if (escaped < 0)
                 return ERR_SYNTAX;
-            c = (uint8_t)(high << 4 | low);
+            c = (uint8_t)escaped;
             i += 2;
         }
         out[n++] = c;
@@ -168,22 +162,9 @@ static struct v2_refusal take_conditions(struct arena *arena, const struct form 
 
 struct bytes v2_clean_path(struct arena *arena, struct bytes path)
 {
-    uint8_t *out = arena_alloc_bytes(arena, path.len + 2);
-    size_t n = 0;
-    while (path.len) {
-        struct bytes part = before(path, '/', &path);
-        if (part.len == 0 || bytes_equal(part, BYTES_LIT(".")))
-            continue;
-        if (bytes_equal(part, BYTES_LIT(".."))) {
-            while (n && out[--n] != '/')
-                ;
-            continue;
-        }
-        out[n++] = '/';
-        memcpy(out + n, part.data, part.len);
-        n += part.len;
-    }
-    return n ? bytes_of(out, n) : BYTES_LIT("/");
+    struct bytes clean = http_path_clean(path, arena);
+    clean.len -= clean.len > 1 && clean.data[clean.len - 1] == '/';
+    return clean;
 }
 
 struct v2_refusal v2_params_parse(struct arena *arena, const struct v2_asked *asked,

@@ -1,5 +1,7 @@
 #include "etcdctl/kv.h"
 
+#include "base/prefix.h"
+
 #include <string.h>
 #include <strings.h>
 
@@ -39,16 +41,8 @@ static ProtobufCBinaryData field_str(const char *text)
 /* The least key above all that begin with prefix; of 0xff bytes alone: no end. */
 ProtobufCBinaryData key_prefix_end(struct ctl *ctl, struct bytes prefix)
 {
-    static const uint8_t no_end[1] = {0};
-    size_t len = prefix.len;
-    while (len > 0 && prefix.data[len - 1] == 0xff)
-        len--;
-    if (len == 0)
-        return field_of_bytes(bytes_of(no_end, 1));
-    uint8_t *end = arena_alloc_bytes(&ctl->arena, len);
-    memcpy(end, prefix.data, len);
-    end[len - 1]++;
-    return field_of_bytes(bytes_of(end, len));
+    struct bytes end = prefix_end(prefix, arena_alloc_bytes(&ctl->arena, prefix.len));
+    return field_of_bytes(end.len ? end : BYTES_LIT("\0"));
 }
 
 int key_range(struct ctl *ctl, struct strings args, bool prefix, bool from_key,

@@ -8,10 +8,10 @@
 #include "etcdctl/restoring.h"
 #include "etcdctl/snapshot.h"
 #include "etcdctl/snapshot_folder.h"
+#include "io/path.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -139,19 +139,10 @@ static const char *setting(const char *flag, const char *name, const char *setti
 
 /* ── Directories ────────────────────────────────────────────────────────────────────────────── */
 
-/* An absolute path with a slash after each part, so that a folder is a prefix of all that it holds.
- */
+/* With a slash at its end, so that a folder is a prefix of all that it holds. */
 static const char *comparable(const char *path, struct arena *arena)
 {
-    char here[PATH_MAX];
-    if (path[0] != '/' && getcwd(here, sizeof(here)))
-        path = arena_printf(arena, "%s/%s", here, path);
-    char *rest = arena_copy_str(arena, bytes_str(path));
-    const char *whole = "/";
-    for (const char *part; (part = strsep(&rest, "/"));)
-        if (part[0] && strcmp(part, ".") != 0)
-            whole = arena_printf(arena, "%s%s/", whole, part);
-    return whole;
+    return arena_printf(arena, "%s/", io_path_plain(path, arena));
 }
 
 /* The packaged service reads a relative path in its own working directory, not in ours. */

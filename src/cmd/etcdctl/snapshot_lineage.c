@@ -1,8 +1,7 @@
 #include "etcdctl/snapshot_lineage.h"
 
+#include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
-
-#define REVISION_BYTES 17 /* main, '_', sub; a tombstone adds 't' */
 
 err snapshot_position_read(const struct snapshot_file *file, struct snapshot_position *ret_position)
 {
@@ -74,8 +73,8 @@ static bool knows_a_member(const struct snapshot_file *earlier, const struct sna
 
 static bool is_up_to(const struct walk *change, int64_t revision)
 {
-    return change->found && change->key.len >= REVISION_BYTES &&
-           (int64_t)bytes_get_be64(change->key.data) <= revision;
+    struct revision_key at;
+    return change->found && revision_key_read(change->key, &at) && at.main <= revision;
 }
 
 /* Up to the earlier revision, both must hold the same changes. A change may be missing only from a

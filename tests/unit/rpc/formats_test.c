@@ -6,6 +6,7 @@
 
 #include "rpc/grpc.h"
 
+#include "base/percent.h"
 #include "base/prng.h"
 #include <cmocka.h>
 #include <stdlib.h>
@@ -61,13 +62,13 @@ static void test_message(void **state)
     grpc_message_encode(bytes_of(all, 256), encoded);
     for (size_t i = 0; i < size; i++)
         assert_in_range(encoded[i], 0x20, 0x7e);
-    assert_int_equal(grpc_message_decode(bytes_of(encoded, size), decoded), 256);
+    assert_int_equal(percent_decode(bytes_of(encoded, size), decoded), 256);
     assert_memory_equal(decoded, all, 256);
     static const struct {
         const char *encoded, *decoded;
     } odd[] = {{"%", "%"}, {"%4", "%4"}, {"%zz", "%zz"}, {"100%25", "100%"}, {"%e4x", "\xe4x"}};
     for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
-        size_t n = grpc_message_decode(bytes_str(odd[i].encoded), decoded);
+        size_t n = percent_decode(bytes_str(odd[i].encoded), decoded);
         assert_true(bytes_equal(bytes_of(decoded, n), bytes_str(odd[i].decoded)));
     }
 }

@@ -1,0 +1,37 @@
+/* A revision as etcd's database has it: the key of a change, and the value of a compact revision.
+ *
+ *     main (8 bytes, big-endian)   '_'   sub (8 bytes, big-endian)   't', only for a tombstone
+ *
+ * Thread: any.  Owns: nothing. */
+#pragma once
+
+#include "base/bytes.h"
+
+enum { REVISION_KEY_BYTES = 17, REVISION_KEY_BYTES_MAX };
+
+struct revision_key {
+    int64_t main;
+    uint64_t sub;
+    bool tombstone;
+};
+
+static inline struct bytes revision_key_put(struct revision_key key,
+                                            uint8_t room[REVISION_KEY_BYTES_MAX])
+{
+    bytes_put_be64(room, (uint64_t)key.main);
+    room[8] = '_';
+    bytes_put_be64(room + 9, key.sub);
+    room[REVISION_KEY_BYTES] = 't';
+    return bytes_of(room, REVISION_KEY_BYTES + (size_t)key.tombstone);
+}
+
+/* False if the length is wrong or the revision is negative. The '_' is not checked. */
+static inline bool revision_key_read(struct bytes text, struct revision_key *ret_key)
+{
+    bool tombstone = text.len == REVISION_KEY_BYTES_MAX && text.data[REVISION_KEY_BYTES] == 't';
+    if ((text.len != REVISION_KEY_BYTES && !tombstone) || bytes_get_be64(text.data) > INT64_MAX)
+        return false;
+    *ret_key = (struct revision_key){(int64_t)bytes_get_be64(text.data),
+                                     bytes_get_be64(text.data + 9), tombstone};
+    return true;
+}
