@@ -1,83 +1,25 @@
 #include "raft/codec.h"
 
-#include "base/varint.h"
-
-enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
+#include "wire/splice.h"
 
 #define TAG(number, wire) ((uint32_t)(number) << 3 | (uint32_t)(wire))
 
-/* ---- reading: one field after the other ------------------------------------------------- */
-
-struct field {
-    uint32_t tag;
-    uint64_t number_value; /* of a varint */
-    struct bytes bytes;    /* of a length-delimited one */
-};
-
-struct reader {
-    const uint8_t *at, *end;
-};
-
-static struct reader reader_of(struct bytes from)
+static uint32_t tag_of(const struct wire_field *field)
 {
-    static const uint8_t nothing[1];
-    const uint8_t *at = from.len ? from.data : nothing; /* NULL + 0 is no arithmetic in C */
-    return (struct reader){at, at + from.len};
-}
-
-/* The next field; *ret_more false at the end. Fields of any wire type but groups are passed over
- * here, so that a caller only looks at the tags it knows. */
-static err reader_next(struct reader *self, struct field *ret_field, bool *ret_more)
-{
-    if (self->at == self->end) {
-        *ret_more = false;
-        return OK;
-    }
-    uint64_t tag, value = 0;
-    struct bytes bytes = BYTES_NONE;
-    if (!varint_get(&self->at, self->end, &tag) || tag > UINT32_MAX || tag < 8)
-        return ERR_SYNTAX;
-    size_t left, fixed = 0;
-    switch (tag & 7) {
-    case WIRE_VARINT:
-        if (!varint_get(&self->at, self->end, &value))
-            return ERR_SYNTAX;
-        break;
-    case WIRE_BYTES:
-        if (!varint_get(&self->at, self->end, &value))
-            return ERR_SYNTAX;
-        left = (size_t)(self->end - self->at);
-        if (value > left)
-            return ERR_SYNTAX;
-        bytes = bytes_of(self->at, (size_t)value);
-        self->at += value;
-        break;
-    case WIRE_FIXED64:
-    case WIRE_FIXED32:
-        fixed = (tag & 7) == WIRE_FIXED64 ? 8 : 4;
-        if (fixed > (size_t)(self->end - self->at))
-            return ERR_SYNTAX;
-        self->at += fixed;
-        break;
-    default:
-        return ERR_SYNTAX;
-    }
-    *ret_field = (struct field){(uint32_t)tag, value, bytes};
-    *ret_more = true;
-    return OK;
+    return TAG(field->number, field->type);
 }
 
 /* A known field number with a wire type that it never has. */
-static bool tag_is_foreign(uint32_t tag, uint32_t highest)
+static bool is_foreign(const struct wire_field *field, uint32_t highest)
 {
-    return tag >> 3 <= highest;
+    return field->number <= highest;
 }
 
-static err number_of(const struct field *field, uint64_t *ret_number)
+static err number_of(const struct wire_field *field, uint64_t *ret_number)
 {
-    if (field->number_value > RAFT_NUMBER_MAX)
+    if (field->value > RAFT_NUMBER_MAX)
         return ERR_LIMIT;
-    *ret_number = field->number_value;
+    *ret_number = field->value;
     return OK;
 }
 
@@ -101,8 +43,7 @@ size_t raft_codec_entry_head(const struct raft_entry *entry,
     *p++ = TAG(3, WIRE_VARINT);
     p = varint_put(p, entry->index);
     if (has_data_field(entry)) {
-        *p++ = TAG(4, WIRE_BYTES);
-        p = varint_put(p, entry->data.len);
+        p = wire_put_prefix(p, 4, entry->data.len);
     }
     return (size_t)(p - ret_head);
 }
@@ -118,18 +59,14 @@ size_t raft_codec_entry_size(const struct raft_entry *entry)
 err raft_codec_entry_decode(struct bytes from, struct raft_entry *ret_entry)
 {
     struct raft_entry entry = {0};
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            break;
-        switch (field.tag) {
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
+        switch (tag_of(&field)) {
         case TAG(1, WIRE_VARINT):
-            if (field.number_value > RAFT_ENTRY_CONF_CHANGE_V2)
+            if (field.value > RAFT_ENTRY_CONF_CHANGE_V2)
                 return ERR_SYNTAX;
-            entry.type = (enum raft_entry_type)field.number_value;
+            entry.type = (enum raft_entry_type)field.value;
             break;
         case TAG(2, WIRE_VARINT):
             TRY(number_of(&field, &entry.term));
@@ -141,7 +78,7 @@ err raft_codec_entry_decode(struct bytes from, struct raft_entry *ret_entry)
             entry.data = field.bytes;
             break;
         default:
-            if (tag_is_foreign(field.tag, 4))
+            if (is_foreign(&field, 4))
                 return ERR_SYNTAX;
         }
     }
@@ -167,25 +104,21 @@ size_t raft_codec_state_encode(const struct raft_hard_state *state,
 err raft_codec_state_decode(struct bytes from, struct raft_hard_state *ret_state)
 {
     struct raft_hard_state state = {0};
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            break;
-        switch (field.tag) {
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
+        switch (tag_of(&field)) {
         case TAG(1, WIRE_VARINT):
             TRY(number_of(&field, &state.term));
             break;
         case TAG(2, WIRE_VARINT):
-            state.vote = field.number_value;
+            state.vote = field.value;
             break;
         case TAG(3, WIRE_VARINT):
             TRY(number_of(&field, &state.commit));
             break;
         default:
-            if (tag_is_foreign(field.tag, 3))
+            if (is_foreign(&field, 3))
                 return ERR_SYNTAX;
         }
     }
@@ -240,10 +173,10 @@ err raft_codec_conf_state_encode(const struct raft_conf_state *state, struct buf
 }
 
 /* One id, or a packed run of them. */
-static err id_set_read(const struct field *field, struct raft_id_set *set)
+static err id_set_read(const struct wire_field *field, struct raft_id_set *set)
 {
-    if ((field->tag & 7) == WIRE_VARINT)
-        return raft_id_set_add(set, field->number_value) ? OK : ERR_LIMIT;
+    if (field->type == WIRE_VARINT)
+        return raft_id_set_add(set, field->value) ? OK : ERR_LIMIT;
     const uint8_t *at = field->bytes.data, *end = at + field->bytes.len;
     while (at < end) {
         uint64_t id;
@@ -260,19 +193,15 @@ err raft_codec_conf_state_decode(struct bytes from, struct raft_conf_state *ret_
     struct raft_conf_state state = {0};
     struct raft_id_set *sets[] = {NULL, &state.voters, &state.learners, &state.voters_outgoing,
                                   &state.learners_next};
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            break;
-        uint32_t number = field.tag >> 3, wire = field.tag & 7;
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
+        uint32_t number = field.number, wire = field.type;
         if (number >= 1 && number <= 4 && (wire == WIRE_VARINT || wire == WIRE_BYTES))
             TRY(id_set_read(&field, sets[number]));
-        else if (field.tag == TAG(5, WIRE_VARINT))
-            state.auto_leave = field.number_value != 0;
-        else if (tag_is_foreign(field.tag, 5))
+        else if (tag_of(&field) == TAG(5, WIRE_VARINT))
+            state.auto_leave = field.value != 0;
+        else if (is_foreign(&field, 5))
             return ERR_SYNTAX;
     }
     *ret_state = state;
@@ -297,23 +226,12 @@ static size_t snapshot_size(const struct raft_snapshot *snapshot)
     return size;
 }
 
-static uint8_t *bytes_put(uint8_t *p, uint8_t tag, struct bytes what)
-{
-    *p++ = tag;
-    p = varint_put(p, what.len);
-    if (what.len)
-        memcpy(p, what.data, what.len);
-    return p + what.len;
-}
-
 static uint8_t *snapshot_put(uint8_t *p, const struct raft_snapshot *snapshot)
 {
     if (snapshot->data.len)
-        p = bytes_put(p, TAG(1, WIRE_BYTES), snapshot->data);
-    *p++ = TAG(2, WIRE_BYTES);
-    p = varint_put(p, snapshot_metadata_size(snapshot));
-    *p++ = TAG(1, WIRE_BYTES);
-    p = varint_put(p, conf_state_size(&snapshot->conf_state));
+        p = wire_put_message_field(p, 1, snapshot->data);
+    p = wire_put_prefix(p, 2, snapshot_metadata_size(snapshot));
+    p = wire_put_prefix(p, 1, conf_state_size(&snapshot->conf_state));
     p = conf_state_put(p, &snapshot->conf_state);
     *p++ = TAG(2, WIRE_VARINT);
     p = varint_put(p, snapshot->index);
@@ -333,14 +251,10 @@ err raft_codec_snapshot_encode(const struct raft_snapshot *snapshot, struct buf 
 
 static err snapshot_metadata_decode(struct bytes from, struct raft_snapshot *snapshot)
 {
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            return OK;
-        switch (field.tag) {
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
+        switch (tag_of(&field)) {
         case TAG(1, WIRE_BYTES):
             TRY(raft_codec_conf_state_decode(field.bytes, &snapshot->conf_state));
             break;
@@ -351,27 +265,24 @@ static err snapshot_metadata_decode(struct bytes from, struct raft_snapshot *sna
             TRY(number_of(&field, &snapshot->term));
             break;
         default:
-            if (tag_is_foreign(field.tag, 3))
+            if (is_foreign(&field, 3))
                 return ERR_SYNTAX;
         }
     }
+    return OK;
 }
 
 err raft_codec_snapshot_decode(struct bytes from, struct raft_snapshot *ret_snapshot)
 {
     struct raft_snapshot snapshot = {0};
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            break;
-        if (field.tag == TAG(1, WIRE_BYTES))
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
+        if (tag_of(&field) == TAG(1, WIRE_BYTES))
             snapshot.data = field.bytes;
-        else if (field.tag == TAG(2, WIRE_BYTES))
+        else if (tag_of(&field) == TAG(2, WIRE_BYTES))
             TRY(snapshot_metadata_decode(field.bytes, &snapshot));
-        else if (tag_is_foreign(field.tag, 2))
+        else if (is_foreign(&field, 2))
             return ERR_SYNTAX;
     }
     *ret_snapshot = snapshot;
@@ -410,8 +321,7 @@ size_t raft_codec_message_size(const struct raft_message *m)
 
 static uint8_t *entry_put(uint8_t *p, const struct raft_entry *entry)
 {
-    *p++ = TAG(7, WIRE_BYTES);
-    p = varint_put(p, raft_codec_entry_size(entry));
+    p = wire_put_prefix(p, 7, raft_codec_entry_size(entry));
     p += raft_codec_entry_head(entry, p);
     if (entry->data.len)
         memcpy(p, entry->data.data, entry->data.len);
@@ -435,8 +345,7 @@ static uint8_t *message_put(uint8_t *p, const struct raft_message *m)
     *p++ = TAG(8, WIRE_VARINT);
     p = varint_put(p, m->commit);
     if (!snapshot_is_empty(m->snapshot)) {
-        *p++ = TAG(9, WIRE_BYTES);
-        p = varint_put(p, snapshot_size(m->snapshot));
+        p = wire_put_prefix(p, 9, snapshot_size(m->snapshot));
         p = snapshot_put(p, m->snapshot);
     }
     *p++ = TAG(10, WIRE_VARINT);
@@ -444,12 +353,11 @@ static uint8_t *message_put(uint8_t *p, const struct raft_message *m)
     *p++ = TAG(11, WIRE_VARINT);
     p = varint_put(p, m->reject_hint);
     if (m->context.len)
-        p = bytes_put(p, TAG(12, WIRE_BYTES), m->context);
+        p = wire_put_message_field(p, 12, m->context);
     *p++ = TAG(13, WIRE_VARINT);
     p = varint_put(p, m->vote);
     for (size_t i = 0; i < m->response_count; i++) {
-        *p++ = TAG(14, WIRE_BYTES);
-        p = varint_put(p, raft_codec_message_size(&m->responses[i]));
+        p = wire_put_prefix(p, 14, raft_codec_message_size(&m->responses[i]));
         p = message_put(p, &m->responses[i]); /* one level: checked by the caller */
     }
     return p;
@@ -471,15 +379,11 @@ err raft_codec_message_encode(const struct raft_message *message, struct buf *bu
 /* How many fields with this tag there are: arrays are made once, of that size. */
 static err fields_count(struct bytes from, uint32_t tag, size_t max, size_t *ret_count)
 {
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
     size_t count = 0;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            break;
-        if (field.tag == tag && ++count > max)
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
+        if (tag_of(&field) == tag && ++count > max)
             return ERR_LIMIT;
     }
     *ret_count = count;
@@ -510,7 +414,7 @@ static err message_arrays_make(struct bytes from, struct arena *arena,
     return OK;
 }
 
-static err message_snapshot_read(const struct field *field, struct arena *arena,
+static err message_snapshot_read(const struct wire_field *field, struct arena *arena,
                                  struct raft_message *m)
 {
     struct raft_snapshot *snapshot = ARENA_NEW(arena, struct raft_snapshot);
@@ -521,20 +425,20 @@ static err message_snapshot_read(const struct field *field, struct arena *arena,
 }
 
 /* One field of a message; those with a table row of their own are below. */
-static err message_field_read(const struct field *field, struct arena *arena, unsigned depth,
+static err message_field_read(const struct wire_field *field, struct arena *arena, unsigned depth,
                               const struct message_arrays *arrays, struct raft_message *m)
 {
-    switch (field->tag) {
+    switch (tag_of(field)) {
     case TAG(1, WIRE_VARINT):
-        if (field->number_value >= RAFT_MESSAGE_TYPE_COUNT)
+        if (field->value >= RAFT_MESSAGE_TYPE_COUNT)
             return ERR_SYNTAX;
-        m->type = (enum raft_message_type)field->number_value;
+        m->type = (enum raft_message_type)field->value;
         return OK;
     case TAG(2, WIRE_VARINT):
-        m->to = field->number_value;
+        m->to = field->value;
         return OK;
     case TAG(3, WIRE_VARINT):
-        m->from = field->number_value;
+        m->from = field->value;
         return OK;
     case TAG(4, WIRE_VARINT):
         return number_of(field, &m->term);
@@ -552,7 +456,7 @@ static err message_field_read(const struct field *field, struct arena *arena, un
     case TAG(9, WIRE_BYTES):
         return message_snapshot_read(field, arena, m);
     case TAG(10, WIRE_VARINT):
-        m->reject = field->number_value != 0;
+        m->reject = field->value != 0;
         return OK;
     case TAG(11, WIRE_VARINT):
         return number_of(field, &m->reject_hint);
@@ -562,7 +466,7 @@ static err message_field_read(const struct field *field, struct arena *arena, un
         m->context = field->bytes;
         return OK;
     case TAG(13, WIRE_VARINT):
-        m->vote = field->number_value;
+        m->vote = field->value;
         return OK;
     case TAG(14, WIRE_BYTES):
         if (depth >= RAFT_CODEC_DEPTH_MAX)
@@ -572,7 +476,7 @@ static err message_field_read(const struct field *field, struct arena *arena, un
         m->response_count++;
         return OK;
     default:
-        return tag_is_foreign(field->tag, 14) ? ERR_SYNTAX : OK;
+        return is_foreign(field, 14) ? ERR_SYNTAX : OK;
     }
 }
 
@@ -583,13 +487,9 @@ static err message_decode(struct bytes from, struct arena *arena, unsigned depth
     struct message_arrays arrays;
     TRY(message_arrays_make(from, arena, &arrays));
     struct raft_message m = {.entries = arrays.entries, .responses = arrays.responses};
-    struct reader reader = reader_of(from);
-    struct field field;
-    bool more;
-    for (;;) {
-        TRY(reader_next(&reader, &field, &more));
-        if (!more)
-            break;
+    while (from.len) {
+        struct wire_field field;
+        TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
         TRY(message_field_read(&field, arena, depth, &arrays, &m));
     }
     *ret_message = m;

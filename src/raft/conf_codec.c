@@ -4,64 +4,9 @@
  * Varint fields are always written, zero or not; empty contexts are left out. */
 #include "raft/conf_codec.h"
 
-#include "base/varint.h"
+#include "wire/splice.h"
 
-enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
-
-struct field {
-    uint64_t number;
-    enum wire_type type;
-    uint64_t value;     /* WIRE_VARINT */
-    struct bytes bytes; /* WIRE_BYTES */
-};
-
-static err take_varint(struct bytes *at, uint64_t *ret_value)
-{
-    return varint_take_wrapping(at, ret_value) ? OK : ERR_SYNTAX;
-}
-
-static err take_run(struct bytes *at, uint64_t n, struct bytes *ret_run)
-{
-    if (n > at->len)
-        return ERR_SYNTAX;
-    *ret_run = bytes_of(at->data, n);
-    *at = bytes_skip(*at, n);
-    return OK;
-}
-
-static err take_field(struct bytes *at, struct field *ret_field)
-{
-    struct field field = {0};
-    uint64_t tag;
-    TRY(take_varint(at, &tag));
-    field.number = tag >> 3;
-    field.type = (enum wire_type)(tag & 7);
-    if (field.number == 0)
-        return ERR_SYNTAX;
-    switch (field.type) {
-    case WIRE_VARINT:
-        TRY(take_varint(at, &field.value));
-        break;
-    case WIRE_FIXED64:
-        TRY(take_run(at, 8, &field.bytes));
-        break;
-    case WIRE_FIXED32:
-        TRY(take_run(at, 4, &field.bytes));
-        break;
-    case WIRE_BYTES: {
-        uint64_t n;
-        TRY(take_varint(at, &n));
-        TRY(take_run(at, n, &field.bytes));
-        break;
-    }
-    default:
-        return ERR_SYNTAX;
-    }
-    *ret_field = field;
-    return OK;
-}
-
-static bool field_is(const struct field *self, uint64_t number, enum wire_type type)
+static bool field_is(const struct wire_field *self, uint32_t number, enum wire_type type)
 {
     return self->number == number && self->type == type;
 }
@@ -78,8 +23,8 @@ static err decode_v1(struct bytes data, struct raft_conf_change *change)
 {
     change->count = 1;
     while (data.len > 0) {
-        struct field field;
-        TRY(take_field(&data, &field));
+        struct wire_field field;
+        TRY(wire_field_take(&data, WIRE_VARINTS_WRAPPING, &field));
         if (field_is(&field, 1, WIRE_VARINT))
             change->id = field.value;
         else if (field_is(&field, 2, WIRE_VARINT))
@@ -95,8 +40,8 @@ static err decode_v1(struct bytes data, struct raft_conf_change *change)
 static err decode_single(struct bytes data, struct raft_conf_single *single)
 {
     while (data.len > 0) {
-        struct field field;
-        TRY(take_field(&data, &field));
+        struct wire_field field;
+        TRY(wire_field_take(&data, WIRE_VARINTS_WRAPPING, &field));
         if (field_is(&field, 1, WIRE_VARINT))
             TRY(type_of(field.value, &single->type));
         else if (field_is(&field, 2, WIRE_VARINT))
@@ -108,8 +53,8 @@ static err decode_single(struct bytes data, struct raft_conf_single *single)
 static err decode_v2(struct bytes data, struct raft_conf_change *change)
 {
     while (data.len > 0) {
-        struct field field;
-        TRY(take_field(&data, &field));
+        struct wire_field field;
+        TRY(wire_field_take(&data, WIRE_VARINTS_WRAPPING, &field));
         if (field_is(&field, 1, WIRE_VARINT)) {
             if (field.value > RAFT_TRANSITION_JOINT_EXPLICIT)
                 return ERR_SYNTAX;
@@ -139,24 +84,20 @@ err raft_conf_change_decode(enum raft_entry_type type, struct bytes data,
     return OK;
 }
 
-static err put_varint(struct buf *buf, uint64_t value)
+static err put_number(struct buf *buf, uint32_t number, uint64_t value)
 {
-    uint8_t raw[VARINT_BYTES_MAX];
-    size_t n = (size_t)(varint_put(raw, value) - raw);
-    return buf_append(buf, bytes_of(raw, n));
+    uint8_t raw[2 * VARINT_BYTES_MAX];
+    uint8_t *end = varint_put(wire_put_tag(raw, number, WIRE_VARINT), value);
+    return buf_append(buf, bytes_of(raw, (size_t)(end - raw)));
 }
 
-static err put_number(struct buf *buf, uint64_t number, uint64_t value)
+static err put_bytes(struct buf *buf, uint32_t number, struct bytes bytes)
 {
-    TRY(put_varint(buf, number << 3 | WIRE_VARINT));
-    return put_varint(buf, value);
-}
-
-static err put_bytes(struct buf *buf, uint64_t number, struct bytes bytes)
-{
-    TRY(put_varint(buf, number << 3 | WIRE_BYTES));
-    TRY(put_varint(buf, bytes.len));
-    return buf_append(buf, bytes);
+    size_t size = wire_message_field_size(number, bytes.len);
+    TRY(buf_reserve(buf, size));
+    wire_put_message_field(buf->data + buf->len, number, bytes);
+    buf->len += size;
+    return OK;
 }
 
 static err encode_single(struct buf *buf, const struct raft_conf_single *single)

@@ -1,5 +1,5 @@
 raft_inc = declare_dependency(compile_args: '-I' + inc_root / 'raft')
-raft_deps = [base_dep]
+raft_deps = [base_dep, wire_dep]
 raft_src = files(
   'codec.c',
   'conf_codec.c',

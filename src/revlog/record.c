@@ -2,9 +2,11 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/varint.h"
 #include "revlog/revision_key.h"
 
 #define FLAG_BIRTH 1
+#define KEY_TAG    0x0a /* of mvccpb.KeyValue: field 1, length-delimited */
 
 const char *mvcc_bucket_name(enum mvcc_bucket bucket)
 {
@@ -72,23 +74,11 @@ err mvcc_record_key(const struct mvcc_record *self, struct bytes *ret_key)
         *ret_key = bytes_of(self->blob.data, self->bucket_key_bytes);
         return OK;
     }
-    /* field 1, length-delimited: tag 0x0a, a varint of at most five bytes, the key */
     struct bytes blob = self->blob;
-    if (blob.len < 2 || blob.data[0] != 0x0a)
+    uint64_t tag, len;
+    if (!varint_take(&blob, &tag) || tag != KEY_TAG || !varint_take(&blob, &len) || len > blob.len)
         return ERR_CORRUPT;
-    uint64_t len = 0;
-    size_t at = 1;
-    for (unsigned shift = 0;; shift += 7) {
-        if (at == blob.len || shift > 28)
-            return ERR_CORRUPT;
-        uint8_t byte = blob.data[at++];
-        len |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80)
-            break;
-    }
-    if (len > blob.len - at)
-        return ERR_CORRUPT;
-    *ret_key = bytes_of(blob.data + at, len);
+    *ret_key = bytes_of(blob.data, len);
     return OK;
 }
 

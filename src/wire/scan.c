@@ -4,24 +4,12 @@
 
 err scan_varint_long(const uint8_t **at, const uint8_t *end, uint64_t *ret_value, bool *minimal)
 {
-    uint64_t value = 0;
-    const uint8_t *p = *at;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        if (p == end)
-            return ERR_SYNTAX;
-        uint8_t byte = *p++;
-        if (shift == 63 && byte > 1)
-            return ERR_SYNTAX;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte >= 0x80)
-            continue;
-        if (byte == 0 && shift > 0)
-            *minimal = false;
-        *ret_value = value;
-        *at = p;
-        return OK;
-    }
-    return ERR_SYNTAX;
+    const uint8_t *from = *at;
+    if (!varint_get(at, end, ret_value))
+        return ERR_SYNTAX;
+    if (*at - from > 1 && (*at)[-1] == 0)
+        *minimal = false;
+    return OK;
 }
 
 static err scan_fixed(const uint8_t **at, const uint8_t *end, size_t n, uint64_t *ret_value)
@@ -100,20 +88,11 @@ err scan_field(const uint8_t **at, const uint8_t *end, uint32_t number, enum wir
 
 static err scan_varint_loose(const uint8_t **at, const uint8_t *end, uint64_t *ret_value)
 {
-    uint64_t value = 0;
-    const uint8_t *p = *at;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        if (p == end)
-            return ERR_SYNTAX;
-        uint8_t byte = *p++;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte >= 0x80)
-            continue;
-        *ret_value = value;
-        *at = p;
-        return OK;
-    }
-    return ERR_SYNTAX;
+    struct bytes rest = bytes_of(*at, (size_t)(end - *at));
+    if (!varint_take_wrapping(&rest, ret_value))
+        return ERR_SYNTAX;
+    *at = rest.data;
+    return OK;
 }
 
 err scan_tag_loose(const uint8_t **at, const uint8_t *end, uint32_t *ret_number,

@@ -43,12 +43,6 @@ uint8_t *wire_put_header_field(uint8_t *at, const struct wire_header *header)
     return wire_put_varint_field(at, HEADER_RAFT_TERM, header->raft_term);
 }
 
-err wire_get_varint(const uint8_t **at, const uint8_t *end, uint64_t *ret_value)
-{
-    bool minimal;
-    return scan_varint(at, end, ret_value, &minimal);
-}
-
 bool wire_field_iter_next(struct wire_field_iter *self, struct wire_field *ret_field)
 {
     if (self->at == self->end || !err_ok(self->failed))

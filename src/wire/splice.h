@@ -107,9 +107,6 @@ uint8_t *wire_put_header_field(uint8_t *at, const struct wire_header *header);
 
 /* ---- reading without a schema ---- */
 
-/* Reads one varint at *at and moves it on. Fails: ERR_SYNTAX (cut, or more than 64 bits). */
-MUST err wire_get_varint(const uint8_t **at, const uint8_t *end, uint64_t *ret_value);
-
 struct wire_field {
     uint32_t number;
     enum wire_type type;
@@ -117,6 +114,55 @@ struct wire_field {
     struct bytes bytes; /* WIRE_BYTES; of a WIRE_GROUP what lies between begin and end */
 };
 
+enum wire_varints {
+    WIRE_VARINTS_EXACT,    /* bits beyond the 64th are refused */
+    WIRE_VARINTS_WRAPPING, /* they are dropped, as by the library of etcd up to 3.6 */
+};
+
+__attribute__((always_inline)) static inline bool
+wire_varint_take(struct bytes *from, enum wire_varints form, uint64_t *ret_value)
+{
+    if (from->len && from->data[0] < 0x80) { /* as every tag that we know */
+        *ret_value = from->data[0];
+        *from = bytes_skip(*from, 1);
+        return true;
+    }
+    return form == WIRE_VARINTS_EXACT ? varint_take(from, ret_value)
+                                      : varint_take_wrapping(from, ret_value);
+}
+
+/* Takes the first field off a message that only members write, so that it has no groups. A value
+ * of fixed size is given as bytes. Inline, because raft's messages and stored keys pass here.
+ * Fails: ERR_SYNTAX. */
+MUST __attribute__((always_inline)) static inline err
+wire_field_take(struct bytes *from, enum wire_varints form, struct wire_field *ret_field)
+{
+    uint64_t tag, value;
+    if (!wire_varint_take(from, form, &tag) || tag < 8 ||
+        (tag > UINT32_MAX && form == WIRE_VARINTS_EXACT))
+        return ERR_SYNTAX;
+    const uint32_t number = tag > UINT32_MAX ? WIRE_FIELD_NUMBER_MAX : (uint32_t)(tag >> 3);
+    const enum wire_type type = (enum wire_type)(tag & 7);
+    if (type == WIRE_VARINT || type == WIRE_BYTES) {
+        if (!wire_varint_take(from, form, &value))
+            return ERR_SYNTAX;
+    } else if (type == WIRE_FIXED64 || type == WIRE_FIXED32) {
+        value = type == WIRE_FIXED64 ? 8 : 4;
+    } else {
+        return ERR_SYNTAX;
+    }
+    if (type == WIRE_VARINT) {
+        *ret_field = (struct wire_field){number, type, .value = value};
+        return OK;
+    }
+    if (value > from->len)
+        return ERR_SYNTAX;
+    *ret_field = (struct wire_field){number, type, .bytes = bytes_of(from->data, value)};
+    *from = bytes_skip(*from, value);
+    return OK;
+}
+
+/* A walk over any message, also a client's. */
 struct wire_field_iter {
     const uint8_t *at;
     const uint8_t *end;

@@ -38,10 +38,10 @@ static void test_varint(void **state)
             assert_int_equal(end - at, varint_size(v));
             const uint8_t *p = at;
             uint64_t back;
-            assert_true(err_ok(wire_get_varint(&p, end, &back)));
+            assert_true(varint_get(&p, end, &back));
             assert_true(back == v && p == end);
             p = at;
-            assert_true(err_is(wire_get_varint(&p, end - 1, &back), ERR_SYNTAX));
+            assert_false(varint_get(&p, end - 1, &back));
             assert_ptr_equal(p, at);
         }
     }
