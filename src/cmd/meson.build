@@ -30,7 +30,6 @@ ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_lib
   'ctl_v2/v2_backup.c',
   'ctl_v2/v2_commands.c',
   'ctl_v2/v2_event.c',
-  'ctl_v2/v2_flags.c',
   'ctl_v2/v2_health.c',
   'ctl_v2/v2_http.c',
   'ctl_v2/v2_keys.c',
@@ -166,7 +165,7 @@ etcd_exe = executable('etcd', files(
   include_directories: include_directories('.'), install: true)
 
 # The load generator, but for its main, so that its tests can link it.
-bench_deps = [base_dep, wire_dep, io_dep, tls_dep, rpc_dep]
+bench_deps = [base_dep, cli_dep, wire_dep, io_dep, tls_dep, rpc_dep]
 bench_lib = static_library('bench',
   files('bench/histogram.c', 'bench/load.c', 'bench/procs.c', 'bench/watchers.c',
     'bench/work.c'),

@@ -1,185 +1,143 @@
 /* etcd-bench: puts a load on a cluster of any etcd and says what it took. */
+#include "base/number.h"
 #include "bench/load.h"
+#include "cli/flags.h"
 #include "io/standard_files.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-struct option {
-    const char *name;
-    const char *value; /* what to write for it; NULL: a switch */
-    bool (*set)(struct load_config *config, const char *text);
-    const char *help;
+struct options {
+    struct strings endpoints, pids;
+    const char *cacert, *cert, *key, *kind, *duration, *warm_up, *key_prefix, *users;
+    int64_t connections, streams, rate, total, key_bytes, value_bytes, key_space, first_key;
+    int64_t list_keys, lease_ttl, writes, watchers, watch_connections, watch_streams, seed;
+    int64_t sample_ms;
+    bool sequential, serializable, watch_one, json;
 };
 
-static bool json;
-static struct tls_settings tls;
+#define O struct options
+static const struct flag flags[] = {
+    {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", offsetof(O, endpoints),
+     "connections take turns"},
+    STRING_FLAG(O, cacert, "cacert", "", "use TLS, and trust the authorities in this file"),
+    STRING_FLAG(O, cert, "cert", "", "use TLS, and show the certificate in this file"),
+    STRING_FLAG(O, key, "key", "", "the file of the certificate's key"),
+    STRING_FLAG(O, kind, "kind", "put",
+                "put, range, list, txn, mixed, grant, login, fill (125 puts)"),
+    INT_FLAG(O, connections, "connections", "50", "connections for requests"),
+    INT_FLAG(O, streams, "streams", "20", "calls at once on each connection"),
+    INT_FLAG(O, rate, "rate", "0", "requests a second; 0: as fast as they are answered"),
+    INT_FLAG(O, total, "total", "0", "how many requests; 0: by duration"),
+    STRING_FLAG(O, duration, "duration", "5", "seconds that are measured"),
+    STRING_FLAG(O, warm_up, "warm-up", "1", "seconds that are not measured"),
+    INT_FLAG(O, key_bytes, "key-bytes", "16", "the size of a key"),
+    STRING_FLAG(O, key_prefix, "key-prefix", "k", "digits follow it"),
+    INT_FLAG(O, value_bytes, "value-bytes", "256", "the size of a value"),
+    INT_FLAG(O, key_space, "key-space", "10000", "different keys"),
+    BOOL_FLAG(O, sequential, "sequential", "keys in order, each once a round; else by chance"),
+    INT_FLAG(O, first_key, "first-key", "0", "the number at which keys in order begin"),
+    INT_FLAG(O, list_keys, "list-keys", "1000", "keys of one list"),
+    BOOL_FLAG(O, serializable, "serializable", "ranges need no quorum"),
+    INT_FLAG(O, lease_ttl, "lease-ttl", "60", "seconds for which leases are granted"),
+    INT_FLAG(O, writes, "writes", "20", "percent of puts among mixed requests"),
+    INT_FLAG(O, watchers, "watchers", "0", "watcher number n watches key n"),
+    BOOL_FLAG(O, watch_one, "watch-one", "all watch the first key"),
+    INT_FLAG(O, watch_connections, "watch-connections", "10", "connections for watchers"),
+    INT_FLAG(O, watch_streams, "watch-streams", "1", "streams on each of those connections"),
+    STRING_FLAG(O, users, "users", "", "NAME:PASSWORD,…; each connection logs in as the next"),
+    INT_FLAG(O, seed, "seed", "1", "chooses keys and values"),
+    {"pids", 0, FLAG_STRINGS, "", offsetof(O, pids),
+     "servers whose processor time and memory to measure"},
+    INT_FLAG(O, sample_ms, "sample-ms", "50", "between two looks at their memory"),
+    BOOL_FLAG(O, json, "json", "one line of JSON"),
+    {0},
+};
+#undef O
 
-static bool number(const char *text, uint64_t max, uint64_t *ret_number)
+/* Each of these sets *bad to the flag's name if its value cannot be used. */
+static uint64_t within(int64_t number, int64_t least, int64_t most, const char *name,
+                       const char **bad)
+{
+    if (number < least || number > most)
+        *bad = name;
+    return (uint64_t)number;
+}
+
+static uint32_t count_of(int64_t number, int64_t least, const char *name, const char **bad)
+{
+    return (uint32_t)within(number, least, (1 << 30) - 1, name, bad);
+}
+
+static uint64_t ms_of(const char *seconds, int64_t least_ms, const char *name, const char **bad)
 {
     char *rest;
-    errno = 0;
-    unsigned long long n = strtoull(text, &rest, 10);
-    if (errno || rest == text || *rest || text[0] == '-' || n > max)
-        return false;
-    *ret_number = n;
-    return true;
+    double s = strtod(seconds, &rest);
+    bool is_good = rest > seconds && !*rest && s >= 0 && s <= 86400;
+    return within(is_good ? (int64_t)(s * 1000) : -1, least_ms, INT64_MAX, name, bad);
 }
 
-static bool number32(const char *text, uint32_t *ret_number)
-{
-    uint64_t n;
-    if (!number(text, UINT32_MAX, &n))
-        return false;
-    *ret_number = (uint32_t)n;
-    return true;
-}
-
-static bool set_endpoints(struct load_config *config, const char *text)
-{
-    static char *kept; /* what the endpoints point into, as long as the process lives */
-    free(kept);
-    kept = strdup(text);
-    char *rest = kept;
-    config->endpoint_count = 0;
-    for (char *one; (one = strsep(&rest, ",")) && config->endpoint_count < LOAD_ENDPOINTS_MAX;)
-        config->endpoints[config->endpoint_count++] = one;
-    return !rest && config->endpoint_count > 0;
-}
-
-static bool set_pids(struct load_config *config, const char *text)
-{
-    config->pid_count = 0;
-    while (*text && config->pid_count < LOAD_PIDS_MAX) {
-        char *rest;
-        long pid = strtol(text, &rest, 10);
-        if (pid <= 0 || rest == text || (*rest && *rest != ','))
-            return false;
-        config->pids[config->pid_count++] = (pid_t)pid;
-        text = *rest ? rest + 1 : rest;
-    }
-    return *text == 0;
-}
-
-static bool set_kind(struct load_config *config, const char *text)
+static enum work_kind kind_of(const char *text, const char **bad)
 {
     static const char *const names[] = {
         [WORK_PUT] = "put",     [WORK_RANGE] = "range", [WORK_LIST] = "list",
         [WORK_TXN] = "txn",     [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant",
         [WORK_LOGIN] = "login", [WORK_FILL] = "fill"};
-    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strcmp(text, names[i]) != 0)
-            continue;
-        config->work.kind = (enum work_kind)i;
-        return true;
-    }
-    return false;
+    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(text, names[i]) == 0)
+            return (enum work_kind)i;
+    *bad = "kind";
+    return WORK_PUT;
 }
 
-static bool seconds(const char *text, uint64_t *ret_ms)
+static struct load_config config_of(const struct options *o, const char **bad)
 {
-    char *rest;
-    double s = strtod(text, &rest);
-    if (rest == text || *rest || !(s >= 0 && s <= 86400))
-        return false;
-    *ret_ms = (uint64_t)(s * 1000);
-    return true;
+    struct load_config config = {
+        .endpoint_count =
+            (unsigned)within(o->endpoints.count, 1, LOAD_ENDPOINTS_MAX, "endpoints", bad),
+        .pid_count = (unsigned)within(o->pids.count, 0, LOAD_PIDS_MAX, "pids", bad),
+        .connections = count_of(o->connections, 1, "connections", bad),
+        .streams = count_of(o->streams, 1, "streams", bad),
+        .rate = within(o->rate, 0, 10000000, "rate", bad),
+        .total = within(o->total, 0, INT64_MAX, "total", bad),
+        .duration_ms = ms_of(o->duration, 1, "duration", bad),
+        .warm_up_ms = ms_of(o->warm_up, 0, "warm-up", bad),
+        .sample_ms = within(o->sample_ms, 0, 60000, "sample-ms", bad),
+        .work = {.kind = kind_of(o->kind, bad),
+                 .serializable = o->serializable,
+                 .sequential = o->sequential,
+                 .stamped = o->watchers > 0,
+                 .key_prefix = o->key_prefix,
+                 .key_bytes = count_of(o->key_bytes, 0, "key-bytes", bad),
+                 .value_bytes = count_of(o->value_bytes, 0, "value-bytes", bad),
+                 .key_space = within(o->key_space, 0, INT64_MAX, "key-space", bad),
+                 .first_key = within(o->first_key, 0, INT64_MAX, "first-key", bad),
+                 .list_keys = within(o->list_keys, 0, INT64_MAX, "list-keys", bad),
+                 .write_percent = count_of(o->writes, 0, "writes", bad),
+                 .lease_ttl_s = within(o->lease_ttl, 0, UINT32_MAX, "lease-ttl", bad),
+                 .seed = (uint64_t)o->seed,
+                 .users = o->users[0] ? o->users : NULL},
+        .watchers = {.count = count_of(o->watchers, 0, "watchers", bad),
+                     .connections =
+                         o->watchers ? count_of(o->watch_connections, 1, "watch-connections", bad)
+                                     : 0,
+                     .streams = count_of(o->watch_streams, 1, "watch-streams", bad),
+                     .one_key = o->watch_one},
+    };
+    for (unsigned i = 0; !*bad && i < config.endpoint_count; i++)
+        config.endpoints[i] = o->endpoints.items[i];
+    for (unsigned i = 0; !*bad && i < config.pid_count; i++) {
+        int64_t pid;
+        bool is_number = err_ok(number_read_signed(o->pids.items[i], 10, &pid));
+        config.pids[i] = (pid_t)count_of(is_number ? pid : 0, 1, "pids", bad);
+    }
+    return config;
 }
 
-#define SETTER(name, call)                                         \
-    static bool name(struct load_config *config, const char *text) \
-    {                                                              \
-        return call;                                               \
-    }
-SETTER(set_connections, number32(text, &config->connections) && config->connections > 0)
-SETTER(set_streams, number32(text, &config->streams) && config->streams > 0)
-SETTER(set_rate, number(text, 10000000, &config->rate))
-SETTER(set_total, number(text, UINT64_MAX, &config->total))
-SETTER(set_duration, seconds(text, &config->duration_ms) && config->duration_ms > 0)
-SETTER(set_warm_up, seconds(text, &config->warm_up_ms))
-SETTER(set_sample, number(text, 60000, &config->sample_ms))
-SETTER(set_key_bytes, number32(text, &config->work.key_bytes))
-SETTER(set_key_prefix, (config->work.key_prefix = text) != NULL)
-SETTER(set_value_bytes,
-       number32(text, &config->work.value_bytes) && config->work.value_bytes < 1 << 30)
-SETTER(set_key_space, number(text, UINT64_MAX, &config->work.key_space))
-SETTER(set_first_key, number(text, UINT64_MAX, &config->work.first_key))
-SETTER(set_list_keys, number(text, UINT64_MAX, &config->work.list_keys))
-SETTER(set_writes, number32(text, &config->work.write_percent))
-SETTER(set_lease_ttl, number(text, UINT32_MAX, &config->work.lease_ttl_s))
-SETTER(set_watchers, number32(text, &config->watchers.count))
-SETTER(set_watch_connections,
-       number32(text, &config->watchers.connections) && config->watchers.connections > 0)
-SETTER(set_watch_streams, number32(text, &config->watchers.streams) && config->watchers.streams > 0)
-SETTER(set_watch_one, (config->watchers.one_key = true))
-SETTER(set_users, (config->work.users = text) != NULL)
-SETTER(set_seed, number(text, UINT64_MAX, &config->work.seed))
-SETTER(set_serializable, (config->work.serializable = true))
-SETTER(set_sequential, (config->work.sequential = true))
-SETTER(set_cacert, (tls.ca_file = text))
-SETTER(set_cert, (tls.cert_file = text))
-SETTER(set_key, (tls.key_file = text))
-SETTER(set_json, (json = true))
-
-static const struct option options[] = {
-    {"endpoints", "HOST:PORT,…", set_endpoints, "connections take turns [127.0.0.1:2379]"},
-    {"cacert", "FILE", set_cacert, "use TLS, and trust these authorities"},
-    {"cert", "FILE", set_cert, "use TLS, and show this certificate"},
-    {"key", "FILE", set_key, "the certificate's key"},
-    {"kind", "KIND", set_kind, "put, range, list, txn, mixed, grant, login, fill (125 puts) [put]"},
-    {"connections", "N", set_connections, "[50]"},
-    {"streams", "N", set_streams, "calls at once on each connection [20]"},
-    {"rate", "N", set_rate, "requests a second, whatever the answers do [0: as fast as answered]"},
-    {"total", "N", set_total, "how many requests [0: by duration]"},
-    {"duration", "SECONDS", set_duration, "[5]"},
-    {"warm-up", "SECONDS", set_warm_up, "not measured [1]"},
-    {"key-bytes", "N", set_key_bytes, "[16]"},
-    {"key-prefix", "TEXT", set_key_prefix, "digits follow it [k]"},
-    {"value-bytes", "N", set_value_bytes, "[256]"},
-    {"key-space", "N", set_key_space, "different keys [10000]"},
-    {"sequential", NULL, set_sequential, "keys in order, each once a round; else by chance"},
-    {"first-key", "N", set_first_key, "the number at which keys in order begin [0]"},
-    {"list-keys", "N", set_list_keys, "keys of one list [1000]"},
-    {"serializable", NULL, set_serializable, "ranges need no quorum"},
-    {"lease-ttl", "SECONDS", set_lease_ttl, "of leases that are granted [60]"},
-    {"writes", "PERCENT", set_writes, "puts among mixed requests [20]"},
-    {"watchers", "N", set_watchers, "that hear of the keys: number n of key n [0]"},
-    {"watch-one", NULL, set_watch_one, "all watch the first key"},
-    {"watch-connections", "N", set_watch_connections, "of the watchers [10]"},
-    {"watch-streams", "N", set_watch_streams, "on each of their connections [1]"},
-    {"users", "NAME:PASSWORD,…", set_users, "each connection logs in as the next of them"},
-    {"seed", "N", set_seed, "[1]"},
-    {"pids", "PID,…", set_pids, "servers whose processor time and memory to measure"},
-    {"sample-ms", "N", set_sample, "between two looks at their memory [50]"},
-    {"json", NULL, set_json, "one line of JSON"},
-};
-#define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
-
-static void usage(FILE *to)
+static void usage(FILE *to, const struct flag_set *set)
 {
     (void)fprintf(to, "usage: etcd-bench [--option[=value]]…\n\n");
-    for (unsigned i = 0; i < OPTION_COUNT; i++) {
-        char form[40];
-        (void)snprintf(form, sizeof(form), "--%s%s%s", options[i].name, options[i].value ? "=" : "",
-                       options[i].value ? options[i].value : "");
-        (void)fprintf(to, "  %-26s %s\n", form, options[i].help);
-    }
-}
-
-static bool option_take(struct load_config *config, const char *argument)
-{
-    if (strncmp(argument, "--", 2) != 0)
-        return false;
-    const char *equals = strchr(argument, '=');
-    size_t len = equals ? (size_t)(equals - argument) - 2 : strlen(argument) - 2;
-    for (unsigned i = 0; i < OPTION_COUNT; i++) {
-        const struct option *option = &options[i];
-        if (strlen(option->name) == len && memcmp(option->name, argument + 2, len) == 0)
-            return (option->value != NULL) == (equals != NULL) &&
-                   option->set(config, equals ? equals + 1 : "");
-    }
-    return false;
+    flags_print(to, set, 1, NULL);
 }
 
 static double us(const struct load_report *report, double share)
@@ -253,38 +211,30 @@ static void print_text(const struct load_config *config, const struct load_repor
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
-    struct load_config config = {
-        .endpoints = {"127.0.0.1:2379"},
-        .endpoint_count = 1,
-        .connections = 50,
-        .streams = 20,
-        .duration_ms = 5000,
-        .warm_up_ms = 1000,
-        .sample_ms = 50,
-        .work = {.kind = WORK_PUT,
-                 .key_bytes = 16,
-                 .value_bytes = 256,
-                 .key_space = 10000,
-                 .list_keys = 1000,
-                 .write_percent = 20,
-                 .lease_ttl_s = 60,
-                 .seed = 1},
-        .watchers = {.connections = 10, .streams = 1},
-    };
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0) {
-            usage(stdout);
-            return 0;
-        }
-        if (!option_take(&config, argv[i])) {
-            (void)fprintf(stderr, "etcd-bench: cannot use %s\n", argv[i]);
-            usage(stderr);
-            return 2;
-        }
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 0);
+    struct options options;
+    struct flag_set set;
+    struct strings args = {(const char *const *)argv + 1, (unsigned)argc - 1}, rest;
+    unsigned dash;
+    bool help = false;
+    const char *why = NULL, *bad = NULL;
+    flag_set_init(&set, flags, &options, &arena);
+    if (err_ok(flags_parse(&set, 1, args, &arena, &rest, &dash, &help, &why)) && rest.count)
+        why = arena_printf(&arena, "cannot use %s", rest.items[0]);
+    if (help) {
+        usage(stdout, &set);
+        return 0;
     }
-    config.work.stamped = config.watchers.count > 0;
-    if (!config.watchers.count)
-        config.watchers.connections = 0;
+    struct load_config config = config_of(&options, &bad);
+    if (why || bad) {
+        (void)fprintf(stderr, "etcd-bench: %s%s\n", why ? why : "cannot use --", why ? "" : bad);
+        usage(stderr, &set);
+        return 2;
+    }
+    const struct tls_settings tls = {.ca_file = options.cacert[0] ? options.cacert : NULL,
+                                     .cert_file = options.cert[0] ? options.cert : NULL,
+                                     .key_file = options.key[0] ? options.key : NULL};
     const char *reason = work_config_check(&config.work);
     struct tls_refusal refusal;
     if (!reason && (tls.ca_file || tls.cert_file || tls.key_file) &&
@@ -302,7 +252,7 @@ int main(int argc, char **argv)
                       report.first_error[0] ? "; " : "", report.first_error);
         return 1;
     }
-    if (json)
+    if (options.json)
         print_json(&report);
     else
         print_text(&config, &report);

@@ -228,7 +228,7 @@ static const struct flag *flag_of(struct found found)
     return &found.set->flags[found.index];
 }
 
-static err set(struct parser *self, struct found found, const char *text)
+static err set_flag(struct parser *self, struct found found, const char *text)
 {
     const struct flag *flag = flag_of(found);
     const char *why = NULL;
@@ -266,14 +266,14 @@ static err parse_long(struct parser *self, const char *arg)
         return ERR_SYNTAX;
     }
     if (equals)
-        return set(self, found, equals + 1);
+        return set_flag(self, found, equals + 1);
     if (flag_of(found)->kind == FLAG_BOOL)
-        return set(self, found, "true");
+        return set_flag(self, found, "true");
     if (self->at >= self->args.count) {
         self->why = arena_printf(self->arena, "flag needs an argument: %s", arg);
         return ERR_SYNTAX;
     }
-    return set(self, found, self->args.items[self->at++]);
+    return set_flag(self, found, self->args.items[self->at++]);
 }
 
 static err parse_short(struct parser *self, const char *arg)
@@ -289,18 +289,18 @@ static err parse_short(struct parser *self, const char *arg)
             return ERR_SYNTAX;
         }
         if (at[1] == '=')
-            return set(self, found, at + 2);
+            return set_flag(self, found, at + 2);
         if (flag_of(found)->kind == FLAG_BOOL) {
-            TRY(set(self, found, "true"));
+            TRY(set_flag(self, found, "true"));
             continue;
         }
         if (at[1])
-            return set(self, found, at + 1);
+            return set_flag(self, found, at + 1);
         if (self->at >= self->args.count) {
             self->why = arena_printf(self->arena, "flag needs an argument: '%c' in -%s", *at, at);
             return ERR_SYNTAX;
         }
-        return set(self, found, self->args.items[self->at++]);
+        return set_flag(self, found, self->args.items[self->at++]);
     }
     return OK;
 }
@@ -363,4 +363,95 @@ unsigned flags_first_argument(const struct flag_set *sets, unsigned set_count, s
         i += takes_next(sets, set_count, arg) ? 2 : 1;
     }
     return args.count;
+}
+
+/* ---- the syntax of Go's package `flag` -------------------------------------------------- */
+
+/* The name in "-name" or "--name=value". */
+static struct bytes go_name(const char *arg)
+{
+    const char *name = arg + 1 + (arg[1] == '-');
+    return bytes_of(name, strcspn(name, "="));
+}
+
+static struct found go_find(const struct flag_set *set, struct bytes name)
+{
+    struct found found = find_long(set, 1, name);
+    return found.set || name.len != 1 ? found : find_short(set, 1, (char)name.data[0]);
+}
+
+static bool go_is_help(struct bytes name)
+{
+    return bytes_equal(name, BYTES_LIT("h")) || bytes_equal(name, BYTES_LIT("help"));
+}
+
+static err go_parse_one(struct parser *self, const char *arg)
+{
+    const char *name = arena_copy_str(self->arena, go_name(arg)), *equals = strchr(arg, '=');
+    if (!name[0] || name[0] == '-') {
+        self->why = arena_printf(self->arena, "bad flag syntax: %s", arg);
+        return ERR_SYNTAX;
+    }
+    struct found found = go_find(self->sets, bytes_str(name));
+    if (!found.set) {
+        self->help = go_is_help(bytes_str(name));
+        self->why = arena_printf(self->arena, "flag provided but not defined: -%s", name);
+        return self->help ? OK : ERR_SYNTAX;
+    }
+    bool is_bool = flag_of(found)->kind == FLAG_BOOL;
+    if (!equals && !is_bool && self->at == self->args.count) {
+        self->why = arena_printf(self->arena, "flag needs an argument: -%s", name);
+        return ERR_SYNTAX;
+    }
+    const char *value = equals ? equals + 1 : is_bool ? "true" : self->args.items[self->at++];
+    if (err_ok(set_flag(self, found, value)))
+        return OK;
+    self->why = arena_printf(
+        self->arena,
+        is_bool ? "invalid boolean value \"%s\" for -%s: %s"
+                : "invalid value \"%s\" for flag -%s: %s",
+        value, name, strstr(self->why, "out of range") ? "value out of range" : "parse error");
+    return ERR_SYNTAX;
+}
+
+err flags_parse_go(struct flag_set *set, struct strings args, struct arena *arena,
+                   struct strings *ret_rest, bool *ret_help, const char **ret_why)
+{
+    struct parser self = {.sets = set, .set_count = 1, .args = args, .arena = arena};
+    while (!self.help && self.at < args.count && args.items[self.at][0] == '-' &&
+           args.items[self.at][1]) {
+        const char *arg = args.items[self.at++];
+        if (strcmp(arg, "--") == 0)
+            break;
+        if (!err_ok(go_parse_one(&self, arg))) {
+            *ret_why = self.why;
+            return ERR_SYNTAX;
+        }
+    }
+    *ret_rest = (struct strings){args.items + self.at, args.count - self.at};
+    *ret_help = self.help;
+    return OK;
+}
+
+struct strings flags_move_first(const struct flag_set *set, struct strings args,
+                                struct arena *arena)
+{
+    const char **items = ARENA_ARRAY(arena, const char *, args.count);
+    const char **rest = ARENA_ARRAY(arena, const char *, args.count);
+    unsigned count = 0, rest_count = 0, i = 0;
+    bool value_may_follow = false;
+    for (; i < args.count && strcmp(args.items[i], "--") != 0; i++) {
+        const char *arg = args.items[i];
+        bool flag = arg[0] == '-' && (go_find(set, go_name(arg)).set || go_is_help(go_name(arg)));
+        if (flag || value_may_follow)
+            items[count++] = arg;
+        else
+            rest[rest_count++] = arg;
+        value_may_follow = flag && !strchr(arg, '=');
+    }
+    for (unsigned r = 0; r < rest_count; r++)
+        items[count++] = rest[r];
+    for (; i < args.count; i++)
+        items[count++] = args.items[i];
+    return (struct strings){items, count};
 }

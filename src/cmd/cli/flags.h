@@ -80,6 +80,13 @@ MUST err flags_parse(struct flag_set *sets, unsigned set_count, struct strings a
 /* Index of the first argument that is neither a flag nor a flag's value; args.count: none. Flags
  * that no set knows are taken to have a value. */
 unsigned flags_first_argument(const struct flag_set *sets, unsigned set_count, struct strings args);
+/* The older syntax of Go's own package `flag`: "-name" and "--name" are the same, and the flags end
+ * at the first other argument. Fails: ERR_SYNTAX, *ret_why in that package's words. */
+MUST err flags_parse_go(struct flag_set *set, struct strings args, struct arena *arena,
+                        struct strings *ret_rest, bool *ret_help, const char **ret_why);
+/* For flags_parse_go: moves the flags before "--" to the front, each with the argument after it. */
+struct strings flags_move_first(const struct flag_set *set, struct strings args,
+                                struct arena *arena);
 /* The rows of a usage text, by name, with -h, --help for what among them; NULL: without. */
 void flags_print(FILE *to, const struct flag_set *sets, unsigned set_count, const char *what);
 

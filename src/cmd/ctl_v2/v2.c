@@ -122,7 +122,7 @@ static int run_one(struct v2 *self, const struct v2_command *command, struct str
     bool wants_help = false;
     const char *why = NULL;
     flag_set_init(&set, command->flags ? command->flags : none, options, self->arena);
-    if (!err_ok(v2_flags_parse(&set, v2_flags_first(&set, args, self->arena), self->arena, &rest,
+    if (!err_ok(flags_parse_go(&set, flags_move_first(&set, args, self->arena), self->arena, &rest,
                                &wants_help, &why))) {
         (void)printf("Incorrect Usage: %s\n\n", why);
         help(stdout, command);
@@ -222,7 +222,7 @@ int v2_main(struct arena *arena, struct strings args)
     const char *why = NULL;
     bool wants_help = false;
     flag_set_init(&set, flags, &options, arena);
-    if (!err_ok(v2_flags_parse(&set, args, arena, &rest, &wants_help, &why))) {
+    if (!err_ok(flags_parse_go(&set, args, arena, &rest, &wants_help, &why))) {
         (void)printf("Incorrect Usage. %s\n\n", why);
         usage(stdout);
         (void)fflush(stdout);

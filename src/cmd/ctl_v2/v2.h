@@ -50,14 +50,6 @@ int v2_main(struct arena *arena, struct strings args);
 /* "Error:  …" to stderr; returns the code. */
 int v2_error(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Flags as Go's flag package reads them: "-name" and "--name" are the same, they end at the first
- * argument that is none. Fails: ERR_SYNTAX, *ret_why in Go's words. */
-MUST err v2_flags_parse(struct flag_set *set, struct strings args, struct arena *arena,
-                        struct strings *ret_rest, bool *ret_help, const char **ret_why);
-/* The order in which a command's arguments are read: its flags first, wherever they stand before
- * "--", each with the argument behind it. */
-struct strings v2_flags_first(const struct flag_set *set, struct strings args, struct arena *arena);
-
 /* ---- requests --------------------------------------------------------------------------- */
 
 struct v2_request {
