@@ -74,6 +74,12 @@ void metric_observe_ns(struct metric *self, uint64_t ns)
     metric_observe_many_ns(self, ns, 1);
 }
 
+void metric_observe(struct metric *self, double value)
+{
+    double billionths = value > 0 ? value * 1e9 : 0;
+    metric_observe_ns(self, billionths < 0x1p64 ? (uint64_t)billionths : UINT64_MAX);
+}
+
 void metric_observe_many_ns(struct metric *self, uint64_t ns, uint64_t count)
 {
     if (count == 0)

@@ -43,6 +43,8 @@ static inline void metric_set(struct metric *self, int64_t n)
 }
 /* Histograms over seconds: the observation in nanoseconds. */
 void metric_observe_ns(struct metric *self, uint64_t ns);
+/* Histograms over another unit: the observation in that unit. */
+void metric_observe(struct metric *self, double value);
 /* Records `count` observations that took ns in total, each with an equal share. */
 void metric_observe_many_ns(struct metric *self, uint64_t ns, uint64_t count);
 /* The upper bound of a histogram's bucket, in seconds. */

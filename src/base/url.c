@@ -201,16 +201,6 @@ err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_
     return OK;
 }
 
-bool url_list_equal(const struct url_list *a, const struct url_list *b)
-{
-    if (a->count != b->count)
-        return false;
-    for (size_t i = 0; i < a->count; i++)
-        if (strcmp(a->items[i].text, b->items[i].text) != 0)
-            return false;
-    return true;
-}
-
 bool url_list_has(const struct url_list *self, const struct url *url)
 {
     for (size_t i = 0; i < self->count; i++)

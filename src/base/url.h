@@ -27,7 +27,6 @@ MUST err url_parse(struct arena *arena, struct bytes text, struct url *ret_url,
 /* A comma list, sorted by text as etcd sorts them, and without repeats. */
 MUST err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_list,
                         const char **ret_reason);
-bool url_list_equal(const struct url_list *a, const struct url_list *b);
 bool url_list_has(const struct url_list *self, const struct url *url);
 /* The texts joined by commas. */
 const char *url_list_join(struct arena *arena, const struct url_list *self);

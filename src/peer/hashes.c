@@ -206,8 +206,6 @@ bool peer_hashes_serve(struct peers *self, struct http_exchange *exchange, struc
         return false;
     if (!bytes_equal(http_exchange_method(exchange), BYTES_LIT("GET")))
         peer_serve_method_not_allowed(exchange, "GET");
-    else if (!self->handler.hash_asked)
-        peer_serve_text(self, exchange, 501, "not supported by this member yet");
     else if (peer_is_foreign(self, http_exchange_header(exchange, "X-Etcd-Cluster-ID"),
                              http_exchange_header(exchange, ORIGIN_HEADER)))
         peer_serve_text(self, exchange, 412, "cluster ID mismatch");

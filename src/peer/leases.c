@@ -378,10 +378,6 @@ bool peer_leases_serve(struct peers *self, struct http_exchange *exchange, struc
     bool internal = bytes_equal(path, BYTES_LIT("/leases/internal"));
     if (!internal && !bytes_equal(path, BYTES_LIT("/leases")))
         return false;
-    if (!self->handler.lease_asked) {
-        peer_serve_text(self, exchange, 501, "not supported by this member yet");
-        return true;
-    }
     struct lease_served parsed = {0};
     if (!bytes_equal(http_exchange_method(exchange), BYTES_LIT("POST")))
         peer_serve_text(self, exchange, 405, "Method Not Allowed");

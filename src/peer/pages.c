@@ -43,37 +43,10 @@ static void serve_version(struct peers *self, struct http_exchange *exchange)
     peer_serve_body(self, exchange, 200, JSON, bytes_of(text, (size_t)n));
 }
 
-/* Parts of the interface whose feature is still to come: refused by name. */
-static const struct {
-    const char *path;
-    const char *method;
-    bool prefix;
-} missing[] = {
-    {"/members/promote/", "POST", true},
-    {"/downgrade/enabled", "GET", false},
-};
-
-static bool serve_missing(struct peers *self, struct http_exchange *exchange, struct bytes path)
-{
-    for (size_t i = 0; i < sizeof(missing) / sizeof(missing[0]); i++) {
-        struct bytes known = bytes_str(missing[i].path);
-        if (!(missing[i].prefix ? bytes_has_prefix(path, known) : bytes_equal(path, known)))
-            continue;
-        if (!bytes_equal(http_exchange_method(exchange), bytes_str(missing[i].method)))
-            peer_serve_method_not_allowed(exchange, missing[i].method);
-        else
-            peer_serve_text(self, exchange, 501, "not supported by this member yet");
-        return true;
-    }
-    return false;
-}
-
 void peer_pages_serve(struct peers *self, struct http_exchange *exchange, struct bytes path)
 {
     bool members = bytes_equal(path, BYTES_LIT("/members"));
     bool version = bytes_equal(path, BYTES_LIT("/version"));
-    if (serve_missing(self, exchange, path))
-        return;
     if (self->examiner && peer_examiner_serve(self->examiner, exchange, path))
         return;
     if (!members && !version) {

@@ -149,9 +149,8 @@ struct peers_handler {
     void (*lease_answered)(void *ctx, uint64_t ask, err error,
                            const struct replica_lease_answer *answer);
     /* A peer asks to promote a member, or asks whether a downgrade is under way (which needs a read
-     * barrier). Answer with peers_question_reply. If these two and promotion_answered are NULL,
-     * such questions are refused. is_certified: the learner asks for itself, and has shown a peer
-     * certificate that was verified. */
+     * barrier). Answer with peers_question_reply. is_certified: the learner asks for itself, and
+     * has shown a peer certificate that was verified. */
     void (*promotion_asked)(void *ctx, uint64_t number, uint64_t member_id, struct bytes token,
                             bool is_certified);
     void (*read_asked)(void *ctx, uint64_t number);
@@ -161,7 +160,7 @@ struct peers_handler {
     /* As replica_promotion_answered. Called in the input stage only. */
     void (*promotion_answered)(void *ctx, uint64_t ask, err error);
     /* A member asks for the hash of a revision (0: the current one): peers_hash_reply answers,
-     * later. NULL: members are told that this one has none. */
+     * later. */
     void (*hash_asked)(void *ctx, uint64_t number, int64_t revision);
     /* The outcome of peers_ask_hash. *hash is valid during the call. May be called from
      * inside peers_ask_hash, if the request cannot begin. */

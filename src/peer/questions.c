@@ -243,10 +243,9 @@ bool peer_questions_serve(struct peers *self, const struct peer_conn *conn,
                           struct http_exchange *exchange, struct bytes path)
 {
     struct bytes promote = BYTES_LIT(PROMOTE_PATH);
-    bool handles = self->handler.promotion_asked && self->handler.read_asked;
-    if (handles && bytes_has_prefix(path, promote))
+    if (bytes_has_prefix(path, promote))
         serve_promotion(self, conn, exchange, bytes_skip(path, promote.len));
-    else if (handles && bytes_equal(path, BYTES_LIT("/downgrade/enabled")))
+    else if (bytes_equal(path, BYTES_LIT("/downgrade/enabled")))
         serve_downgrade(self, exchange);
     else
         return false;

@@ -134,7 +134,7 @@ void raft_hup(struct raft *self, enum raft_campaign kind)
                    self->config.id);
         return;
     }
-    raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " is starting a new election at term %" PRIu64,
+    raft_trace(self, RAFT_TRACE_NOTICE, "%" PRIx64 " is starting a new election at term %" PRIu64,
                self->config.id, self->term);
     campaign(self, kind);
 }

@@ -60,7 +60,13 @@ enum raft_read_mode {
     RAFT_READ_LEASE_BASED = 1, /* the leader trusts its lease; needs check_quorum and sane clocks */
 };
 
-enum raft_trace_level { RAFT_TRACE_DEBUG, RAFT_TRACE_INFO, RAFT_TRACE_WARN, RAFT_TRACE_ERROR };
+enum raft_trace_level {
+    RAFT_TRACE_DEBUG,
+    RAFT_TRACE_INFO,
+    RAFT_TRACE_NOTICE, /* an election begins, or the role changes: what an operator wants to see */
+    RAFT_TRACE_WARN,
+    RAFT_TRACE_ERROR,
+};
 
 struct raft_config {
     uint64_t id;               /* not RAFT_NONE, not a thread's */

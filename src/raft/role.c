@@ -56,7 +56,7 @@ void raft_become_follower(struct raft *self, uint64_t term, uint64_t leader)
     reset(self, term);
     self->leader = leader;
     self->role = RAFT_FOLLOWER;
-    raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " became follower at term %" PRIu64,
+    raft_trace(self, RAFT_TRACE_NOTICE, "%" PRIx64 " became follower at term %" PRIu64,
                self->config.id, self->term);
 }
 
@@ -67,7 +67,7 @@ void raft_become_pre_candidate(struct raft *self)
     raft_tracker_reset_ballots(&self->tracker);
     self->leader = RAFT_NONE;
     self->role = RAFT_PRE_CANDIDATE;
-    raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " became pre-candidate at term %" PRIu64,
+    raft_trace(self, RAFT_TRACE_NOTICE, "%" PRIx64 " became pre-candidate at term %" PRIu64,
                self->config.id, self->term);
 }
 
@@ -77,7 +77,7 @@ void raft_become_candidate(struct raft *self)
     reset(self, self->term + 1);
     self->vote = self->config.id;
     self->role = RAFT_CANDIDATE;
-    raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " became candidate at term %" PRIu64,
+    raft_trace(self, RAFT_TRACE_NOTICE, "%" PRIx64 " became candidate at term %" PRIu64,
                self->config.id, self->term);
 }
 
@@ -98,6 +98,6 @@ void raft_become_leader(struct raft *self)
     struct raft_entry empty = {.type = RAFT_ENTRY_NORMAL};
     bool appended = raft_append_own(self, &empty, 1);
     CHECK(appended);
-    raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " became leader at term %" PRIu64, self->config.id,
-               self->term);
+    raft_trace(self, RAFT_TRACE_NOTICE, "%" PRIx64 " became leader at term %" PRIu64,
+               self->config.id, self->term);
 }

@@ -9,8 +9,7 @@
 
 #include <stdlib.h>
 
-/* etcd's histograms here count milliseconds. metric_observe_ns counts seconds, so the values are
- * scaled. */
+/* etcd's histograms here count milliseconds. */
 static struct metric compaction_ms = {
     .name = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
     .help = "How long compactions took until all that they let go was marked.",
@@ -42,7 +41,7 @@ void applying_register_metrics(void)
 
 static void observe_ms(struct metric *metric, uint64_t took_ns)
 {
-    metric_observe_ns(metric, took_ns * (NS_PER_S / NS_PER_MS));
+    metric_observe(metric, (double)took_ns / NS_PER_MS);
 }
 
 static uint64_t clock_now_ns(const struct replica *self)
@@ -304,7 +303,7 @@ static void note_compaction(struct replica *self)
 {
     if (!self->sweep.compaction_begin_ms)
         return;
-    metric_observe_ns(&compaction_ms, (self->now_ms - self->sweep.compaction_begin_ms) * NS_PER_S);
+    metric_observe(&compaction_ms, (double)(self->now_ms - self->sweep.compaction_begin_ms));
     self->sweep.compaction_done_ms = self->now_ms;
     self->sweep.compaction_begin_ms = 0;
 }

@@ -391,7 +391,7 @@ void leases_applied(struct replica *self, const struct state_result *result)
     if (result->op.kind != STATE_LEASE_GRANT || result->lease_id == 0)
         return;
     self->leases.granted++;
-    metric_observe_ns(&ttl_total, (uint64_t)result->lease_ttl_s * NS_PER_S);
+    metric_observe(&ttl_total, (double)result->lease_ttl_s);
     if (self->leases.term == 0)
         return;
     self->leases.earned += self->leases.earned < LEASE_REVOKES_EARNED_MAX;

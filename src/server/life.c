@@ -31,8 +31,7 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 static void raft_trace(void *ctx, enum raft_trace_level said, const char *line)
 {
     (void)ctx;
-    bool news = said == RAFT_TRACE_WARN || strstr(line, " became ") ||
-                strstr(line, " is starting a new election");
+    bool news = said >= RAFT_TRACE_NOTICE;
     enum log_level level = said == RAFT_TRACE_ERROR ? LOG_ERROR : news ? LOG_INFO : LOG_DEBUG;
     if (log_enabled(level))
         log_line(level, "raft", __FILE__, __LINE__, line, NULL, 0);

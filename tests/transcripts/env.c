@@ -61,15 +61,17 @@ struct node *env_node(struct env *self, uint64_t id)
 
 static void trace(void *ctx, enum raft_trace_level level, const char *text)
 {
-    static const char *const names[] = {
-        [RAFT_TRACE_DEBUG] = "DEBUG",
-        [RAFT_TRACE_INFO] = "INFO",
-        [RAFT_TRACE_WARN] = "WARN",
-        [RAFT_TRACE_ERROR] = "ERROR",
+    static const struct {
+        enum env_level level;
+        const char *name;
+    } as[] = {
+        [RAFT_TRACE_DEBUG] = {ENV_DEBUG, "DEBUG"}, [RAFT_TRACE_INFO] = {ENV_INFO, "INFO"},
+        [RAFT_TRACE_NOTICE] = {ENV_INFO, "INFO"},  [RAFT_TRACE_WARN] = {ENV_WARN, "WARN"},
+        [RAFT_TRACE_ERROR] = {ENV_ERROR, "ERROR"},
     };
     struct env *self = ctx;
-    if ((int)level >= (int)self->level)
-        put_text(self->out, "%s %s\n", names[level], text);
+    if (as[level].level >= self->level)
+        put_text(self->out, "%s %s\n", as[level].name, text);
 }
 
 void env_add_node(struct env *self, struct raft_config config, const struct raft_snapshot *snapshot)
