@@ -208,6 +208,9 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
     tell_commit(self, &answer);
     raft_send(self, answer);
     if (granted && !pre) {
+        /* R1: one vote in a term. */
+        CHECK(m->term == self->term);
+        CHECK(self->vote == RAFT_NONE || self->vote == m->from || BUG(vote_twice));
         self->election_elapsed = 0;
         self->vote = m->from;
     }
@@ -227,6 +230,8 @@ static bool own_vote_is_in(const struct raft *self)
 err raft_recv_vote_answer(struct raft *self, const struct raft_message *m)
 {
     enum raft_role role = self->role;
+    /* R1: votes of different terms never add up. */
+    CHECK(role == RAFT_PRE_CANDIDATE || (role == RAFT_CANDIDATE && m->term == self->term));
     hear_commit(self, m);
     if (self->role != role)
         return OK;

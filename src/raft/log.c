@@ -3,6 +3,13 @@
 
 #include <stdlib.h>
 
+/* I1. */
+static void check_order(const struct raft_log *self)
+{
+    CHECK(self->applied <= self->applying && self->applying <= self->committed);
+    DCHECK(self->committed <= raft_log_last_index(self));
+}
+
 void raft_log_init(struct raft_log *self, const struct raft_storage *storage,
                    uint64_t applying_bytes_max)
 {
@@ -128,6 +135,7 @@ err raft_log_slice(struct raft_log *self, uint64_t lo, uint64_t hi, uint64_t max
             raft_blob_ref(entry->blob);
         }
     }
+    CHECK(count > 0 && self->scratch[count - 1].index == lo + count - 1);
     *ret_entries = self->scratch;
     *ret_count = count;
     return OK;
@@ -149,6 +157,7 @@ err raft_log_try_append(struct raft_log *self, uint64_t index, uint64_t term,
                         const struct raft_entry *entries, size_t count, uint64_t commit,
                         uint64_t *ret_last)
 {
+    CHECK(count == 0 || entries[0].index == index + 1); /* raft_step refuses other appends */
     if (!raft_log_matches(self, index, term))
         return ERR_NOT_FOUND;
     size_t fresh = log_first_new(self, entries, count);
@@ -159,6 +168,7 @@ err raft_log_try_append(struct raft_log *self, uint64_t index, uint64_t term,
     }
     uint64_t last = index + count;
     raft_log_commit_to(self, commit < last ? commit : last);
+    check_order(self);
     *ret_last = last;
     return OK;
 }
@@ -177,6 +187,7 @@ void raft_log_restore(struct raft_log *self, const struct raft_snapshot *snapsho
     CHECK(snapshot->index > self->committed);
     self->committed = snapshot->index;
     raft_unstable_restore(&self->unstable, snapshot);
+    check_order(self);
 }
 
 bool raft_log_has_unstable(const struct raft_log *self)
@@ -259,6 +270,7 @@ void raft_log_applied_to(struct raft_log *self, uint64_t index, uint64_t *ret_pa
     CHECK(index <= self->committed);
     uint64_t payload = 0;
     while (self->batch_count > 0 && self->batches[self->batch_head].last <= index) {
+        CHECK(self->applying_bytes >= self->batches[self->batch_head].bytes);
         self->applying_bytes -= self->batches[self->batch_head].bytes;
         payload += self->batches[self->batch_head].payload;
         self->batch_head++;
@@ -271,5 +283,7 @@ void raft_log_applied_to(struct raft_log *self, uint64_t index, uint64_t *ret_pa
     if (self->applying < self->applied)
         self->applying = self->applied;
     self->applying_paused = self->applying_bytes >= self->applying_bytes_max;
+    CHECK(self->batch_count > 0 || self->applying_bytes == 0);
+    check_order(self);
     *ret_payload = payload;
 }

@@ -11,7 +11,8 @@
  * PROBE: one append a heartbeat, until the member says where its log meets ours.
  * REPLICATE: appends follow one another, next runs ahead, bounded by the inflights.
  * SNAPSHOT: nothing is sent.
- * Invariant: match < next.
+ * Invariant: match < next, in PROBE and REPLICATE. A snapshot that stands in for a damaged entry
+ * may be older than match.
  * Thread: the core's.  Owns: the inflights' ring. */
 #pragma once
 

@@ -28,6 +28,7 @@ void raft_reduce_uncommitted(struct raft *self, uint64_t payload)
 
 bool raft_append_own(struct raft *self, struct raft_entry *entries, size_t count)
 {
+    CHECK(self->role == RAFT_LEADER); /* R3: one member makes the entries of a term */
     uint64_t last = raft_log_last_index(&self->log);
     for (size_t i = 0; i < count; i++) {
         entries[i].term = self->term;

@@ -4,6 +4,7 @@
  * under way. The member's messages to itself (its vote, its own acknowledgement) and the storage's
  * answer wait for raft_advance in synchronous mode. In asynchronous mode they are responses of
  * MsgStorageAppend. */
+#include "base/bug.h"
 #include "raft/raft_internal.h"
 
 static bool hard_state_changed(const struct raft *self)
@@ -192,6 +193,19 @@ static void describe(struct raft *self, struct raft_ready *ready)
                        ready->hard_state.vote != self->last_hard_state.vote;
 }
 
+/* Before anything is stored: a restart from this ready must not take back a vote or a commit. */
+static void check_ready(const struct raft *self, const struct raft_ready *ready)
+{
+    const struct raft_hard_state *now = &ready->hard_state, *last = &self->last_hard_state;
+    CHECK(now->term >= last->term && now->commit >= last->commit);
+    CHECK(now->term > last->term || last->vote == RAFT_NONE || now->vote == last->vote ||
+          BUG(vote_twice));
+    if (ready->entry_count == 0)
+        return;
+    CHECK(ready->entries[0].index > last->commit);
+    CHECK(ready->entries[ready->entry_count - 1].index == raft_log_last_index(&self->log));
+}
+
 static void accept(struct raft *self, const struct raft_ready *ready)
 {
     self->last_soft_state = ready->soft_state;
@@ -213,6 +227,7 @@ err raft_ready_take(struct raft *self, struct raft_ready *ret_ready)
     if (self->reads.round_due)
         raft_broadcast_heartbeat(self, !self->config.reads_ask_voters);
     describe(self, &ready);
+    check_ready(self, &ready);
     if (self->config.async_storage_writes) {
         send_to_append_thread(self, &ready);
         send_to_apply_thread(self, &ready);

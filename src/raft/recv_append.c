@@ -8,6 +8,8 @@
  * leader of the term would break R1, and is refused. */
 err raft_follow(struct raft *self, const struct raft_message *m)
 {
+    /* R2: a leader takes no entries. raft_step has settled the term. */
+    CHECK(self->role != RAFT_LEADER && m->term == self->term);
     if (self->role != RAFT_FOLLOWER) {
         /* Somebody won the election that we are campaigning in. */
         raft_become_follower(self, m->term, m->from);
@@ -33,6 +35,7 @@ static void reject_append(struct raft *self, const struct raft_message *m)
     uint64_t hint_term;
     raft_log_find_conflict(&self->log, m->index < last ? m->index : last, m->log_term, &hint,
                            &hint_term);
+    CHECK(hint <= m->index); /* or the leader would never get back to where the logs meet */
     raft_send(self, (struct raft_message){.type = RAFT_MSG_APP_RESP,
                                           .to = m->from,
                                           .index = m->index,
@@ -53,6 +56,7 @@ static bool may_wait(const struct raft *self, const struct raft_message *m, uint
  * commit (thesis 3.8). */
 static void accept_append(struct raft *self, const struct raft_message *m, uint64_t last)
 {
+    CHECK(self->log.committed <= last && last <= raft_log_last_index(&self->log));
     if (may_wait(self, m, last)) {
         self->acked.due = true;
         return;

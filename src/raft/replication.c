@@ -82,10 +82,12 @@ static bool send_renewal(struct raft *self, struct raft_progress *peer)
  * if nothing was sent. */
 bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool even_empty)
 {
+    CHECK(self->role == RAFT_LEADER);
     if (raft_progress_paused(peer) || (peer->no_room && raft_quorum_has_room(self, false)))
         return false;
     if (peer->renews)
         return send_renewal(self, peer);
+    CHECK(peer->match < peer->next); /* I2 */
     uint64_t before = peer->next - 1;
     uint64_t before_term;
     if ((before == 0 && self->first_entry_withheld) ||
@@ -95,6 +97,7 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
     const struct raft_entry *entries = NULL;
     size_t count = 0;
     uint64_t last = raft_log_last_index(&self->log);
+    CHECK(peer->match <= last); /* R2: our log still holds what the member has acknowledged */
     /* If the ring is full, send only an empty append. Its answer shows whether messages were
      * lost. */
     bool room = peer->state != RAFT_REPLICATE || !raft_inflights_full(&peer->inflights);
@@ -171,6 +174,7 @@ void raft_flush_appends(struct raft *self)
  * the newest one (thesis 6.4). */
 void raft_broadcast_heartbeat(struct raft *self, bool to_learners)
 {
+    CHECK(self->role == RAFT_LEADER);
     uint8_t raw[8];
     struct bytes context = BYTES_NONE;
     uint64_t position = raft_read_only_position(&self->reads);
@@ -202,6 +206,7 @@ void raft_broadcast_heartbeat(struct raft *self, bool to_learners)
  * (paper 5.4.2, figure 8). */
 bool raft_try_commit(struct raft *self)
 {
+    CHECK(self->role == RAFT_LEADER);
     uint64_t index = raft_tracker_committed(&self->tracker);
     if (index > raft_log_last_index(&self->log))
         return false;

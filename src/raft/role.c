@@ -83,7 +83,7 @@ void raft_become_candidate(struct raft *self)
 
 void raft_become_leader(struct raft *self)
 {
-    CHECK(self->role == RAFT_CANDIDATE);
+    CHECK(self->role == RAFT_CANDIDATE && self->vote == self->config.id);
     reset(self, self->term);
     self->leader = self->config.id;
     self->role = RAFT_LEADER;

@@ -8,6 +8,15 @@ void raft_unstable_init(struct raft_unstable *self, uint64_t offset)
     *self = (struct raft_unstable){.offset = offset, .offset_in_progress = offset};
 }
 
+/* U1 for the last entry, and U2. */
+static void check_shape(const struct raft_unstable *self)
+{
+    uint64_t end = raft_unstable_end(self);
+    CHECK(self->head + self->count <= self->cap);
+    CHECK(self->count == 0 || raft_unstable_at(self, end - 1)->index == end - 1);
+    CHECK(self->offset <= self->offset_in_progress && self->offset_in_progress <= end);
+}
+
 static void unstable_drop_snapshot(struct raft_unstable *self)
 {
     if (!self->has_snapshot)
@@ -20,6 +29,7 @@ static void unstable_drop_snapshot(struct raft_unstable *self)
 /* Keeps the first n entries. */
 static void unstable_truncate(struct raft_unstable *self, size_t n)
 {
+    CHECK(n <= self->count);
     raft_entries_unref(&self->entries[self->head + n], self->count - n);
     self->count = n;
 }
@@ -83,6 +93,7 @@ bool raft_unstable_stable_to(struct raft_unstable *self, uint64_t index, uint64_
         self->offset_in_progress = self->offset;
     if (self->count == 0)
         self->head = 0;
+    check_shape(self);
     return true;
 }
 
@@ -163,4 +174,5 @@ void raft_unstable_append(struct raft_unstable *self, const struct raft_entry *e
             entry->blob = raft_blob_copy(entries[i].data, &entry->data);
         DCHECK(entry->index == first + i);
     }
+    check_shape(self);
 }

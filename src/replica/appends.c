@@ -110,6 +110,8 @@ void appends_note_frame(struct replica *self)
     if (self->snapshots.installing || !appends_record_due(self, index) ||
         index > self->log.hard_state.commit)
         return;
+    /* The record lets entries go, so the store must hold them. */
+    CHECK(index <= self->applied_index);
     struct append *a = append_new(self, NULL, 0);
     a->snapshot_conf = self->flush.synced.conf;
     a->out.has_snapshot = true;
@@ -119,6 +121,7 @@ void appends_note_frame(struct replica *self)
     a->out.must_sync = true;
     self->appends.snapshot_recorded = index;
     uint64_t old = self->settings.release_log ? releasable(self, index) : 0;
+    CHECK(old <= index);
     if (BUG(log_released_early))
         old = self->applied_index;
     if (old > self->appends.released)
@@ -142,6 +145,7 @@ static void append_finish(struct replica *self, struct append *a)
                                        &self->sends.spent_cap, sizeof(struct raft_message *));
         self->sends.spent[self->sends.spent_count++] = m;
     }
+    CHECK(self->appends.count > 0 && self->appends.bytes >= a->bytes);
     self->appends.bytes -= a->bytes;
     self->appends.count--;
     free(a->responses);

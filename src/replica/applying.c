@@ -131,6 +131,7 @@ static err conf_change_apply(struct replica *self, const struct raft_conf_change
 /* Applies a ConfChange of one member. etcd never logs the joint form, so it is ignored. */
 static void conf_entry_apply(struct replica *self, const struct raft_entry *entry)
 {
+    CHECK(!self->applying.entry_begun);
     struct raft_conf_change change;
     self->applying.conf_applied = true;
     err e = raft_conf_change_decode(entry->type, entry->data, &change);
@@ -155,9 +156,22 @@ static void close_changes(struct replica *self)
     self->flush.next.open_seq = seq;
 }
 
+/* A frame will close this entry, so it must be whole. It has made one revision at most. */
+static void check_finished(const struct replica *self, const struct raft_entry *entry)
+{
+    const struct replica_flush *before = &self->flush.next;
+    const struct mvcc_store *store = state_store(self->state);
+    CHECK(!state_is_busy(self->state) && entry->index > before->index);
+    CHECK(mvcc_store_seq(store) >= before->open_seq);
+    CHECK(mvcc_store_revision(store) >= before->revision);
+    CHECK(mvcc_store_compact_revision(store) >= before->compact_revision);
+    DCHECK(mvcc_store_revision(store) - before->revision <= 1);
+}
+
 static void entry_finish(struct replica *self, const struct raft_entry *entry)
 {
     struct mvcc_store *store = state_store(self->state);
+    check_finished(self, entry);
     self->applied_index = entry->index;
     self->applied_term = entry->term;
     self->published.stale = true;
@@ -188,6 +202,9 @@ static void note_took(struct replica *self, const struct state_result *result)
 static void normal_entry_finish(struct replica *self, const struct raft_entry *entry)
 {
     const struct state_result *result = state_result_of(self->state);
+    /* Rule 2 of state.h. As in etcd, the write that crosses the quota fails but takes effect. */
+    DCHECK(err_ok(result->error) || err_is(result->error, ERR_NO_SPACE) ||
+           mvcc_store_revision(state_store(self->state)) == self->flush.next.revision);
     note_took(self, result);
     if (result->op.kind == STATE_COMPACTION && err_ok(result->error)) {
         self->sweep.more = true;
@@ -276,6 +293,8 @@ bool applying_run(struct replica *self)
     while (budget && may_apply(self)) {
         const struct raft_entry *entry = &self->applying.committed[self->applying.committed_at];
         CHECK(entry->index == self->applied_index + 1);
+        /* The store must never hold an entry that a crash could take from the log. */
+        CHECK(entry->index <= self->log.last || BUG(frame_ahead_of_log));
         if (entry->index > self->applying.prefetched)
             prefetch_keys(self);
         if (entry->index <= self->applying.skip_until) {
@@ -334,9 +353,12 @@ static unsigned slices_owed(const struct replica *self, uint64_t changes)
     return passes ? (unsigned)passes - 1 : 0;
 }
 
+/* A sweep ends in a frame. While an imported store is ahead of the log, that frame would name an
+ * older entry than the store holds, and the next start would apply the entries between again. */
 static bool may_sweep(const struct replica *self)
 {
-    return !state_is_busy(self->state) && !self->renewal.halted_ms;
+    return !state_is_busy(self->state) && !self->renewal.halted_ms &&
+           self->flush.next.index >= self->applying.skip_until;
 }
 
 void applying_sweep(struct replica *self)

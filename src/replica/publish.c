@@ -315,6 +315,7 @@ void publish_flush(struct replica *self)
     if (moved && due && !self->flush.pending) {
         if (self->flush.next.index > self->flush.asked.index)
             note_frame(self);
+        CHECK(self->flush.next.seq <= self->flush.next.open_seq);
         self->flush.asked = self->flush.next;
         self->flush.pending = true;
         self->flush.moved_ms = self->now_ms;
@@ -330,6 +331,7 @@ void publish_flush(struct replica *self)
 void replica_flush_done(struct replica *self, const struct replica_flushed *flushed,
                         uint64_t now_ms)
 {
+    CHECK(flushed->synced_seq <= flushed->written_seq);
     self->now_ms = self->flush.moved_ms = now_ms;
     self->flush.written_seq = flushed->written_seq;
     self->flush.written_index = flushed->written_index;

@@ -75,6 +75,7 @@ static uint8_t *plan(struct segment_writer *self, size_t n, uint64_t *ret_offset
 static void row_add(struct segment_writer *self, const struct mvcc_record *record, uint64_t offset)
 {
     struct segment *segment = self->segment;
+    CHECK(self->rows < rows_max(self->capacity) && offset % 8 == 0);
     uint32_t page = self->rows / SEGMENT_ROWS_PER_PAGE;
     if (!segment->pages[page]) {
         segment->pages[page] = calloc(1, SEGMENT_ROW_PAGE_BYTES);
@@ -104,6 +105,9 @@ bool segment_writer_record(struct segment_writer *self, const struct mvcc_record
 
 bool segment_writer_frame(struct segment_writer *self, const struct mvcc_frame *frame)
 {
+    /* scan_items takes a frame in another place for the end of the good bytes. */
+    DCHECK(!self->dense || frame->seq == self->next_seq - 1 ||
+           (self->rows == 0 && frame->seq < self->next_seq));
     uint64_t offset;
     uint8_t *p = plan(self, mvcc_frame_bytes(frame), &offset);
     if (!p)
@@ -121,6 +125,7 @@ struct bytes segment_writer_planned(const struct segment_writer *self)
 
 static void show(struct segment_writer *self, uint64_t end)
 {
+    CHECK(end <= self->capacity); /* invariant 4 of segment.h */
     PAUSE_HERE("rows publish");
     atomic_store_explicit(&self->segment->end, end, memory_order_relaxed);
     atomic_store_explicit(&self->segment->record_bytes, self->record_bytes, memory_order_relaxed);

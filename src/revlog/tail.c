@@ -244,6 +244,8 @@ static void drop_written(struct tail *self, unsigned steps, size_t keep_bytes)
     while (steps-- && first <= self->written &&
            self->total_bytes - self->first_bytes > keep_bytes) {
         const struct chunk *chunk = chunk_at(self, first / CHUNK_RECORDS);
+        CHECK(chunk != NULL); /* written gaps are dropped first */
+        DCHECK(chunk->records[first % CHUNK_RECORDS].seq == first);
         self->first_bytes += cost_of(&chunk->records[first % CHUNK_RECORDS]);
         first++;
     }
@@ -389,6 +391,8 @@ void tail_trim(struct tail *self, uint64_t written_seq)
         drop_written_gaps(self);
     }
     drop_written(self, TRIM_STEPS_MAX, self->limits.keep_bytes);
+    CHECK(tail_first(self) <= self->written + 1); /* the tail is the only copy of the others */
+    DCHECK(self->first_bytes <= self->written_bytes && self->written_bytes <= self->total_bytes);
 }
 
 bool tail_evict(struct tail *self, unsigned count)

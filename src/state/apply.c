@@ -50,6 +50,7 @@ uint64_t state_begin(struct state *self, struct bytes data)
 
 void state_place_entry(struct state *self, uint64_t index, uint64_t now_ms)
 {
+    CHECK(self->in_progress && !self->started);
     self->entry_index = index;
     self->entry_ms = now_ms;
 }
@@ -133,12 +134,14 @@ static err apply_put(struct state *self, const Etcdserverpb__PutRequest *request
     self->over_quota = state_is_over_quota(self, put_cost(request));
     if (request->prev_kv)
         result->op.seq = result->seq_min = mvcc_store_seq(self->store) + BUG(prev_kv_after_put);
+    int64_t before = mvcc_store_revision(self->store);
     mvcc_txn_begin(self->store);
     struct mvcc_change change;
     err e = mvcc_txn_put(self->store, &put, &change);
     int64_t revision = mvcc_txn_end(self->store);
     if (err_is(e, ERR_CORRUPT))
         return e;
+    CHECK(revision == before + err_ok(e)); /* rule 2 of state.h: a refused put has no effect */
     result->error = e;
     if (!err_ok(e))
         return OK;
@@ -321,6 +324,7 @@ err state_run(struct state *self, unsigned *budget, bool *ret_done)
         done = apply_v2(self, budget);
     else if (self->request)
         TRY(run_request(self, budget, &done));
+    DCHECK(*budget <= before);
     if (*budget == before && before > 0)
         (*budget)--;
     if (done)

@@ -181,6 +181,8 @@ static void fill(struct storage_store *self)
 static void publish(struct storage_store *self)
 {
     struct store_checkpoint *checkpoint = &self->checkpoint;
+    /* After a crash, no head may name a change that the segments have lost. */
+    CHECK(checkpoint->writer.greatest_seq <= self->synced_seq || BUG(checkpoint_ahead_of_log));
     char name[STORE_FILE_NAME_BYTES];
     store_checkpoint_name(checkpoint->info.seq, name);
     err e = io_sync(self->fs, checkpoint->file.file);

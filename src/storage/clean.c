@@ -220,6 +220,10 @@ static err output_publish(struct storage_store *self)
     struct store_clean *clean = &self->clean;
     struct segment *draft = clean->writer.segment;
     struct segment_name name = draft->name;
+    /* The name hides the inputs. So the result must be whole, and hold no change that a start
+     * would cut off. */
+    CHECK(clean->run.done && segment_writer_planned(&clean->writer).len == 0);
+    CHECK(name.last <= self->synced_seq);
     char seg[SEGMENT_NAME_BYTES], file[SEGMENT_NAME_BYTES];
     struct buf bytes AUTO(buf_done);
     buf_init(&bytes, 0);

@@ -118,6 +118,7 @@ static err planned_write(struct storage_store *self)
     struct bytes planned = segment_writer_planned(&self->writer);
     if (!planned.len)
         return OK;
+    CHECK(self->is_open && self->writer.next_seq > self->written_seq);
     char name[SEGMENT_NAME_BYTES];
     segment_name_print(&self->writer.segment->name, ".seg", name);
     uint64_t from_ns = store_now_ns(self);
@@ -151,7 +152,7 @@ void store_sync_now(struct storage_store *self)
 
 void store_frame_again(struct storage_store *self)
 {
-    if (!self->is_open || self->written_seq != self->frame.seq)
+    if (!self->is_open || self->writer.next_seq - 1 != self->frame.seq)
         return;
     struct mvcc_frame frame = self->frame;
     frame.synced = self->synced_seq;
@@ -162,7 +163,7 @@ void store_frame_again(struct storage_store *self)
 /* Makes the next segment: header and frame in it and synced, then its name. */
 static err open_next(struct storage_store *self, size_t room, const struct mvcc_frame *frame)
 {
-    CHECK(!self->is_open);
+    CHECK(!self->is_open && frame->seq <= self->written_seq);
     struct segment_name name = {self->written_seq + 1, SEGMENT_OPEN, 0};
     if (self->segment_count) {
         const struct segment *last = self->segments[self->segment_count - 1];
@@ -241,6 +242,8 @@ static err seal(struct storage_store *self)
     struct segment *open = self->writer.segment;
     struct segment_name name = open->name;
     name.last = self->writer.next_seq - 1;
+    CHECK(segment_writer_planned(&self->writer).len == 0);
+    CHECK(self->writer.rows == name.last - name.first + 1);
     char from[SEGMENT_NAME_BYTES], to[SEGMENT_NAME_BYTES], row[SEGMENT_NAME_BYTES];
     segment_name_print(&open->name, ".seg", from);
     segment_name_print(&name, ".seg", to);
@@ -331,6 +334,7 @@ static void plan_records(struct storage_store *self, size_t *ret_room)
            segment_writer_planned(&self->writer).len < store_slice_bytes(self)) {
         const struct mvcc_record *record = tail_find(self->tail, self->writer.next_seq);
         CHECK(record != NULL);
+        DCHECK(record->crc == mvcc_record_crc(record));
         if (!segment_writer_record(&self->writer, record)) {
             *ret_room = mvcc_record_bytes(record->blob.len);
             break;
@@ -344,6 +348,8 @@ static void plan_records(struct storage_store *self, size_t *ret_room)
 static err write_frame(struct storage_store *self)
 {
     struct mvcc_frame frame = self->want;
+    CHECK(frame.seq >= self->frame.seq);
+    DCHECK(frame.index >= self->frame.index);
     frame.synced = self->synced_seq;
     if (segment_writer_frame(&self->writer, &frame)) {
         TRY(planned_write(self));

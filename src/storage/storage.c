@@ -81,6 +81,8 @@ void storage_store_settle(struct storage_store *self, struct storage_store_reply
         const struct store_install *install = &full->installs[i];
         revlog_install(self->log, install->first, install->last, &install->segment, 1);
     }
+    /* A reader must find in the segments what leaves the tail (revlog.h). */
+    DCHECK(revlog_written_seq(self->log) >= full->status.written_seq);
     tail_trim(self->tail, full->status.written_seq);
     *ret_status = full->status;
     free(full->installs);
@@ -199,6 +201,9 @@ void storage_store_finish(struct storage_store *self)
     struct store_reply *reply = self->reply;
     if (!reply)
         return;
+    /* The core trims the tail and releases the log on the strength of these. */
+    CHECK(self->synced_seq <= self->frame.seq && self->frame.seq <= self->written_seq);
+    DCHECK(self->synced_index <= self->frame.index);
     self->reply = NULL;
     self->disk_full_told = self->disk_full;
     reply->status.written_seq = self->written_seq;

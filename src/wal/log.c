@@ -141,6 +141,7 @@ void wal_log_settle(struct wal_log *self, struct wal_log_reply *reply)
 {
     if (reply->kind == WAL_LOG_DONE) {
         const struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
+        CHECK(self->out_count > 0);
         self->out_count--;
         if (batch->end_offset)
             log_read_settle(self, batch);
@@ -245,6 +246,14 @@ static bool room_make(struct wal_log *self, uint64_t bytes)
     return true;
 }
 
+/* Before the write: no later start would accept a log with a gap. */
+static void check_entries(const struct wal_log *self, const struct wal_log_batch *batch)
+{
+    uint64_t first = batch->entries[0].index;
+    CHECK(first <= self->last_index + 1);
+    CHECK(batch->last_index == first + batch->entry_count - 1);
+}
+
 static void batch_plan(struct wal_log *self, struct wal_log_batch *batch)
 {
     struct wal_plan *plan = &self->plan;
@@ -264,6 +273,7 @@ static void batch_plan(struct wal_log *self, struct wal_log_batch *batch)
     if (batch->entry_count) {
         batch->last_index = batch->entries[batch->entry_count - 1].index;
         batch->last_term = batch->entries[batch->entry_count - 1].term;
+        check_entries(self, batch);
         self->last_index = batch->last_index;
     }
     batch->end_offset = plan->offset + plan->bytes;
@@ -276,6 +286,7 @@ static bool pieces_write(struct wal_log *self, const struct wal_plan_point *befo
 {
     size_t count;
     uint64_t bytes = self->plan.bytes;
+    DCHECK(log_files_fit(self, bytes)); /* a file that grows makes the sync slow */
     wal_plan_fill_page(&self->plan, self->file_bytes);
     struct iovec *pieces = wal_plan_pieces(&self->plan, &count);
     uint64_t from_ns = log_now_ns(self);
@@ -367,6 +378,7 @@ void wal_log_finish(struct wal_log *self)
     uint64_t sync_ns = self->snapshot_flies ? log_now_ns(self) : 0;
     if (self->sync_wanted && !BUG(log_not_synced))
         data_sync(self);
+    CHECK(self->plan.bytes == 0); /* no batch is reported while a part of it is only planned */
     uint64_t now_ns = log_now_ns(self);
     if (self->snapshot_flies) {
         metric_observe_ns(&snapshot_seconds, now_ns - self->write_ns);

@@ -117,6 +117,7 @@ err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max
         }
         ret_entries[count++] = entry;
     }
+    CHECK(count > 0 && ret_entries[count - 1].index == lo + count - 1);
     *ret_count = count;
     return OK;
 }

@@ -39,6 +39,7 @@ uint64_t wal_places_last_term(const struct wal_places *self)
 /* Forgets index and what follows it. */
 static void truncate_from(struct wal_places *self, uint64_t index)
 {
+    CHECK(index > self->base_index);
     self->count = (size_t)(index - self->base_index - 1);
     while (self->run_count && self->runs[self->run_count - 1].from >= index)
         self->run_count--;
@@ -125,6 +126,7 @@ err wal_places_term(const struct wal_places *self, uint64_t index, uint64_t *ret
         else
             hi = mid;
     }
+    CHECK(lo < self->run_count && self->runs[lo].from <= index);
     *ret_term = self->runs[lo].term;
     return OK;
 }

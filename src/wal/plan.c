@@ -115,6 +115,7 @@ static void put_record(struct wal_plan *self, enum wal_type type, struct bytes h
     put_own(self, head.data, head.len);
     put_lent(self, body);
     put_own(self, zeros, pad);
+    CHECK(self->bytes % 8 == 0); /* a frame's length never straddles two sectors */
     self->marked = false;
 }
 
