@@ -6,6 +6,7 @@
 #include "base/seed.h"
 #include "datadir/damage.h"
 #include "datadir/remedy.h"
+#include "server/assembly.h"
 #include "server/event_log.h"
 
 #include <stdlib.h>
@@ -116,49 +117,17 @@ static void core_has_stopped(void *ctx)
 
 /* ── Start ───────────────────────────────────────────────────────────────────────────────────── */
 
-static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
-                       struct raft_entry *ret_entries, size_t *ret_count)
-{
-    return wal_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
-}
-
-static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
-{
-    return wal_log_term(ctx, index, ret_term);
-}
-
-static uint64_t log_first_index(void *ctx)
-{
-    return wal_log_first_index(ctx);
-}
-
-static uint64_t log_first_within(void *ctx, uint64_t bytes)
-{
-    return wal_log_first_within(ctx, bytes);
-}
-
 static err make_replica(struct life *self)
 {
-    struct boot *boot = &self->boot;
     struct replica_config replica = self->config.settings->replica;
-    replica.member_id = boot->member_id;
-    replica.cluster_id = boot->cluster_id;
-    replica.boot = boot->initial;
     replica.clock_ns = clock_mono_ns;
     replica.seed = seed_new();
     replica.now_ms = io_loop_now_ms(self->config.loop);
     replica.front_count = self->config.front_count + 1; /* the last: other members' questions */
-    replica.state = boot->store.state;
-    replica.tail = boot->store.tail;
-    replica.log =
-        (struct replica_log){boot->log, log_entries, log_term, log_first_index, log_first_within};
-    replica.start = boot->start;
     replica.ids = self->config.ids;
     replica.epoch = &self->epoch;
     replica.trace = raft_trace;
-    TRY(replica_new(&replica, &self->replica));
-    boot_handed_on(boot);
-    return OK;
+    return assembly_make_replica(&self->boot, &replica, &self->replica);
 }
 
 static err open_peer_bridge(struct life *self)
@@ -257,40 +226,27 @@ err life_assemble(struct life *self, const char **ret_reason)
 
 void life_start(struct life *self, struct front_inbox *const *fronts)
 {
-    const struct life_settings *settings = self->config.settings;
-    const struct repair_config repair = {
-        .is_allowed = settings->replica.auto_repair,
-        .fs = self->config.fs,
-        .data_dir = settings->store.data_dir,
-        .store_dir = boot_store_dir(&self->boot, self->boot.store_index),
-        .has_lost_dead_bits = self->boot.store.recovery.marks_refused > 0,
-        .log_damaged = self->config.log_damaged,
-        .ctx = self->config.ctx};
-    const struct core_config core = {.loop = self->config.loop,
-                                     .replica = self->replica,
-                                     .log = self->boot.log,
-                                     .store = self->boot.store.storage,
-                                     .revlog = self->boot.store.recovery.log,
-                                     .pins = self->pins,
-                                     .fronts = fronts,
-                                     .front_count = self->config.front_count,
-                                     .send = core_send,
-                                     .send_snapshot = core_send_snapshot,
-                                     .installed = core_installed,
-                                     .probe_peers = core_probe_peers,
-                                     .ask_leader = core_ask_leader,
-                                     .ask_promotion = core_ask_promotion,
-                                     .promoted = core_promoted,
-                                     .member_replies = core_member_replies,
-                                     .members_changed = core_members_changed,
-                                     .view_changed = core_view_changed,
-                                     .notice = core_notice,
-                                     .scrub_interval_ms = settings->scrub_interval_ms,
-                                     .repair = repair,
-                                     .warning_apply_ns = settings->warning_apply_ns,
-                                     .stopped = core_has_stopped,
-                                     .fatal = storage_fatal,
-                                     .ctx = self};
+    struct core_config core =
+        assembly_core_config(&self->boot, self->config.settings, self->config.fs, self->replica);
+    core.loop = self->config.loop;
+    core.fronts = fronts;
+    core.front_count = self->config.front_count;
+    core.repair.log_damaged = self->config.log_damaged;
+    core.repair.ctx = self->config.ctx;
+    core.send = core_send;
+    core.send_snapshot = core_send_snapshot;
+    core.installed = core_installed;
+    core.probe_peers = core_probe_peers;
+    core.ask_leader = core_ask_leader;
+    core.ask_promotion = core_ask_promotion;
+    core.promoted = core_promoted;
+    core.member_replies = core_member_replies;
+    core.members_changed = core_members_changed;
+    core.view_changed = core_view_changed;
+    core.notice = core_notice;
+    core.stopped = core_has_stopped;
+    core.fatal = storage_fatal;
+    core.ctx = self;
     member_log_init(&self->changes, self->boot.member_id, self->boot.cluster_id,
                     state_members(self->boot.store.state));
     event_log_opened(&self->boot);

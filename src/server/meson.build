@@ -2,6 +2,7 @@ server_inc = declare_dependency(compile_args: '-I' + inc_root / 'server')
 server_deps = [api_dep, v2_dep, status_dep, datadir_dep]
 server_src = files(
   'acts.c',
+  'assembly.c',
   'auth_settings.c',
   'constant_metrics.c',
   'core.c',

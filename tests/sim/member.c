@@ -134,6 +134,7 @@ static void take_down(struct life *life, uint64_t now_ms, bool log_flies)
     epoch_done(&life->epoch);
     storage_store_free(store);
     core_free(life->core);
+    life_settings_done(&life->settings);
     config_done(&life->config);
     free(life);
 }
@@ -724,51 +725,14 @@ void member_report(struct node *self, uint64_t peer, bool up)
     member_wake(self);
 }
 
-/* ---- looking in --------------------------------------------------------------------------------
+/* ---- birth and death ---------------------------------------------------------------------------
  */
-
-struct watch_hub *member_hub(const struct node *self)
-{
-    return self->life->hub;
-}
-
-void member_hub_renew(struct node *self)
-{
-    const struct watch_hub_config config = {
-        .seed = 1 + self->life_number, .pins = self->life->pins, .ops = &watchers_ops};
-    watch_hub_free(self->life->hub);
-    self->life->hub = watch_hub_new(&config);
-}
-
-struct mvcc_pins *member_pins(const struct node *self)
-{
-    return self->life->pins;
-}
-
-uint64_t member_request_id(struct node *self)
-{
-    return request_ids_take(&self->life->ids, 1);
-}
-
-const struct replica_view *member_view_enter(struct node *self)
-{
-    epoch_enter(&self->life->epoch, self->life->slot);
-    return replica_view_get(self->life->replica);
-}
-
-void member_view_leave(struct node *self)
-{
-    epoch_leave(self->life->slot);
-}
 
 void member_disk_new(struct node *self)
 {
     struct disk_hooks hooks = {self, before_call, on_end};
     self->disk = disk_new(&hooks, prng_next(&self->sim->prng));
 }
-
-/* ---- birth and death ---------------------------------------------------------------------------
- */
 
 struct node *member_new(struct sim *sim, unsigned at)
 {

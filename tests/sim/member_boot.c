@@ -6,6 +6,7 @@
 #include "datadir/startup.h"
 #include "losses.h"
 #include "raft/borrowed.h"
+#include "server/assembly.h"
 #include "upkeep.h"
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
@@ -69,7 +70,8 @@ static void load_config(struct node *self, struct life *life)
         argv[argc++] = (char *)(uintptr_t)args[i];
     char *none[] = {NULL};
     const char *reason = "";
-    if (config_load(&life->config, argc, argv, none, &reason) != CONFIG_GO)
+    if (config_load(&life->config, argc, argv, none, &reason) != CONFIG_GO ||
+        !err_ok(life_settings_init(&life->settings, &life->config, &reason)))
         sim_fail(self->sim, "the settings are refused: %s", reason);
 }
 
@@ -180,97 +182,71 @@ static void raft_trace(void *ctx, enum raft_trace_level level, const char *line)
     sim_say(self->sim, "m%u raft %s", self->at, line);
 }
 
-static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
-                       struct raft_entry *ret_entries, size_t *ret_count)
+/* Replaces the settings that the seed decides. Compaction, scrub and repair are off, except in the
+ * runs of upkeep.c. */
+static void plan_settings(const struct node *self, struct life_settings *settings)
 {
-    return wal_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
-}
-
-static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
-{
-    return wal_log_term(ctx, index, ret_term);
-}
-
-static uint64_t log_first_index(void *ctx)
-{
-    return wal_log_first_index(ctx);
-}
-
-static uint64_t log_first_within(void *ctx, uint64_t bytes)
-{
-    return wal_log_first_within(ctx, bytes);
+    static const char *const urls[] = {"http://client"};
+    const struct sim *sim = self->sim;
+    struct replica_config *replica = &settings->replica;
+    replica->client_urls = (struct text_list){urls, 1};
+    replica->heartbeat_ms = sim->plan.heartbeat_ms;
+    replica->election_ticks = sim->plan.election_ticks;
+    replica->decline_without_leader = self->flags.declines;
+    replica->fast_failover = self->flags.fast_failover;
+    replica->snapshot_entries = self->flags.snapshot_entries;
+    replica->kept_entries = self->flags.kept_entries;
+    replica->release_log = sim->plan.release_log;
+    replica->strict_reconfig = sim->plan.strict_reconfig;
+    replica->log_cache_bytes_max = self->flags.log_cache_bytes;
+    replica->apply_ops_max = self->flags.apply_ops_max;
+    replica->message_bytes_max = self->flags.message_bytes;
+    replica->compaction = (struct replica_compaction){0};
+    replica->auto_repair = false;
+    settings->scrub_interval_ms = 0;
+    settings->warning_apply_ns = 0; /* it reads the real clock */
+    if (sim->upkeep)
+        upkeep_configure(self, settings);
 }
 
 static err make_replica(struct node *self, struct life *life)
 {
-    struct sim *sim = self->sim;
-    static const char *const urls[] = {"http://client"};
-    struct replica_config replica = {
-        .member_id = life->boot.member_id,
-        .cluster_id = life->boot.cluster_id,
-        .name = life->config.name,
-        .client_urls = {urls, 1},
-        .boot = life->boot.initial,
-        .server_version = {3, 7},
-        .heartbeat_ms = sim->plan.heartbeat_ms,
-        .election_ticks = sim->plan.election_ticks,
-        .pre_vote = self->flags.pre_vote,
-        .decline_without_leader = self->flags.declines,
-        .fast_failover = self->flags.fast_failover,
-        .snapshot_entries = self->flags.snapshot_entries,
-        .kept_entries = self->flags.kept_entries,
-        .release_log = sim->plan.release_log,
-        .learner_role = config_learner_role(&life->config),
-        .strict_reconfig = sim->plan.strict_reconfig,
-        .seed = prng_next(&sim->prng),
-        .now_ms = member_ms(self),
-        .front_count = 2, /* one for what members ask */
-        .log_cache_bytes_max = self->flags.log_cache_bytes,
-        .apply_ops_max = self->flags.apply_ops_max,
-        .message_bytes_max = self->flags.message_bytes,
-        .state = life->boot.store.state,
-        .tail = life->boot.store.tail,
-        .log = {life->boot.log, log_entries, log_term, log_first_index, log_first_within},
-        .start = life->boot.start,
-        .ids = &life->ids,
-        .epoch = &life->epoch,
-        .trace = sim->options.verbose ? raft_trace : NULL,
-        .trace_ctx = self};
+    struct replica_config replica = life->settings.replica;
+    replica.seed = prng_next(&self->sim->prng);
+    replica.now_ms = member_ms(self);
+    replica.front_count = 2; /* one for what members ask */
+    replica.ids = &life->ids;
+    replica.epoch = &life->epoch;
+    replica.trace = self->sim->options.verbose ? raft_trace : NULL;
+    replica.trace_ctx = self;
     if (losses_wants_vote(self))
         replica.learner_role = LEARNER_PROMOTE;
-    if (sim->upkeep)
-        upkeep_configure_replica(self, &replica);
-    TRY(replica_new(&replica, &life->replica));
-    boot_handed_on(&life->boot);
-    return OK;
+    return assembly_make_replica(&life->boot, &replica, &life->replica);
 }
 
 static void attach_core(struct node *self, struct life *life)
 {
-    struct core_config core = {.replica = life->replica,
-                               .log = life->boot.log,
-                               .store = life->boot.store.storage,
-                               .revlog = life->boot.store.recovery.log,
-                               .pins = mvcc_store_pins(life->boot.store.mvcc),
-                               .fronts = life->fronts,
-                               .front_count = 1,
-                               .send = core_send,
-                               .send_snapshot = core_send_snapshot,
-                               .installed = core_installed,
-                               .probe_peers = core_probe_peers,
-                               .ask_leader = core_ask_leader,
-                               .ask_promotion = core_ask_promotion,
-                               .promoted = core_promoted,
-                               .member_replies = core_member_replies,
-                               .members_changed = core_members_changed,
-                               .view_changed = core_view_changed,
-                               .notice = core_notice,
-                               .stopped = core_stopped,
-                               .fatal = core_fatal,
-                               .ctx = self};
+    struct core_config core =
+        assembly_core_config(&life->boot, &life->settings, disk_fs(self->disk), life->replica);
     life->fronts[0] = &life->front;
-    if (self->sim->upkeep)
-        upkeep_configure_core(self, &core);
+    core.fronts = life->fronts;
+    core.front_count = 1;
+    core.repair.wall_s = self->sim->upkeep ? upkeep_wall_s : NULL;
+    core.repair.ctx = self;
+    core.send = core_send;
+    core.send_snapshot = core_send_snapshot;
+    core.installed = core_installed;
+    core.probe_peers = core_probe_peers;
+    core.ask_leader = core_ask_leader;
+    core.ask_promotion = core_ask_promotion;
+    core.promoted = core_promoted;
+    core.member_replies = core_member_replies;
+    core.members_changed = core_members_changed;
+    core.view_changed = core_view_changed;
+    core.notice = core_notice;
+    core.stopped = core_stopped;
+    core.fatal = core_fatal;
+    core.ctx = self;
     core_attach(life->core, &core, member_ms(self));
     core_members_changed(self);
 }
@@ -283,6 +259,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
     if (!reopens)
         self->is_forced = self->has_force_flag;
     load_config(self, life);
+    plan_settings(self, &life->settings);
     epoch_init(&life->epoch);
     life->slot = epoch_register(&life->epoch);
     life->core = core_new(NULL);
@@ -290,7 +267,7 @@ err member_assemble(struct node *self, struct life *life, const char **ret_reaso
     mailbox_init(&life->front.batches, NULL, NULL);
     mailbox_init(&life->front.blobs, NULL, NULL);
     const struct join_wire join = {.ask = member_join_ask, .ctx = self};
-    struct boot_config boot = {.settings = store_settings_of(&life->config),
+    struct boot_config boot = {.settings = life->settings.store,
                                .fs = disk_fs(self->disk),
                                .epoch = &life->epoch,
                                .log_completions = core_log_completions(life->core),

@@ -4,6 +4,7 @@
 #include "datadir/boot.h"
 #include "datadir/join.h"
 #include "server/core.h"
+#include "server/life_settings.h"
 #include "server/snapshot_receiver.h"
 #include "server/snapshot_sender.h"
 #include "sim.h"
@@ -16,6 +17,7 @@ enum leave { LEAVE_NOT, LEAVE_POWER_OFF, LEAVE_KILLED, LEAVE_FATAL };
 
 struct life {
     struct config config;
+    struct life_settings settings;
     struct epoch epoch;
     struct epoch_slot *slot;
     struct boot boot;

@@ -2,11 +2,11 @@
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbrev=12'],
   input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
-  'member_boot.c', 'member_join.c', 'member_ask.c', 'forced.c', 'losses.c', 'upkeep.c', 'change.c',
+  'member_boot.c', 'member_join.c', 'member_ask.c', 'member_look.c', 'forced.c', 'losses.c', 'upkeep.c', 'change.c',
   'learners.c', 'roster.c', 'quorum.c',
   'network.c', 'failover.c', 'tls_links.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
-  'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'disk.c', 'disk_nodes.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
-  c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep])
+  'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
+  c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep, doubles_dep])
 
 # The ordinary run tries the same seeds at every commit, so that it cannot fail by chance.
 is_plain = get_option('b_sanitize') == 'none'

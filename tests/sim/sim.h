@@ -52,7 +52,7 @@
 
 #include "base/bytes.h"
 #include "base/prng.h"
-#include "disk.h"
+#include "doubles/disk.h"
 #include "model.h"
 #include "raft/types.h"
 #include "replica/replica.h"

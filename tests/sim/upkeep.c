@@ -227,32 +227,19 @@ void upkeep_opened(struct node *member, err outcome, const char *reason)
         expect_scrubbed(member);
 }
 
-void upkeep_configure_replica(const struct node *member, struct replica_config *replica)
+void upkeep_configure(const struct node *member, struct life_settings *settings)
 {
-    replica->auto_repair = true;
-    replica->compaction = member->sim->upkeep->compaction;
+    settings->replica.auto_repair = true;
+    settings->replica.compaction = member->sim->upkeep->compaction;
+    settings->scrub_interval_ms = member->sim->upkeep->scrub_interval_ms;
 }
 
 /* A member reads this clock just before it marks its store. */
-static uint64_t wall_s(void *ctx)
+uint64_t upkeep_wall_s(void *ctx)
 {
     struct node *member = ctx;
     strike(member, STEP_ASK);
     return UINT64_C(1700000000) + member->sim->now_us * 3600 / HOUR_US;
-}
-
-void upkeep_configure_core(struct node *member, struct core_config *core)
-{
-    struct boot *boot = &member->life->boot;
-    core->scrub_interval_ms = member->sim->upkeep->scrub_interval_ms;
-    core->repair =
-        (struct repair_config){.is_allowed = true,
-                               .fs = disk_fs(member->disk),
-                               .data_dir = member->life->config.data_dir,
-                               .store_dir = boot_store_dir(boot, boot->store_index),
-                               .has_lost_dead_bits = boot->store.recovery.marks_refused > 0,
-                               .wall_s = wall_s,
-                               .ctx = member};
 }
 
 /* ---- checks ---------------------------------------------------------------------------------- */

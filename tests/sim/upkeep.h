@@ -1,7 +1,7 @@
 /* The profiles `scrub` and `quota`: see upkeep.c. sim->upkeep must be set. */
 #pragma once
 
-#include "server/core.h"
+#include "server/life_settings.h"
 #include "sim.h"
 
 /* Sets sim->upkeep, which is one allocation. */
@@ -14,8 +14,9 @@ void upkeep_check_healed(struct sim *sim);
 
 /* A member's start, in order. */
 void upkeep_opened(struct node *member, err outcome, const char *reason);
-void upkeep_configure_replica(const struct node *member, struct replica_config *replica);
-void upkeep_configure_core(struct node *member, struct core_config *core);
+void upkeep_configure(const struct node *member, struct life_settings *settings);
+/* For repair_config; ctx is the member. */
+uint64_t upkeep_wall_s(void *ctx);
 
 /* Its core has a new view; has recorded a snapshot; cannot go on. */
 void upkeep_look(struct node *member);

@@ -5,7 +5,3 @@ foreach name : ['bulk', 'file', 'loop', 'resources']
 endforeach
 test('io-silence', executable('io_silence_test', 'silence_test.c',
   dependencies: [io_dep, cmocka_dep]), suite: ['unit', 'long-faults'], timeout: 120)
-
-# A disk that can lose its power, for the tests of stages.
-memory_disk_src = files('memory_disk.c')
-memory_disk_inc = include_directories('.')

@@ -1,10 +1,10 @@
 /* Starts on what may lie on a disk: each row of the table of starts (wal/start.h), and what a power
  * cut at any call leaves of an install. The received state is a file of a real etcd (3.4.23). */
-#include "../../sim/disk.h"
 #include "base/check.h"
 #include "datadir/import.h"
 #include "datadir/staged_store.h"
 #include "datadir/startup.h"
+#include "doubles/disk.h"
 #include "raft/codec.h"
 #include "wal/start.h"
 

@@ -2,8 +2,8 @@ test('server-config', executable('server_config_test', 'config_test.c',
   dependencies: [server_dep, cmocka_dep]), suite: 'unit')
 test('server-supervisor', executable('supervisor_test', 'supervisor_test.c',
   dependencies: [server_dep, cmocka_dep]), suite: 'unit')
-test('server-boot', executable('server_boot_test', 'boot_test.c', '../../sim/disk.c', '../../sim/disk_nodes.c',
-  dependencies: [server_dep, cmocka_dep]), suite: 'unit', timeout: 120,
+test('server-boot', executable('server_boot_test', 'boot_test.c',
+  dependencies: [server_dep, doubles_dep, cmocka_dep]), suite: 'unit', timeout: 120,
   args: [files('../../fuzz/corpus/bolt_file/etcd34_two')])
 test('server-join', executable('server_join_test', 'join_test.c',
   dependencies: [server_dep, cmocka_dep]), suite: 'unit')

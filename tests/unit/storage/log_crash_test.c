@@ -1,7 +1,7 @@
 /* The power goes before each call that changes the disk, in turn, with what the disk had not
  * synced lost or kept sector by sector. The next start finds a log with everything that was
  * vouched for, or, while it was being made, none; and goes on from there, to the next cut. */
-#include "memory_disk.h"
+#include "doubles/disk.h"
 #include "wal/log.h"
 
 #include <setjmp.h>
@@ -15,6 +15,7 @@
 #define DIR_PATH     "/member/wal"
 #define INDEX_MAX    512u
 #define SEEDS        6u
+#define KILL_ONE_IN  4u /* of the cuts: only the process ends, and what is unsynced stays so */
 
 /* What was promised: the entries' terms by index, and how far. */
 struct promise {
@@ -26,8 +27,8 @@ struct promise {
 };
 
 struct life {
-    struct memory_disk *disk;
-    struct io_fs fs;
+    struct disk *disk;
+    uint64_t calls_left, cut_seed;
     struct mailbox completions;
     struct wal_log_config config;
     struct wal_log *log;
@@ -35,7 +36,7 @@ struct life {
     uint64_t commit;        /* the highest one submitted */
     struct promise promise; /* vouched for by completions */
     struct promise at_cut;
-    struct memory_disk *left;
+    struct disk *left; /* by the cut; the life goes on as if there had been none */
 };
 
 static const uint8_t metadata[] = {0x08, 0x05, 0x10, 0x06};
@@ -45,11 +46,26 @@ static void on_fatal(void *ctx, const char *what, const char *file, err e)
     fail_msg("%s: %s", what, err_text(e));
 }
 
-static void on_cut(void *ctx, struct memory_disk *left)
+static enum disk_fault before_call(void *ctx, const char *call, const char *name, bool is_sync)
 {
     struct life *life = ctx;
-    life->at_cut = life->promise;
-    life->left = left;
+    if (life->calls_left-- == 0) {
+        const struct disk_hooks hooks = {.ctx = life, .before = before_call};
+        bool power_off = life->cut_seed % KILL_ONE_IN != 0;
+        life->at_cut = life->promise;
+        life->left = disk_copy_after(life->disk, &hooks, life->cut_seed, power_off);
+    }
+    return DISK_FINE;
+}
+
+/* With a durable directory for the log's. */
+static struct disk *disk_make(struct life *life)
+{
+    struct disk *disk = disk_new(&(struct disk_hooks){.ctx = life, .before = before_call}, 0);
+    life->calls_left = UINT64_MAX;
+    assert_ok(io_mkdir(disk_fs(disk), IO_CWD, "member", 0700));
+    assert_ok(io_sync_dir(disk_fs(disk), IO_CWD));
+    return disk;
 }
 
 /* Entry (index, term) has these bytes. */
@@ -60,14 +76,13 @@ static size_t data_of(uint64_t index, uint64_t term, uint8_t data[400])
     return len;
 }
 
-static void life_init(struct life *life, struct memory_disk *disk)
+static void life_init(struct life *life, struct disk *disk)
 {
     life->disk = disk;
     life->left = NULL;
     life->log = NULL;
-    life->fs = memory_disk_fs(disk);
     mailbox_init(&life->completions, NULL, NULL);
-    life->config = (struct wal_log_config){.fs = &life->fs,
+    life->config = (struct wal_log_config){.fs = disk_fs(disk),
                                            .dir = DIR_PATH,
                                            .segment_bytes = 4096,
                                            .batch_bytes_max = 2000,
@@ -203,14 +218,15 @@ static void create(struct life *life)
 }
 
 /* One life on a disk, cut before its call number `calls`. False: it did not last so long. */
-static bool life_cut(struct life *life, struct memory_disk *disk, uint64_t calls, uint64_t seed)
+static bool life_cut(struct life *life, struct disk *disk, uint64_t calls, uint64_t seed)
 {
     struct prng prng;
     bool exists;
     prng_init(&prng, seed);
     life_init(life, disk);
-    memory_disk_cut_at(disk, calls, seed * 7919 + calls, on_cut, life);
-    assert_ok(wal_log_exists(&life->fs, DIR_PATH, &exists));
+    life->calls_left = calls;
+    life->cut_seed = seed * 7919 + calls;
+    assert_ok(wal_log_exists(disk_fs(disk), DIR_PATH, &exists));
     assert_true(exists || !life->promise.created);
     if (!exists) {
         life->promise = (struct promise){0};
@@ -225,7 +241,7 @@ static bool life_cut(struct life *life, struct memory_disk *disk, uint64_t calls
     wal_log_free(life->log);
     life->log = NULL;
     bool lasted = life->left != NULL;
-    memory_disk_free(disk);
+    disk_free(disk);
     return lasted;
 }
 
@@ -237,17 +253,15 @@ static void a_power_cut_at_each_call_loses_nothing_that_was_promised(void **stat
         bool lasted = true;
         for (uint64_t calls = 0; lasted; calls++) {
             life = (struct life){0};
-            struct memory_disk *disk = memory_disk_new();
-            memory_disk_mkdir(disk, "member");
-            lasted = life_cut(&life, disk, calls, seed);
+            lasted = life_cut(&life, disk_make(&life), calls, seed);
             /* Three more lives on what is left, each cut a little later than the one before. */
             for (unsigned i = 0; i < 3 && life.left; i++) {
-                struct memory_disk *left = life.left;
+                struct disk *left = life.left;
                 life.promise = life.at_cut;
                 (void)life_cut(&life, left, calls % 23 + i * 11, seed + i);
                 lives++;
             }
-            memory_disk_free(life.left);
+            disk_free(life.left);
             lives++;
         }
     }

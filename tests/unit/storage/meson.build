@@ -17,8 +17,8 @@ foreach name : [
   test('stage_' + name, exe, timeout: 120,
     suite: name == 'store_race_test' ? ['unit', 'threads'] : ['unit'])
 endforeach
-test('log-crash', executable('log_crash_test', 'log_crash_test.c', memory_disk_src,
-  include_directories: memory_disk_inc, dependencies: [storage_dep, doubles_dep, cmocka_dep]), suite: 'unit')
+test('log-crash', executable('log_crash_test', 'log_crash_test.c',
+  dependencies: [storage_dep, doubles_dep, cmocka_dep]), suite: 'unit')
 test('storage store_build', executable('storage_store_build_test', 'store_build_test.c',
   dependencies: [storage_dep, doubles_dep, cmocka_dep]), suite: 'unit',
   args: meson.project_source_root() / 'tests/fuzz/corpus/bolt_file/etcd34_two')

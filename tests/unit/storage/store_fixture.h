@@ -1,4 +1,4 @@
-/* A store on real files, with a model beside it that knows what must be there.
+/* A store, on real files or a simulated disk, with a model beside it that knows what must be there.
  *
  * The model: every change that was ever made, which of them are dead at the floor, the frames that
  * were flushed. Its own source of checkpoints hands out one head a key. */
@@ -238,15 +238,15 @@ static inline void fixture_dir_empty(const char *path)
     closedir(dir);
 }
 
-static inline void fixture_init(struct fixture *self, uint64_t segment_bytes)
+static inline void fixture_init_at(struct fixture *self, const struct io_fs *fs, const char *dir,
+                                   uint64_t segment_bytes)
 {
     memset(self, 0, sizeof(*self));
-    (void)snprintf(self->dir, sizeof(self->dir), "/tmp/store-test-%d-XXXXXX", getpid());
-    CHECK(mkdtemp(self->dir));
+    (void)snprintf(self->dir, sizeof(self->dir), "%s", dir);
     prng_init(&self->model.prng, 99);
     self->source = (struct checkpoint_source){self, source_begin, source_fill};
     self->config = (struct storage_store_config){
-        .fs = &io_fs_real,
+        .fs = fs,
         .dir = self->dir,
         .owner = {7, 8},
         .epoch = &self->epoch,
@@ -256,6 +256,14 @@ static inline void fixture_init(struct fixture *self, uint64_t segment_bytes)
         .checkpoint_bytes = (uint64_t)1 << 40,
         .fatal = fixture_fatal,
     };
+}
+
+/* In a new real directory, which fixture_done removes. */
+static inline void fixture_init(struct fixture *self, uint64_t segment_bytes)
+{
+    char dir[] = "/tmp/store-test-XXXXXX";
+    CHECK(mkdtemp(dir));
+    fixture_init_at(self, &io_fs_real, dir, segment_bytes);
 }
 
 static inline err fixture_try_open(struct fixture *self, struct revlog_fault *fault)
@@ -375,12 +383,18 @@ static inline void fixture_assert_rebuild(struct fixture *self)
 static inline unsigned fixture_file_count(const struct fixture *self, const char *suffix)
 {
     unsigned count = 0;
-    DIR *dir = opendir(self->dir);
-    for (struct dirent *entry; (entry = readdir(dir));) {
-        size_t len = strlen(entry->d_name), n = strlen(suffix);
-        count += len > n && strcmp(entry->d_name + len - n, suffix) == 0;
+    const struct io_fs *fs = self->config.fs;
+    struct io_names names;
+    int dir;
+    CHECK(err_ok(io_open(fs, IO_CWD, self->dir, IO_READ | IO_DIRECTORY, 0, &dir)));
+    CHECK(err_ok(io_list(fs, dir, &names)));
+    io_close(fs, dir);
+    for (size_t i = 0; i < names.count; i++) {
+        const char *name = names.names[i].text;
+        size_t len = strlen(name), n = strlen(suffix);
+        count += len > n && strcmp(name + len - n, suffix) == 0;
     }
-    closedir(dir);
+    io_names_done(&names);
     return count;
 }
 

@@ -1,0 +1,58 @@
+#include "server/assembly.h"
+
+static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+                       struct raft_entry *ret_entries, size_t *ret_count)
+{
+    return wal_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+}
+
+static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)
+{
+    return wal_log_term(ctx, index, ret_term);
+}
+
+static uint64_t log_first_index(void *ctx)
+{
+    return wal_log_first_index(ctx);
+}
+
+static uint64_t log_first_within(void *ctx, uint64_t bytes)
+{
+    return wal_log_first_within(ctx, bytes);
+}
+
+err assembly_make_replica(struct boot *boot, const struct replica_config *config,
+                          struct replica **ret_replica)
+{
+    struct replica_config replica = *config;
+    replica.member_id = boot->member_id;
+    replica.cluster_id = boot->cluster_id;
+    replica.boot = boot->initial;
+    replica.state = boot->store.state;
+    replica.tail = boot->store.tail;
+    replica.log =
+        (struct replica_log){boot->log, log_entries, log_term, log_first_index, log_first_within};
+    replica.start = boot->start;
+    TRY(replica_new(&replica, ret_replica));
+    boot_handed_on(boot);
+    return OK;
+}
+
+struct core_config assembly_core_config(struct boot *boot, const struct life_settings *settings,
+                                        const struct io_fs *fs, struct replica *replica)
+{
+    const struct repair_config repair = {.is_allowed = settings->replica.auto_repair,
+                                         .fs = fs,
+                                         .data_dir = settings->store.data_dir,
+                                         .store_dir = boot_store_dir(boot, boot->store_index),
+                                         .has_lost_dead_bits =
+                                             boot->store.recovery.marks_refused > 0};
+    return (struct core_config){.replica = replica,
+                                .log = boot->log,
+                                .store = boot->store.storage,
+                                .revlog = boot->store.recovery.log,
+                                .pins = mvcc_store_pins(boot->store.mvcc),
+                                .scrub_interval_ms = settings->scrub_interval_ms,
+                                .repair = repair,
+                                .warning_apply_ns = settings->warning_apply_ns};
+}

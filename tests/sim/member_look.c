@@ -1,0 +1,36 @@
+/* What clients and checkers see of a running member. */
+#include "member_internal.h"
+
+struct watch_hub *member_hub(const struct node *self)
+{
+    return self->life->hub;
+}
+
+void member_hub_renew(struct node *self)
+{
+    const struct watch_hub_config config = {
+        .seed = 1 + self->life_number, .pins = self->life->pins, .ops = &watchers_ops};
+    watch_hub_free(self->life->hub);
+    self->life->hub = watch_hub_new(&config);
+}
+
+struct mvcc_pins *member_pins(const struct node *self)
+{
+    return self->life->pins;
+}
+
+uint64_t member_request_id(struct node *self)
+{
+    return request_ids_take(&self->life->ids, 1);
+}
+
+const struct replica_view *member_view_enter(struct node *self)
+{
+    epoch_enter(&self->life->epoch, self->life->slot);
+    return replica_view_get(self->life->replica);
+}
+
+void member_view_leave(struct node *self)
+{
+    epoch_leave(self->life->slot);
+}
