@@ -3,12 +3,6 @@
 
 #define SECOND_MS UINT64_C(1000)
 
-static void boot_all(struct world *w)
-{
-    for (unsigned i = 0; i < w->count; i++)
-        world_boot(w, i);
-}
-
 static const struct mvcc_view *view_of(struct node *n)
 {
     return replica_view_get(n->replica)->mvcc;
@@ -31,7 +25,7 @@ static void a_period_is_kept(void **ctx)
     struct world w;
     world_begin(&w, 3, 31);
     w.compaction.period_ms = 20 * SECOND_MS;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     int64_t begin = view_of(leader)->revision;
     write_for(&w, leader, 17);
@@ -53,7 +47,7 @@ static void the_next_leader_goes_on(void **ctx)
     struct world w;
     world_begin(&w, 3, 32);
     w.compaction.period_ms = 20 * SECOND_MS;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     write_for(&w, leader, 16);
     world_kill(&w, leader->at);
@@ -70,7 +64,7 @@ static void a_number_of_revisions_is_kept(void **ctx)
     struct world w;
     world_begin(&w, 1, 33);
     w.compaction.revisions = 10;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     write_for(&w, n, 30);
     int64_t revision = view_of(n)->revision;

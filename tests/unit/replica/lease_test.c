@@ -8,12 +8,6 @@
 /* Ticks, disk and network of the world. */
 #define SLACK_MS 60
 
-static void boot_all(struct world *w)
-{
-    for (unsigned i = 0; i < w->count; i++)
-        world_boot(w, i);
-}
-
 static void grant_with_key(struct world *w, struct node *n, int64_t id, int64_t ttl_s,
                            const char *key)
 {
@@ -51,7 +45,7 @@ static void a_lease_ends_at_its_time(void **ctx)
     for (unsigned count = 1; count <= 3; count += 2) {
         struct world w;
         world_begin(&w, count, 11);
-        boot_all(&w);
+        world_boot_all(&w);
         struct node *leader = world_lead(&w);
         uint64_t begin = w.now_ms;
         grant_with_key(&w, leader, 5, 2, "k");
@@ -68,7 +62,7 @@ static void keeping_alive_gives_the_full_time(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 12);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     struct node *follower = other_than(&w, leader);
     grant_with_key(&w, follower, 5, 2, "k");
@@ -95,7 +89,7 @@ static void a_new_leader_gives_the_full_time_again(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 13);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     grant_with_key(&w, old, 5, 2, "k");
     world_run(&w, 1900);
@@ -115,7 +109,7 @@ static void a_new_leader_adds_as_much_to_what_it_applies_late(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 27);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     world_run(&w, 1000); /* what a new leader proposes by itself is through */
     uint64_t before = node_applied(old);
@@ -148,7 +142,7 @@ static void a_leader_that_is_cut_off_keeps_nothing_alive_for_long(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 28);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     grant_with_key(&w, old, 5, 2, "k");
     assert_int_equal(world_await(&w, node_ask(old, LEASE_KEEP_ALIVE, 5), 500)->lease.ttl_s, 2);
@@ -171,7 +165,7 @@ static void a_restarted_member_still_knows_its_leases(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 14);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     grant_with_key(&w, n, 5, 3, "k");
     world_run(&w, 500); /* flushed */
@@ -190,7 +184,7 @@ static void a_paused_leader_ends_nothing(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 15);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     grant_with_key(&w, old, 5, 2, "k");
     old->frozen = true;
@@ -217,7 +211,7 @@ static void a_leader_that_is_cut_off_ends_nothing(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 16);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     grant_with_key(&w, old, 5, 2, "k");
     old->cut = true;
@@ -240,7 +234,7 @@ static void a_question_is_not_left_with_a_paused_leader(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 24);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     struct node *follower = other_than(&w, old);
     grant_with_key(&w, follower, 5, 2, "k");
@@ -259,7 +253,7 @@ static void unknown_leases_are_named_so_everywhere(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 17);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     for (unsigned i = 0; i < 3; i++) {
         const struct answer *a = world_await(&w, node_ask(&w.nodes[i], LEASE_KEEP_ALIVE, 9), 500);
@@ -280,7 +274,7 @@ static void without_a_leader_the_question_ends(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 18);
-    boot_all(&w);
+    world_boot_all(&w);
     (void)world_lead(&w);
     world_kill(&w, 0);
     world_kill(&w, 1);
@@ -296,7 +290,7 @@ static void the_leader_lists_the_soonest_first(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 19);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     static const int64_t ttls[] = {50, 20, 40, 30};
     for (int64_t id = 0; id < 4; id++)
@@ -314,7 +308,7 @@ static void many_that_end_at_once_hold_nobody_up(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 20);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     enum { COUNT = 3000 };
     uint64_t last = 0;
@@ -345,7 +339,7 @@ static void a_flood_of_ends_gathers_pace(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 23);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     enum { COUNT = 10000 };
     uint64_t last = 0;
@@ -372,7 +366,7 @@ static void a_new_leader_knows_what_remained(void **ctx)
     struct world w;
     world_begin(&w, 3, 21);
     w.lease_checkpoints = true;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     uint64_t begin = w.now_ms;
     grant_with_key(&w, old, 5, 500, "k");
@@ -410,7 +404,7 @@ static void a_renewal_outlives_the_leader_that_answered(void **ctx)
     struct world w;
     world_begin(&w, 3, 25);
     w.lease_checkpoints = true;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     grant_with_key(&w, old, 5, 500, "k");
     world_run(&w, 400000); /* noted: at most 200 s remain */
@@ -428,7 +422,7 @@ static void a_new_leader_takes_up_many_at_once(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 22);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     enum { COUNT = 20000 };
     uint64_t last = 0;

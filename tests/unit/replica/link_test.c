@@ -7,12 +7,6 @@
 #define HEARTBEAT_MS 500
 #define ELECTION_MS  (HEARTBEAT_MS * WORLD_ELECTION)
 
-static void boot_all(struct world *w)
-{
-    for (unsigned i = 0; i < w->count; i++)
-        world_boot(w, i);
-}
-
 static struct node *other_than(struct world *w, const struct node *n)
 {
     return &w->nodes[(n->at + 1) % 3];
@@ -23,7 +17,7 @@ static void begin_slow(struct world *w, unsigned way_ms, uint64_t seed)
     world_begin(w, 3, seed);
     w->heartbeat_ms = HEARTBEAT_MS;
     w->way_ms = way_ms;
-    boot_all(w);
+    world_boot_all(w);
 }
 
 static void reads_take_as_long_as_the_way(void **ctx)
@@ -110,7 +104,7 @@ static void what_came_while_the_leader_stood_still_stays_undone(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 11);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w), *asked = other_than(&w, leader);
     world_kill(&w, other_than(&w, asked)->at);
     world_run(&w, 1000);
@@ -136,7 +130,7 @@ static void what_came_in_a_handover_is_carried_out(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 10);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     struct node *asked = other_than(&w, old), *heir = other_than(&w, asked);
     heir->cut = true;

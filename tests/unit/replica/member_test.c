@@ -1,20 +1,15 @@
 /* One member, three members: what is answered, when, and with what. */
 #include "world.h"
+#include "world_disk.h"
 
 #include <stdio.h>
-
-static void boot_all(struct world *w)
-{
-    for (unsigned i = 0; i < w->count; i++)
-        world_boot(w, i);
-}
 
 static void a_lone_member_leads_at_once_and_serves(void **ctx)
 {
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 1);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     assert_true(w.now_ms < 1000 + 50); /* no election timeout is waited for */
     const struct answer *a = world_await(&w, node_put(n, "a", "1"), 100);
@@ -36,7 +31,7 @@ static void a_lone_member_is_ready_before_its_first_tick(void **ctx)
     struct world w;
     world_begin(&w, 1, 1);
     w.heartbeat_ms = 100;
-    boot_all(&w);
+    world_boot_all(&w);
     world_run(&w, 50);
     assert_true(replica_view_is_ready(replica_view_get(w.nodes[0].replica), w.now_ms));
     world_end(&w);
@@ -49,7 +44,7 @@ static void time_that_a_member_stands_still_does_not_strand_it(void **ctx)
     const uint64_t election_ms = WORLD_ELECTION * WORLD_TICK_MS;
     struct world w;
     world_begin(&w, 3, 1);
-    boot_all(&w);
+    world_boot_all(&w);
     world_lead(&w);
     world_run(&w, 1000);
     struct node *n = &w.nodes[0];
@@ -72,7 +67,7 @@ static void members_publish_themselves_and_the_leader_sets_the_version(void **ct
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 2);
-    boot_all(&w);
+    world_boot_all(&w);
     (void)world_lead(&w);
     world_run(&w, 1000);
     for (unsigned i = 0; i < 3; i++) {
@@ -96,7 +91,7 @@ static void any_member_takes_writes_and_reads(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 3);
-    boot_all(&w);
+    world_boot_all(&w);
     (void)world_lead(&w);
     for (unsigned i = 0; i < 3; i++) {
         char text[8];
@@ -119,7 +114,7 @@ static void what_was_acknowledged_is_there_after_all_were_killed(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 4);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     for (int i = 0; i < 200; i++) {
         char text[8];
@@ -128,7 +123,7 @@ static void what_was_acknowledged_is_there_after_all_were_killed(void **ctx)
     }
     for (unsigned i = 0; i < 3; i++)
         world_kill(&w, i);
-    boot_all(&w);
+    world_boot_all(&w);
     n = world_lead(&w);
     assert_int_equal(world_await(&w, node_read(n), 500)->result.error.code, 0);
     for (int i = 0; i < 200; i++) {
@@ -148,7 +143,7 @@ static void a_new_leader_answers_no_read_before_its_first_commit(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 5);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     assert_int_equal(world_await(&w, node_put(old, "a", "1"), 500)->result.error.code, 0);
     world_kill(&w, old->at);
@@ -175,7 +170,7 @@ static void a_leader_that_was_cut_off_answers_nothing_stale(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 6);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     assert_int_equal(world_await(&w, node_put(old, "a", "1"), 500)->result.error.code, 0);
     old->cut = true;
@@ -203,7 +198,7 @@ static void a_leader_that_was_stopped_for_a_while_answers_nothing_stale(void **c
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 7);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *old = world_lead(&w);
     assert_int_equal(world_await(&w, node_put(old, "a", "1"), 500)->result.error.code, 0);
     old->frozen = true;
@@ -245,7 +240,7 @@ static void a_proposal_that_a_dead_majority_swallows_names_the_cause(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 9);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     world_run(&w, 1000);
     for (unsigned i = 0; i < 3; i++) {
@@ -263,7 +258,7 @@ static void a_write_reads_back_after_one_of_three_died(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 10);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     world_kill(&w, leader->at);
     uint64_t from = w.now_ms;
@@ -285,7 +280,7 @@ static void backlog_refuses_with_too_many_requests(void **ctx)
     w.apply_ops_max = 1;
     w.backlog_max = 60;
     w.log_delay_ms = 0;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     world_run(&w, 300);
     for (int i = 0; i < 100; i++)
@@ -304,121 +299,13 @@ static void backlog_refuses_with_too_many_requests(void **ctx)
     world_end(&w);
 }
 
-static void a_stalled_disk_hands_leadership_over(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 3, 12);
-    boot_all(&w);
-    struct node *leader = world_lead(&w);
-    world_run(&w, 1000);
-    leader->hold_log = true;
-    uint64_t token = node_put(leader, "a", "1");
-    uint64_t from = w.now_ms;
-    struct node *next = leader;
-    while (next == leader || !next) {
-        world_step(&w);
-        assert_true(w.now_ms - from < 2000);
-        next = world_leader(&w);
-    }
-    assert_true(replica_view_get(leader->replica)->disk_stalled);
-    /* The others had it on their disks: it stands, and the stalled one hears of it later. */
-    assert_int_equal(world_await(&w, node_put(next, "b", "1"), 500)->result.error.code, 0);
-    leader->hold_log = false;
-    assert_int_equal(world_await(&w, token, 2000)->result.error.code, 0);
-    world_run(&w, 100);
-    assert_false(replica_view_get(leader->replica)->disk_stalled);
-    world_end(&w);
-}
-
-static void who_cannot_send_its_state_hands_leadership_over(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 3, 17);
-    boot_all(&w);
-    struct node *leader = world_lead(&w);
-    world_run(&w, 1000);
-    struct node *next = &w.nodes[(leader->at + 1) % 3];
-    replica_peer_report(leader->replica, next->id, PEER_STATE_UNREADABLE,
-                        (struct cluster_version){0, 0}, w.now_ms);
-    uint64_t from = w.now_ms;
-    for (next = leader; next == leader || !next; next = world_leader(&w)) {
-        world_step(&w);
-        assert_true(w.now_ms - from < 2000);
-    }
-    /* Alone with a majority that needs it, it still leads. */
-    world_kill(&w, next->at);
-    assert_int_equal(world_await(&w, node_put(world_lead(&w), "a", "1"), 500)->result.error.code,
-                     0);
-    world_end(&w);
-}
-
-static void stopping_hands_leadership_over_and_refuses_new_work(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 3, 13);
-    boot_all(&w);
-    struct node *leader = world_lead(&w);
-    uint64_t before = node_put(leader, "a", "1");
-    replica_stop(leader->replica, w.now_ms);
-    uint64_t after = node_put(leader, "a", "2");
-    uint64_t read = node_read(leader);
-    uint64_t from = w.now_ms;
-    while (!leader->stopped) {
-        world_step(&w);
-        assert_true(w.now_ms - from < 600);
-    }
-    assert_int_equal(world_await(&w, after, 0)->result.error.code, ERR_DECLINED_);
-    assert_int_equal(world_await(&w, read, 0)->result.error.code, ERR_DECLINED_);
-    assert_non_null(world_answer(&w, before));
-    assert_ptr_not_equal(world_leader(&w), leader);
-    assert_non_null(world_leader(&w));
-    world_end(&w);
-}
-
-static void a_lone_member_stops_at_once(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 1, 14);
-    boot_all(&w);
-    struct node *n = world_lead(&w);
-    replica_stop(n->replica, w.now_ms);
-    world_step(&w);
-    assert_true(n->stopped);
-    world_end(&w);
-}
-
-static void leadership_moves_when_asked(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 3, 15);
-    boot_all(&w);
-    struct node *leader = world_lead(&w);
-    struct node *other = &w.nodes[(leader->at + 1) % 3];
-    uint64_t token = token_make(0, ++w.next_slot, 3);
-    replica_transfer_leader(other->replica, token, other->id, w.now_ms);
-    assert_int_equal(world_await(&w, token, 100)->result.error.code, ERR_NOT_LEADER_);
-    token = token_make(0, ++w.next_slot, 3);
-    replica_transfer_leader(leader->replica, token, 42, w.now_ms);
-    assert_int_equal(world_await(&w, token, 100)->result.error.code, ERR_BAD_LEADER_TRANSFEREE_);
-    token = token_make(0, ++w.next_slot, 3);
-    replica_transfer_leader(leader->replica, token, other->id, w.now_ms);
-    assert_int_equal(world_await(&w, token, 500)->result.error.code, 0);
-    assert_ptr_equal(world_lead(&w), other);
-    world_end(&w);
-}
-
 /* With the votes of others it would lead, forget the term in a crash, and lead in it again. */
 static void nobody_leads_in_a_term_that_its_own_disk_does_not_have(void **ctx)
 {
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 16);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     world_run(&w, 100);
     struct node *other = &w.nodes[(leader->at + 1) % 3];
@@ -439,7 +326,7 @@ static void a_member_is_removed_and_knows_it(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 3, 16);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w);
     struct node *gone = &w.nodes[(leader->at + 1) % 3];
     world_run(&w, 6000); /* connected for so long counts as healthy */
@@ -463,7 +350,7 @@ static void replies_before_a_long_deletion_do_not_wait_for_it(void **ctx)
     world_begin(&w, 1, 17);
     w.apply_ops_max = 16;
     w.log_delay_ms = 0;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     for (int i = 0; i < 1000; i++) {
         char key[16];
@@ -501,7 +388,7 @@ static void a_physical_compaction_is_answered_once_it_is_done(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 18);
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     for (int i = 0; i < 10; i++)
         (void)world_await(&w, node_put(n, "a", "1"), 100);
@@ -520,7 +407,7 @@ static void a_compaction_beside_a_long_deletion_gives_its_room_back(void **ctx)
     struct world w;
     world_begin(&w, 1, 28);
     w.apply_ops_max = 4;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     uint64_t last = 0;
     for (int i = 0; i < 2000; i++) {
@@ -567,7 +454,7 @@ static void a_full_tail_pauses_apply_until_it_is_flushed(void **ctx)
     struct world w;
     world_begin(&w, 1, 19);
     w.tail_max_bytes = 2000;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     uint64_t last = 0;
     for (int i = 0; i < 500; i++) {
@@ -596,7 +483,7 @@ static void the_only_voter_is_not_removed(void **ctx)
     struct world w;
     world_begin(&w, 1, 20);
     w.lenient = true;
-    boot_all(&w);
+    world_boot_all(&w);
     struct node *n = world_lead(&w);
     const struct member_change removal = {MEMBER_REMOVE, {.id = n->id}};
     assert_int_equal(world_await(&w, node_change(n, &removal), 500)->result.error.code,
@@ -642,119 +529,36 @@ static void a_learner_joins_late_gets_all_entries_and_is_promoted(void **ctx)
     world_end(&w);
 }
 
-static int put_through(struct world *w, struct node *n, const char *value)
-{
-    return world_await(w, node_put(n, "a", value), 2000)->result.error.code;
-}
-
-static void a_stopping_leader_chooses_again_if_its_heir_dies(void **ctx)
-{
-    for (unsigned dies = 1; dies < 3; dies++) {
-        struct world w;
-        world_begin(&w, 3, 22);
-        w.heartbeat_ms = 100;
-        boot_all(&w);
-        struct node *leader = world_lead(&w);
-        world_run(&w, 1000);
-        replica_stop(leader->replica, w.now_ms);
-        world_run(&w, 1);
-        world_kill(&w, (leader->at + dies) % 3);
-        world_run(&w, 100);
-        assert_true(leader->stopped);
-        assert_ptr_equal(world_leader(&w), &w.nodes[(leader->at + 3 - dies) % 3]);
-        world_end(&w);
-    }
-}
-
-static void who_has_no_room_steps_back_and_the_others_go_on(void **ctx)
+/* The end of a resumed compaction must not be flushed under the log's older index. */
+static void a_store_ahead_of_its_log_keeps_its_index(void **ctx)
 {
     (void)ctx;
     struct world w;
-    world_begin(&w, 3, 21);
-    boot_all(&w);
-    struct node *full = world_lead(&w);
-    world_run(&w, 1000);
-    full->disk_full = true;
-    assert_int_equal(put_through(&w, full, "1"), 0);
-    world_run(&w, 1000);
-    struct node *leader = world_lead(&w);
-    assert_ptr_not_equal(leader, full);
-    uint64_t log_end = full->disk.entry_count;
-    for (unsigned i = 0; i < 100; i++)
-        assert_int_equal(put_through(&w, leader, "2"), 0);
-    assert_true(full->disk.entry_count <= log_end + 1);
-    assert_int_equal(replica_view_get(leader->replica)->alarms->count, 0);
-    /* Whoever asks it is told at once to ask another. */
-    uint64_t put = node_put(full, "a", "3"), read = node_read(full);
-    assert_int_equal(world_await(&w, put, 2)->result.error.code, ERR_DECLINED_);
-    assert_int_equal(world_await(&w, read, 2)->result.error.code, ERR_DECLINED_);
-    full->disk_full = false;
-    world_run(&w, 1000);
-    assert_int_equal(put_through(&w, full, "4"), 0);
-    assert_int_equal(node_applied(full), node_applied(leader));
-    world_end(&w);
-}
-
-static void without_room_on_a_majority_writes_are_refused_until_there_is(void **ctx)
-{
-    (void)ctx;
-    for (unsigned dies = 0; dies < 2; dies++) {
-        struct world w;
-        world_begin(&w, 3, 24 + dies);
-        boot_all(&w);
-        struct node *leader = world_lead(&w);
-        struct node *full[] = {&w.nodes[(leader->at + 1) % 3], &w.nodes[(leader->at + 2) % 3]};
-        world_run(&w, 1000);
-        full[0]->disk_full = full[1]->disk_full = true;
-        assert_int_equal(put_through(&w, leader, "1"), 0);
-        world_run(&w, 500);
-        assert_int_equal(put_through(&w, leader, "2"), ERR_NO_SPACE_);
-        const struct alarms *alarms = replica_view_get(leader->replica)->alarms;
-        assert_int_equal(alarms->count, 2);
-        assert_int_equal(alarms->items[0].type, ALARM_NOSPACE);
-        if (dies) /* its alarm ends without it */
-            world_kill(&w, full[0]->at);
-        full[1]->disk_full = false;
-        world_run(&w, 10000);
-        assert_int_equal(put_through(&w, leader, "3"), 0);
-        assert_int_equal(replica_view_get(leader->replica)->alarms->count, 0);
-        world_end(&w);
-    }
-}
-
-static void alone_without_room_a_member_refuses_writes_until_there_is(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 1, 27);
-    boot_all(&w);
-    struct node *n = world_lead(&w);
-    n->disk_full = true;
-    world_run(&w, 100);
-    assert_int_equal(put_through(&w, n, "1"), ERR_NO_SPACE_);
-    n->disk_full = false;
+    world_begin(&w, 3, 23);
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w), *n = &w.nodes[(leader->at + 1) % 3];
     world_run(&w, 500);
-    assert_int_equal(put_through(&w, n, "2"), 0);
-    world_end(&w);
-}
+    struct replica_flush frame = n->disk.frame;
+    uint64_t log_end = frame.index;
+    n->hold_store = true; /* so the sweep waits */
+    for (int i = 0; i < 10; i++)
+        (void)world_await(&w, node_put(leader, "a", "1"), 100);
+    (void)world_await(&w, node_compact(leader, 10), 500);
+    world_run(&w, 100);
+    frame.seq = frame.open_seq = tail_last(n->tail);
+    frame.index = n->disk.entry_count;
+    frame.revision = 11;
+    disk_flush(&n->disk, n->tail, &frame);
+    world_kill(&w, n->at);
 
-/* Only its log has what was agreed on last: it leads though it has no room. */
-static void who_alone_can_lead_does_so_without_room(void **ctx)
-{
-    (void)ctx;
-    struct world w;
-    world_begin(&w, 3, 26);
-    boot_all(&w);
-    struct node *leader = world_lead(&w);
-    struct node *full = &w.nodes[(leader->at + 1) % 3], *late = &w.nodes[(leader->at + 2) % 3];
-    world_run(&w, 1000);
-    late->cut = true;
-    assert_int_equal(put_through(&w, leader, "1"), 0);
-    full->disk_full = true;
-    world_run(&w, 50);
-    world_kill(&w, leader->at);
-    late->cut = false;
-    assert_ptr_equal(world_lead(&w), full);
+    raft_entries_unref(n->disk.entries + log_end, n->disk.entry_count - log_end);
+    n->disk.entry_count = n->disk.hard_state.commit = log_end;
+    n->hold_store = false;
+    n->cut = true;
+    world_boot(&w, n->at);
+    assert_false(mvcc_store_is_swept(state_store(n->state)));
+    world_run(&w, 500);
+    assert_int_equal(n->disk.frame.index, frame.index);
     world_end(&w);
 }
 
@@ -763,7 +567,7 @@ static void a_log_that_contradicts_itself_is_refused(void **ctx)
     (void)ctx;
     struct world w;
     world_begin(&w, 1, 22);
-    boot_all(&w);
+    world_boot_all(&w);
     (void)world_lead(&w);
     world_run(&w, 500);
     world_kill(&w, 0);
@@ -794,11 +598,6 @@ int main(void)
         cmocka_unit_test(a_proposal_that_a_dead_majority_swallows_names_the_cause),
         cmocka_unit_test(a_write_reads_back_after_one_of_three_died),
         cmocka_unit_test(backlog_refuses_with_too_many_requests),
-        cmocka_unit_test(a_stalled_disk_hands_leadership_over),
-        cmocka_unit_test(who_cannot_send_its_state_hands_leadership_over),
-        cmocka_unit_test(stopping_hands_leadership_over_and_refuses_new_work),
-        cmocka_unit_test(a_lone_member_stops_at_once),
-        cmocka_unit_test(leadership_moves_when_asked),
         cmocka_unit_test(nobody_leads_in_a_term_that_its_own_disk_does_not_have),
         cmocka_unit_test(a_member_is_removed_and_knows_it),
         cmocka_unit_test(replies_before_a_long_deletion_do_not_wait_for_it),
@@ -808,11 +607,7 @@ int main(void)
         cmocka_unit_test(a_full_tail_pauses_apply_until_it_is_flushed),
         cmocka_unit_test(the_only_voter_is_not_removed),
         cmocka_unit_test(a_learner_joins_late_gets_all_entries_and_is_promoted),
-        cmocka_unit_test(a_stopping_leader_chooses_again_if_its_heir_dies),
-        cmocka_unit_test(who_has_no_room_steps_back_and_the_others_go_on),
-        cmocka_unit_test(without_room_on_a_majority_writes_are_refused_until_there_is),
-        cmocka_unit_test(alone_without_room_a_member_refuses_writes_until_there_is),
-        cmocka_unit_test(who_alone_can_lead_does_so_without_room),
+        cmocka_unit_test(a_store_ahead_of_its_log_keeps_its_index),
         cmocka_unit_test(a_log_that_contradicts_itself_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-foreach name : ['change', 'compactor', 'failover', 'fate', 'history', 'lease', 'link', 'member', 'pace', 'release', 'relief', 'sick',
-  'snapshot']
+foreach name : ['change', 'compactor', 'failover', 'fate', 'handover', 'history', 'lease', 'link', 'member', 'pace',
+  'release', 'relief', 'sick', 'snapshot']
   exe = executable('replica_' + name + '_test', name + '_test.c', 'world.c', 'world_ask.c', 'world_disk.c',
     dependencies: [replica_dep, cmocka_dep], include_directories: include_directories('../mvcc'))
   test('replica ' + name, exe, suite: 'unit', timeout: 120)

@@ -125,6 +125,12 @@ void world_boot(struct world *w, unsigned at)
     assert_int_equal(world_try(w, at).code, 0);
 }
 
+void world_boot_all(struct world *w)
+{
+    for (unsigned i = 0; i < w->count; i++)
+        world_boot(w, i);
+}
+
 err world_try(struct world *w, unsigned at)
 {
     struct node *n = &w->nodes[at];
@@ -139,8 +145,10 @@ err world_try(struct world *w, unsigned at)
     request_ids_init(&n->ids, n->id, w->now_ms);
     struct raft_hard_state hard_state = d->hard_state;
     size_t recent = d->entry_count - d->released < 3 ? 0 : 3;
-    if (hard_state.commit < d->frame.index)
-        hard_state.commit = d->frame.index;
+    /* As wal/start.h says: only an imported store can be ahead of the log. */
+    uint64_t applied = d->frame.index < d->entry_count ? d->frame.index : d->entry_count;
+    if (hard_state.commit < applied)
+        hard_state.commit = applied;
     struct replica_config config = {
         .member_id = n->id,
         .cluster_id = w->cluster_id,
@@ -172,7 +180,8 @@ err world_try(struct world *w, unsigned at)
         .log = {n, disk_log_entries, disk_log_term, disk_log_first, disk_log_first_within},
         .start = {.hard_state = hard_state,
                   .conf = d->frame.conf,
-                  .applied_index = d->frame.index,
+                  .applied_index = applied,
+                  .skip_until = d->frame.index,
                   .applied_term = d->frame.term,
                   .snapshot_index = d->released,
                   .snapshot_term = d->released ? d->entries[d->released - 1].term : 0,
@@ -468,7 +477,7 @@ static void compare_hash(struct node *n)
 {
     struct world *w = n->world;
     uint64_t index = node_applied(n);
-    if (index >= WORLD_HASHES || index % 8)
+    if (index >= WORLD_HASHES || index % 8 || index < n->disk.frame.index)
         return;
     uint32_t hash = node_hash(n);
     if (w->hashed[index])

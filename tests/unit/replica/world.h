@@ -179,6 +179,7 @@ struct node *world_lead(struct world *w);
 struct node *world_leader(struct world *w);
 void world_kill(struct world *w, unsigned at);
 void world_boot(struct world *w, unsigned at);
+void world_boot_all(struct world *w);
 /* The same, where it may be refused. */
 err world_try(struct world *w, unsigned at);
 
