@@ -13,7 +13,7 @@ extern const struct service auth_service;
 extern const struct service lock_service;
 extern const struct service election_service;
 extern const struct service health_service;
-extern const struct service inspect_service; /* Coracle's own */
+extern const struct service inspect_service;                     /* Coracle's own */
 extern const struct service log_level_service, profiles_service; /* debug_pages.c */
 extern const struct service info_pages_service;
 

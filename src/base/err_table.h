@@ -34,7 +34,8 @@ X(ERR_LEARNER_LIMITS_DIFFER, 9,
   "etcdserver: cannot add a learner while members differ in --max-learners")
 X(ERR_MEMBER_CONNECTED, 9, "the member is still connected to the cluster")
 X(ERR_MEMBER_ELSEWHERE, 9, "the member's peer URLs do not lead to the process that asks")
-X(ERR_PEER_UNCERTIFIED, 7, "authentication is on, and the member shows no verified peer certificate")
+X(ERR_PEER_UNCERTIFIED, 7,
+  "authentication is on, and the member shows no verified peer certificate")
 X(ERR_CLUSTER_ID_MISMATCH, 9, "etcdserver: cluster ID mismatch")
 X(ERR_REQUEST_TOO_LARGE, 3, "etcdserver: request is too large")
 X(ERR_REQUEST_TOO_MANY_REQUESTS, 2, "etcdserver: too many requests")

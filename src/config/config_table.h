@@ -63,7 +63,8 @@ X(DURATION, raft_write_timeout_ns, "raft-write-timeout", "5s", "-", LIVE,
   "write timeout of member connections; at least 5s")
 X(INT, max_learners, "max-learners", "1", NULL, LIVE, "maximum number of learners")
 X(STR, learner_role, "learner-role", "", NULL, LIVE,
-  "what this member does as a learner: wait, promote or replica; empty means promote with join, and wait without")
+  "what this member does as a learner: wait, promote or replica; empty means promote with join, "
+  "and wait without")
 X(UINT, snapshot_catchup_entries, "snapshot-catchup-entries", "5000", NULL, LIVE,
   "log entries kept for slow members")
 X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in memory")

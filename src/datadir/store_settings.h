@@ -18,4 +18,6 @@ struct store_settings store_settings_of(const struct config *config);
 /* --bcrypt-cost, or the default if that is out of range. */
 unsigned store_settings_bcrypt_cost(const struct config *config);
 /* The function behind state.auth.hash_password. Blocks. */
-struct bytes store_settings_hash_password(struct bytes password, unsigned cost, const uint8_t salt[STATE_SALT_BYTES], struct arena *arena);
+struct bytes store_settings_hash_password(struct bytes password, unsigned cost,
+                                          const uint8_t salt[STATE_SALT_BYTES],
+                                          struct arena *arena);

@@ -1,5 +1,5 @@
-/* The lines of the input are the values of a claim's headers. A claim that is taken reads back as it
- * is written, and its URLs can stand in a header. */
+/* The lines of the input are the values of a claim's headers. A claim that is taken reads back as
+ * it is written, and its URLs can stand in a header. */
 #include "base/check.h"
 #include "peer/claim.h"
 #include "state/member_urls.h"
