@@ -37,7 +37,7 @@ static void test_varint(void **state)
             const uint8_t *end = varint_put(at, v);
             assert_int_equal(end - at, varint_size(v));
             const uint8_t *p = at;
-            uint64_t back;
+            uint64_t back = 0;
             assert_true(varint_get(&p, end, &back));
             assert_true(back == v && p == end);
             p = at;
