@@ -160,13 +160,12 @@ static Doctorpb__Syncs *syncs_of(const struct metric *histogram, struct arena *a
     return syncs;
 }
 
+/* This runs on the core, so it calls no collector. One of them lists all open descriptors. */
 static void add_syncs(Doctorpb__Chart *self, struct arena *arena)
 {
-    struct metrics_page AUTO(metrics_page_done) page;
-    metrics_page_begin(&page);
-    for (size_t i = 0; i < page.count && !self->syncs; i++)
-        if (strcmp(page.all[i]->name, MEMBER_SYNC_METRIC) == 0)
-            self->syncs = syncs_of(page.all[i], arena);
+    for (const struct metric *at = metrics_newest(); at && !self->syncs; at = at->next)
+        if (at->kind == METRIC_HISTOGRAM && strcmp(at->name, MEMBER_SYNC_METRIC) == 0)
+            self->syncs = syncs_of(at, arena);
 }
 
 void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *view,
