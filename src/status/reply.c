@@ -3,7 +3,13 @@
 #include "base/check.h"
 #include "wire/json.h"
 
+#include <stdatomic.h>
+
 #define REPLY_BYTES_MAX ((size_t)4 << 20)
+/* What all replies of the process may keep between two slices. Admission does not count it. */
+#define KEPT_BYTES_MAX ((size_t)32 << 20)
+
+static atomic_size_t all_kept_bytes;
 
 /* The page shows bytes that users chose, and holds a token. So it may load nothing from elsewhere,
  * run no inline script or style, assign no HTML, and appear in no frame. */
@@ -38,6 +44,8 @@ static unsigned status_of(err e)
         return 403;
     if (err_is(e, ERR_SYNTAX) || err_is(e, ERR_COMPACTED) || err_is(e, ERR_FUTURE_REV))
         return 400;
+    if (err_is(e, ERR_REQUEST_TOO_MANY_REQUESTS))
+        return 429;
     return err_grpc_code(e) == GRPC_UNAVAILABLE ? 503 : 500;
 }
 
@@ -58,11 +66,21 @@ void status_reply_fail(struct request *request, err e)
         status_reply_send(request, status, "Content-Type", "application/json", buf_bytes(&body));
 }
 
+static err count_kept(struct status_reply *self)
+{
+    size_t growth = self->out.cap + self->cursor.cap - self->kept_bytes;
+    self->kept_bytes += growth;
+    return (all_kept_bytes += growth) > KEPT_BYTES_MAX ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
+}
+
+/* Idempotent. */
 static void release(struct request *request)
 {
     struct status_reply *self = request->data;
     buf_done(&self->out);
     buf_done(&self->cursor);
+    all_kept_bytes -= self->kept_bytes;
+    self->kept_bytes = 0;
 }
 
 static err identify(struct status_reply *self)
@@ -81,11 +99,16 @@ static bool run_slice(struct request *request)
     err e = identify(self);
     if (err_ok(e))
         e = self->part(self);
+    if (err_ok(e) && self->more)
+        e = count_kept(self);
     if (e.code)
         request_fail(request, e);
-    else if (!self->more)
+    else if (self->more)
+        return true;
+    else
         status_reply_send(request, 200, "Content-Type", "application/json", buf_bytes(&self->out));
-    return err_ok(e) && self->more;
+    release(request); /* now, because the request stays until its client has read the answer */
+    return false;
 }
 
 void status_reply_start(struct request *request, status_part_fn *part)

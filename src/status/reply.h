@@ -13,7 +13,8 @@ struct status_reply {
     const struct replica_view *view; /* of this slice; the caller has been identified by it */
     const struct auth_caller *caller;
     struct buf out;
-    bool more; /* set by a part that wants another slice */
+    bool more;         /* set by a part that wants another slice */
+    size_t kept_bytes; /* of `out` and `cursor`, as last counted */
     /* For the part: both are empty in the first slice. */
     void *state;
     struct buf cursor;
