@@ -70,7 +70,8 @@ static err count_kept(struct status_reply *self)
 {
     size_t growth = self->out.cap + self->cursor.cap - self->kept_bytes;
     self->kept_bytes += growth;
-    return (all_kept_bytes += growth) > KEPT_BYTES_MAX ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
+    size_t all = atomic_fetch_add(&all_kept_bytes, growth) + growth;
+    return all > KEPT_BYTES_MAX ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
 }
 
 /* Idempotent. */
@@ -79,7 +80,7 @@ static void release(struct request *request)
     struct status_reply *self = request->data;
     buf_done(&self->out);
     buf_done(&self->cursor);
-    all_kept_bytes -= self->kept_bytes;
+    atomic_fetch_sub(&all_kept_bytes, self->kept_bytes);
     self->kept_bytes = 0;
 }
 

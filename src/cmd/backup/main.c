@@ -15,7 +15,7 @@ int main(int argc, char **argv)
                            (unsigned)(argc > 0 ? argc - 1 : 0)};
     (void)signal(SIGPIPE, SIG_IGN);
     arena_init(&ctl.arena, ARENA_BLOCK_BYTES);
-    int code = settings_apply(&args, &ctl.arena);
+    int code = settings_apply(&backup_root, &args, &ctl.arena);
     if (!code)
         code = command_main(&ctl, &backup_root, args);
     /* A result that could not be written whole is no success. */

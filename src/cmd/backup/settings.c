@@ -1,6 +1,5 @@
 #include "backup/settings.h"
 
-#include "backup/backup.h"
 #include "backup/settings_file.h"
 #include "base/check.h"
 #include "tool/command.h"
@@ -89,12 +88,12 @@ static void add_flag(const char **words, unsigned *count, const char *flag, cons
 
 /* Without a command, a wrong word must fail as a wrong setting does. Other programs would print
  * their help and succeed, and so a cron job would look well and save nothing. */
-static bool is_wrong_call(const char *const *words, unsigned count)
+static bool is_wrong_call(const struct command *root, const char *const *words, unsigned count)
 {
     static const char *const alone[] = {"--check", "-h", "--help", "--version"};
     unsigned known = 0;
     for (unsigned i = 0; i < count; i++) {
-        if (command_find(&backup_root, words[i]))
+        if (command_find(root, words[i]))
             return false;
         for (unsigned j = 0; j < COUNT(alone); j++)
             known += strcmp(words[i], alone[j]) == 0;
@@ -115,7 +114,7 @@ static void separate_endpoints(struct arena *arena)
     CHECK(setenv("ETCDCTL_ENDPOINTS", list, true) == 0);
 }
 
-int settings_apply(struct strings *args, struct arena *arena)
+int settings_apply(const struct command *root, struct strings *args, struct arena *arena)
 {
     enum { ADDED_MAX = 6 };
     const char **words = ARENA_ARRAY(arena, const char *, args->count + ADDED_MAX), *path = NULL;
@@ -133,7 +132,7 @@ int settings_apply(struct strings *args, struct arena *arena)
         else
             words[count++] = word;
     }
-    if (is_wrong_call(words, count))
+    if (is_wrong_call(root, words, count))
         return backup_say(BACKUP_EXIT_WRONG_SETTING, BACKUP_USAGE);
     if (count == 0 || strcmp(words[0], "--check") == 0) {
         memmove(words + 1, words, count++ * sizeof *words);

@@ -5,7 +5,7 @@
  * not, because they may be meant for another cluster. Thread: the program's, before any other. */
 #pragma once
 
-#include "cli/flags.h"
+#include "tool/command.h"
 
 #define BACKUP_EXIT_FAILED        1
 #define BACKUP_EXIT_WRONG_SETTING 2
@@ -14,7 +14,7 @@
 
 /* Takes --config off the arguments, reads the file, and completes those two calls. Returns an exit
  * code, and has said its error. */
-int settings_apply(struct strings *args, struct arena *arena);
+int settings_apply(const struct command *root, struct strings *args, struct arena *arena);
 
 /* A variable's value, unless it is missing or empty. */
 const char *setting_or(const char *name, const char *fallback);
