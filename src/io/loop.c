@@ -242,11 +242,9 @@ void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms)
 {
     io_loop_refresh(self);
     io_loop_timer_after(self, &self->limit, timeout_ms);
-    /* The pass before arranged a wait that did not come; a wake-up since then is still pending in
-     * `wake_fd`. */
+    /* The pass before arranged a wait that did not come. A wake-up since then still counts. */
     mailbox_awake(&self->tasks);
-    atomic_store(&self->state, AWAKE);
-    self->more |= timeout_ms == 0;
+    self->more |= atomic_exchange(&self->state, AWAKE) == WOKEN || timeout_ms == 0;
     wait_arrange(self);
     (void)uv_run(&self->uv, UV_RUN_ONCE);
     io_loop_timer_stop(self, &self->limit);

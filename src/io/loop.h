@@ -34,7 +34,7 @@ void io_loop_free(struct io_loop *self);
 /* Runs passes until io_loop_stop; the pass in which it is seen is finished. Every task that was
  * posted before io_loop_stop has run when this returns. */
 void io_loop_run(struct io_loop *self);
-/* At most one wait of at most timeout_ms and one pass: for tests. */
+/* At most one wait of at most timeout_ms and one pass. */
 void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms);
 void io_loop_stop(struct io_loop *self);
 /* Asks for a pass soon. Costs a system call only if the loop sleeps. */

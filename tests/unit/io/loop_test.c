@@ -89,6 +89,15 @@ static void stages_run_by_their_order_while_there_is_more(void **state)
         io_loop_stage_remove(loop, &stages[i].stage);
 }
 
+/* As when a tool starts a call. The loop does not sleep yet, so the wake-up writes nothing. */
+static void a_wake_up_before_the_wait_is_not_lost(void **state)
+{
+    uint64_t from_ms = clock_mono_ms();
+    io_loop_wake(loop);
+    io_loop_run_once(loop, 2 * DEADLINE_MS);
+    assert_true(clock_mono_ms() - from_ms < DEADLINE_MS);
+}
+
 static void count_up(void *ctx)
 {
     ++*(unsigned *)ctx;
@@ -682,6 +691,7 @@ int main(void)
         T(stages_run_by_their_order_while_there_is_more),
         T(timers_fire_when_their_time_has_come),
         T(a_lazy_timer_shares_a_wake_up_and_does_not_wait_for_ever),
+        T(a_wake_up_before_the_wait_is_not_lost),
         T(a_task_from_another_thread_wakes_the_loop),
         T(another_thread_stops_the_loop),
         T(a_task_posted_before_the_stop_is_run),
