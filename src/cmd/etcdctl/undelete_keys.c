@@ -73,7 +73,7 @@ static int pager_read(struct pager *self)
                     is_compacted ? "; name a snapshot with --from" : "");
 }
 
-/* Marks those of the sorted keys that exist at a revision, which is 0 for now. */
+/* Marks those of the sorted keys that exist at a revision. Revision 0 is the present. */
 static int mark_existing(struct ctl *ctl, struct undelete_key *keys, size_t count, int64_t revision)
 {
     if (!count)
