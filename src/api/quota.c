@@ -29,7 +29,7 @@ bool quota_admits(struct request *request, int64_t cost)
         return false;
     }
     if (cost == 0 || front->config.quota_bytes <= 0 ||
-        view->size_in_use_bytes + view->unwritten_bytes + cost < front->config.quota_bytes)
+        view->size_in_use_bytes + view->uncounted_bytes + cost < front->config.quota_bytes)
         return true;
     if (is_raised(view)) {
         request_fail(request, ERR_NO_SPACE);

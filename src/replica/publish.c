@@ -44,7 +44,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .size_bytes = self->flush.size_bytes,
         .size_in_use_bytes =
             self->flush.size_in_use_bytes ? self->flush.size_in_use_bytes : SEGMENT_HEADER_BYTES,
-        .unwritten_bytes = (int64_t)tail_unwritten_bytes(self->tail),
+        .uncounted_bytes = publish_uncounted_bytes(self),
         .leader_since_ms = self->leader_since_ms,
         .leaderless_since_ms = self->leaderless_since_ms,
         .proposals_pending = self->proposals.pending_count,
@@ -359,7 +359,13 @@ void replica_store_resized(struct replica *self, int64_t size_bytes, int64_t siz
 {
     self->flush.size_bytes = size_bytes;
     self->flush.size_in_use_bytes = size_in_use_bytes;
+    self->flush.sized_at_bytes = tail_appended_bytes(self->tail);
     state_set_size(self->state, size_in_use_bytes);
+}
+
+int64_t publish_uncounted_bytes(const struct replica *self)
+{
+    return (int64_t)(tail_appended_bytes(self->tail) - self->flush.sized_at_bytes);
 }
 
 /* --- the end ----------------------------------------------------------------------------- */

@@ -25,7 +25,7 @@ static int64_t low_mark(const struct replica *self)
 /* As the fronts count it when they admit a write. */
 static int64_t in_use(const struct replica *self)
 {
-    return self->flush.size_in_use_bytes + (int64_t)tail_unwritten_bytes(self->tail);
+    return self->flush.size_in_use_bytes + publish_uncounted_bytes(self);
 }
 
 static int64_t compacted(const struct replica *self)

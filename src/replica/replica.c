@@ -125,9 +125,7 @@ static void take_start(struct replica *self, const struct replica_config *config
     self->flush.synced =
         (struct frame_note){start->applied_index, start->applied_term, start->conf};
     self->is_removed = membership_was_removed(state_members(config->state), config->member_id);
-    self->flush.size_bytes = start->size_bytes;
-    self->flush.size_in_use_bytes = start->size_in_use_bytes;
-    state_set_size(config->state, start->size_in_use_bytes);
+    replica_store_resized(self, start->size_bytes, start->size_in_use_bytes);
 }
 
 err replica_new(const struct replica_config *config, struct replica **ret_replica)

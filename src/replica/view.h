@@ -40,7 +40,7 @@ struct replica_view {
     struct replica_versions versions;
     int64_t size_bytes;           /* dbSize, never 0 */
     int64_t size_in_use_bytes;    /* never 0 either: JSON would leave the field out */
-    int64_t unwritten_bytes;      /* changes that neither of them counts yet */
+    int64_t uncounted_bytes;      /* changes that neither of them counts yet */
     uint64_t leader_since_ms;     /* when this leader was first seen; 0 while there is none */
     uint64_t leaderless_since_ms; /* 0 while there is a leader */
     unsigned proposals_pending;   /* these six for the metrics, as the batch left them */

@@ -484,8 +484,8 @@ void revlog_sizes(const struct revlog *self, struct revlog_sizes *ret_sizes)
             atomic_load_explicit(&segment->record_bytes, memory_order_relaxed) - dead;
     }
     const struct tail *tail = tail_of(self);
-    if (tail)
-        sizes.in_use_bytes += tail_unwritten_bytes(tail);
+    if (tail) /* the segments may already hold changes that the tail takes for unwritten */
+        sizes.in_use_bytes += tail_bytes_after(tail, revlog_written_seq(self));
     if (!sizes.size_bytes)
         sizes.size_bytes = SEGMENT_HEADER_BYTES;
     if (sizes.in_use_bytes > sizes.size_bytes)

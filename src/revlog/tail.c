@@ -412,6 +412,18 @@ size_t tail_unwritten_bytes(const struct tail *self)
     return self->total_bytes - self->written_bytes;
 }
 
+size_t tail_bytes_after(const struct tail *self, uint64_t seq)
+{
+    if (seq <= self->written)
+        return tail_unwritten_bytes(self);
+    return self->total_bytes - bytes_up_to(self, seq);
+}
+
+uint64_t tail_appended_bytes(const struct tail *self)
+{
+    return self->total_bytes;
+}
+
 bool tail_is_half_full(const struct tail *self)
 {
     return tail_unwritten_bytes(self) >= self->limits.max_bytes / 2 || tail_is_full(self);

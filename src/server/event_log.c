@@ -284,7 +284,7 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
             "the alarm NOSPACE is raised: the quota is reached or disks are full; writes that need "
             "room are refused",
             LOG_HEX("alarm-member-id", raised_for),
-            LOG_INT("bytes-in-use", view->size_in_use_bytes + view->unwritten_bytes),
+            LOG_INT("bytes-in-use", view->size_in_use_bytes + view->uncounted_bytes),
             LOG_INT("quota-bytes", config_quota_bytes(self->config)),
             LOG_INT("revision", view->mvcc->revision),
             LOG_STR("hint",

@@ -74,7 +74,7 @@ static struct mark mark_now(struct v2_upkeep *self)
     struct mvcc_state state;
     bool found;
     struct mark mark = {.revision = view->mvcc->revision,
-                        .in_use = view->size_in_use_bytes + view->unwritten_bytes};
+                        .in_use = view->size_in_use_bytes + view->uncounted_bytes};
     struct bytes log = v2_key(&self->arena, BYTES_LIT("/"));
     if (err_ok(mvcc_view_find(view->mvcc, log, view->mvcc->seq, &state, &found, NULL)) && found &&
         err_ok(mvcc_view_fill(view->mvcc, &state, NULL)))
