@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """Runs the same work on our etcd and on another one in turn, on this machine, and prints a table.
 
-    bench/compare.py [--quick] [--rounds N] [--seconds S] [--groups one,three,…] [--ours BINARY]
-                     [--other BINARY] [--bench BINARY] [--ctl BINARY] [--switch BINARY] [--raw FILE]
+    bench/compare.py [--quick] [--rounds N] [--seconds S] [--groups one,three,…] [--fronts 0,3]
+                     [--ours BINARY] [--other BINARY] [--bench BINARY] [--ctl BINARY] [--switch BINARY]
+                     [--raw FILE]
 
 Every module in MODULES brings groups of measurements, and their rows of the table.
 A group starts fresh members on loopback, with their directories on one filesystem, side by side
-in time: ours, other, ours, other, … Figures are medians over the rounds. A load generator of ours
-shares the machine with both; what it costs is printed too.
+in time: ours, other, ours, other, … Figures are medians over the rounds, and the spread is that of
+the rounds' ratios. With several numbers of fronts, the ratio is that of the worst. A load generator
+of ours shares the machine with the members; what it costs is printed too.
 """
 import argparse
 import json
@@ -22,6 +24,7 @@ import availability
 import clients
 import doctor
 import emptied
+import everyday
 import failover
 import footprint
 import growth
@@ -36,13 +39,15 @@ import upkeep
 import usage
 import users
 import watches
-from measure import ROOT, Bench, Figures, sync_times_s, wait_for_disk
+from measure import ROOT, Bench, Figures, Row, sync_times_s, wait_for_disk
 
 from harness import foreign
 from harness.verdict import leave
 
+OTHER = "other"
 MODULES = [
     plain,
+    everyday,
     secure,
     watches,
     footprint,
@@ -67,7 +72,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 # These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
 LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
-ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held", "held_tls", "replay",
+ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "disk-txn", "keys3m", "held", "held_tls", "replay",
                 "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
                 *members.GROUPS, *emptied.GROUPS, *usage.GROUPS}
 
@@ -102,22 +107,34 @@ def figure(value: float | None, unit: str) -> str:
     return "%s %s" % ("{:,.0f}".format(value) if value >= 1000 else "%.3g" % value, unit)
 
 
+def spread(ours: list[float], other: list[float]) -> str:
+    """Of the rounds' ratios, or of our figures if the other server has none."""
+    values = [a / b for a, b in zip(ours, other, strict=False) if b] or ours
+    return "%.3g to %.3g" % (min(values), max(values)) if len(values) > 1 else ""
+
+
+def table_line(row: Row, results: dict[str, list[Figures]]) -> list[str] | None:
+    rounds = {side: [r[row.key] for r in results[side] if row.key in r] for side in results}
+    if not any(rounds.values()):
+        return None
+    medians = {side: statistics.median(values) for side, values in rounds.items() if values}
+    other = medians.pop(OTHER, None)
+    line = [row.name, figure(other, row.unit), *(figure(medians.get(side), row.unit) for side in results if side != OTHER)]
+    if not medians:
+        return [*line, "–", "", row.goal(), ""]
+    worst = (min if row.more_is_better or row.unit == "/s" else max)(medians, key=lambda side: medians[side])
+    met = row.met(medians[worst], other)
+    return [*line, "%.3f" % (medians[worst] / other) if other else "–", spread(rounds[worst], rounds[OTHER]), row.goal(),
+            "" if met is None else "met" if met else "**short**"]
+
+
 def table(results: dict[str, list[Figures]]) -> None:
-    print("| work | etcd | Coracle | ratio | goal | |")
-    print("| --- | ---: | ---: | ---: | --- | --- |")
+    ours = [side for side in results if side != OTHER]
+    print("| work | etcd | %s | ratio | spread | goal | |" % " | ".join(ours))
+    print("| --- | ---: |%s ---: | ---: | --- | --- |" % (" ---: |" * len(ours)))
     for row in ROWS:
-        medians = {}
-        for side in ("ours", "other"):
-            values = [r[row.key] for r in results[side] if row.key in r]
-            medians[side] = statistics.median(values) if values else None
-        ours, other = medians["ours"], medians["other"]
-        if ours is None and other is None:
-            continue
-        ratio = "%.3f" % (ours / other) if ours is not None and other else "–"
-        met = row.met(ours, other) if ours is not None else None
-        mark = "" if met is None else "met" if met else "**short**"
-        print("| %s | %s | %s | %s | %s | %s |" % (
-            row.name, figure(other, row.unit), figure(ours, row.unit), ratio, row.goal(), mark))
+        if line := table_line(row, results):
+            print("| %s |" % " | ".join(line))
 
 
 def main() -> None:
@@ -127,6 +144,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, help="of each load")
     parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in LARGE),
                         help="of: %s; availability stands for all that begin with sick_" % ", ".join(GROUPS))
+    parser.add_argument("--fronts", help="our threads for clients, as a list of numbers; default: what a member chooses")
     parser.add_argument("--ours", default=os.path.join(ROOT, "build", "src", "cmd", "etcd"))
     parser.add_argument("--other", help="default: etcd 3.7 where Go is found, else Debian's; empty: ours alone")
     parser.add_argument("--bench", default=os.path.join(
@@ -143,14 +161,16 @@ def main() -> None:
     bench.seconds = args.seconds or bench.seconds
     if args.other is None:
         args.other = newest_etcd()
-    binaries = {"ours": args.ours}
+    sides = ({"Coracle, %s fronts" % count: (args.ours, count) for count in args.fronts.split(",")} if args.fronts
+             else {"Coracle": (args.ours, os.environ.get("CORACLE_FRONTS", ""))})
+    results: dict[str, list[Figures]] = {side: [] for side in (*sides, OTHER)}
     if args.other:
-        binaries["other"] = args.other
-    results: dict[str, list[Figures]] = {"ours": [], "other": []}
+        sides[OTHER] = args.other, ""
     failures = []
     for group in groups:
         for turn in range(1 if group in ONCE else rounds):
-            for side, binary in binaries.items():
+            for side, (binary, fronts) in sides.items():
+                os.environ["CORACLE_FRONTS"] = fronts
                 print("%s, round %d: %s" % (group, turn + 1, side), file=sys.stderr)
                 wait_for_disk()
                 try:

@@ -13,6 +13,8 @@ from measure import Bench, Cluster, Figures, Group, Member, Row, healthy_since, 
 ROWS = [
     Row("disk_size", "1,000,000 keys (64 B, 256 B): data directory", "MB", ratio=0.6),
     Row("disk_store", "… without the write-ahead log", "MB"),
+    Row("txn_disk_size", "… written in transactions alone: data directory", "MB", ratio=0.6),
+    Row("txn_disk_store", "… without the write-ahead log", "MB"),
     Row("snapshot_cpu_1", "Snapshot of 1,000,000 keys (64 B, 32 B): the member's CPU", "s", limit=0.8),
     Row("snapshot_cpu_10", "… of 10,000,000", "s", limit=8),
     Row("crash_3", "3,000,000 keys (64 B, 32 B): healthy after `kill -9`", "s"),
@@ -70,17 +72,26 @@ def allocated_mb(directory: str) -> float:
                for at, _, names in os.walk(directory) for name in names) * 512 / 1e6
 
 
+def disk_figures(member: Member, prefix: str) -> Figures:
+    log = os.path.join(member.dir, "member", "wal")
+    settle(member)
+    end = time.monotonic() + PURGE_S
+    while sum(name.endswith(".wal") for name in os.listdir(log)) > 5 and time.monotonic() < end:
+        time.sleep(0.5)
+    size = allocated_mb(member.dir)
+    return {prefix + "disk_size": size, prefix + "disk_store": size - allocated_mb(log)}
+
+
 def group_disk(binary: str, bench: Bench, quick: bool) -> Figures:
     with Cluster(binary, 1) as cluster:
-        member = cluster.members[0]
-        log = os.path.join(member.dir, "member", "wal")
-        fill_and_release_log(member, bench, MILLION)
-        settle(member)
-        end = time.monotonic() + PURGE_S
-        while sum(name.endswith(".wal") for name in os.listdir(log)) > 5 and time.monotonic() < end:
-            time.sleep(0.5)
-        size = allocated_mb(member.dir)
-        return {"disk_size": size, "disk_store": size - allocated_mb(log)}
+        fill_and_release_log(cluster.members[0], bench, MILLION)
+        return disk_figures(cluster.members[0], "")
+
+
+def group_disk_txn(binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 1) as cluster:
+        fill(cluster.members[0], bench, 0, MILLION, 256)
+        return disk_figures(cluster.members[0], "txn_")
 
 
 def snapshot_cpu_s(member: Member, bench: Bench) -> float:
@@ -147,6 +158,7 @@ def group_store40g(binary: str, bench: Bench, quick: bool) -> Figures:
 
 GROUPS: dict[str, Group] = {
     "disk": group_disk,
+    "disk-txn": group_disk_txn,
     "keys3m": lambda binary, bench, quick: many_keys(binary, bench, 3),
     "keys30m": lambda binary, bench, quick: many_keys(binary, bench, 30),
     "store40g": group_store40g,

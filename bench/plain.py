@@ -1,8 +1,10 @@
 """Plain reads and writes on one and on three members, lists, an idle member, and a million keys."""
 import time
 from functools import partial
+from pathlib import Path
 
-from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Row, healthy_since, leader, memory_kib
+from live import revision_of
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, healthy_since, leader, memory_kib
 
 ROWS = [
     Row("put_cpu", "Put, one member, 50 × 20, 256 B: CPU", "µs", ratio=1 / 5),
@@ -17,13 +19,15 @@ ROWS = [
     Row("three_rate", "Put, three members, 1,000 outstanding: throughput", "/s", ratio=5,
         more_is_better=True),
     Row("three_cpu", "… CPU of all three", "µs", ratio=1 / 5),
+    Row("three_core", "… of the leader's consensus thread, with separate fronts", "µs", limit=3.1),
+    Row("three_memory", "… memory not backed by files right after it, each", "MB", ratio=0.4),
     Row("hundred_rate", "Put, three members, 100 outstanding: throughput", "/s", ratio=5,
         more_is_better=True),
     Row("hundred_p99", "… p99", "ms", ratio=1 / 3),
     Row("paced_p99", "Put, three members, 2,000 a second: p99", "ms", ratio=1 / 3),
     Row("paced_p50", "… p50", "ms"),
-    Row("single_p50", "Put, three members, one at a time: p50", "ms", ratio=0.6),
-    Row("single_cpu", "… CPU of all three", "µs", ratio=0.33),
+    Row("single_p50", "Put, three members, one at a time: p50", "ms", ratio=0.4),
+    Row("single_cpu", "… CPU of all three", "µs", ratio=0.25),
     Row("follower_rate", "Range at a follower, linearizable, 10 × 10: throughput", "/s", ratio=10,
         more_is_better=True),
     Row("follower_cpu", "… CPU of all three", "µs"),
@@ -61,24 +65,39 @@ def group_one(binary: str, bench: Bench, quick: bool) -> Figures:
     return figures
 
 
+def has_separate_fronts(member: Member) -> bool:
+    return any(path.read_text() == "front\n" for path in Path("/proc/%d/task" % member.process.pid).glob("*/comm"))
+
+
+def main_thread_cpu_us(member: Member) -> float:
+    with open("/proc/%d/schedstat" % member.process.pid) as f:
+        return int(f.read().split()[0]) / 1e3
+
+
 def group_three(binary: str, bench: Bench, quick: bool) -> Figures:
-    figures = {}
     with Cluster(binary, 3) as cluster:
-        load = partial(bench.run, cluster.members, kind="put")
-        report = load(connections=51, streams=20)
-        figures["three_rate"] = report["per_second"]
-        figures["three_cpu"] = report["cpu_us"]
-        report = load(connections=9, streams=11)
-        figures["hundred_rate"] = report["per_second"]
-        figures["hundred_p99"] = report["p99_us"] / 1e3
-        report = load(connections=9, streams=11, rate=2000)
-        figures["paced_p99"] = report["p99_us"] / 1e3
-        figures["paced_p50"] = report["p50_us"] / 1e3
-        report = bench.run([leader(cluster)], watch=cluster.members, kind="put", connections=1,
-                           streams=1)
-        figures["single_p50"] = report["p50_us"] / 1e3
-        figures["single_cpu"] = report["cpu_us"]
-    return figures
+        leading = leader(cluster)
+        before_us = main_thread_cpu_us(leading)
+        report = bench.run(cluster.members, kind="put", connections=51, streams=20)
+        figures = {"three_rate": report["per_second"], "three_cpu": report["cpu_us"],
+                   "three_memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB}
+        if has_separate_fronts(leading):
+            figures["three_core"] = (main_thread_cpu_us(leading) - before_us) / revision_of(leading)
+        return figures
+
+
+def group_hundred(binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 3) as cluster:
+        load = partial(bench.run, cluster.members, kind="put", connections=9, streams=11)
+        full, paced = load(), load(rate=2000)
+        return {"hundred_rate": full["per_second"], "hundred_p99": full["p99_us"] / 1e3,
+                "paced_p99": paced["p99_us"] / 1e3, "paced_p50": paced["p50_us"] / 1e3}
+
+
+def group_single(binary: str, bench: Bench, quick: bool) -> Figures:
+    with Cluster(binary, 3) as cluster:
+        report = bench.run([leader(cluster)], watch=cluster.members, kind="put", connections=1, streams=1)
+        return {"single_p50": report["p50_us"] / 1e3, "single_cpu": report["cpu_us"]}
 
 
 def group_follower(binary: str, bench: Bench, quick: bool) -> Figures:
@@ -151,6 +170,7 @@ def group_million(binary: str, bench: Bench, quick: bool) -> Figures:
                 "million_cpu": restart_cpu_s}
 
 
-GROUPS: dict[str, Group] = {"one": group_one, "three": group_three, "follower": group_follower,
+GROUPS: dict[str, Group] = {"one": group_one, "three": group_three, "hundred": group_hundred,
+                            "single": group_single, "follower": group_follower,
                             "list": group_list, "long-list": group_long_list,
                             "idle": group_idle, "million": group_million}

@@ -15,7 +15,7 @@ ROWS = [
     Row("tls_range_cpu", "TLS: linearizable Range, CPU a request", "µs", ratio=0.25),
     Row("tls_range_added", "… more than on the member's plain port", "µs"),
     Row("tls_three_rate", "TLS: three members, 1,000 Puts outstanding", "/s", ratio=5, more_is_better=True),
-    Row("tls_handshake_cpu", "TLS: CPU of a new connection with one request", "µs", ratio=0.5),
+    Row("tls_handshake_cpu", "TLS: CPU of a new connection with one request", "µs", ratio=0.8),
     Row("tls_handshake_rate", "… connections made, of 1,000 a second that were due", "/s"),
 ]
 

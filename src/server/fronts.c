@@ -135,6 +135,7 @@ err fronts_start(struct fronts *self)
         if (pthread_create(&self->threads[i], NULL, front_main, self->loops[i]) != 0)
             return ERR_LIMIT;
         self->thread_count++;
+        (void)pthread_setname_np(self->threads[i], "front");
     }
     return OK;
 }

@@ -1,7 +1,7 @@
-// Command crowd loads one member with many watchers or connections, for the benchmarks. It prints
-// its figures as one line of JSON, and keeps its connections until its standard input ends.
+// Command crowd loads members with many watchers, connections or callers, for the benchmarks. It
+// prints its figures as one line of JSON, and keeps its connections until its standard input ends.
 //
-//	crowd -endpoint HOST:PORT [FLAG…] fan-out|history|hold|reconnect
+//	crowd -endpoint HOST:PORT[,…] [FLAG…] fan-out|history|hold|reconnect|puts|gets|kubernetes
 package main
 
 import (
@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,10 +21,13 @@ import (
 )
 
 var (
-	endpoint = flag.String("endpoint", "", "the member's HOST:PORT")
+	endpoint = flag.String("endpoint", "", "the member's HOST:PORT; for puts, gets and kubernetes a list")
+	pids     = flag.String("pids", "", "the members whose CPU is measured by puts, gets and kubernetes")
 	identity = flag.String("identity", "", "use TLS, with the files IDENTITY.crt and IDENTITY.key")
 	count    = flag.Int("count", 10000, "watchers, revisions or connections")
-	rate     = flag.Int("rate", 10, "Puts a second")
+	callers  = flag.Int("callers", 50, "calls at once")
+	keys     = flag.Int("keys", 10000, "different keys, named as etcd-bench names them")
+	rate     = flag.Int("rate", 10, "Puts a second; for kubernetes, calls")
 	seconds  = flag.Int("seconds", 5, "how long the load lasts")
 )
 
@@ -51,7 +55,14 @@ var tlsConfig = sync.OnceValue(func() *tls.Config {
 })
 
 func dial() *clientv3.Client {
-	return must(clientv3.New(clientv3.Config{Endpoints: []string{*endpoint}, TLS: tlsConfig(), Logger: zap.NewNop()}))
+	return dialNumber(0)
+}
+
+// dialNumber connects to one member. The members take turns.
+func dialNumber(n int) *clientv3.Client {
+	all := strings.Split(*endpoint, ",")
+	one := []string{all[n%len(all)]}
+	return must(clientv3.New(clientv3.Config{Endpoints: one, TLS: tlsConfig(), Logger: zap.NewNop()}))
 }
 
 func inParallel(goroutines int, work func(n int)) {
@@ -70,10 +81,11 @@ func percentiles(times []time.Duration) figures {
 
 func main() {
 	flag.Parse()
-	loads := map[string]func() figures{"fan-out": fanOut, "history": history, "hold": hold, "reconnect": reconnect}
+	loads := map[string]func() figures{"fan-out": fanOut, "history": history, "hold": hold, "reconnect": reconnect,
+		"puts": puts, "gets": gets, "kubernetes": kubernetes}
 	load := loads[flag.Arg(0)]
 	if load == nil || *endpoint == "" {
-		log.Fatal("usage: crowd -endpoint HOST:PORT [FLAG…] fan-out|history|hold|reconnect")
+		log.Fatal("usage: crowd -endpoint HOST:PORT [FLAG…] fan-out|history|hold|reconnect|puts|gets|kubernetes")
 	}
 	time.AfterFunc(5*time.Minute, func() { log.Fatal("timed out") })
 	must(os.Stdout.Write(append(must(json.Marshal(load())), '\n')))
