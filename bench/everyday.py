@@ -1,4 +1,5 @@
 """Work as most clusters have it: Kubernetes' calls, and few calls at a time from etcd's Go client."""
+import math
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -11,6 +12,8 @@ from secure import certificates
 ROWS = [
     Row("mix_cpu", "Kubernetes' mix, three members with TLS, 1,000 calls a second: CPU a call", "µs", ratio=0.12),
     Row("mix_memory", "… memory not backed by files, each", "MB"),
+    Row("mix_full_cpu", "… with 500 calls outstanding: CPU a call", "µs", ratio=0.12),
+    Row("mix_full_rate", "… throughput", "/s"),
     Row("few_puts_cpu", "Go's client, 50 callers on 20 connections, Puts among a million keys: CPU", "µs", ratio=0.12),
     Row("few_gets_cpu", "Go's client, 100 connections with one Get each, three members: CPU", "µs", ratio=0.15),
     Row("few_watches_cpu", "1,000 keys, a watcher each, 2,000 Puts a second: CPU an event", "µs", ratio=0.2),
@@ -24,12 +27,22 @@ def calling(cluster: Cluster, load: str, **flags: object) -> Iterator[Report]:
         yield report
 
 
-def group_mix(binary: str, bench: Bench, quick: bool) -> Figures:
+def mix(binary: str, bench: Bench, rate: int) -> Report:
     """tests/interop/programs/client37/crowd/kubernetes.go describes the calls. They repeat every five seconds."""
     folder = certificates(bench)
-    with Cluster(binary, 3, tls=folder) as cluster, calling(cluster, "kubernetes", identity=folder + "/root", rate=1000,
-                                                            seconds=5 * -(-bench.seconds // 5)) as report:
-        return {"mix_cpu": report["cpu_us"], "mix_memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB}
+    with Cluster(binary, 3, tls=folder) as cluster, calling(cluster, "kubernetes", identity=folder + "/root", rate=rate,
+                                                            seconds=5 * math.ceil(bench.seconds / 5)) as report:
+        return report | {"memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB}
+
+
+def group_mix(binary: str, bench: Bench, quick: bool) -> Figures:
+    report = mix(binary, bench, 1000)
+    return {"mix_cpu": report["cpu_us"], "mix_memory": report["memory"]}
+
+
+def group_mix_full(binary: str, bench: Bench, quick: bool) -> Figures:
+    report = mix(binary, bench, 1_000_000)
+    return {"mix_full_cpu": report["cpu_us"], "mix_full_rate": report["per_second"]}
 
 
 def group_few_puts(binary: str, bench: Bench, quick: bool) -> Figures:
@@ -55,5 +68,5 @@ def group_few_watches(binary: str, bench: Bench, quick: bool) -> Figures:
         return {"few_watches_cpu": report["event_cpu_us"]}
 
 
-GROUPS: dict[str, Group] = {"mix": group_mix, "few-puts": group_few_puts, "few-gets": group_few_gets,
-                            "few-watches": group_few_watches}
+GROUPS: dict[str, Group] = {"mix": group_mix, "mix-full": group_mix_full, "few-puts": group_few_puts,
+                            "few-gets": group_few_gets, "few-watches": group_few_watches}
