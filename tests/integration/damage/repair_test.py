@@ -157,10 +157,11 @@ def each_kind_of_file(role):
     with running() as cluster, checked_writers(cluster.members) as history:
         make_every_kind_of_file(cluster.members)
         sick = role(cluster.members)
-        for pattern in "*.dead", "*.checkpoint":
+        # Cleaning may yet replace any segment but the oldest, and a new checkpoint any but the newest.
+        for pattern, place in ("*.dead", 0), ("*.checkpoint", -1):
             for harm in flip, cut, os.unlink:
                 since = sick.log_size()
-                path = wait_for(lambda pattern=pattern: rot.store_files(sick, pattern), pattern)[-1]
+                path = wait_for(lambda pattern=pattern: rot.store_files(sick, pattern), pattern)[place]
                 harm(path)
                 sick.wait_for_log("mended a damaged file", os.path.basename(path), since=since)
                 history.wait_more(2)
