@@ -193,6 +193,8 @@ size_t rpc_conn_output(struct rpc_conn *self, struct iovec *iov, unsigned iov_ma
         h2_server_release(self->h2);
         h2_server_deliver(self->h2);
         h2_link_pump(&self->h2->link);
+        if (h2_pings_release(self->h2))
+            h2_link_pump(&self->h2->link);
         self->failed |= self->h2->link.failed;
         /* Streams whose last frame is now in the queue are closed. */
         h2_server_deliver(self->h2);

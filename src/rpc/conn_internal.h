@@ -152,14 +152,22 @@ struct http_exchange {
     bool tell_writable;
 };
 
+struct h2_pings {
+    uint64_t last_ms; /* 0: none has come yet */
+    unsigned strikes;
+    uint64_t answered_ms;      /* 0: none yet */
+    uint64_t held_until_ms;    /* 0: no answer is held back */
+    uint64_t held_until_bytes; /* of h2_link.data_sent_bytes */
+    uint8_t held[8];
+};
+
 struct h2_server {
     struct h2_link link; /* first: nghttp2's user data */
     struct rpc_conn *conn;
     struct list held;         /* calls that wait until the client has read earlier answers */
     struct rpc_call *heading; /* its header block is arriving */
     uint64_t heading_since_ms;
-    uint64_t last_ping_ms; /* of the client; 0: none yet */
-    unsigned ping_strikes;
+    struct h2_pings pings; /* the client's */
     uint64_t ping_sent_ms; /* ours, without input since; 0: none */
     uint32_t control_tokens;
     uint64_t control_refill_ms;
@@ -186,6 +194,12 @@ void h2_server_shutdown(struct h2_server *self);
 uint64_t h2_server_due_ms(const struct h2_server *self);
 void h2_server_tick(struct h2_server *self, uint64_t now_ms);
 bool h2_server_finished(const struct h2_server *self);
+
+/* h2_pings.c */
+/* Answers the ping, now or later. Returns false if the client pings too often. */
+bool h2_pings_take(struct h2_server *self, const nghttp2_ping *ping);
+/* Submits the answer that was held back, if it is due. Returns true if it did. */
+bool h2_pings_release(struct h2_server *self);
 
 /* h2_head.c */
 void h2_head_callbacks(nghttp2_session_callbacks *callbacks);

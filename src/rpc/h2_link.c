@@ -46,6 +46,7 @@ static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
     outbox_frame(&stream->outbox, link->out, length);
     h2_link_count_unsent(link, held, outbox_held(&stream->outbox));
     link->sent_headers_or_data = true;
+    link->data_sent_bytes += length;
     stream->progress_ms = pool_now_ms(link->pool);
     size_t max = link->pool->limits.call_unsent_bytes_max;
     if (stream->blocked && stream->outbox.bytes <= max / 2) {

@@ -42,6 +42,7 @@ struct h2_link {
     struct h2_window window;
     uint32_t announce_streams; /* put into the first SETTINGS; UINT32_MAX: not */
     bool settings_went;        /* the first SETTINGS are in the output */
+    uint64_t data_sent_bytes;
     bool sent_headers_or_data; /* since whoever looks cleared it (ping strikes) */
     bool pumping;
     bool failed;                 /* the session cannot go on */

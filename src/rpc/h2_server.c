@@ -3,19 +3,11 @@
  * An honest client must never hit a limit. Frames that cost no more than ordinary requests are
  * therefore not counted: PING, empty DATA, and calls that are opened and cancelled. A pass reads at
  * most 16 KiB from a connection, and nothing while too many frames wait for its socket. SETTINGS
- * and PRIORITY are counted, because each may make nghttp2 visit every open stream.
- *
- * Pings follow grpc-go's rule. A ping is a strike if it comes within ping_min_ms of the previous
- * ping (two hours if no call is open) and we sent no HEADERS or DATA in between. The last condition
- * spares clients that ping after each answer to measure bandwidth. The third strike is answered
- * with GOAWAY ENHANCE_YOUR_CALM, "too_many_pings". There are no strikes over TLS, because etcd
- * counts none on an ordinary TLS port, and its clients are set up accordingly. */
+ * and PRIORITY are counted, because each may make nghttp2 visit every open stream. */
 #include "rpc/conn_internal.h"
 
 #include "base/check.h"
 
-#define PING_STRIKES_MAX          2
-#define PING_WITHOUT_CALLS_MIN_MS (2ULL * 3600 * 1000)
 /* How long a client has to learn of our GOAWAY before new streams are ignored. */
 #define SHUTDOWN_NOTICE_MS 500
 /* A connection without input for this long gives back the pages that it can. */
@@ -49,27 +41,6 @@ static void count_control(struct h2_server *self, uint32_t cost)
         self->control_tokens -= cost;
     else if (!self->conn->closing)
         go_away(self, NGHTTP2_ENHANCE_YOUR_CALM, BYTES_LIT("too_many_control_frames"));
-}
-
-static void police_ping(struct h2_server *self)
-{
-    const struct rpc_limits *limits = &self->conn->pool->limits;
-    if (!limits->ping_policing || self->conn->transport != RPC_PLAIN || self->conn->closing)
-        return;
-    uint64_t now_ms = pool_now_ms(self->conn->pool);
-    uint64_t last_ms = self->last_ping_ms;
-    self->last_ping_ms = now_ms;
-    if (self->link.sent_headers_or_data) {
-        self->link.sent_headers_or_data = false;
-        self->ping_strikes = 0;
-        return;
-    }
-    uint64_t apart_ms =
-        self->conn->open_count > 0 ? limits->ping_min_ms : PING_WITHOUT_CALLS_MIN_MS;
-    if (last_ms == 0 || now_ms - last_ms >= apart_ms)
-        return;
-    if (++self->ping_strikes > PING_STRIKES_MAX)
-        go_away(self, NGHTTP2_ENHANCE_YOUR_CALM, BYTES_LIT("too_many_pings"));
 }
 
 static void final_goaway(struct h2_server *self)
@@ -122,7 +93,8 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         return 0;
     case NGHTTP2_PING:
         if (!(frame->hd.flags & NGHTTP2_FLAG_ACK)) {
-            police_ping(self);
+            if (!h2_pings_take(self, &frame->ping))
+                go_away(self, NGHTTP2_ENHANCE_YOUR_CALM, BYTES_LIT("too_many_pings"));
         } else if (memcmp(frame->ping.opaque_data, shutdown_ping, sizeof(shutdown_ping)) == 0 &&
                    self->conn->shutdown) {
             final_goaway(self);
@@ -312,6 +284,8 @@ uint64_t h2_server_due_ms(const struct h2_server *self)
         due_ms = self->ping_sent_ms + limits->ping_timeout_ms;
     else if (limits->ping_interval_ms)
         due_ms = conn->last_read_ms + limits->ping_interval_ms;
+    if (self->pings.held_until_ms)
+        due_ms = sooner(due_ms, self->pings.held_until_ms);
     if (self->heading)
         due_ms = sooner(due_ms, self->heading_since_ms + limits->header_timeout_ms);
     if (conn->open_count > 0 && limits->stall_timeout_ms)
@@ -361,6 +335,7 @@ void h2_server_tick(struct h2_server *self, uint64_t now_ms)
         go_away(self, NGHTTP2_ENHANCE_YOUR_CALM, BYTES_LIT("header_timeout"));
     if (conn->shutdown && now_ms - self->shutdown_ms >= SHUTDOWN_NOTICE_MS)
         final_goaway(self);
+    (void)h2_pings_release(self);
     drop_stalled(self, now_ms);
     if (!self->trimmed && now_ms - conn->last_read_ms >= TRIM_AFTER_MS) {
         self->trimmed = true;

@@ -16,6 +16,7 @@ rpc_src = files(
   'h2_head.c',
   'h2_link.c',
   'h2_memory.c',
+  'h2_pings.c',
   'h2_server.c',
   'h2_strays.c',
   'h2_window.c',
