@@ -10,6 +10,7 @@
  *     MsgReadIndex             log_term      the sender's term (term_in_reads)
  *     votes, pre-votes and     commit        the sender's commit index (commit_in_votes),
  *       their answers          reject_hint   and the term of that entry
+ *     MsgHeartbeat             index         the newest entry that every member holds
  *     MsgHeartbeatResp         reject        the sender's disk is full
  *     MsgHeartbeatResp         index         1: the sender should not be handed the leadership
  *     MsgHeartbeatResp         log_term      microseconds in which the sender reaches a quorum
@@ -47,6 +48,16 @@ static inline uint64_t raft_leader_clock_ms(const struct raft_message *m)
 static inline void raft_set_leader_clock_ms(struct raft_message *m, uint64_t clock_ms)
 {
     m->vote = clock_ms;
+}
+
+static inline uint64_t raft_heartbeat_held_by_all(const struct raft_message *m)
+{
+    return m->index;
+}
+
+static inline void raft_heartbeat_set_held_by_all(struct raft_message *m, uint64_t index)
+{
+    m->index = index;
 }
 
 static inline uint64_t raft_read_sender_term(const struct raft_message *m)

@@ -253,6 +253,8 @@ bool raft_peer_match(const struct raft *self, uint64_t peer, uint64_t *ret_index
  * timeouts and still counts: opening a large store takes long, and it would then need the next. */
 #define RAFT_INSTALL_ELECTIONS 120
 uint64_t raft_active_match_min(const struct raft *self);
+/* Leader: the newest committed entry that every member is known to hold, learners included. */
+uint64_t raft_match_min(const struct raft *self);
 /* Leader: would the recently active voters be a quorum without this member? */
 bool raft_quorum_without_self(const struct raft *self);
 /* Leader: the best voter to hand over to. It is recently active, replicating, not unfit, has room

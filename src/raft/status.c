@@ -86,6 +86,15 @@ uint64_t raft_pending_snapshot(const struct raft *self)
     return self->log.unstable.has_snapshot ? self->log.unstable.snapshot->index : 0;
 }
 
+uint64_t raft_match_min(const struct raft *self)
+{
+    uint64_t min = self->log.committed;
+    for (uint32_t i = 0; i < self->tracker.count; i++)
+        if (self->tracker.peers[i].match < min)
+            min = self->tracker.peers[i].match;
+    return min;
+}
+
 uint64_t raft_active_match_min(const struct raft *self)
 {
     uint64_t min = raft_log_last_index(&self->log);

@@ -17,6 +17,8 @@ void appends_send(struct replica *self, const struct raft_message *message)
     struct raft_message *out = &self->sends.items[self->sends.count++];
     *out = *message;
     forwarded_announce(self, out);
+    if (message->type == RAFT_MSG_HEARTBEAT && self->leading)
+        raft_heartbeat_set_held_by_all(out, raft_match_min(self->raft));
     if (message->type == RAFT_MSG_HEARTBEAT_RESP)
         raft_heartbeat_answer_set_quorum_us(out, links_offer_us(self));
 }
@@ -77,23 +79,37 @@ void appends_sync_state(struct replica *self)
     a->out.hard_state = self->log.hard_state;
 }
 
-/* On a full disk a record is due sooner: it lets old segments go, and the member takes no more
- * entries until it has room. */
-bool appends_record_due(const struct replica *self, uint64_t index)
+static uint64_t first_of_newest_segment(const struct replica *self)
 {
-    uint64_t part = disk_is_full(self) ? KEPT_PART_FULL : 2;
-    return index >= self->appends.snapshot_recorded + self->settings.snapshot_entries ||
-           (index > self->appends.snapshot_recorded &&
-            log_cache_first_within(&self->log, self->settings.kept_bytes_max / part) >
-                self->appends.snapshot_recorded);
+    return log_cache_first_within(&self->log, self->settings.kept_bytes_max / KEPT_PARTS);
 }
 
-/* The index up to which the log may be released. Keep the newest entries and those that active
- * followers lack, but never more than kept_bytes_max; a follower further behind gets a snapshot. */
+/* A record lets old segments go, so one is also due for each segment. */
+bool appends_record_due(const struct replica *self, uint64_t index)
+{
+    uint64_t recorded = self->appends.snapshot_recorded;
+    return index >= recorded + self->settings.snapshot_entries ||
+           (index > recorded && first_of_newest_segment(self) > recorded);
+}
+
+void appends_heard(struct replica *self, const struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_HEARTBEAT && message->term == raft_term(self->raft))
+        self->appends.held_by_all = raft_heartbeat_held_by_all(message);
+}
+
+/* The index up to which the log may be released. Keep the newest entries, except old segments that
+ * all members hold, and those that active followers lack. But never keep more than kept_bytes_max;
+ * a follower further behind gets a snapshot. */
 static uint64_t releasable(const struct replica *self, uint64_t recorded)
 {
     uint64_t kept = disk_is_full(self) ? 0 : self->settings.kept_entries;
     uint64_t index = recorded > kept ? recorded - kept : 0;
+    uint64_t unneeded = self->leading ? raft_match_min(self->raft) : self->appends.held_by_all;
+    if (unneeded >= first_of_newest_segment(self))
+        unneeded = first_of_newest_segment(self) - 1;
+    if (unneeded > index)
+        index = unneeded;
     if (self->leading && raft_active_match_min(self->raft) < index)
         index = raft_active_match_min(self->raft);
     uint64_t within = log_cache_first_within(&self->log, self->settings.kept_bytes_max);

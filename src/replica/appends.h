@@ -21,8 +21,9 @@ struct appends {
     uint64_t next_batch;
     size_t bytes;
     unsigned count;
-    uint64_t snapshot_recorded;        /* index of the newest snapshot record given to the log */
-    uint64_t released;                 /* the newest release_index */
+    uint64_t snapshot_recorded; /* index of the newest snapshot record given to the log */
+    uint64_t released;          /* the newest release_index */
+    uint64_t held_by_all;       /* the newest entry that every member holds, as a leader has said */
     const struct replica_append **out; /* this pass's, for effects.appends */
     size_t out_count, out_cap;
 };
@@ -41,6 +42,8 @@ void appends_issue(struct replica *self, const struct raft_message *storage_appe
 /* Makes the hard state that was issued last durable. */
 void appends_sync_state(struct replica *self);
 void appends_send(struct replica *self, const struct raft_message *message);
+/* Raft has accepted the message. */
+void appends_heard(struct replica *self, const struct raft_message *message);
 void appends_note_frame(struct replica *self);
 /* Whether a snapshot record at index would be worth its sync. */
 bool appends_record_due(const struct replica *self, uint64_t index);

@@ -146,7 +146,7 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     self->published.open_replies =
         calloc(self->settings.front_count, sizeof(struct replica_replies *));
     CHECK(self->published.open_replies);
-    size_t cache = config->log_cache_bytes_max ? config->log_cache_bytes_max : (size_t)16 << 20;
+    size_t cache = config->log_cache_bytes_max ? config->log_cache_bytes_max : LOG_CACHE_BYTES;
     err e = log_cache_init(&self->log, &config->log, &config->start, cache);
     if (err_ok(e))
         e = raft_start(self, config);
@@ -229,6 +229,7 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
     }
     err e = raft_step(self->raft, message);
     if (err_ok(e)) { /* refused: as if it had been lost */
+        appends_heard(self, message);
         forwarded_heard(self, message);
         decline_heard(self, message);
         campaign_heard(self, message);

@@ -110,7 +110,7 @@ struct replica_config {
     uint64_t now_ms;
 
     unsigned front_count;       /* tokens name fronts 0 … front_count - 1 */
-    size_t log_cache_bytes_max; /* newest entries kept in memory; 0: 16 MiB */
+    size_t log_cache_bytes_max; /* newest entries kept in memory; 0: 2 MiB */
     unsigned apply_ops_max;     /* a pass; 0: 512 */
     bool revoke_has_priority;   /* LeaseRevoke is accepted up to twice backlog_max */
     unsigned backlog_max;       /* committed − applied beyond it: too many requests;

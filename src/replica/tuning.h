@@ -18,7 +18,7 @@ enum {
     FAST_START_MS = 5000,
     SNAPSHOT_ENTRIES = 10000,
     KEPT_ENTRIES = 5000,
-    KEPT_PART_FULL = 32, /* of the bytes kept: a segment's size */
+    KEPT_PARTS = 32, /* of the bytes kept; one part is a segment's size */
     FRAMES_MAX = 16,
     SWEEP_ROWS = 1000,        /* a slice: a tenth of a millisecond */
     SWEEP_ROWS_A_CHANGE = 16, /* more than any change costs the sweep */
@@ -64,10 +64,12 @@ enum {
     LEASE_NOTE_TURN_MS = 60000, /* all leases are looked at once in such a time */
     LEASE_NOTE_LOST_S = 300,    /* time that a lease must have lost since its last checkpoint */
 };
-#define APPEND_BYTES_MAX      ((size_t)64 << 20)
-#define APPENDS_MAX           2048 /* that wait for the log, however small */
-#define KEPT_BYTES_MAX        (UINT64_C(512) << 20)
-#define WINDOW_BYTES          ((size_t)1 << 20)
+#define APPEND_BYTES_MAX ((size_t)64 << 20)
+#define APPENDS_MAX      2048 /* that wait for the log, however small */
+#define KEPT_BYTES_MAX   (UINT64_C(512) << 20)
+#define WINDOW_BYTES     ((size_t)1 << 20)
+/* Enough for the entries that are on their way. Older ones are read from the log's mapped files. */
+#define LOG_CACHE_BYTES       ((size_t)2 << 20)
 #define FORWARD_BYTES_MAX     ((size_t)1 << 20)
 #define FORWARD_ENTRIES_MAX   512u
 #define MESSAGE_BYTES_MAX     (UINT64_C(1) << 20)
