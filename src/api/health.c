@@ -58,7 +58,7 @@ static void check_metrics_init(bool ready, enum check_kind kind)
                                                       .help = "Whether a check passed last time.",
                                                       .kind = METRIC_GAUGE,
                                                       .labels = labels,
-                                                      .value = 1};
+                                                      .common.value = 1};
     struct metric total = {.name = "etcd_server_healthchecks_total",
                            .help = "Checks by outcome.",
                            .kind = METRIC_COUNTER};

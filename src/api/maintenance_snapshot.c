@@ -333,10 +333,8 @@ static void take_results(struct snapshots *all)
 
 static bool run_results(void *ctx)
 {
-    struct snapshots *all = ctx;
-    mailbox_awake(&all->results);
-    take_results(all);
-    return !mailbox_sleep(&all->results);
+    take_results(ctx);
+    return false;
 }
 
 static void *snapshots_open(struct front *front)
@@ -347,7 +345,8 @@ static void *snapshots_open(struct front *front)
     list_init(&all->served);
     mailbox_init(&all->results, io_loop_wake_fn, front->config.loop);
     CHECK(sem_init(&all->returned, 0, 0) == 0);
-    all->stage = (struct io_stage){.order = FRONT_STAGE_REPLIES, .run = run_results, .ctx = all};
+    all->stage = (struct io_stage){
+        .order = FRONT_STAGE_REPLIES, .run = run_results, .ctx = all, .inboxes = {&all->results}};
     io_loop_stage_add(front->config.loop, &all->stage);
     return all;
 }

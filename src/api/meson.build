@@ -34,6 +34,7 @@ api_src = files(
   'quota.c',
   'tracing.c',
   'watch.c',
+  'watch_bell.c',
   'watch_front.c',
   'watch_head.c',
   'watch_large.c',

@@ -32,8 +32,10 @@ static const struct watch_ops dispatch = {dispatch_deliver, dispatch_compacted, 
 
 static struct watch_hub *new_hub(struct watch_front *self)
 {
-    const struct watch_hub_config config = {
-        .seed = prng_next(&self->prng), .pins = self->front->config.pins, .ops = &dispatch};
+    const struct watch_hub_config config = {.seed = prng_next(&self->prng),
+                                            .pins = self->front->config.pins,
+                                            .ops = &dispatch,
+                                            .interest = &self->bell.interest};
     return watch_hub_new(&config);
 }
 
@@ -41,8 +43,8 @@ static struct watch_hub *new_hub(struct watch_front *self)
 static void want_views(void *state)
 {
     struct watch_front *self = state;
-    atomic_store(&self->wanted, true);
-    atomic_thread_fence(memory_order_seq_cst); /* pairs with the fence in view_changed */
+    atomic_store(&self->bell.wanted, true);
+    atomic_thread_fence(memory_order_seq_cst); /* watch_bell.h */
 }
 
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch)
@@ -197,9 +199,10 @@ static bool run(void *ctx)
     bool idle =
         self->counted.streams == 0 && self->counted.watchers == 0 && !watch_hub_holds(self->hub);
     if (list_empty(&self->owners) && idle && front->leader_wishes == 0) {
-        atomic_store_explicit(&self->wanted, false, memory_order_relaxed);
+        atomic_store_explicit(&self->bell.wanted, false, memory_order_relaxed);
         return false;
     }
+    atomic_thread_fence(memory_order_seq_cst); /* watch_bell.h */
     front_guard_enter(front);
     const struct replica_view *view = front_view(front);
     uint64_t begin_ns = clock_mono_ns();
@@ -228,20 +231,8 @@ static void timer_fired(void *ctx)
 static void view_changed(void *state, const struct replica_view *view)
 {
     struct watch_front *self = state;
-    /* Pairs with want_views: either the core sees `wanted`, or the front sees the new view. */
-    atomic_thread_fence(memory_order_seq_cst);
-    if (!atomic_load_explicit(&self->wanted, memory_order_relaxed))
-        return;
-    /* A compaction has no events, but must wake the hub because it waits for the hub's pin. */
-    if (self->told_revision == view->mvcc->revision && self->told_leader == view->leader_id &&
-        self->told_compact == view->mvcc->compact_revision &&
-        self->told_auth == auth_view_stamp(&view->auth) && !view->disk_full && !view->disk_stalled)
-        return;
-    self->told_revision = view->mvcc->revision;
-    self->told_compact = view->mvcc->compact_revision;
-    self->told_auth = auth_view_stamp(&view->auth);
-    self->told_leader = view->leader_id;
-    watch_front_wake(self);
+    if (watch_bell_rings(&self->bell, view))
+        watch_front_wake(self);
 }
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
@@ -292,6 +283,7 @@ static void enter_store(void *state)
 {
     struct watch_front *self = state;
     struct front *front = self->front;
+    watch_bell_enter_store(&self->bell);
     watch_hub_enter_store(self->hub, front->config.pins, front_view(front)->mvcc,
                           io_loop_now_ms(front->config.loop));
 }

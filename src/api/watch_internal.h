@@ -1,12 +1,14 @@
 /* What the files of the Watch service share.
  *
  *     watch_front.c    the hub of a front: when it runs, leader loss, faults, metrics
+ *     watch_bell.c     whether the core wakes a front for a new view
  *     watch.c          streams of clients
  *     watch_head.c     the fields of a response before its events
  *     watch_large.c    responses too large to be made in one piece
  *     watch_local.c    requests of the front that wait for something to happen */
 #pragma once
 
+#include "api/watch_bell.h"
 #include "base/map.h"
 #include "base/metrics.h"
 #include "base/prng.h"
@@ -42,10 +44,8 @@ struct watch_front {
     uint64_t ran_ms;
     uint64_t stale_since_ms; /* this member has got no entries since then; 0: it gets them */
     uint64_t told_responses, told_events; /* in the run of the hub that goes on */
-    _Atomic bool wanted;                  /* has streams: new views matter */
-    int64_t told_revision, told_compact;  /* the core's: the last view that it woke the front for */
-    uint64_t told_leader, told_auth;
-    uint64_t auth_stamp; /* for which auth_changed has been called */
+    uint64_t auth_stamp;                  /* for which auth_changed has been called */
+    struct watch_bell bell;
 };
 
 struct watch_front *watch_front_of(const struct front *front);

@@ -60,5 +60,6 @@ bool mailbox_sleep(struct mailbox *self)
 
 void mailbox_awake(struct mailbox *self)
 {
-    atomic_store(&self->sleeping, false);
+    /* A poster that still sees the flag only wakes a reader that is awake. */
+    atomic_store_explicit(&self->sleeping, false, memory_order_relaxed);
 }

@@ -10,8 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define COLLECTORS_MAX 16
-#define NUMBER_MAX     48
+#define COLLECTORS_MAX   16
+#define NUMBER_MAX       48
+#define LANE_ALIGN_BYTES 128 /* processors fetch cache lines in pairs */
 
 #define WHOLE_DIGITS_MAX 15
 #define WHOLE_MAX        1e15 /* below it every whole number is its digits, none shorter */
@@ -69,6 +70,78 @@ double metric_bucket_bound(const struct metric *self, unsigned bucket)
     return bound;
 }
 
+/* ---- Lanes ------------------------------------------------------------------------------- */
+
+struct metric_lane {
+    _Alignas(LANE_ALIGN_BYTES) struct metric_cells cells;
+};
+
+static atomic_bool lanes_taken[METRIC_LANES];
+static _Thread_local unsigned own_lane; /* counted from 1; 0: none */
+
+void metrics_take_lane(void)
+{
+    for (unsigned i = 0; i < METRIC_LANES && !own_lane; i++)
+        if (!atomic_exchange(&lanes_taken[i], true))
+            own_lane = i + 1;
+}
+
+void metrics_leave_lane(void)
+{
+    if (own_lane)
+        atomic_store(&lanes_taken[own_lane - 1], false);
+    own_lane = 0;
+}
+
+static struct metric_lane *lanes_make(struct metric *self)
+{
+    struct metric_lane *made = aligned_alloc(LANE_ALIGN_BYTES, METRIC_LANES * sizeof(*made));
+    struct metric_lane *others = NULL;
+    CHECK(made);
+    memset(made, 0, METRIC_LANES * sizeof(*made));
+    if (atomic_compare_exchange_strong(&self->lanes, &others, made))
+        return made;
+    free(made);
+    return others;
+}
+
+static struct metric_cells *own_cells(struct metric *self)
+{
+    if (!own_lane || self->kind == METRIC_GAUGE)
+        return &self->common;
+    struct metric_lane *lanes = atomic_load_explicit(&self->lanes, memory_order_acquire);
+    return &(lanes ? lanes : lanes_make(self))[own_lane - 1].cells;
+}
+
+static void cells_sum(const struct metric_cells *cells, unsigned buckets,
+                      struct metric_reading *sum)
+{
+    sum->value += atomic_load_explicit(&cells->value, memory_order_relaxed);
+    sum->sum_ns += atomic_load_explicit(&cells->sum_ns, memory_order_relaxed);
+    for (unsigned i = 0; i < buckets; i++) {
+        uint64_t count = atomic_load_explicit(&cells->buckets[i], memory_order_relaxed);
+        sum->buckets[i] += count;
+        sum->count += count;
+    }
+}
+
+struct metric_reading metric_read(const struct metric *self)
+{
+    struct metric_reading sum = {0};
+    const struct metric_lane *lanes = atomic_load_explicit(&self->lanes, memory_order_acquire);
+    cells_sum(&self->common, self->bucket_count + 1, &sum);
+    for (unsigned i = 0; lanes && i < METRIC_LANES; i++)
+        cells_sum(&lanes[i].cells, self->bucket_count + 1, &sum);
+    return sum;
+}
+
+/* ---- Counting ---------------------------------------------------------------------------- */
+
+void metric_add(struct metric *self, int64_t n)
+{
+    atomic_fetch_add_explicit(&own_cells(self)->value, n, memory_order_relaxed);
+}
+
 void metric_observe_ns(struct metric *self, uint64_t ns)
 {
     metric_observe_many_ns(self, ns, 1);
@@ -89,9 +162,12 @@ void metric_observe_many_ns(struct metric *self, uint64_t ns, uint64_t count)
     double bound = self->bucket_start;
     for (; i < self->bucket_count && seconds > (self->bounds ? self->bounds[i] : bound); i++)
         bound *= self->bucket_factor;
-    atomic_fetch_add_explicit(&self->buckets[i], count, memory_order_relaxed);
-    atomic_fetch_add_explicit(&self->sum_ns, ns, memory_order_relaxed);
+    struct metric_cells *cells = own_cells(self);
+    atomic_fetch_add_explicit(&cells->buckets[i], count, memory_order_relaxed);
+    atomic_fetch_add_explicit(&cells->sum_ns, ns, memory_order_relaxed);
 }
+
+/* ---- Text -------------------------------------------------------------------------------- */
 
 void metrics_on_collect(void (*fn)(void *ctx), void *ctx)
 {
@@ -197,19 +273,19 @@ static err put_histogram(struct buf *out, const struct metric *m)
 {
     char le[NUMBER_MAX];
     char value[NUMBER_MAX];
+    const struct metric_reading reading = metric_read(m);
     uint64_t count = 0;
     for (unsigned i = 0; i < m->bucket_count; i++) {
-        count += atomic_load_explicit(&m->buckets[i], memory_order_relaxed);
+        count += reading.buckets[i];
         number_text(metric_bucket_bound(m, i), le);
         number_text((double)count, value);
         TRY(put_sample(out, m, "_bucket", le, value));
     }
-    count += atomic_load_explicit(&m->buckets[m->bucket_count], memory_order_relaxed);
-    number_text((double)count, value);
+    number_text((double)reading.count, value);
     if (m->kind == METRIC_HISTOGRAM)
         TRY(put_sample(out, m, "_bucket", "+Inf", value));
     char sum[NUMBER_MAX];
-    number_text((double)atomic_load_explicit(&m->sum_ns, memory_order_relaxed) / 1e9, sum);
+    number_text((double)reading.sum_ns / 1e9, sum);
     TRY(put_sample(out, m, "_sum", NULL, sum));
     return put_sample(out, m, "_count", NULL, value);
 }
@@ -291,7 +367,7 @@ static err put_metric(struct buf *out, const struct metric *m)
         return put_histogram(out, m);
     char value[NUMBER_MAX];
     double scale = m->scale != 0 ? m->scale : 1;
-    number_text((double)atomic_load_explicit(&m->value, memory_order_relaxed) * scale, value);
+    number_text((double)metric_read(m).value * scale, value);
     return put_sample(out, m, "", NULL, value);
 }
 

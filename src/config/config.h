@@ -50,7 +50,8 @@ struct config_notice {
     const char *key; /* field of the log line, or NULL */
     const char *value;
 };
-#define CONFIG_NOTICES_MAX 128
+#define CONFIG_NOTICES_MAX        128
+#define CONFIG_CLIENT_THREADS_MAX 32
 
 /* What only a file can say, under ClientTLSInfo or PeerTLSInfo. */
 struct config_tls_info {

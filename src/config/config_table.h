@@ -44,7 +44,7 @@ X(UINT, max_txn_ops, "max-txn-ops", "128", NULL, LIVE,
 X(UINT, max_request_bytes, "max-request-bytes", "1572864", NULL, LIVE,
   "largest client request in bytes; at most 64 MiB")
 X(INT, client_threads, "client-threads", "-1", NULL, LIVE,
-  "threads that serve clients, from 0 to 8; -1 follows the processors")
+  "threads that serve clients, from 0 to 32; -1 follows the processors")
 X(UINT, max_concurrent_streams, "max-concurrent-streams", "4294967295", NULL, LIVE,
   "maximum number of open calls on one client connection")
 X(DURATION, keepalive_min_ns, "grpc-keepalive-min-time", "5s", NULL, LIVE,

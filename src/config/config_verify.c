@@ -373,8 +373,8 @@ err config_verify(struct config *self, const char **ret_reason)
         return refuse(ret_reason, "--max-request-bytes must be between 1 and 67108864");
     if (self->max_learners < 0)
         return refuse(ret_reason, "--max-learners must not be negative");
-    if (self->client_threads < -1 || self->client_threads > 8)
-        return refuse(ret_reason, "--client-threads must be between 0 and 8, or -1");
+    if (self->client_threads < -1 || self->client_threads > CONFIG_CLIENT_THREADS_MAX)
+        return refuse(ret_reason, "--client-threads must be between 0 and 32, or -1");
     add_defaults(self);
     return OK;
 }

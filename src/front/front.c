@@ -210,6 +210,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     io_timer_init(&self->ready_timer, poll_ready, self);
     add_stage(self, &self->input_stage, FRONT_STAGE_INPUT, run_input);
     add_stage(self, &self->replies_stage, FRONT_STAGE_REPLIES, to_core_take_replies);
+    self->replies_stage.inboxes[0] = &self->to_core.inbox.replies;
     add_stage(self, &self->jobs_stage, FRONT_STAGE_JOBS, run_waiting);
     add_stage(self, &self->output_stage, FRONT_STAGE_OUTPUT, run_output);
     services_open(self);

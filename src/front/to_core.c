@@ -299,8 +299,6 @@ static void take_replies(struct front *self, struct replica_replies *replies)
 bool to_core_take_replies(void *ctx)
 {
     struct front *self = ctx;
-    mailbox_awake(&self->to_core.inbox.replies);
-    mailbox_awake(&self->to_core.inbox.blobs);
     struct mailbox_node *next;
     self->stage_begin_ns = clock_mono_ns();
     for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.replies); node;
@@ -320,9 +318,7 @@ bool to_core_take_replies(void *ctx)
         struct front_blob *blob = LIST_ENTRY(node, struct front_blob, node);
         free(blob);
     }
-    bool quiet = mailbox_sleep(&self->to_core.inbox.replies);
-    quiet = mailbox_sleep(&self->to_core.inbox.blobs) && quiet;
-    return !quiet;
+    return false;
 }
 
 void to_core_init(struct front *self)
@@ -330,9 +326,9 @@ void to_core_init(struct front *self)
     buf_init(&self->to_core.entries, 0);
     mailbox_init(&self->to_core.inbox.replies, io_loop_wake_fn, self->config.loop);
     mailbox_init(&self->to_core.held, NULL, NULL);
-    /* An empty batch is not worth a wake-up. Any later pass takes it. */
+    /* An empty batch or a spent blob is not worth a wake-up. Any later pass takes it. */
     mailbox_init(&self->to_core.inbox.batches, NULL, NULL);
-    mailbox_init(&self->to_core.inbox.blobs, io_loop_wake_fn, self->config.loop);
+    mailbox_init(&self->to_core.inbox.blobs, NULL, NULL);
 }
 
 void to_core_free_spares(struct front *self)

@@ -160,7 +160,6 @@ static void deadlines_fire(struct io_loop *self)
 
 void io_loop_run_tasks(struct io_loop *self)
 {
-    mailbox_awake(&self->tasks);
     struct mailbox_node *node = mailbox_take(&self->tasks);
     while (node) {
         struct io_task *task = LIST_ENTRY(node, struct io_task, node);
@@ -169,11 +168,30 @@ void io_loop_run_tasks(struct io_loop *self)
     }
 }
 
-/* Returns false if a task or a wake-up has arrived. */
+static void stage_awake(struct io_stage *stage)
+{
+    for (unsigned i = 0; i < IO_STAGE_INBOXES && stage->inboxes[i]; i++)
+        mailbox_awake(stage->inboxes[i]);
+}
+
+static void inboxes_awake(struct io_loop *self)
+{
+    mailbox_awake(&self->tasks);
+    LIST_FOREACH (node, &self->stages)
+        stage_awake(LIST_ENTRY(node, struct io_stage, node));
+}
+
+/* Returns false if a post or a wake-up has arrived. */
 static bool fall_asleep(struct io_loop *self)
 {
     int awake = AWAKE;
     PAUSE_HERE("loop sleep");
+    LIST_FOREACH (node, &self->stages) {
+        struct io_stage *stage = LIST_ENTRY(node, struct io_stage, node);
+        for (unsigned i = 0; i < IO_STAGE_INBOXES && stage->inboxes[i]; i++)
+            if (!mailbox_sleep(stage->inboxes[i]))
+                return false;
+    }
     return mailbox_sleep(&self->tasks) &&
            atomic_compare_exchange_strong(&self->state, &awake, SLEEPING);
 }
@@ -213,6 +231,7 @@ static void wait_arrange(struct io_loop *self)
 static void pass(uv_check_t *check)
 {
     struct io_loop *self = check->data;
+    inboxes_awake(self);
     atomic_store(&self->state, AWAKE);
     self->more = false;
     io_loop_refresh(self);
@@ -243,7 +262,7 @@ void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms)
     io_loop_refresh(self);
     io_loop_timer_after(self, &self->limit, timeout_ms);
     /* The pass before arranged a wait that did not come. A wake-up since then still counts. */
-    mailbox_awake(&self->tasks);
+    inboxes_awake(self);
     self->more |= atomic_exchange(&self->state, AWAKE) == WOKEN || timeout_ms == 0;
     wait_arrange(self);
     (void)uv_run(&self->uv, UV_RUN_ONCE);
@@ -289,6 +308,7 @@ void io_loop_stage_add(struct io_loop *self, struct io_stage *stage)
     while (at != &self->stages && LIST_ENTRY(at, struct io_stage, node)->order <= stage->order)
         at = at->next;
     list_push(at, &stage->node); /* in front of `at` */
+    stage_awake(stage);
 }
 
 void io_loop_stage_remove(struct io_loop *self, struct io_stage *stage)

@@ -23,7 +23,8 @@
 
 #include <stdint.h>
 
-#define IO_LAZY_MS 500u
+#define IO_LAZY_MS       500u
+#define IO_STAGE_INBOXES 3
 
 struct io_loop;
 
@@ -39,9 +40,7 @@ void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms);
 void io_loop_stop(struct io_loop *self);
 /* Asks for a pass soon. Costs a system call only if the loop sleeps. */
 void io_loop_wake(struct io_loop *self);
-/* The same with a mailbox's signature. A stage that reads one:
- *     mailbox_init(&box, io_loop_wake_fn, loop);
- *     run: mailbox_awake(&box); take and handle; return !mailbox_sleep(&box); */
+/* The same with a mailbox's signature. */
 void io_loop_wake_fn(void *loop);
 
 /* Monotonic, read once a pass. */
@@ -53,6 +52,9 @@ struct io_stage {
     int order; /* smaller runs earlier */
     bool (*run)(void *ctx);
     void *ctx;
+    /* Mailboxes that run empties, and that wake with io_loop_wake_fn. The loop does not sleep while
+     * one holds something. A post before the stage's turn in a pass causes no further pass. */
+    struct mailbox *inboxes[IO_STAGE_INBOXES];
     struct list node;
 };
 

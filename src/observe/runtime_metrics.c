@@ -53,13 +53,13 @@ static struct {
      {.name = "go_gc_gomemlimit_bytes",
       .kind = METRIC_GAUGE,
       .help = "Always 2^63: no limit.",
-      .value = INT64_MAX}},
+      .common.value = INT64_MAX}},
     {NULL,
      {.name = "go_info",
       .kind = METRIC_GAUGE,
       .help = "The language of this server.",
       .labels = "version=\"none, C (gnu17)\"",
-      .value = 1}},
+      .common.value = 1}},
 };
 #define TABLE_COUNT (sizeof(table) / sizeof(table[0]))
 

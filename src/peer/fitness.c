@@ -59,7 +59,7 @@ enum files_state fitness_files_parse(struct bytes text)
 static bool is_fit(const struct peer *peer)
 {
     return peer && peer->active && peer->probe.condition == CONDITION_SOUND &&
-           atomic_load(&peer->metrics->lag.value) <= LAG_ENTRIES_MAX;
+           metric_read(&peer->metrics->lag).value <= LAG_ENTRIES_MAX;
 }
 
 void fitness_update(struct peers *peers)

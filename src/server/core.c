@@ -38,7 +38,8 @@ struct core *core_new(struct io_loop *loop)
     CHECK(self);
     void (*wake)(void *) = loop ? io_loop_wake_fn : NULL;
     mailbox_init(&self->inbox.batches, wake, loop);
-    mailbox_init(&self->inbox.replies_back, wake, loop);
+    /* Returned replies are not worth a wake-up. The next pass takes them, at least each tick. */
+    mailbox_init(&self->inbox.replies_back, NULL, NULL);
     mailbox_init(&self->log_completions, wake, loop);
     mailbox_init(&self->store_completions, wake, loop);
     buf_init(&self->conf_state, MVCC_FRAME_CONF_STATE_BYTES);
@@ -392,18 +393,11 @@ bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms)
 static bool run(void *ctx)
 {
     struct core *self = ctx;
-    struct mailbox *boxes[] = {&self->log_completions, &self->store_completions,
-                               &self->inbox.batches, &self->inbox.replies_back};
-    for (size_t i = 0; i < sizeof(boxes) / sizeof(boxes[0]); i++)
-        mailbox_awake(boxes[i]);
     self->woken = false;
     uint64_t deadline_ms;
     bool more = core_pass(self, io_loop_now_ms(self->config.loop), &deadline_ms);
-    more = more || self->woken;
     io_loop_timer_at(self->config.loop, &self->timer, deadline_ms);
-    for (size_t i = 0; i < sizeof(boxes) / sizeof(boxes[0]); i++)
-        more = !mailbox_sleep(boxes[i]) || more;
-    return more;
+    return more || self->woken;
 }
 
 static void timer_fired(void *ctx)
@@ -427,7 +421,11 @@ void core_attach(struct core *self, const struct core_config *config, uint64_t n
 void core_start(struct core *self, const struct core_config *config)
 {
     core_attach(self, config, io_loop_now_ms(config->loop));
-    self->stage = (struct io_stage){.order = CORE_STAGE, .run = run, .ctx = self};
+    self->stage = (struct io_stage){
+        .order = CORE_STAGE,
+        .run = run,
+        .ctx = self,
+        .inboxes = {&self->log_completions, &self->store_completions, &self->inbox.batches}};
     list_init(&self->stage.node);
     io_timer_init(&self->timer, timer_fired, self);
     io_loop_stage_add(config->loop, &self->stage);

@@ -2,6 +2,8 @@
 
 #include "api/tracing.h"
 #include "base/check.h"
+#include "base/metrics.h"
+#include "base/number.h"
 #include "io/resources.h"
 #include "server/event_log.h"
 #include "server/trace_export.h"
@@ -10,6 +12,7 @@
 
 /* Readers only wait for the disk, so their number does not depend on the processors. */
 #define READERS 8
+_Static_assert(FRONTS_MAX <= METRIC_LANES, "each front counts in a lane of its own");
 
 /* With 0, the front runs on the core's thread. Two processors are left to the core and the disk. */
 static unsigned threads_wanted(const struct config *config, unsigned cpus)
@@ -17,8 +20,9 @@ static unsigned threads_wanted(const struct config *config, unsigned cpus)
     if (config->client_threads >= 0)
         return (unsigned)config->client_threads;
     const char *chosen = getenv("CORACLE_FRONTS");
-    if (chosen && chosen[0] >= '0' && chosen[0] <= '0' + FRONTS_MAX && chosen[1] == '\0')
-        return (unsigned)(chosen[0] - '0');
+    uint64_t count;
+    if (chosen && err_ok(number_read_unsigned(chosen, 10, &count)) && count <= FRONTS_MAX)
+        return (unsigned)count;
     if (cpus <= 2)
         return 0;
     return cpus - 2 > FRONTS_MAX ? FRONTS_MAX : cpus - 2;
@@ -125,7 +129,9 @@ err fronts_open(struct fronts *self, const struct fronts_config *config)
 
 static void *front_main(void *loop)
 {
+    metrics_take_lane();
     io_loop_run(loop);
+    metrics_leave_lane();
     return NULL;
 }
 
@@ -185,7 +191,8 @@ void fronts_wake(struct fronts *self)
 
 void fronts_view_changed(struct fronts *self, const struct replica_view *view)
 {
-    for (unsigned i = 0; i < self->count; i++)
+    /* On the core's loop, the front's stages follow in this pass anyway. */
+    for (unsigned i = 0; self->apart && i < self->count; i++)
         if (self->items[i])
             front_view_changed(self->items[i], view);
 }

@@ -18,7 +18,7 @@
 
 #include <pthread.h>
 
-#define FRONTS_MAX 8
+#define FRONTS_MAX CONFIG_CLIENT_THREADS_MAX
 
 struct fronts {
     struct io_loop *loops[FRONTS_MAX]; /* the core's where they share it */

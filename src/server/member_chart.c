@@ -151,12 +151,11 @@ static Doctorpb__Syncs *syncs_of(const struct metric *histogram, struct arena *a
 {
     Doctorpb__Syncs *syncs = CHART_NEW(arena, Syncs, syncs);
     syncs->slow_ms = MEMBER_SYNC_SLOW_MS;
-    for (unsigned i = 0; i <= histogram->bucket_count; i++) {
-        uint64_t count = atomic_load(&histogram->buckets[i]);
-        syncs->count += count;
-        if (i > 0 && metric_bucket_bound(histogram, i - 1) * 1000 > MEMBER_SYNC_SLOW_MS - 1)
-            syncs->slow_count += count;
-    }
+    const struct metric_reading reading = metric_read(histogram);
+    syncs->count = reading.count;
+    for (unsigned i = 1; i <= histogram->bucket_count; i++)
+        if (metric_bucket_bound(histogram, i - 1) * 1000 > MEMBER_SYNC_SLOW_MS - 1)
+            syncs->slow_count += reading.buckets[i];
     return syncs;
 }
 

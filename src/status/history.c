@@ -67,9 +67,10 @@ static bool has_label(const struct metric *metric, const char *quoted)
 static void add_durations(struct durations *self, const struct metric *metric)
 {
     self->bounds_of = metric;
-    self->sum_ns += atomic_load(&metric->sum_ns);
+    const struct metric_reading reading = metric_read(metric);
+    self->sum_ns += reading.sum_ns;
     for (unsigned i = 0; i <= metric->bucket_count; i++)
-        self->buckets[i] += atomic_load(&metric->buckets[i]);
+        self->buckets[i] += reading.buckets[i];
 }
 
 static void add_histogram(struct totals *self, const struct metric *metric)
@@ -87,7 +88,7 @@ static void add_histogram(struct totals *self, const struct metric *metric)
 
 static void add_counter(struct totals *self, const struct metric *metric)
 {
-    int64_t value = atomic_load(&metric->value);
+    int64_t value = metric_read(metric).value;
     if (value == 0) /* as nearly all are */
         return;
     if (strcmp(metric->name, "grpc_server_started_total") == 0)

@@ -37,15 +37,13 @@ static err put_metric(struct buf *out, const struct metric *metric)
     TRY(status_put_comma(out));
     TRY(status_put_text(out, "{\"name\":", bytes_str(metric->name)));
     TRY(status_put_text(out, ",\"labels\":", bytes_str(metric->labels ? metric->labels : "")));
+    const struct metric_reading reading = metric_read(metric);
     if (metric->kind != METRIC_HISTOGRAM) {
         double scale = metric->scale != 0 ? metric->scale : 1;
-        return buf_printf(out, ",\"value\":%.16g}", (double)atomic_load(&metric->value) * scale);
+        return buf_printf(out, ",\"value\":%.16g}", (double)reading.value * scale);
     }
-    uint64_t count = 0;
-    for (unsigned i = 0; i <= metric->bucket_count; i++)
-        count += atomic_load(&metric->buckets[i]);
-    return buf_printf(out, ",\"sum\":%" PRIu64 "e-9,\"count\":%" PRIu64 "}",
-                      atomic_load(&metric->sum_ns), count);
+    return buf_printf(out, ",\"sum\":%" PRIu64 "e-9,\"count\":%" PRIu64 "}", reading.sum_ns,
+                      reading.count);
 }
 
 static err put_metrics(struct buf *out)

@@ -22,6 +22,6 @@ bool tls_expiry_get(enum tls_side side, enum tls_expiry_kind kind, int64_t *ret_
 {
     if (!atomic_load(&gauges[side][kind].registered))
         return false;
-    *ret_seconds_left = atomic_load(&gauges[side][kind].value);
+    *ret_seconds_left = metric_read(&gauges[side][kind]).value;
     return true;
 }

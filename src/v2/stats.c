@@ -94,9 +94,8 @@ static void serve_store(struct request *request, struct bytes request_body)
     buf_init(&body, 4096);
     err e = OK;
     for (unsigned i = 0; i <= V2_WATCHERS && err_ok(e); i++)
-        e = buf_printf(
-            &body, "%s\"%s\":%llu", i ? "," : "{", names[i],
-            (unsigned long long)atomic_load_explicit(&counts[i].value, memory_order_relaxed));
+        e = buf_printf(&body, "%s\"%s\":%llu", i ? "," : "{", names[i],
+                       (unsigned long long)metric_read(&counts[i]).value);
     if (err_ok(e))
         e = buf_append(&body, BYTES_LIT("}"));
     answer(request, 200, &body, e);

@@ -4,6 +4,7 @@ watch_src = files(
   'watch.c',
   'watch_chunk.c',
   'watch_event.c',
+  'watch_interest.c',
   'watch_keep.c',
   'watch_match.c',
   'watch_table.c',

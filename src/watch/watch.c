@@ -453,7 +453,7 @@ struct watch_hub *watch_hub_new(const struct watch_hub_config *config)
     self->ops = config->ops;
     self->pins = config->pins;
     self->stream_next = 1;
-    watch_ranges_init(&self->ranges, config->seed);
+    watch_ranges_init(&self->ranges, config->seed, config->interest);
     watch_slab_init(&self->watchers, sizeof(struct watcher));
     list_init(&self->dying);
     list_init(&self->wishes);

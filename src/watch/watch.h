@@ -87,11 +87,14 @@ void watch_keep_touch(struct watch_keep *self, uint64_t now_ms);
 /* Returns true if that was the last reference. */
 bool watch_keep_unref(struct watch_keep *self);
 
+struct watch_interest;
+
 struct watch_hub_config {
     uint64_t seed;          /* of hashes: a client must not know it */
     struct mvcc_pins *pins; /* the store's, where one of them holds what is yet to be told. NULL: no
                              * change is ever dropped */
     const struct watch_ops *ops;
+    struct watch_interest *interest; /* empty; the hub keeps it up to date. May be NULL */
 };
 
 struct watch_hub *watch_hub_new(const struct watch_hub_config *config);

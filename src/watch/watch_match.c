@@ -132,6 +132,8 @@ static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *spa
     memcpy(bytes, span->key.data, span->key.len);
     if (end_len)
         memcpy(bytes + span->key.len, span->end.data, end_len);
+    if (self->interest)
+        watch_interest_add(self->interest, span);
     return number;
 }
 
@@ -311,9 +313,9 @@ uint32_t watch_ranges_stab(const struct watch_ranges *self, struct bytes key, ui
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
 
-void watch_ranges_init(struct watch_ranges *self, uint64_t seed)
+void watch_ranges_init(struct watch_ranges *self, uint64_t seed, struct watch_interest *interest)
 {
-    *self = (struct watch_ranges){.seed = seed};
+    *self = (struct watch_ranges){.seed = seed, .interest = interest};
     for (size_t i = 0; i < CLASSES; i++) {
         size_t room = (i + 1) * CLASS_STEP_BYTES;
         watch_slab_init(&self->slabs[i], sizeof(struct watch_range) + room);
@@ -330,6 +332,8 @@ void watch_ranges_done(struct watch_ranges *self)
         watch_slab_done(&self->slabs[slab]);
     }
     watch_table_done(&self->table);
+    if (self->interest)
+        watch_interest_clear(self->interest);
 }
 
 uint32_t watch_ranges_get(struct watch_ranges *self, const struct mvcc_span *span)
@@ -349,6 +353,8 @@ void watch_ranges_unref(struct watch_ranges *self, uint32_t number)
     if (--range->refs > 0)
         return;
     struct mvcc_span span = watch_range_span(range);
+    if (self->interest)
+        watch_interest_remove(self->interest, &span);
     if (is_interval(number))
         self->root = tree_remove(self, self->root, number, &span);
     else

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "index/span.h"
+#include "watch/watch_interest.h"
 #include "watch/watch_slab.h"
 #include "watch/watch_table.h"
 
@@ -40,11 +41,12 @@ struct watch_ranges {
     struct watch_table table; /* key ranges by key */
     uint32_t root;            /* of the intervals */
     uint64_t seed;
+    struct watch_interest *interest; /* borrowed, and kept up to date; may be NULL */
 };
 
 uint64_t watch_hash(uint64_t seed, struct bytes what);
 
-void watch_ranges_init(struct watch_ranges *self, uint64_t seed);
+void watch_ranges_init(struct watch_ranges *self, uint64_t seed, struct watch_interest *interest);
 void watch_ranges_done(struct watch_ranges *self);
 /* Finds or makes the range, and takes a reference to it. */
 uint32_t watch_ranges_get(struct watch_ranges *self, const struct mvcc_span *span);

@@ -83,13 +83,13 @@ def connections_spread_evenly(etcd):
 
 
 def the_flag_sets_the_threads(etcd):
-    for threads in 0, 1, 8:
+    for threads in 0, 1, 32:
         with running(etcd, ["--client-threads=%d" % threads], variable="3") as member:
             assert len(spread(member)) == threads
-    for wrong in "9", "-2":
+    for wrong in "33", "-2":
         member = Cluster(etcd, flags=["--client-threads=" + wrong]).members[0].start()
         member.wait_exit(1, 2)
-        member.wait_for_log("--client-threads must be between 0 and 8")
+        member.wait_for_log("--client-threads must be between 0 and 32")
 
 
 def threads_follow_the_processors(etcd):
