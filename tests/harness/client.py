@@ -1,6 +1,7 @@
 """Calls to members, through Debian's gRPC library or in JSON, and the questions that many tests ask of a cluster."""
 import base64
 import json
+import pathlib
 import urllib.error
 import urllib.request
 
@@ -23,6 +24,12 @@ def channel_to(address):
     return grpc.insecure_channel(address, options=OPTIONS)
 
 
+def secure_channel(member):
+    """To a member of Cluster(tls=...), with the certificate of root."""
+    files = [pathlib.Path(member.tls, name).read_bytes() for name in ("ca.crt", "root.key", "root.crt")]
+    return grpc.secure_channel(member.secure_client, grpc.ssl_channel_credentials(*files), options=OPTIONS)
+
+
 class Client:
     """One connection to a member, or to an address. Calls raise grpc.RpcError.
 
@@ -30,7 +37,10 @@ class Client:
 
     def __init__(self, member):
         self.member = member
-        self.channel = channel_to(member if isinstance(member, str) else member.client)
+        if getattr(member, "called_as_root", False):
+            self.channel = secure_channel(member)
+        else:
+            self.channel = channel_to(member if isinstance(member, str) else member.client)
         self.kv = rpc.KVStub(self.channel)
         self.lease = rpc.LeaseStub(self.channel)
         self.watch = rpc.WatchStub(self.channel)

@@ -107,6 +107,7 @@ class Member:
         self.tls = getattr(cluster, "tls", None)
         self.secure_client = "127.0.0.1:%d" % free_ports(1)[0] if self.tls else None
         secure_ports[self.client] = self.secure_client
+        self.called_as_root = False  # a Client uses the https port, and shows root's certificate
         self.peer_url = "%s://127.0.0.1:%d" % ("https" if self.tls else "http", peer_port)
         self.listen_peer_url = self.peer_url
         self.dir = os.path.join(cluster.dir, name + ".data")

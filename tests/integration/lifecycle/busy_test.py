@@ -4,14 +4,13 @@
 """
 import argparse
 import collections
-import os
 import queue
 import signal
 import threading
 
 from harness import watching
 from harness.certificates import make_certificates
-from harness.client import OPTIONS, Client, grpc, rpc, wait_same
+from harness.client import Client, channel_to, grpc, rpc, secure_channel, wait_same
 from harness.cluster import STEADY_LEADER, Cluster
 from harness.contend import Contend
 from harness.falling_behind import FLAGS, frozen_until_snapshot, leading
@@ -55,13 +54,7 @@ class Busy:
             thread.join()
 
     def connect(self, secure):
-        if not secure:
-            return grpc.insecure_channel(self.member.client, options=OPTIONS)
-        files = []
-        for name in "ca.crt", "root.key", "root.crt":
-            with open(os.path.join(self.member.tls, name), "rb") as f:
-                files.append(f.read())
-        return grpc.secure_channel(self.member.secure_client, grpc.ssl_channel_credentials(*files), options=OPTIONS)
+        return secure_channel(self.member) if secure else channel_to(self.member.client)
 
     def repeat(self, n):
         work, secure = self.works[n]

@@ -14,7 +14,7 @@ import types
 
 from harness import watching
 from harness.certificates import make_certificates
-from harness.client import OPTIONS, Client, attempt, b64, grpc, rpc
+from harness.client import Client, attempt, b64, rpc, secure_channel
 from harness.cluster import STEADY_LEADER, Cluster
 from harness.contend import Contend
 from harness.falling_behind import FLAGS, frozen_until_snapshot, leading
@@ -71,14 +71,6 @@ class Admin:
 
     def grant(self):
         return self.call(self.client.lease.LeaseGrant, rpc.LeaseGrantRequest(TTL=3600)).ID
-
-
-def secure_channel(member):
-    files = []
-    for name in "ca.crt", "root.key", "root.crt":
-        with open(os.path.join(member.tls, name), "rb") as f:
-            files.append(f.read())
-    return grpc.secure_channel(member.secure_client, grpc.ssl_channel_credentials(*files), options=OPTIONS)
 
 
 def watch(channel, token):

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""etcd's Go client calls three members, with TLS and a user, while they are restarted in turn, or while the disk of
-one hangs or fills up.
+"""etcd's Go client calls a cluster, with TLS and a user, while its members are restarted in turn, while the disk of
+one hangs or fills up, or while the leader is killed.
 
-    sick_member_test.py ETCD ETCDCTL ETCDUTL FAULT_LIBRARY PART,PART,… [--calls N] [--rate N]
+    sick_member_test.py ETCD ETCDCTL ETCDUTL FAULT_LIBRARY PART,PART,… [--members N] [--calls N] [--rate N]
 """
 import argparse
 import collections
@@ -23,17 +23,18 @@ from harness.waiting import PATIENCE_S, wait_for
 DECLINED = ("UNAVAILABLE", "there is no connection available")
 NOT_SERVING = b"\x08\x02"  # grpc.health.v1.HealthCheckResponse
 LARGE = b"v" * 1000000
+USER = "root:secret"
 
 
 class Caller:
     """Puts and Gets at a steady rate. When the block ends, no call that began since `counts_from` may have failed."""
 
-    def __init__(self, cluster, rate, *flags):
-        self.cluster = cluster
+    def __init__(self, members, rate):
+        folder = members[0].tls
         self.counts_from = 0
-        self.command = [foreign.program("go-caller"), "-cacert", os.path.join(cluster.tls, "ca.crt"),
-                        "-identity", os.path.join(cluster.tls, "root"), *flags,
-                        ",".join("https://" + m.secure_client for m in cluster.members), "both", str(rate)]
+        self.command = [foreign.program("go-caller"), "-cacert", os.path.join(folder, "ca.crt"),
+                        "-identity", os.path.join(folder, "root"), "-user", USER,
+                        ",".join("https://" + m.secure_client for m in members), "both", str(rate)]
 
     def __enter__(self):
         self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -65,7 +66,8 @@ def wait_served(member):
     wait_for(lambda: puts() > before + 10, "the client writes at " + member.name)
 
 
-def wait_tolerance(members, count):
+def wait_tolerance(members, sick=0):
+    count = len(members) // 2 - sick
     wait_for(lambda: all(m.metrics().get("coracle_failure_tolerance") == count for m in members),
              "%d more may fail" % count)
 
@@ -84,7 +86,7 @@ def arrange(cluster, member, leads):
             target = Client(member if leads else other).member_id()
             error_of(Client(leader).maintenance.MoveLeader, rpc.MoveLeaderRequest(targetID=target), timeout=PATIENCE_S)
         return (leader is member) == leads
-    wait_tolerance(cluster.members, 1)
+    wait_tolerance(cluster.members)
     wait_for(is_arranged, "the wanted leader")
     return other
 
@@ -99,13 +101,13 @@ def write_until(member, condition, what):
 
 def recover(cluster, sick):
     sick.fault.clear()
-    wait_tolerance(cluster.members, 1)
+    wait_tolerance(cluster.members)
     wait_served(sick)
 
 
 def hang(cluster, args, sick, leads, text):
     other = arrange(cluster, sick, leads)
-    with Caller(cluster, args.rate) as caller, Client(sick) as client:
+    with Caller(cluster.members, args.rate) as caller, Client(sick) as client:
         wait_served(sick)
         watch = client.watch.Watch(iter([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key"))]),
                                    timeout=3 * PATIENCE_S)
@@ -121,7 +123,7 @@ def hang(cluster, args, sick, leads, text):
         assert client.channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=PATIENCE_S) == NOT_SERVING
         assert text in readiness(sick)
         assert text in http_get("http://%s/health" % sick.client)[1]
-        wait_tolerance(cluster.members, 0)
+        wait_tolerance(cluster.members, sick=1)
         assert other.metric('coracle_peer_disk_stalled{To="%x"}' % client.member_id()) == 1
         wait_writes(other)
         assert watch.code().name == "UNAVAILABLE", watch.code()
@@ -130,25 +132,34 @@ def hang(cluster, args, sick, leads, text):
 
 def fill(cluster, args, sick, leads):
     other = arrange(cluster, sick, leads)
-    with Caller(cluster, args.rate):
+    with Caller(cluster.members, args.rate):
         wait_served(sick)
         sick.fault.set(fail_with=errno.ENOSPC, fail=ALLOCATE)
         write_until(other, lambda: "the disk is full" in readiness(sick), "it is not ready")
-        wait_tolerance(cluster.members, 0)
+        wait_tolerance(cluster.members, sick=1)
         wait_writes(other)
         recover(cluster, sick)
 
 
+def kill(cluster, args, victim):
+    """A call that is at the victim may fail, so the client knows only the others."""
+    other = arrange(cluster, victim, leads=True)
+    survivors = [m for m in cluster.members if m is not victim]
+    with Caller(survivors, args.rate):
+        wait_served(other)
+        victim.kill()
+        wait_leader(survivors)
+        wait_writes(other)
+    victim.start().wait_healthy()
+
+
 def roll(cluster, args):
-    """Comes last, because it turns authentication on."""
     first = cluster.members[0]
-    etcdctl(args.etcdctl, first, "--command-timeout=60s", "user", "add", "root:secret")
-    etcdctl(args.etcdctl, first, "--command-timeout=60s", "auth", "enable")
     goal, stopped = revision(first) + args.calls // 2, collections.Counter()
-    with Caller(cluster, args.rate, "-user", "root:secret"):
+    with Caller(cluster.members, args.rate):
         while min(stopped[True], stopped[False]) < 2 or revision(first) < goal:
             leads = stopped.total() % 2 == 1
-            wait_tolerance(cluster.members, 1)
+            wait_tolerance(cluster.members)
             member = wait_for(lambda leads=leads: next(
                 (m for m in cluster.members if m.metric("etcd_server_is_leader") == leads), None), "a member to stop")
             wait_served(member)
@@ -158,23 +169,33 @@ def roll(cluster, args):
     print("restarted %d leaders and %d followers" % (stopped[True], stopped[False]))
 
 
+def turn_on_users(cluster, args):
+    etcdctl(args.etcdctl, cluster.members[0], "--command-timeout=60s", "user", "add", USER)
+    etcdctl(args.etcdctl, cluster.members[0], "--command-timeout=60s", "auth", "enable")
+    for member in cluster.members:
+        member.called_as_root = True
+
+
 def main():
     parser = argparse.ArgumentParser()
     for name in "etcd", "etcdctl", "etcdutl", "library", "parts":
         parser.add_argument(name)
+    parser.add_argument("--members", type=int, default=3)
     parser.add_argument("--calls", type=int, default=0, help="at least so many during the restarts")
     parser.add_argument("--rate", type=int, default=300, help="calls a second")
     args = parser.parse_args()
-    cluster = Cluster(args.etcd, 3, flags=["--bcrypt-cost=4"], tls=make_certificates(args.etcdutl))
-    log, store, _ = cluster.members
+    cluster = Cluster(args.etcd, args.members, flags=["--bcrypt-cost=4", "--client-cert-auth"],
+                      tls=make_certificates(args.etcdutl))
+    log, store, third = cluster.members[:3]
     log.fault, store.fault = Fault(log, args.library, "/wal/"), Fault(store, args.library, "/store/")
     parts = {}
     for role, leads in ("leader", True), ("follower", False):
         parts |= {"hung-log-" + role: (hang, log, leads, "the disk of the write-ahead log stalls"),
                   "hung-store-" + role: (hang, store, leads, "the disk of the store stalls"),
                   "full-log-" + role: (fill, log, leads), "full-store-" + role: (fill, store, leads)}
-    parts["restarts"] = (roll,)
+    parts |= {"killed-leader": (kill, third), "restarts": (roll,)}
     with cluster, cluster.logs_on_failure():
+        turn_on_users(cluster, args)
         for name in parts if args.parts == "all" else args.parts.split(","):
             print(name, flush=True)
             wait_same(cluster.members)
