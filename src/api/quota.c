@@ -2,11 +2,12 @@
 
 #include "state/request.h"
 
-static bool is_raised(const struct replica_view *view)
+/* member_id 0: for any member. */
+static bool is_raised(const struct replica_view *view, uint64_t member_id)
 {
     for (size_t i = 0; i < view->alarms->count; i++) {
         if (view->alarms->items[i].type == ALARM_NOSPACE &&
-            view->alarms->items[i].member_id == view->member_id)
+            (!member_id || view->alarms->items[i].member_id == member_id))
             return true;
     }
     return false;
@@ -24,14 +25,16 @@ bool quota_admits(struct request *request, int64_t cost)
     struct front *front = request->front;
     const struct replica_view *view = front_view(front);
     /* Apply would refuse it too, but its entry would use up the log's last room. */
-    if (view->disk_full && cost > 0 && is_raised(view)) {
+    if (view->disk_full && cost > 0 && is_raised(view, view->member_id)) {
         request_fail(request, ERR_NO_SPACE);
         return false;
     }
     if (cost == 0 || front->config.quota_bytes <= 0 ||
         view->size_in_use_bytes + view->uncounted_bytes + cost < front->config.quota_bytes)
         return true;
-    if (is_raised(view)) {
+    if (front->config.waits_for_room && !is_raised(view, 0))
+        return true;
+    if (is_raised(view, view->member_id)) {
         request_fail(request, ERR_NO_SPACE);
         return false;
     }

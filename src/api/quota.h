@@ -1,6 +1,7 @@
 /* --quota-backend-bytes at the door: a request that may need room is refused, and the alarm
  * raised, before it is proposed. What is judged is what is in use, the changes that are not
- * written yet included, and the cost of the request.
+ * written yet included, and the cost of the request. With --auto-compaction-at-quota a request
+ * passes until NOSPACE is raised, and waits for room in the replica (replica/relief.h).
  * Thread: the front's. */
 #pragma once
 

@@ -76,6 +76,7 @@ struct front_config {
     struct io_workers *workers; /* for what reads long */
     struct io_workers *readers; /* for cold values (cold_values.h) */
     int64_t quota_bytes;        /* shown by Status */
+    bool waits_for_room;        /* as the replica has it (replica/relief.h) */
     uint64_t watch_progress_ms; /* between two timed progress reports */
     uint64_t seed;              /* of hashes over what clients choose; secret */
     struct identity_config identity;

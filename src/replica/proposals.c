@@ -260,7 +260,7 @@ static bool has_bound_before(const struct replica *self, uint64_t term)
 
 static bool may_send_more(struct replica *self)
 {
-    return !appends_are_many(self) && !disk_holds_writes(self) &&
+    return !appends_are_many(self) && !disk_holds_writes(self) && !relief_holds_writes(self) &&
            window_admits(self, first_of(&self->proposals.unsent)->start_ms);
 }
 

@@ -6,6 +6,7 @@
 #define PAUSE_MS       (UINT64_C(10) * 60 * 1000)
 #define PAUSE_MS_MIN   UINT64_C(10000)
 #define LIFT_AFTER_MS  10000
+#define RAISE_AFTER_MS 3000 /* a client usually waits for 5 s */
 
 static int64_t share_of_quota(const struct replica *self, unsigned percent)
 {
@@ -154,6 +155,37 @@ static void compact(struct replica *self)
 
 /* --- the alarm --------------------------------------------------------------------------- */
 
+static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
+{
+    struct arena arena;
+    arena_init(&arena, 256);
+    cluster_propose_or_drop(self, request_alarm(&arena, request_ids_take(self->ids, 1), member_id,
+                                                ALARM_NOSPACE, raise));
+    arena_done(&arena);
+}
+
+static void wait_for_room(struct replica *self)
+{
+    const struct replica_compaction *settings = &self->settings.compaction;
+    struct relief *relief = &self->relief;
+    if (!settings->waits_for_room || in_use(self) < settings->quota_bytes ||
+        state_alarm_is_raised(self->state, ALARM_NOSPACE)) {
+        relief->raise_ms = 0;
+        return;
+    }
+    if (!relief->raise_ms)
+        relief->raise_ms = self->now_ms + RAISE_AFTER_MS;
+    if (self->now_ms < relief->raise_ms || list_empty(&self->proposals.unsent))
+        return;
+    propose_alarm(self, self->member_id, true);
+    relief->raise_ms = self->now_ms + election_ms(self);
+}
+
+bool relief_holds_writes(const struct replica *self)
+{
+    return self->relief.raise_ms != 0;
+}
+
 /* Whose NOSPACE this member looks after; 0: nobody's. */
 static uint64_t alarmed_member(const struct replica *self)
 {
@@ -185,11 +217,7 @@ static void lift_alarm(struct replica *self)
         relief->lift_ms = self->now_ms + LIFT_AFTER_MS;
     if (self->now_ms < relief->lift_ms || self->leader == RAFT_NONE)
         return;
-    struct arena arena;
-    arena_init(&arena, 256);
-    cluster_propose_or_drop(
-        self, request_alarm(&arena, request_ids_take(self->ids, 1), id, ALARM_NOSPACE, false));
-    arena_done(&arena);
+    propose_alarm(self, id, false);
     relief->lift_ms = self->now_ms + request_timeout_ms(self);
     relief->lifting_id = id;
 }
@@ -201,5 +229,6 @@ void relief_run(struct replica *self)
         return;
     sample(self);
     compact(self);
+    wait_for_room(self);
     lift_alarm(self);
 }

@@ -15,6 +15,9 @@
  *     history.
  *  4. A member lifts only the NOSPACE that names it, after 10 s below the low mark. Another member
  *     may still be full. The leader does the same for a removed member, which no longer can.
+ *  5. At the quota, a member's writes wait for room. It raises NOSPACE only if none has come after
+ *     three seconds, and the writes then fail by that alarm. Otherwise one slow sync during a
+ *     compaction would stop all writes for ten seconds.
  *
  * A part of struct replica; private to this folder. */
 #pragma once
@@ -40,9 +43,12 @@ struct relief {
     int64_t futile_bytes; /* in use then */
     bool told_full;       /* since the store was last below the low mark */
 
+    uint64_t raise_ms;   /* when waiting writes may raise the alarm; 0: they need not wait */
     uint64_t lift_ms;    /* when an alarm may be lifted; 0: none is due */
     uint64_t lifting_id; /* the member whose alarm it has proposed to lift; 0: none */
 };
 
 /* At the beginning of each pass, because fast writers fill a small quota within a tick. */
 void relief_run(struct replica *self);
+/* Rule 5. */
+bool relief_holds_writes(const struct replica *self);

@@ -79,7 +79,8 @@ struct replica_compaction {
     /* Besides these (relief.h): when so much of the quota is in use; 0: never. */
     unsigned quota_percent;
     int64_t quota_bytes;
-    uint64_t keep_ms; /* the history that this spares */
+    bool waits_for_room; /* the replica enforces the quota: rule 5 of relief.h */
+    uint64_t keep_ms;    /* the history that this spares */
 };
 
 struct replica_config {

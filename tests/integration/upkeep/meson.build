@@ -2,8 +2,9 @@
 process_tests += [
   ['upkeep-quota', 'ordinary', [files('quota_test.py'), etcd_exe], {'fronts': 0}],
   ['upkeep-quota-three', 'ordinary', [files('quota_test.py'), etcd_exe, '--members', '3'], {'fronts': 2}],
-  ['upkeep-relief', 'ordinary', [files('relief_test.py'), etcd_exe, 'one_key_under_a_watcher']],
-  ['upkeep-relief-all', 'long-faults', [files('relief_test.py'), etcd_exe]],
+  ['upkeep-relief', 'ordinary', [files('relief_test.py'), etcd_exe, disk_fault, 'one_key_under_a_watcher',
+    'each_byte_counts_once']],
+  ['upkeep-relief-all', 'long-faults', [files('relief_test.py'), etcd_exe, disk_fault]],
   ['upkeep-corruption', 'ordinary', [files('corruption_test.py'), etcd_exe], {'fronts': 1}],
   ['upkeep-routine', 'ordinary', [files('routine_test.py'), etcd_exe]],
   ['upkeep-metrics', 'ordinary', [files('metrics_test.py'), etcd_exe, files('../../facts/metrics.tsv')],

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """--auto-compaction-at-quota: history does not stop the cluster, and the quota's alarm lifts itself.
 
-    relief_test.py ETCD [CASE...]
+    relief_test.py ETCD DISK_FAULT [CASE...]
 """
 import contextlib
 import subprocess
@@ -11,11 +11,12 @@ import tempfile
 from harness import foreign
 from harness.client import Client, attempt, error_of, rpc, wait_leader, wait_same
 from harness.cluster import Cluster, debian_etcdctl
+from harness.faults import WRITE, Fault
 from harness.programs import Live
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
 
-ETCD = sys.argv[1]
+ETCD, DISK_FAULT = sys.argv[1:3]
 QUOTA_BYTES = 20 << 20
 VALUE = bytes(1 << 20)  # so large that it is flushed, and counted, at once
 NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
@@ -96,8 +97,26 @@ def live_keys_fill_the_quota():
 def the_kept_history_is_spared_although_the_alarm_follows():
     with running(1, "1h") as cluster:
         client = Client(cluster.members[0])
-        fill(client, lambda n: b"k")
+        acknowledged = fill(client, lambda n: b"k")
+        assert acknowledged * len(VALUE) == QUOTA_BYTES and client.get(b"k").kvs[0].version == acknowledged
         assert client.get(b"k", revision=2).count == 1 and not cluster.members[0].log_lines(COMPACTED)
+
+
+def each_byte_counts_once():
+    """Also if the store's disk stands still, and many changes are written in one go afterwards."""
+    cluster = Cluster(ETCD, 1, ["--quota-backend-bytes=%d" % QUOTA_BYTES])
+    member, = cluster.members
+    disk = Fault(member, DISK_FAULT, "/member/store/")
+    with cluster, cluster.logs_on_failure():
+        client, fitting = Client(member), QUOTA_BYTES // len(VALUE) - 1
+        for puts, stall in (12, WRITE), (fitting - 12, 0):
+            disk.set(stall=stall)
+            for _ in range(puts):
+                version = client.put(b"k", VALUE).header.revision - 1
+            disk.set(stall=0)
+            wait_for(lambda version=version: in_use(member) // len(VALUE) == version,
+                     lambda: "the size in use is right: %d" % in_use(member))
+        assert error_of(client.put, b"k", VALUE) == NO_SPACE
 
 
 def etcd_applies_the_compactions():
@@ -124,7 +143,7 @@ def bad_settings_are_refused():
 
 
 CASES = [one_key_under_a_watcher, live_keys_fill_the_quota, the_kept_history_is_spared_although_the_alarm_follows,
-         etcd_applies_the_compactions, bad_settings_are_refused]
+         each_byte_counts_once, etcd_applies_the_compactions, bad_settings_are_refused]
 
-run_cases(CASES, only=sys.argv[2:])
+run_cases(CASES, only=sys.argv[3:])
 leave(0)

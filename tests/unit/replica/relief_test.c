@@ -8,8 +8,10 @@
 static struct node *begin(struct world *w, unsigned count, uint64_t keep_ms)
 {
     world_begin(w, count, 41);
-    w->compaction = (struct replica_compaction){
-        .quota_percent = 80, .quota_bytes = QUOTA_BYTES, .keep_ms = keep_ms};
+    w->compaction = (struct replica_compaction){.quota_percent = 80,
+                                                .quota_bytes = QUOTA_BYTES,
+                                                .keep_ms = keep_ms,
+                                                .waits_for_room = true};
     for (unsigned i = 0; i < w->count; i++)
         world_boot(w, i);
     return world_lead(w);
@@ -141,6 +143,33 @@ static void the_leader_lifts_the_alarm_of_a_removed_member(void **ctx)
     world_end(&w);
 }
 
+static void at_the_quota_writes_wait_for_room_before_the_alarm(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, SECOND_MS);
+    struct node *both[] = {leader, &w.nodes[(leader->at + 1) % 3]}, *n = NULL;
+    int64_t revision = 0;
+    for (unsigned i = 0; i < 2; i++) {
+        n = both[i];
+        set_in_use(n, 100);
+        uint64_t token = node_put(n, "k", "v");
+        world_run(&w, 2 * SECOND_MS);
+        assert_null(world_answer(&w, token));
+        set_in_use(n, 99);
+        const struct answer *answer = world_await(&w, token, 900);
+        assert_true(err_ok(answer->result.error));
+        revision = answer->result.revision;
+    }
+    set_in_use(n, 100);
+    world_run(&w, 5 * SECOND_MS);
+    assert_int_equal(view_of(leader)->alarms->count, 0); /* nobody has written */
+    const struct answer *answer = world_await(&w, node_put(n, "k", "v"), 900);
+    assert_true(err_is(answer->result.error, ERR_NO_SPACE));
+    assert_true(is_raised(n, n, ALARM_NOSPACE));
+    assert_int_equal(view_of(n)->mvcc->revision, revision);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +178,7 @@ int main(void)
         cmocka_unit_test(a_futile_round_pauses_until_time_passes_or_the_store_grows),
         cmocka_unit_test(a_member_lifts_only_its_own_alarm_and_only_after_a_while),
         cmocka_unit_test(the_leader_lifts_the_alarm_of_a_removed_member),
+        cmocka_unit_test(at_the_quota_writes_wait_for_room_before_the_alarm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
