@@ -23,7 +23,6 @@ import archive
 import availability
 import clients
 import doctor
-import emptied
 import everyday
 import failover
 import footprint
@@ -58,7 +57,6 @@ MODULES = [
     failover,
     upkeep,
     members,
-    emptied,
     availability,
     large,
     growth,
@@ -74,7 +72,7 @@ LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "disk-txn", "keys3m", "held", "held_tls", "replay",
                 "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
-                *members.GROUPS, *emptied.GROUPS, *usage.GROUPS}
+                *members.GROUPS, *usage.GROUPS}
 
 
 def first_line(command: list[str]) -> str:

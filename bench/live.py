@@ -68,7 +68,7 @@ def over_turns(name: str, quick: bool, turn: Callable[[], Figures]) -> Figures:
     calmest turn, with the work and without it. Peaks are those of all turns, and the rest are medians."""
     turns = [turn() for _ in range(1 if quick else TURNS)]
     figures = {key: statistics.median(t[key] for t in turns) for key in turns[0]}
-    figures |= {key: max(t[key] for t in turns) for key in figures.keys() & {"longest", "sync", "memory"}}
+    figures |= {key: max(t[key] for t in turns) for key in figures.keys() & {"longest", "sync", "memory", "failed"}}
     figures |= {key: min(t[key] for t in turns) for key in ("p99", "alone")}
     figures["moved"] = figures["p99"] / figures["alone"]
     return {name + "_" + key: value for key, value in figures.items()}

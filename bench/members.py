@@ -1,12 +1,11 @@
 """Replacing a member, and read replicas."""
 import shutil
 import signal
-import statistics
 import subprocess
 import time
 
 from large import fill_and_release_log
-from live import PACE, PUTS_A_SECOND
+from live import ALONE_S, PACE, PUTS_A_SECOND, TURNS, over_turns
 from measure import Bench, Cluster, Figures, Group, Member, Row, leader, post, wait_for, wait_for_disk
 from harness.cluster import free_ports, is_go_program
 
@@ -19,7 +18,6 @@ ROWS = [
     Row("replica_frozen_moved", "… the same / while it runs", "×", limit=1.1),
 ]
 
-TURNS = 3
 HEALTHY_S = 5  # for so long members must have been connected before they admit another
 
 
@@ -68,27 +66,27 @@ def group_replica(binary: str, bench: Bench, quick: bool) -> Figures:
         bench.run([first], kind="put", sequential=True, total=10000, warm_up=0)
 
         def reads(streams: int) -> tuple[float, float]:
-            """At the replica and at the follower, in turns."""
-            rates = [[bench.run([m], kind="range", connections=10, streams=streams)["per_second"]
+            """At the replica and at the follower, in turns. Other work only ever slows a turn, so the best counts."""
+            rates = [[bench.run([m], kind="range", connections=10, streams=streams, warm_up=0.3, duration=2)["per_second"]
                       for m in (replica, follower)] for _ in turns]
-            return statistics.median(r[0] for r in rates), statistics.median(r[1] for r in rates)
+            return max(r[0] for r in rates), max(r[1] for r in rates)
 
         def writers_p99() -> float:
+            return bench.run([first], kind="put", rate=PUTS_A_SECOND, warm_up=0.3, duration=ALONE_S, **PACE)["p99_us"] / 1e3
+
+        def freeze() -> Figures:
             wait_for_disk()
-            return bench.run([first], kind="put", rate=PUTS_A_SECOND, **PACE)["p99_us"] / 1e3
+            alone = writers_p99()
+            replica.signal(signal.SIGSTOP)
+            p99 = writers_p99()
+            replica.signal(signal.SIGCONT)
+            wait_for(replica.healthy, "the replica has caught up")
+            return {"alone": alone, "p99": p99}
 
         rate, followers_rate = reads(10)
         tenfold, followers_tenfold = reads(100)
-        running, frozen = [], []
-        for _ in turns:
-            running.append(writers_p99())
-            replica.signal(signal.SIGSTOP)
-            frozen.append(writers_p99())
-            replica.signal(signal.SIGCONT)
-            wait_for(replica.healthy, "the replica has caught up")
-    return {"replica_rate": rate, "replica_share": rate / followers_rate,
-            "replica_tenfold_share": tenfold / followers_tenfold,
-            "replica_frozen_p99": min(frozen), "replica_frozen_moved": min(frozen) / min(running)}
+        return over_turns("replica_frozen", quick, freeze) | {
+            "replica_rate": rate, "replica_share": rate / followers_rate, "replica_tenfold_share": tenfold / followers_tenfold}
 
 
 GROUPS: dict[str, Group] = {"replace": group_replace, "replica": group_replica}
