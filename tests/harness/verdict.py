@@ -5,6 +5,7 @@ import glob
 import os
 import re
 import secrets
+import signal
 import sys
 import tempfile
 import threading
@@ -71,6 +72,8 @@ def install():
     for name, options in SANITIZER_OPTIONS.items():
         given = [os.environ[name]] if os.environ.get(name) else []
         os.environ[name] = ":".join(given + [options, "log_exe_name=1", "log_path=" + REPORTS])
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:  # as in a shell's background job; children would inherit it
+        signal.signal(signal.SIGINT, signal.default_int_handler)
     threading.excepthook = _thread_failed
     atexit.register(_conclude)  # the first to be registered runs last, after all members have stopped
 

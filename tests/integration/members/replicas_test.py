@@ -4,6 +4,7 @@
 Arguments: etcd, etcdutl; names of parts (default: those of the ordinary run), or `all`."""
 import signal
 import sys
+from pathlib import Path
 
 from harness import foreign
 from harness.certificates import make_certificates
@@ -12,6 +13,7 @@ from harness.cluster import Cluster, http_get
 from harness.damage import damage_value
 from harness.load import Load
 from harness.membership import add_learner, ctl, enable_users, ids, new_member, wait_voter
+from harness.rot import store_files
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -148,6 +150,8 @@ def absent_in_a_corruption_check():
         for number in range(3):
             add_learner(cluster, "absent%d" % number, ETCD)
         answer(Client(voters[2]).put, b"victim", b"value-07")
+        wait_for(lambda: any(b"value-07" in Path(path).read_bytes() for path in store_files(voters[2], "*.seg")),
+                 "the value is in a file")  # a stop gives a slow disk only half a second
         voters[2].stop()
         damage_value(voters[2].dir, b"victim", b"value-07", b"VALUE-07")
         voters[2].start()
