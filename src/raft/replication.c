@@ -54,7 +54,10 @@ err raft_renew_peer(struct raft *self, uint64_t id)
         return ERR_AGAIN;
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
-        if (peer->renews || (peer->state != RAFT_REPLICATE && raft_progress_active_lately(peer)))
+        /* A member without room gets no entries, and may stay behind for good. */
+        bool catches_up =
+            peer->state != RAFT_REPLICATE && raft_progress_active_lately(peer) && !peer->no_room;
+        if (peer->renews || catches_up)
             return ERR_AGAIN;
     }
     renewed->renews = true;

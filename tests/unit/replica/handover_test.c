@@ -226,6 +226,27 @@ static void who_alone_can_lead_does_so_without_room(void **ctx)
     world_end(&w);
 }
 
+static void a_member_without_room_delays_no_new_store_for_another(void **ctx)
+{
+    (void)ctx;
+    struct world w;
+    world_begin(&w, 5, 19);
+    w.snapshot_entries = 1000;
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w);
+    struct node *full = &w.nodes[(leader->at + 1) % 5], *damaged = &w.nodes[(leader->at + 2) % 5];
+    full->disk_full = true;
+    world_run(&w, 1000);
+    assert_int_equal(put_through(&w, leader, "1"), 0);
+    replica_peer_report(leader->replica, full->id, PEER_UNREACHABLE, (struct cluster_version){0, 0},
+                        w.now_ms);
+    world_run(&w, 1000);
+    replica_peer_files(leader->replica, damaged->id, FILES_WANT_STORE);
+    world_run(&w, 2000);
+    assert_int_equal(damaged->installs, 1);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +260,7 @@ int main(void)
         cmocka_unit_test(without_room_on_a_majority_writes_are_refused_until_there_is),
         cmocka_unit_test(alone_without_room_a_member_refuses_writes_until_there_is),
         cmocka_unit_test(who_alone_can_lead_does_so_without_room),
+        cmocka_unit_test(a_member_without_room_delays_no_new_store_for_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
