@@ -301,10 +301,7 @@ static err open_condemned(struct boot *self, const struct boot_config *config,
     err e = storage_store_there(config->fs, self->store_parent, recorded, ".staged", &is_staged);
     if (err_ok(e) && is_staged && recorded > self->store_index)
         return install(self, config, ret_reason);
-    e = boot_open_store(self, config, self->store_index, ret_reason);
-    if (err_is(e, ERR_CORRUPT)) /* only a new ID can help now */
-        repair_record_withdraw(config->fs, config->settings.data_dir);
-    return e;
+    return boot_open_store(self, config, self->store_index, ret_reason);
 }
 
 static err keep_evidence(struct boot *self, const struct boot_config *config)
@@ -337,9 +334,13 @@ err boot_load(struct boot *self, const struct boot_config *config, const char **
     err log_error = log_read_end(self, config, &reading, &log_reason);
     if (log_error.code) { /* an error of the store may be a mere consequence */
         *ret_reason = log_reason;
-        return log_error;
+        e = log_error;
+    } else if (err_ok(e) && is_condemned) {
+        e = open_condemned(self, config, ret_reason);
     }
-    return err_ok(e) && is_condemned ? open_condemned(self, config, ret_reason) : e;
+    if (is_condemned && err_is(e, ERR_CORRUPT)) /* only a new ID can help now */
+        repair_record_withdraw(config->fs, config->settings.data_dir);
+    return e;
 }
 
 void boot_init(struct boot *self, const struct boot_config *config)

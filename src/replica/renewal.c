@@ -32,6 +32,11 @@ bool replica_can_be_renewed(const struct replica *self)
     return others > conf->voters.count / 2;
 }
 
+bool replica_is_halted(const struct replica *self)
+{
+    return self->renewal.halted_ms != 0;
+}
+
 bool renewal_must_not_lead(const struct replica *self)
 {
     return self->settings.auto_repair && self->renewal.files != FILES_SOUND &&

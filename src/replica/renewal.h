@@ -34,6 +34,8 @@ void replica_set_files(struct replica *self, enum files_state state);
 void replica_peer_files(struct replica *self, uint64_t id, enum files_state state);
 /* False if the other voters can never be a quorum, as in a cluster of one or two. */
 bool replica_can_be_renewed(const struct replica *self);
+/* Rule 6. The next pass may end the member, unless it wants a store by then. */
+bool replica_is_halted(const struct replica *self);
 
 /* ── For src/replica ── */
 

@@ -107,12 +107,14 @@ static void take_scrubbed(struct core *self, const struct io_scrub_report *repor
     memcpy(fault.file, report->file, sizeof(fault.file));
     if (report->is_mended)
         repair_tell_mended(report->file, report->offset);
-    else if (report->file[0] && self->scrub.in_log)
+    else if (report->file[0] && self->scrub.reads_log)
         repair_note_log_damage(&self->repair, &fault);
     else if (report->file[0])
         revlog_note_damage(self->config.revlog, &fault);
     if (scrub_slice_done(&self->scrub, report, now_ms))
         repair_note_round(&self->repair);
+    if (!self->scrub.log_passes)
+        repair_note_log_checked(&self->repair);
 }
 
 static void take_log(struct core *self, uint64_t now_ms)
@@ -378,9 +380,10 @@ bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms)
     }
     uint64_t defragment_ms = defragment_tick(&self->defragment, self->config.replica,
                                              self->config.store, self->config.revlog, now_ms);
+    if (repair_tick(&self->repair, now_ms))
+        scrub_check_log(&self->scrub);
     uint64_t scrub_ms = scrub_tick(&self->scrub, now_ms);
     uint64_t own_ms = scrub_ms < defragment_ms ? scrub_ms : defragment_ms;
-    repair_tick(&self->repair, now_ms);
     uint64_t begin_ns = clock_mono_ns();
     const struct replica_effects *effects = replica_pass(self->config.replica, now_ms);
     watch_apply(self, effects, begin_ns);

@@ -57,16 +57,16 @@ static bool is_corrupt_cluster(const struct repair *self)
     return false;
 }
 
-static bool lacks_room(const struct repair *self)
+bool repair_lacks_room(const struct io_fs *fs, const char *path, int64_t in_use_bytes,
+                       uint64_t more_bytes)
 {
-    const struct io_fs *fs = self->config.fs;
     uint64_t room_bytes = UINT64_MAX;
     int dir;
-    if (err_ok(io_open(fs, IO_CWD, self->config.store_dir, IO_READ | IO_DIRECTORY, 0, &dir))) {
+    if (err_ok(io_open(fs, IO_CWD, path, IO_READ | IO_DIRECTORY, 0, &dir))) {
         (void)io_free_room(fs, dir, &room_bytes).code;
         io_close(fs, dir);
     }
-    return room_bytes / ROOM_TIMES < (uint64_t)replica_view_get(self->replica)->size_in_use_bytes;
+    return room_bytes < ROOM_TIMES * (uint64_t)in_use_bytes + more_bytes;
 }
 
 /* The mark comes first. After a crash between the two, the record alone would delay the repair. */
@@ -80,8 +80,8 @@ static err begin(struct repair *self, const struct revlog_fault *fault)
     return repair_record_write(config->fs, config->data_dir, wall_s(self), evidence);
 }
 
-/* Why this member asks for no store; NULL if it does. */
-static const char *try_to_ask(struct repair *self, const struct revlog_fault *fault)
+/* Why this member asks for no store; NULL if it may. */
+static const char *obstacle_of(const struct repair *self)
 {
     const struct repair_config *config = &self->config;
     if (!config->is_allowed)
@@ -97,19 +97,36 @@ static const char *try_to_ask(struct repair *self, const struct revlog_fault *fa
     if (!self->is_marked && !BUG(repairs_in_a_loop) &&
         repair_record_wait_s(config->fs, config->data_dir, wall_s(self)))
         return "its last repair began less than an hour ago";
-    if (lacks_room(self))
+    int64_t in_use_bytes = replica_view_get(self->replica)->size_in_use_bytes;
+    if (repair_lacks_room(config->fs, config->store_dir, in_use_bytes, 0))
         return "its disk has no room for three times the data in use";
-    return begin(self, fault).code ? "it cannot write to its data directory" : NULL;
+    return NULL;
 }
 
-void repair_tick(struct repair *self, uint64_t now_ms)
+static void report(struct repair *self, enum files_state files)
+{
+    self->files = files;
+    replica_set_files(self->replica, files);
+}
+
+bool repair_tick(struct repair *self, uint64_t now_ms)
 {
     struct revlog_fault fault;
     if (now_ms < self->look_ms || !revlog_is_damaged(self->store, &fault))
-        return;
-    self->look_ms = now_ms + LOOK_MS;
+        return false;
+    bool awaits_check = self->log_check != LOG_CHECKED && !replica_is_halted(self->replica);
+    if (awaits_check && self->log_check == LOG_IN_CHECK)
+        return false;
     metric_set(&damaged, 1);
-    const char *obstacle = try_to_ask(self, &fault);
+    const char *obstacle = obstacle_of(self);
+    if (!obstacle && awaits_check) {
+        self->log_check = LOG_IN_CHECK;
+        report(self, FILES_DAMAGED);
+        return true;
+    }
+    self->look_ms = now_ms + LOOK_MS;
+    if (!obstacle && self->files != FILES_WANT_STORE && begin(self, &fault).code)
+        obstacle = "it cannot write to its data directory";
     if (!obstacle && self->files != FILES_WANT_STORE)
         CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
                   "this member's store is damaged; it asks the leader for a new one",
@@ -120,8 +137,14 @@ void repair_tick(struct repair *self, uint64_t now_ms)
                   LOG_STR("reason", obstacle), LOG_STR("file", fault.file),
                   LOG_UINT("offset", fault.offset));
     self->obstacle = obstacle;
-    self->files = obstacle ? FILES_DAMAGED : FILES_WANT_STORE;
-    replica_set_files(self->replica, self->files);
+    report(self, obstacle ? FILES_DAMAGED : FILES_WANT_STORE);
+    return false;
+}
+
+void repair_note_log_checked(struct repair *self)
+{
+    if (self->log_check == LOG_IN_CHECK)
+        self->log_check = LOG_CHECKED;
 }
 
 void repair_note_log_damage(struct repair *self, const struct revlog_fault *fault)
@@ -131,6 +154,8 @@ void repair_note_log_damage(struct repair *self, const struct revlog_fault *faul
     self->log_is_damaged = true;
     self->look_ms = 0;
     revlog_note_damage(self->store, fault);
+    if (self->is_marked) /* only a new ID can help now */
+        repair_record_withdraw(self->config.fs, self->config.data_dir);
     if (self->config.log_damaged)
         self->config.log_damaged(self->config.ctx);
 }

@@ -3,7 +3,8 @@
  *
  * The member asks only if all of this holds. Otherwise it says why, and looks again later.
  *  1. --auto-repair allows it.
- *  2. Its log is sound. Otherwise it could not open the log again to install the store.
+ *  2. Its log is sound. Otherwise it could not open the log again to install the store. The scrub
+ *     reads the log once more to be sure, except if the member has halted and so has no other way.
  *  3. The other voters can be a quorum.
  *  4. No alarm CORRUPT is raised.
  *  5. Its last repair began an hour ago or more, or this is still that repair.
@@ -34,6 +35,7 @@ struct repair {
     const struct revlog *store;
     bool is_marked; /* the store is condemned */
     bool log_is_damaged;
+    enum { LOG_UNCHECKED, LOG_IN_CHECK, LOG_CHECKED } log_check;
     enum files_state files;
     const char *obstacle; /* as last told */
     uint64_t look_ms;
@@ -43,12 +45,17 @@ struct repair {
 void repair_register_metrics(void);
 void repair_init(struct repair *self, const struct repair_config *config, struct replica *replica,
                  const struct revlog *store);
-/* Call before each pass. Any reader may have found damage since the last one. */
-void repair_tick(struct repair *self, uint64_t now_ms);
+/* Call before each pass. Any reader may have found damage since the last one. Returns true, once,
+ * if the caller is to have the log checked, and to call repair_note_log_checked after that. */
+bool repair_tick(struct repair *self, uint64_t now_ms);
+void repair_note_log_checked(struct repair *self);
 /* A read or the scrub has found the write-ahead log damaged. */
 void repair_note_log_damage(struct repair *self, const struct revlog_fault *fault);
 /* The scrub has been through all files. If nothing was found, an earlier repair is called off. */
 void repair_note_round(struct repair *self);
+/* Whether the disk of this directory is too full to receive a store, and more_bytes besides. */
+bool repair_lacks_room(const struct io_fs *fs, const char *path, int64_t in_use_bytes,
+                       uint64_t more_bytes);
 /* The store has made up for a damaged file by itself. */
 void repair_tell_mended(const char *file, uint64_t offset);
 /* This life has begun with a store that replaces the damaged one, which is kept in `evidence`. */

@@ -7,9 +7,12 @@
 #include "base/seed.h"
 #include "datadir/repair_record.h"
 #include "server/process_exit.h"
+#include "server/repair.h"
 
 #define PAUSE_MS 500
 #define SAY_MS   60000
+/* A new log and its spare segments, and those of an empty store. */
+#define FRESH_BYTES (4 * (uint64_t)WAL_SEGMENT_BYTES)
 
 static struct metric replaced_at = {
     .name = "coracle_member_replaced_timestamp_seconds",
@@ -103,6 +106,14 @@ static bool shows_certificate(const struct config *config)
            (config->peer_client_cert_auth || config->peer_trusted_ca_file[0]);
 }
 
+/* The old files stay where they are. */
+static bool lacks_room(const struct replacer_config *config, const struct replica_view *view)
+{
+    const char *data_dir = config->config->data_dir, *wal_dir = config->config->wal_dir;
+    return repair_lacks_room(config->fs, data_dir, view->size_in_use_bytes, FRESH_BYTES) ||
+           (wal_dir[0] && repair_lacks_room(config->fs, wal_dir, 0, FRESH_BYTES));
+}
+
 /* Why a stop now would only cost the cluster a member; NULL if it would not. */
 static const char *obstacle_of(const struct replacer *self)
 {
@@ -112,6 +123,8 @@ static const char *obstacle_of(const struct replacer *self)
         return "this member has repaired itself less than an hour ago";
     if (replica_view_get(replica)->auth.enabled && !shows_certificate(config->config))
         return err_text(ERR_PEER_UNCERTIFIED);
+    if (lacks_room(config, replica_view_get(replica)))
+        return "its disk has no room for a new log and three times the data in use";
     err e = replica_check_replaceable(replica);
     if (e.code)
         return replacement_refusal_text(e);

@@ -46,20 +46,27 @@ void scrub_init(struct scrub *self, const struct scrub_config *config, uint64_t 
 
 uint64_t scrub_tick(struct scrub *self, uint64_t now_ms)
 {
-    if (!self->config.interval_ms)
+    if (!self->config.interval_ms && !self->log_passes)
         return UINT64_MAX;
-    metric_set(&overdue, now_ms > self->overdue_ms);
+    metric_set(&overdue, self->config.interval_ms && now_ms > self->overdue_ms);
     if (self->is_reading)
         return UINT64_MAX;
     if (now_ms < self->next_ms)
         return self->next_ms;
     self->is_reading = true;
     self->asked_ms = now_ms;
-    if (self->in_log)
+    self->reads_log = self->in_log || self->log_passes;
+    if (self->reads_log)
         wal_log_scrub(self->config.log);
     else
         storage_store_scrub(self->config.store, self->config.may_mend);
     return UINT64_MAX;
+}
+
+void scrub_check_log(struct scrub *self)
+{
+    self->log_passes = 1 + self->in_log; /* a pass that has begun may be hours old */
+    self->next_ms = 0;
 }
 
 static void end_round(struct scrub *self, uint64_t now_ms)
@@ -75,12 +82,17 @@ bool scrub_slice_done(struct scrub *self, const struct io_scrub_report *report, 
     uint64_t slices = report->slices_left;
     if (!self->in_log)
         slices += wal_log_scrub_slices(self->config.log);
-    uint64_t pause_ms = self->end_ms > now_ms ? (self->end_ms - now_ms) / (slices + 1) : 0;
+    bool has_time = self->end_ms > now_ms && !self->log_passes;
+    uint64_t pause_ms = has_time ? (self->end_ms - now_ms) / (slices + 1) : 0;
     /* Even a late scrub leaves half of the disk's time to others. */
     uint64_t rest_ms = report->must_wait ? RETRY_MS : now_ms - self->asked_ms + 1;
     self->next_ms = now_ms + (pause_ms > rest_ms ? pause_ms : rest_ms);
     self->is_reading = false;
     if (report->slices_left)
+        return false;
+    if (self->reads_log && self->log_passes)
+        self->log_passes--;
+    if (self->reads_log && !self->in_log)
         return false;
     if (self->in_log)
         end_round(self, now_ms);

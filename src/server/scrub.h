@@ -23,8 +23,10 @@ struct scrub_config {
 
 struct scrub {
     struct scrub_config config;
-    bool in_log;
+    bool in_log; /* the round has come to it */
     bool is_reading;
+    bool reads_log;      /* the newest slice is the log's */
+    unsigned log_passes; /* that scrub_check_log still wants */
     uint64_t asked_ms;   /* for the slice that is being read */
     uint64_t next_ms;    /* for the next slice */
     uint64_t end_ms;     /* by when this round is to end */
@@ -36,5 +38,8 @@ void scrub_register_metrics(void);
 void scrub_init(struct scrub *self, const struct scrub_config *config, uint64_t now_ms);
 /* Call in each pass. Returns the time by which to call again, or UINT64_MAX. */
 uint64_t scrub_tick(struct scrub *self, uint64_t now_ms);
+/* Reads the whole log now, also if there is no scrub otherwise, and then goes on with the round.
+ * That is done when log_passes is 0 again. */
+void scrub_check_log(struct scrub *self);
 /* The slice has come back from the store or the log. Returns true if it has ended a round. */
 bool scrub_slice_done(struct scrub *self, const struct io_scrub_report *report, uint64_t now_ms);

@@ -5,7 +5,9 @@
 """
 import contextlib
 import glob
+import itertools
 import os
+import socket
 import sys
 from pathlib import Path
 
@@ -13,9 +15,11 @@ from harness import foreign, rot
 from harness.certificates import make_certificates
 from harness.client import Client, attempt, b64, rpc, try_post, wait_leader, wait_same
 from harness.cluster import Cluster
+from harness.disks import Disk
 from harness.history import History
-from harness.membership import enable_users, wait_voter
-from harness.verdict import leave, run_cases
+from harness.membership import add_learner, enable_users, wait_voter
+from harness.replacing import ALL, forget_last_repair, segments
+from harness.verdict import leave, run_cases, skip_part
 from harness.waiting import wait_for
 
 ETCD, ETCDUTL = sys.argv[1:3]
@@ -105,6 +109,8 @@ def a_value_that_nobody_reads():
         assert any(flipped in path.read_bytes() for path in Path(first).glob("*.seg"))
         metrics = sick.metrics()
         assert metrics["coracle_store_repairs_total"] == 1 and metrics["coracle_files_damaged"] == 0
+        events = rot.page(sick, "/status/events")[1]
+        assert ASKS in events and REPAIRED in events, events
 
         flip_value(sick, revision)
         sick.wait_for_log(WAITS, "less than an hour ago")
@@ -191,9 +197,9 @@ def each_kind_of_file_on_a_follower():
 
 
 def a_log_is_not_repaired_under_the_same_id():
-    for harm in flip, cut, os.unlink:
+    for harm, role in itertools.product((flip, cut, os.unlink), (wait_leader, follower_of)):
         with running() as cluster:
-            sick = follower_of(cluster.members)
+            sick = role(cluster.members)
             revision = put(sick, b"k", VALUE)
             path, = glob.glob(sick.dir + "/member/wal/*.wal")
             harm(path)
@@ -202,6 +208,21 @@ def a_log_is_not_repaired_under_the_same_id():
             flip_value(sick, revision)
             sick.wait_for_log("bad bytes", ".seg")
             assert not sick.log_lines(ASKS) and not os.path.exists(sick.dir + "/last-repair")
+
+
+def the_log_is_checked_before_a_store_is_asked_for():
+    """Nothing else would find its damage before the installation, which would end the member."""
+    with running(flags=["--scrub-interval=0"]) as cluster:
+        sick = cluster.members[0]
+        revision = put(sick, b"k", VALUE)
+        sick.stop()  # it reads from its files after a start
+        sick.start().wait_healthy()
+        flip(*glob.glob(sick.dir + "/member/wal/*.wal"))
+        flip_value(sick, revision)
+        wait_for(lambda: attempt(Client(sick).hash)[1] == rot.DATA_LOSS, "a read meets the damage")
+        sick.wait_for_log(WAITS, "write-ahead log is damaged")
+        put(sick, b"goes", b"on")
+        assert not sick.log_lines(ASKS)
 
 
 def wait_new_id(member, old_id):
@@ -214,15 +235,38 @@ def wait_new_id(member, old_id):
 
 
 def a_damaged_log_leads_to_a_new_id_if_allowed():
-    with running(flags=[*SCRUB, "--auto-repair=all"]) as cluster, checked_writers(cluster.members):
-        sick = wait_leader(cluster.members)
-        old_id = Client(sick).member_id()
-        flip(*glob.glob(sick.dir + "/member/wal/*.wal"))
-        wait_new_id(sick, old_id)
+    with running(flags=[*SCRUB, ALL]) as cluster, checked_writers(cluster.members):
+        for harm, role in itertools.product((flip, cut, os.unlink), (wait_leader, follower_of)):
+            sick = role(cluster.members)
+            old_id = Client(sick).member_id()
+            harm(segments(sick)[0])
+            wait_new_id(sick, old_id)
+            forget_last_repair(sick)
+
+
+def log_damage_during_a_repair_does_not_delay_a_new_id():
+    for is_killed in False, True:
+        with running(flags=[*SCRUB, ALL]) as cluster:
+            away, sick, _ = cluster.members
+            old_id = Client(sick).member_id()
+            revision = put(sick, b"k", VALUE)
+            away.stop()
+            flip_value(sick, revision)
+            sick.wait_for_log(ASKS)
+            if is_killed:
+                sick.kill()
+            path, = segments(sick)
+            rot.flip(path, Path(path).read_bytes().index(b"http://"))
+            if is_killed:
+                sick.start()
+            else:
+                sick.wait_for_log(WAITS, "write-ahead log is damaged")
+            away.start()
+            wait_new_id(sick, old_id)
 
 
 def a_repair_that_a_kill_ends_does_not_delay_a_new_id():
-    with running(flags=[*SCRUB, "--auto-repair=all"]) as cluster:
+    with running(flags=[*SCRUB, ALL]) as cluster:
         away, sick, _ = cluster.members
         old_id = Client(sick).member_id()
         wait_same(cluster.members)
@@ -305,6 +349,74 @@ def with_tls_and_users():
         assert answer["kvs"][0]["value"] == b64(VALUE), answer
 
 
+def a_read_replica_with_ipv6_while_the_quota_is_full():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return skip_part("no IPv6")
+    cluster = Cluster(ETCD, 1, SCRUB)
+    voter, = cluster.members
+    voter.peer_url = voter.listen_peer_url = voter.peer_url.replace("127.0.0.1", "[::1]")
+    with cluster, cluster.logs_on_failure():
+        revision = put(voter, b"k", VALUE)
+        sick = add_learner(cluster, "replica", ETCD, "--learner-role=replica").start()
+        wait_ready(sick)
+        alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, memberID=Client(voter).member_id(), alarm=1)
+        wait_for(lambda: Client(voter).call("Alarm", alarm)[0], "the alarm")
+        with repairing(sick):
+            flip_value(sick, revision)
+        assert Client(sick).get(b"k").kvs[0].value == VALUE and sick.metric("etcd_server_is_learner")
+
+
+@contextlib.contextmanager
+def small_disk(cluster, member):
+    """None if it cannot be mounted."""
+    disk = Disk("ext4", os.path.join(cluster.dir, "under"), member.dir)
+    if not disk.permitted:
+        skip_part("no filesystem can be mounted here")
+    try:
+        yield disk if disk.permitted else None
+    finally:
+        member.finish()
+        disk.release()
+
+
+def a_full_read_replica_delays_no_repair():
+    with running() as cluster:
+        voters = list(cluster.members)
+        revision = put(voters[0], b"k", VALUE)
+        replica = add_learner(cluster, "replica", ETCD, "--learner-role=replica")
+        with small_disk(cluster, replica) as disk:
+            if not disk:
+                return
+            wait_ready(replica.start())
+            disk.fill(0)
+            wait_for(lambda: put(voters[0], b"large", bytes(1000000)) and replica.metric("coracle_disk_full"), "a full disk")
+            wait_for(lambda: put(voters[0], b"more", b"") > replica.metric("etcd_debugging_mvcc_current_revision") + 20,
+                     "the replica is left behind")
+            sick = wait_leader(voters)
+            with repairing(sick):
+                flip_value(sick, revision)
+
+
+def a_member_without_room_for_a_successor_serves_on():
+    """Its old files stay on the disk."""
+    cluster = Cluster(ETCD, 3, [*SCRUB, ALL])
+    sick = cluster.members[0]
+    with small_disk(cluster, sick) as disk:
+        if disk:
+            with cluster.logs_on_failure():
+                cluster.start()
+                old_id = Client(sick).member_id()
+                disk.fill(5)
+                flip(segments(sick)[0])
+                sick.wait_for_log("cannot be replaced yet, and serves on", "no room")
+                put(sick, b"goes", b"on")
+                disk.empty()
+                wait_new_id(sick, old_id)
+    cluster.stop()
+
+
 def under_a_leader_that_runs(program):
     """That leader sends no store, so our other member takes over."""
     cluster = Cluster([program, ETCD, ETCD])
@@ -344,9 +456,12 @@ def no_false_alarm_under_churn():
 
 CASES = [a_value_that_nobody_reads, a_write_needs_the_damaged_value, each_kind_of_file_on_the_leader,
          each_kind_of_file_on_a_follower, a_log_is_not_repaired_under_the_same_id,
-         a_damaged_log_leads_to_a_new_id_if_allowed, a_repair_that_a_kill_ends_does_not_delay_a_new_id, two_of_three,
-         the_others_are_no_majority, members_that_only_report, the_alarm_corrupt_stays_with_the_operator,
-         with_tls_and_users, beside_etcd, beside_the_last_release, no_false_alarm_under_churn]
+         the_log_is_checked_before_a_store_is_asked_for, a_damaged_log_leads_to_a_new_id_if_allowed,
+         log_damage_during_a_repair_does_not_delay_a_new_id, a_repair_that_a_kill_ends_does_not_delay_a_new_id,
+         two_of_three, the_others_are_no_majority, members_that_only_report, the_alarm_corrupt_stays_with_the_operator,
+         with_tls_and_users, a_read_replica_with_ipv6_while_the_quota_is_full, a_full_read_replica_delays_no_repair,
+         a_member_without_room_for_a_successor_serves_on, beside_etcd, beside_the_last_release,
+         no_false_alarm_under_churn]
 
 run_cases(CASES, only=sys.argv[3:])
 leave(0)

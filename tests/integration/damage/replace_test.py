@@ -11,15 +11,15 @@ import socket
 import sys
 from pathlib import Path
 
-from harness import membership, rot
+from harness import foreign, membership, rot
 from harness.certificates import make_certificates
-from harness.client import Client, wait_leader, wait_same
+from harness.client import Client, rpc, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.load import Load
 from harness.programs import run
 from harness.replacing import (ALL, BEGINS, ENDS, WAITS, forget_last_repair, id_at, is_ready, listed, lose_disk,
                                segments, wait_ready, wait_replaced)
-from harness.verdict import leave, run_cases
+from harness.verdict import leave, run_cases, skip_part
 from harness.waiting import wait_for
 
 ETCD, ETCDUTL = sys.argv[1:3]
@@ -57,6 +57,7 @@ def an_emptied_leader_whose_settings_would_found():
         new_id = wait_replaced(lost, old_id)
         assert lost.metric("coracle_member_replaced_timestamp_seconds") > 0
         lost.wait_for_log(ENDS, old_id, new_id)
+        assert ENDS in rot.page(lost, "/status/events")[1]
         assert len(lost.log_lines(BEGINS)) == 1 and not os.path.exists(lost.dir + "/member.damaged")
 
         # Its vote counts, and a plain restart keeps its ID.
@@ -293,6 +294,53 @@ def a_replica_stays_a_replica():
         assert new_id != old_id and is_learner
 
 
+def with_ipv6_and_automatic_tls():
+    """The emptied member loses its certificate too."""
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return skip_part("no IPv6")
+    cluster = Cluster(ETCD, 3, [ALL, "--peer-auto-tls"])
+    for member in cluster.members:
+        member.peer_url = member.listen_peer_url = member.peer_url.replace("http://127.0.0.1", "https://[::1]")
+    with cluster, cluster.logs_on_failure():
+        load = writers(cluster)
+        first, _, lost = cluster.members
+        old_id = membership.id_of(first, lost)
+        lose_disk(lost)
+        wait_ready(lost.start())
+        new_id, _, is_learner = membership.ids(lost)[lost.peer_url]
+        assert new_id != old_id and not is_learner
+        load.finish(lost)
+
+
+def beside(program):
+    """That program leads. One other member of ours is enough, and without one the member waits."""
+    cluster = Cluster([program, ETCD, ETCD])
+    other, helper, lost = cluster.members
+    lost.flags = [ALL]
+    with cluster, cluster.logs_on_failure():
+        load = writers(cluster)
+        move = rpc.MoveLeaderRequest(targetID=Client(other).member_id())
+        wait_for(lambda: Client(wait_leader(cluster.members)).call("MoveLeader", move)[0], "the other program leads")
+        old_id = id_at(other, lost)
+        helper.stop()
+        lose_disk(lost)
+        lost.start().wait_for_log(WAITS, "no member that answers can replace another")
+        helper.start()
+        wait_replaced(lost, old_id)
+        load.finish(lost)
+        wait_same(cluster.members)
+
+
+def beside_etcd():
+    beside(foreign.program("etcd-3.7"))
+
+
+def beside_the_last_release():
+    beside(os.path.join(foreign.program("coracle-8ee299e"), "etcd"))
+
+
 def a_lone_member_keeps_its_files():
     with Cluster(ETCD, 1, [ALL]) as cluster, cluster.logs_on_failure():
         lone = cluster.members[0]
@@ -310,7 +358,7 @@ CASES = [an_emptied_leader_whose_settings_would_found, a_damaged_log_is_kept_and
          a_copied_settings_file_evicts_nobody, a_removed_member_stays_out,
          it_waits_for_a_learners_place, an_older_copy_restarts_to_be_replaced, it_resumes_after_kills,
          with_tls_and_users, with_users_it_needs_a_certificate, a_replica_stays_a_replica,
-         a_lone_member_keeps_its_files]
+         with_ipv6_and_automatic_tls, beside_etcd, beside_the_last_release, a_lone_member_keeps_its_files]
 
 run_cases(CASES, only=sys.argv[3:], at_once=4)
 leave(0)
