@@ -67,12 +67,13 @@ def group_replica(binary: str, bench: Bench, quick: bool) -> Figures:
 
         def reads(streams: int) -> tuple[float, float]:
             """At the replica and at the follower, in turns. Other work only ever slows a turn, so the best counts."""
-            rates = [[bench.run([m], kind="range", connections=10, streams=streams, warm_up=0.3, duration=2)["per_second"]
-                      for m in (replica, follower)] for _ in turns]
+            options = {"kind": "range", "connections": 10, "streams": streams, "warm_up": 0.3, "duration": 2}
+            rates = [[bench.run([m], **options)["per_second"] for m in (replica, follower)] for _ in turns]
             return max(r[0] for r in rates), max(r[1] for r in rates)
 
         def writers_p99() -> float:
-            return bench.run([first], kind="put", rate=PUTS_A_SECOND, warm_up=0.3, duration=ALONE_S, **PACE)["p99_us"] / 1e3
+            report = bench.run([first], kind="put", rate=PUTS_A_SECOND, warm_up=0.3, duration=ALONE_S, **PACE)
+            return report["p99_us"] / 1e3
 
         def freeze() -> Figures:
             wait_for_disk()
@@ -86,7 +87,8 @@ def group_replica(binary: str, bench: Bench, quick: bool) -> Figures:
         rate, followers_rate = reads(10)
         tenfold, followers_tenfold = reads(100)
         return over_turns("replica_frozen", quick, freeze) | {
-            "replica_rate": rate, "replica_share": rate / followers_rate, "replica_tenfold_share": tenfold / followers_tenfold}
+            "replica_rate": rate, "replica_share": rate / followers_rate,
+            "replica_tenfold_share": tenfold / followers_tenfold}
 
 
 GROUPS: dict[str, Group] = {"replace": group_replace, "replica": group_replica}

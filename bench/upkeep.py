@@ -92,7 +92,8 @@ def over_repairs(name: str, cluster: Cluster, bench: Bench, quick: bool, harm: C
         finally:
             load.process.send_signal(signal.SIGINT)
             during = report_of(load)
-        return {"time": took_s, "failed": during["errors"], "alone": alone["p99_us"] / 1e3, "p99": during["p99_us"] / 1e3}
+        return {"time": took_s, "failed": during["errors"],
+                "alone": alone["p99_us"] / 1e3, "p99": during["p99_us"] / 1e3}
 
     return over_turns(name, quick, turn)
 

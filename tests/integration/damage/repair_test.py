@@ -391,7 +391,8 @@ def a_full_read_replica_delays_no_repair():
                 return
             wait_ready(replica.start())
             disk.fill(0)
-            wait_for(lambda: put(voters[0], b"large", bytes(1000000)) and replica.metric("coracle_disk_full"), "a full disk")
+            wait_for(lambda: put(voters[0], b"large", bytes(1000000)) and replica.metric("coracle_disk_full"),
+                     "a full disk")
             wait_for(lambda: put(voters[0], b"more", b"") > replica.metric("etcd_debugging_mvcc_current_revision") + 20,
                      "the replica is left behind")
             sick = wait_leader(voters)
