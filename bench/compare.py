@@ -70,9 +70,9 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 # These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
 LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These take minutes, or repeat their measurements themselves.
-ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "disk-txn", "keys3m", "held", "held_tls", "replay",
-                "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS, *upkeep.GROUPS,
-                *members.GROUPS, *usage.GROUPS}
+ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "disk-txn", "keys3m", "held",
+                "held_tls", "replay", "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS,
+                *upkeep.GROUPS, *members.GROUPS, *usage.GROUPS}
 
 
 def first_line(command: list[str]) -> str:
@@ -117,13 +117,14 @@ def table_line(row: Row, results: dict[str, list[Figures]]) -> list[str] | None:
         return None
     medians = {side: statistics.median(values) for side, values in rounds.items() if values}
     other = medians.pop(OTHER, None)
-    line = [row.name, figure(other, row.unit), *(figure(medians.get(side), row.unit) for side in results if side != OTHER)]
+    line = [row.name, figure(other, row.unit),
+            *(figure(medians.get(side), row.unit) for side in results if side != OTHER)]
     if not medians:
         return [*line, "–", "", row.goal(), ""]
     worst = (min if row.more_is_better or row.unit == "/s" else max)(medians, key=lambda side: medians[side])
     met = row.met(medians[worst], other)
-    return [*line, "%.3f" % (medians[worst] / other) if other else "–", spread(rounds[worst], rounds[OTHER]), row.goal(),
-            "" if met is None else "met" if met else "**short**"]
+    return [*line, "%.3f" % (medians[worst] / other) if other else "–", spread(rounds[worst], rounds[OTHER]),
+            row.goal(), "" if met is None else "met" if met else "**short**"]
 
 
 def table(results: dict[str, list[Figures]]) -> None:
@@ -142,7 +143,8 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, help="of each load")
     parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in LARGE),
                         help="of: %s; availability stands for all that begin with sick_" % ", ".join(GROUPS))
-    parser.add_argument("--fronts", help="our threads for clients, as a list of numbers; default: what a member chooses")
+    parser.add_argument("--fronts",
+                        help="our threads for clients, as a list of numbers; default: what a member chooses")
     parser.add_argument("--ours", default=os.path.join(ROOT, "build", "src", "cmd", "etcd"))
     parser.add_argument("--other", help="default: etcd 3.7 where Go is found, else Debian's; empty: ours alone")
     parser.add_argument("--bench", default=os.path.join(
