@@ -22,6 +22,7 @@ import sys
 import archive
 import availability
 import clients
+import control_plane
 import doctor
 import everyday
 import failover
@@ -47,6 +48,7 @@ OTHER = "other"
 MODULES = [
     plain,
     everyday,
+    control_plane,
     secure,
     watches,
     footprint,
@@ -67,8 +69,10 @@ MODULES = [
 ]
 ROWS = [row for module in MODULES for row in module.ROWS]
 GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.items()}
-# These run only if --groups names them. Their goals are absolute, and etcd would take far longer.
+# Their goals are absolute, and etcd would take far longer.
 LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
+# These run only if --groups names them.
+NAMED = LARGE | {*control_plane.GROUPS}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "disk-txn", "keys3m", "held",
                 "held_tls", "replay", "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS,
@@ -141,7 +145,7 @@ def main() -> None:
     parser.add_argument("--quick", action="store_true", help="short loads, one round")
     parser.add_argument("--rounds", type=int)
     parser.add_argument("--seconds", type=int, help="of each load")
-    parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in LARGE),
+    parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in NAMED),
                         help="of: %s; availability stands for all that begin with sick_" % ", ".join(GROUPS))
     parser.add_argument("--fronts",
                         help="our threads for clients, as a list of numbers; default: what a member chooses")
@@ -186,7 +190,7 @@ def main() -> None:
               bench.seconds, statistics.median(bench.own_cpu_us or [0])))
     if args.quick:
         print("Short (--quick): a tenth of the keys in million, snapshot and growth, a fifth in compaction, "
-              "3,000 leases.\n")
+              "3,000 leases, a quarter of the Pods.\n")
     table(results)
     for failure in failures:
         print("\nFailed: %s" % failure.split("\n")[0])

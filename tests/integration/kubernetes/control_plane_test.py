@@ -1,34 +1,30 @@
 #!/usr/bin/python3
-"""Kubernetes' API server, controller manager and scheduler on three members that kubeadm has set up.
+"""A control plane of Kubernetes loses nothing while its members fail, or move between etcd and Coracle.
 
     control_plane_test.py ETCD PODS [VERSION]
 
 Without a version, kubeadm founds the cluster on Coracle, and the members are killed, restarted, replaced and restored.
 With one, it founds the cluster on that etcd, which moves to Coracle and back as the manual says. Pods are made during
 each step.
-
-The commands and probes are kubeadm's. Only settings() changes some, and none of a member.
 """
 import base64
 import json
 import os
 import re
 import shutil
-import ssl
 import sys
 from pathlib import Path
 
 from harness import foreign
-from harness.cluster import Cluster
 from harness.programs import run
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from nodes import START_S, Node, address_of, isolate, yaml
+from nodes import START_S, isolate, yaml
+from plane import CONTROLLERS, ControlPlane, etcds_settings, image_of
 from workload import PODS, Api, Notes, versions_of
 
 ROOT = Path(__file__).resolve().parents[3]
-CONTROLLERS = "kube-controller-manager", "kube-scheduler"
 
 
 def example(page, key, tag):
@@ -37,40 +33,18 @@ def example(page, key, tag):
     return yaml.safe_load(text.replace("REGISTRY", "localhost").replace("TAG", tag))
 
 
-def image_of(local):
-    return "{imageRepository}/etcd:{imageTag}".format(**local)
-
-
-class ControlPlane(Cluster):
+class CheckedPlane(ControlPlane):
     def __init__(self, etcd, kubernetes):
-        super().__init__(etcd, 0)
-        self.kubernetes = kubernetes
+        super().__init__(kubernetes)
         self.ours = {name: os.path.join(os.path.dirname(etcd), name) for name in ("etcd", "etcdctl", "etcdutl")}
         self.tag = run(ROOT / "scripts/image-tag.sh", etcd).stdout.strip()
         self.our_settings = example("kubernetes.md", "etcd", self.tag)["etcd"]["local"]
-        self.images = {image_of(self.our_settings): self.ours}
-        self.members = [Node(self, number) for number in (1, 2, 3)]
-        self.first = self.members[0]
+        self.images[image_of(self.our_settings)] = self.ours
         self.pods = 0
 
-    def settings(self, local):
-        version = run(self.kubernetes / "kubeadm", "version", "-o", "short").stdout.strip()
-        servers = ",".join("https://%s:2379" % node.address for node in self.members)
-        # On a busy machine the controllers miss the usual ten seconds, and exit.
-        patient = {"leader-elect-renew-deadline": "120s", "leader-elect-lease-duration": "130s"}
-        flags = {
-            # With kubeadm, each node has an API server that uses the node's member.
-            "apiServer": {"etcd-servers": servers, "etcd-compaction-interval": "20s"},
-            "controllerManager": patient | {"flex-volume-plugin-dir": self.dir + "/plugins"},  # not in /usr
-            "scheduler": patient,
-        }
-        return {"kubernetesVersion": version, "controlPlaneEndpoint": address_of(1) + ":6443", "etcd": {"local": local}} | {
-            part: {"extraArgs": [{"name": name, "value": value} for name, value in flags[part].items()]} for part in flags}
-
     def found(self, local, pods_max):
-        first, settings = self.first, self.settings(local)
-        for node in self.members:
-            node.configure(settings, first)
+        first = self.first
+        self.configure(local)
         first.phases("init", "etcd local")
         first.start().wait_healthy()
         self.start_kubernetes()
@@ -85,12 +59,6 @@ class ControlPlane(Cluster):
         self.api.deploy(pods_max)
         self.notes = Notes(self.api)
         self.notes.start()
-
-    def start_kubernetes(self):
-        self.first.start_other("kube-apiserver")
-        self.first.wait_other("kube-apiserver")
-        for name in CONTROLLERS:
-            self.first.start_other(name)
 
     def wait(self, condition, what):
         return self.first.wait(condition, what, START_S + self.pods)
@@ -235,11 +203,10 @@ def restart_with_the_export_left_in_place(plane):
 def main(etcd, pods, version=None):
     kubernetes, theirs = Path(foreign.program("kubernetes")), version and foreign.etcd(version)
     isolate()
-    ssl._create_default_https_context = ssl._create_unverified_context  # as the kubelet probes
-    plane = ControlPlane(os.path.abspath(etcd), kubernetes)
+    plane = CheckedPlane(os.path.abspath(etcd), kubernetes)
     if version:
         plane.their_version = version
-        plane.their_settings = {"imageRepository": "localhost/etcd", "imageTag": version + ".4-0"}
+        plane.their_settings = etcds_settings(version)
         plane.images[image_of(plane.their_settings)] = {"etcd": theirs}
         steps = [move_to_coracle, kill_the_leader, move_back, restart_with_the_export_left_in_place]
     else:

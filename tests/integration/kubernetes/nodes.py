@@ -9,6 +9,7 @@ import ctypes
 import json
 import os
 import shutil
+import ssl
 import subprocess
 import sys
 import time
@@ -32,7 +33,7 @@ SHARED_KEYS = ("ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy-ca.crt", "fr
 
 
 def isolate():
-    """Runs the test again in namespaces of its own, with a bridge for the nodes and no way out."""
+    """Runs this program again in namespaces of its own, with a bridge for the nodes and no way out."""
     if "CORACLE_ISOLATED" not in os.environ:
         need("unshare", "nsenter", "ip")
         if run("unshare", "-mn", "true", status=None).returncode:
@@ -43,6 +44,7 @@ def isolate():
     for name in list(os.environ):
         if name.lower().endswith("_proxy"):
             del os.environ[name]
+    ssl._create_default_https_context = ssl._create_unverified_context  # as the kubelet probes
 
 
 def address_of(number):

@@ -86,6 +86,21 @@ class Api:
     def scale(self, pods):
         self.call("PATCH", DEPLOYMENTS + "/load", {"spec": {"replicas": pods}})
 
+    def scale_and_wait(self, pods):
+        """Returns when so many Pods have a node. The server answers the list and the watch from its cache, so the
+        wait costs the members nothing."""
+        path = PODS + "?fieldSelector=spec.nodeName!%3D&resourceVersion="
+        listed = self.call("GET", path + "0")
+        self.scale(pods)
+        count, version = len(listed["items"]), listed["metadata"]["resourceVersion"]
+        while count != pods:  # the server ends a watch that falls behind
+            for event in map(json.loads, self.send("GET", path + version + "&watch=1")):
+                count += {"ADDED": 1, "MODIFIED": 0, "DELETED": -1}[event["type"]]
+                version = event["object"]["metadata"]["resourceVersion"]
+                if count == pods:
+                    break
+            self.disconnect()
+
 
 def versions_of(items):
     return {item["metadata"]["name"]: int(item["metadata"]["resourceVersion"]) for item in items}
