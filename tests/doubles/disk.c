@@ -90,7 +90,7 @@ static void directory_power_off(struct disk *self, struct directory *dir)
 
 static struct directory *directory_copy(const struct directory *from)
 {
-    struct directory *to = disk_must(malloc(sizeof(*to)));
+    struct directory *to = disk_directory_new();
     to->row_count = from->row_count;
     to->synced_count = from->synced_count;
     to->change_count = from->change_count;
@@ -150,13 +150,13 @@ static void take_apart(struct disk *self, struct inode *node)
 
 static void end_life(struct disk *self, bool power_off)
 {
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         struct inode *node = &self->nodes[i];
         if (node->used && node->is_directory && power_off)
             directory_power_off(self, node->directory);
     }
     disk_collect(self);
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         struct inode *node = &self->nodes[i];
         if (!node->used || node->is_directory)
             continue;
@@ -177,9 +177,13 @@ static struct disk *copy(const struct disk *self, const struct disk_hooks *hooks
     left->order = self->order;
     left->has_fate = self->has_fate;
     left->fate = self->fate;
-    for (unsigned i = 0; i < NODES_MAX; i++)
+    left->node_count = self->node_count;
+    for (unsigned i = 0; i < self->node_count; i++) {
         if (self->nodes[i].used)
             node_copy(&self->nodes[i], &left->nodes[i], shares);
+        else
+            left->nodes[i] = self->nodes[i];
+    }
     return left;
 }
 
@@ -205,7 +209,7 @@ void disk_end_life_here(struct disk *self, bool power_off)
     prng_init(&self->prng, prng_next(&self->prng));
     self->toll = (struct disk_toll){0};
     memset(self->handles, 0, sizeof(self->handles));
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         self->nodes[i].maps = self->nodes[i].handles = 0;
         self->nodes[i].locked_by = -1;
     }
@@ -396,7 +400,7 @@ bool disk_forget(struct disk *self)
 {
     struct inode *found = NULL;
     unsigned seen = 0;
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         struct inode *node = &self->nodes[i];
         if (node->used && !node->is_directory && has_dirty(node) &&
             prng_below(&self->prng, ++seen) == 0)
@@ -589,7 +593,7 @@ static void fs_unmap(void *ctx, void *address, size_t len)
     struct disk *self = ctx;
     const uint8_t *at = address;
     (void)len;
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         struct inode *node = &self->nodes[i];
         if (!node->bytes || at < node->bytes || at >= node->bytes + FILE_BYTES_MAX)
             continue;
@@ -633,13 +637,11 @@ static err fs_rmdir(void *ctx, int dir, const char *name)
 
 struct disk *disk_new(const struct disk_hooks *hooks, uint64_t seed)
 {
-    struct disk *self = disk_must(calloc(1, sizeof(*self)));
+    struct disk *self = disk_must(malloc(sizeof(*self)));
+    memset(self, 0, offsetof(struct disk, nodes));
     self->hooks = *hooks;
     prng_init(&self->prng, seed);
-    self->nodes[ROOT] = (struct inode){.used = true,
-                                       .is_directory = true,
-                                       .locked_by = -1,
-                                       .directory = disk_must(calloc(1, sizeof(struct directory)))};
+    CHECK(disk_node_make(self, true) == ROOT);
     self->fs = (struct io_fs){.ctx = self,
                               .open = fs_open,
                               .close = fs_close,
@@ -669,7 +671,7 @@ void disk_free(struct disk *self)
 {
     if (!self)
         return;
-    for (unsigned i = 0; i < NODES_MAX; i++)
+    for (unsigned i = 0; i < self->node_count; i++)
         if (self->nodes[i].used)
             disk_node_release(&self->nodes[i]);
     free(self);
@@ -695,7 +697,7 @@ uint64_t disk_used(struct disk *self)
 {
     uint64_t sum = 0;
     disk_collect(self);
-    for (unsigned i = 0; i < NODES_MAX; i++)
+    for (unsigned i = 0; i < self->node_count; i++)
         sum += self->nodes[i].room;
     return sum;
 }
@@ -718,7 +720,7 @@ static struct inode *victim(struct disk *self, const char *suffix)
 {
     struct inode *found = NULL;
     unsigned seen = 0;
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         const struct directory *dir = self->nodes[i].directory;
         for (unsigned r = 0; dir && r < dir->row_count; r++) {
             struct inode *node = &self->nodes[dir->rows[r].node];
@@ -785,7 +787,7 @@ static uint64_t fold(uint64_t hash, const void *data, size_t len)
 uint64_t disk_hash(const struct disk *self)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325);
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         const struct directory *dir = self->nodes[i].directory;
         for (unsigned r = 0; dir && r < dir->row_count; r++) {
             const struct inode *node = &self->nodes[dir->rows[r].node];

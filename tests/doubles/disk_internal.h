@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -64,7 +65,6 @@ struct disk {
     struct io_fs fs;
     struct disk_hooks hooks;
     struct prng prng;
-    struct inode nodes[NODES_MAX];
     struct handle handles[HANDLES_MAX];
     struct disk *heir; /* of a dead one */
     uint64_t room;
@@ -74,11 +74,14 @@ struct disk {
     bool has_fate; /* for the next end */
     struct disk_fate fate;
     struct disk_toll toll;
+    unsigned node_count;           /* the nodes behind these were never used, */
+    struct inode nodes[NODES_MAX]; /* and are not initialized */
 };
 
 /* ---- disk_nodes.c ---- */
 
 void *disk_must(void *memory);
+struct directory *disk_directory_new(void);
 void disk_bytes_make(struct inode *node);
 void disk_node_release(struct inode *node);
 void disk_collect(struct disk *self);

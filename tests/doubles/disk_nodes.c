@@ -38,6 +38,14 @@ static void pages_release(uint8_t *pages, size_t used)
 
 /* ---- nodes ---------------------------------------------------------------------------------- */
 
+/* Not zeroed: its tables take a megabyte, of which little is ever used. */
+struct directory *disk_directory_new(void)
+{
+    struct directory *dir = disk_must(malloc(sizeof(*dir)));
+    dir->row_count = dir->synced_count = dir->change_count = 0;
+    return dir;
+}
+
 void disk_bytes_make(struct inode *node)
 {
     node->bytes = zero_pages();
@@ -75,7 +83,7 @@ static void mark(bool *reached, const struct row *rows, unsigned count)
 void disk_collect(struct disk *self)
 {
     bool reached[NODES_MAX] = {[ROOT] = true};
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         const struct directory *dir = self->nodes[i].directory;
         if (!dir)
             continue;
@@ -85,7 +93,7 @@ void disk_collect(struct disk *self)
             if (dir->changes[c].node >= 0)
                 reached[dir->changes[c].node] = true;
     }
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; i < self->node_count; i++) {
         struct inode *node = &self->nodes[i];
         if (node->used && !reached[i] && !node->maps && !node->handles)
             disk_node_release(node);
@@ -95,9 +103,11 @@ void disk_collect(struct disk *self)
 static int node_find_free(struct disk *self)
 {
     for (unsigned round = 0; round < 2; round++) {
-        for (unsigned i = 1; i < NODES_MAX; i++)
+        for (unsigned i = 0; i < self->node_count; i++)
             if (!self->nodes[i].used)
                 return (int)i;
+        if (self->node_count < NODES_MAX)
+            return (int)self->node_count++;
         disk_collect(self);
     }
     CHECK(false);
@@ -109,7 +119,7 @@ int disk_node_make(struct disk *self, bool is_directory)
     struct inode *node = &self->nodes[at];
     *node = (struct inode){.used = true, .is_directory = is_directory, .locked_by = -1};
     if (is_directory) {
-        node->directory = disk_must(calloc(1, sizeof(struct directory)));
+        node->directory = disk_directory_new();
         return at;
     }
     disk_bytes_make(node);
@@ -181,8 +191,9 @@ static void rows_remove(struct row *rows, unsigned *count, const char *name)
 
 void disk_name_copy(char to[NAME_BYTES], const char *from)
 {
-    CHECK(strlen(from) < NAME_BYTES);
-    (void)snprintf(to, NAME_BYTES, "%s", from);
+    size_t len = strlen(from);
+    CHECK(len < NAME_BYTES);
+    memcpy(to, from, len + 1);
 }
 
 static void change_apply(struct row *rows, unsigned *count, const struct change *change)

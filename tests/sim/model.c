@@ -55,7 +55,8 @@ uint64_t model_hash_bytes(struct bytes what)
 
 void model_key_name(unsigned key, char out[8])
 {
-    (void)snprintf(out, 8, "k%02u", key % 100);
+    const char name[] = {'k', (char)('0' + key / 10 % 10), (char)('0' + key % 10), '\0'};
+    memcpy(out, name, sizeof(name));
 }
 
 /* ---- the plain store ---------------------------------------------------------------------------
