@@ -118,14 +118,27 @@ static uint64_t releasable(const struct replica *self, uint64_t recorded)
     return index < recorded ? index : recorded;
 }
 
+/* A member with a full disk takes no more entries, so no record may become due. */
+static void release_for_room(struct replica *self)
+{
+    uint64_t recorded = self->appends.snapshot_recorded, stored = self->flush.synced.index;
+    uint64_t old = releasable(self, recorded < stored ? recorded : stored);
+    if (old > self->appends.released)
+        append_new(self, NULL, 0)->out.release_index = self->appends.released = old;
+}
+
 /* If due, writes a snapshot record at the store's newest durable frame and releases older
  * entries. */
 void appends_note_frame(struct replica *self)
 {
     uint64_t index = self->flush.synced.index;
-    if (self->snapshots.installing || !appends_record_due(self, index) ||
-        index > self->log.hard_state.commit)
+    if (self->snapshots.installing)
         return;
+    if (!appends_record_due(self, index) || index > self->log.hard_state.commit) {
+        if (self->settings.release_log && disk_is_full(self))
+            release_for_room(self);
+        return;
+    }
     /* The record lets entries go, so the store must hold them. */
     CHECK(index <= self->applied_index);
     struct append *a = append_new(self, NULL, 0);

@@ -59,8 +59,9 @@ static void who_has_no_room_makes_some_in_its_log(void **ctx)
     struct world w;
     begin(&w, 7);
     struct node *leader = world_lead(&w), *full = follower_of(&w, leader);
+    leader->is_etcd = true; /* or the entries would be gone before */
     world_kill(&w, full->at);
-    w.snapshot_entries = 100000;
+    w.snapshot_entries = w.kept_entries = 100000;
     w.kept_bytes_max = 400000;
     world_boot(&w, full->at);
     world_run(&w, 500);
@@ -170,6 +171,63 @@ static void nobody_is_waited_for_beyond_the_bound_in_bytes(void **ctx)
     world_end(&w);
 }
 
+/* A segment holds about ten of these values. Neither the bound in entries nor that in bytes is
+ * reached. */
+#define SEGMENT_VALUE_BYTES 1000
+
+static struct node *begin_with_segments(struct world *w, uint64_t seed)
+{
+    world_begin(w, 3, seed);
+    w->snapshot_entries = w->kept_entries = 100000;
+    w->kept_bytes_max = 400000;
+    world_boot_all(w);
+    return world_lead(w);
+}
+
+static void segments_that_all_hold_go(void **ctx)
+{
+    struct world w;
+    put_many(&w, begin_with_segments(&w, 8), 150, SEGMENT_VALUE_BYTES);
+    for (unsigned i = 0; i < 3; i++) {
+        const struct disk *d = &w.nodes[i].disk;
+        assert_in_range(d->released, d->entry_count - 50, d->entry_count - 10);
+    }
+    world_end(&w);
+}
+
+/* Followers keep them too, because one of them may lead when the member is back. */
+static void segments_stay_while_a_member_is_away(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin_with_segments(&w, 9), *away = follower_of(&w, leader);
+    put_many(&w, leader, 50, SEGMENT_VALUE_BYTES);
+    world_kill(&w, away->at);
+    uint64_t has = away->disk.entry_count;
+    world_run(&w, 1000);
+    put_many(&w, leader, 150, SEGMENT_VALUE_BYTES);
+    for (unsigned i = 0; i < 3; i++)
+        assert_in_range(w.nodes[i].disk.released, 1, has);
+    world_boot(&w, away->at);
+    world_run(&w, 1000);
+    assert_int_equal(node_hash(away), node_hash(leader));
+    assert_int_equal(away->installs, 0);
+    put_many(&w, leader, 50, SEGMENT_VALUE_BYTES);
+    for (unsigned i = 0; i < 3; i++)
+        assert_true(w.nodes[i].disk.released > has + 150);
+    world_end(&w);
+}
+
+static void segments_stay_under_a_leader_that_says_nothing(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin_with_segments(&w, 10), *follower = follower_of(&w, leader);
+    leader->is_etcd = true;
+    put_many(&w, leader, 150, SEGMENT_VALUE_BYTES);
+    assert_true(follower->disk.snapshot_index > 100);
+    assert_int_equal(follower->disk.released, 0);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +237,9 @@ int main(void)
         cmocka_unit_test(a_silent_member_is_not_waited_for),
         cmocka_unit_test(a_member_that_installs_a_snapshot_is_waited_for),
         cmocka_unit_test(nobody_is_waited_for_beyond_the_bound_in_bytes),
+        cmocka_unit_test(segments_that_all_hold_go),
+        cmocka_unit_test(segments_stay_while_a_member_is_away),
+        cmocka_unit_test(segments_stay_under_a_leader_that_says_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

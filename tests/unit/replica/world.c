@@ -356,6 +356,8 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
         w->pauses_named += m->reject_hint != 0;
     if (from->is_older)
         raft_set_leader_clock_ms(p->message, 0);
+    if (from->is_etcd && m->type == RAFT_MSG_HEARTBEAT)
+        raft_heartbeat_set_held_by_all(p->message, 0);
     struct packet **at = &w->packets;
     while (*at && (*at)->due_ms <= p->due_ms)
         at = &(*at)->next;

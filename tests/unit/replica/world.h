@@ -66,6 +66,7 @@ struct node {
     int64_t more_in_use_bytes; /* what its store claims beyond the usual */
     bool frozen;               /* gets no time (SIGSTOP) */
     bool is_older;             /* as a leader it does not announce that it takes bound proposals */
+    bool is_etcd;              /* its heartbeats do not say what all members hold */
     struct replica_withdrawal last_proposal;
     bool without_fast_failover, without_pre_vote; /* from its next start */
     bool probes;                                  /* at the end of this step */
