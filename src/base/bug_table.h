@@ -35,6 +35,7 @@ X(replace_without_place, "a member is removed although no learner can be added f
 X(replace_founds, "an empty member founds the cluster while another founder is silent")
 X(replace_forgets_mark, "a replacement is not resumed after a crash")
 X(replace_deletes, "the files of a replaced member are deleted")
+X(replace_together, "members with damaged logs stop to be replaced whatever the others report")
 X(replace_unpaced, "a member has itself replaced more than once an hour")
 
 /* changes of members */

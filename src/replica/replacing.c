@@ -108,6 +108,8 @@ err replica_check_replaceable(const struct replica *self)
 static bool stays(const struct replica *self, const struct replica_peer *peer, uint64_t damaged_ms)
 {
     const struct renewal_peer *report = &peer->renewal;
+    if (BUG(replace_together))
+        return true;
     if (!report->is_known || report->told_ms + REPORT_AGE_MS_MAX < self->now_ms)
         return false;
     if (report->files == FILES_DAMAGED)

@@ -7,7 +7,8 @@
  *  3. the damaged log is kept;
  *  4. a host repairs itself once an hour, unless it has lost that record too;
  *  5. no claim passes that comes from another host, lacks a certificate that it needs, names a
- *     connected or removed member, or would find no place for its learner. */
+ *     connected or removed member, or would find no place for its learner;
+ *  6. members with damaged logs stop so that a majority stays, also if most logs are damaged. */
 #include "losses.h"
 
 #include "base/check.h"
@@ -48,6 +49,9 @@ struct host {
     bool is_lost;                   /* until its successor starts */
     size_t segments;                /* at least so many of its log are left */
     bool has_record;                /* of a repair, which is less than an hour old */
+    bool has_left;                  /* it has stopped to be replaced, and not started since */
+    uint64_t damaged_ms;            /* when its scrub found the damage, */
+    uint64_t damaged_life;          /* in this life */
     uint64_t former_id;
     struct call call;
 };
@@ -65,13 +69,19 @@ static struct host *host_of(const struct node *member)
     return &member->sim->losses->hosts[member->at];
 }
 
+/* In these runs, the scrubs of a majority find damage at once. */
+static bool damages_majority(const struct sim *sim)
+{
+    return sim->options.seed % 5 == 0; /* no factor of CALLS_MAX */
+}
+
 void losses_plan(struct sim *sim)
 {
     struct sim_plan *plan = &sim->plan;
     sim->slots = plan->members = sim_chance(sim, 400) ? 5 : 3;
     plan->change_permille = 0;
     plan->chaos_us = 70 * SECOND;
-    plan->calm_us = 64 * SECOND;
+    plan->calm_us = (damages_majority(sim) ? 128 : 64) * SECOND;
     plan->clients = 2;
     plan->think_us = 250 * MS;
     plan->value_bytes_max = 2000;
@@ -274,6 +284,7 @@ static void opened(struct node *member, struct boot *boot)
 {
     struct sim *sim = member->sim;
     struct host *host = host_of(member);
+    host->has_left = false;
     if (host->is_lost && boot->member_id == member->id && (boot->is_new || !host->segments))
         sim_fail(sim, "m%u has lost its log, and runs under its old ID", member->at);
     if (!host->is_lost || boot->member_id == member->id)
@@ -413,11 +424,34 @@ static void write_doubt(void *ctx)
                                    replica_view_get(member_replica(member)))));
 }
 
+static void check_majority_stays(const struct node *leaving)
+{
+    struct sim *sim = leaving->sim;
+    const struct raft_id_set *voters = &roster_now(oracle_roster(sim->oracle))->voters;
+    unsigned staying = 0;
+    for (unsigned i = 0; i < sim->slots; i++)
+        staying += raft_id_set_has(voters, sim->members[i]->id) && !sim->losses->hosts[i].has_left;
+    if (staying <= voters->count / 2)
+        sim_fail(sim, "m%u stops to be replaced, and no majority stays", leaving->at);
+}
+
 /* As the server, once its scrub has found what the start has not. */
 static void scrub_finds(struct node *member)
 {
-    if (member_runs(member) && err_ok(replica_check_replaceable(member_replica(member))) &&
-        member_inside(member, write_doubt, member))
+    struct host *host = host_of(member);
+    struct replica *replica = member_replica(member);
+    if (host->damaged_life != member->life_number) {
+        host->damaged_life = member->life_number;
+        host->damaged_ms = member_ms(member);
+        replica_set_files(replica, FILES_DAMAGED);
+        member_wake(member);
+    }
+    if (host->has_record || replica_check_replaceable(replica).code ||
+        !replica_others_stay(replica, host->damaged_ms))
+        return;
+    host->has_left = true;
+    check_majority_stays(member);
+    if (member_inside(member, write_doubt, member))
         member_end(member, false);
 }
 
@@ -444,7 +478,7 @@ static bool is_settled(struct node *member, const struct roster_config *config)
     return knows_all;
 }
 
-/* Never so many at once that the others are no majority. */
+/* Never so many at once that the others are no majority, unless they all keep running. */
 static void lose_some(struct sim *sim)
 {
     const struct roster_config *config = roster_now(oracle_roster(sim->oracle));
@@ -453,6 +487,12 @@ static void lose_some(struct sim *sim)
             sim->losses->unsettled_us = sim->now_us;
     if (sim->now_us < sim->losses->unsettled_us + SETTLED_US || !sim_chance(sim, 100))
         return;
+    if (damages_majority(sim)) {
+        uint64_t first = sim_below(sim, sim->slots);
+        for (unsigned i = 0; i <= sim->slots / 2; i++)
+            lose(sim->members[(first + i) % sim->slots], LOSS_SCRUBBED);
+        return;
+    }
     for (unsigned i = 0; i < (sim->slots - 1) / 2; i++) {
         struct node *member = sim_member_any(sim);
         if (!host_of(member)->is_lost)
@@ -470,7 +510,7 @@ void losses_event(struct sim *sim)
         call_run(&host->call);
         if (host->is_lost && host->has_record && sim->healed)
             delete_record(sim->members[i]);
-        if (host->is_lost && !host->has_record)
+        if (host->is_lost && member_runs(sim->members[i]))
             scrub_finds(sim->members[i]);
     }
     if (!sim->healed) {
@@ -478,6 +518,18 @@ void losses_event(struct sim *sim)
         stranger_claims(sim);
     }
     sim_at(sim, sim->now_us + TICK_US, EVENT_OPERATOR, 0, 0, NULL);
+}
+
+void losses_probe(struct sim *sim)
+{
+    for (unsigned a = 0; a < sim->slots; a++) {
+        for (unsigned b = 0; b < sim->slots; b++) {
+            struct node *from = sim->members[a], *to = sim->members[b];
+            if (sim->linked[a][b] && member_runs(from) && member_runs(to))
+                replica_peer_files(member_replica(from), to->id,
+                                   replica_view_get(member_replica(to))->files);
+        }
+    }
 }
 
 void losses_check_last(struct sim *sim)

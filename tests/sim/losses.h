@@ -10,6 +10,8 @@ void losses_start(struct sim *sim);
 /* Also in other profiles. */
 void losses_free(struct sim *sim);
 void losses_event(struct sim *sim);
+/* Connected members tell each other of their files. */
+void losses_probe(struct sim *sim);
 void losses_check_last(struct sim *sim);
 
 /* As the server's try to start: one round of questions if any are due, then startup_open. The

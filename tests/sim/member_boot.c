@@ -6,6 +6,7 @@
 #include "datadir/startup.h"
 #include "losses.h"
 #include "raft/borrowed.h"
+#include "replica/tuning.h"
 #include "server/assembly.h"
 #include "upkeep.h"
 
@@ -196,6 +197,8 @@ static void plan_settings(const struct node *self, struct life_settings *setting
     replica->fast_failover = self->flags.fast_failover;
     replica->snapshot_entries = self->flags.snapshot_entries;
     replica->kept_entries = self->flags.kept_entries;
+    if (self->flags.counts_log_bytes)
+        replica->kept_bytes_max = KEPT_PARTS * self->flags.log_segment_bytes;
     replica->release_log = sim->plan.release_log;
     replica->strict_reconfig = sim->plan.strict_reconfig;
     replica->log_cache_bytes_max = self->flags.log_cache_bytes;

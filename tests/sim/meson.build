@@ -30,6 +30,8 @@ foreach t : [
   ['crash', ['ordinary'], 300, ['--crash-points', '--stride', is_plain ? '47' : '397']],
   ['crash-all', ['long-crashes', 'plain'], 3600, ['--crash-points']],
   ['kept-sanitized', ['long-seeds'], 600, ['--quiet', '--file', files('seeds.txt')]],
+  # Small appends overtake each other while new members catch up. It is too slow for seeds.txt.
+  ['overtaken', ['long-seeds', 'plain'], 600, ['--quiet', '--from', '420003139', '--seeds', '1', '--without', 'segments']],
   ['fresh', ['long-seeds'], 1200, ['--fresh', '--seconds', '600']],
   ['of-commit', ['long-seeds', 'plain'], 1200, ['--of-commit', '--seconds', '600']],
 ]

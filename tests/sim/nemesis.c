@@ -546,10 +546,7 @@ void nemesis_end(struct sim *sim)
     sim->healed = true;
     sim->healed_us = sim->now_us;
     cuts_clear(sim);
-    sim->plan.loss_permille = sim->plan.duplicate_permille = sim->plan.reorder_permille = 0;
-    /* Streams deliver in order. Else small appends overtake each other and are rejected, and
-     * followers take about one entry in a round trip. */
-    sim->plan.jitter_us = 0;
+    network_calm(sim);
     for (unsigned i = 0; i < sim->slots; i++) {
         struct node *member = sim->members[i];
         heal_full(member);

@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+#define SMALL_REJECTED_MAX 500000
+
 struct packet {
     unsigned from, to;
     uint64_t from_id, to_id;
@@ -55,6 +57,27 @@ static void post(struct sim *sim, unsigned from, unsigned to, struct raft_blob *
     sim_at(sim, sim->now_us + delay_us, EVENT_PACKET, to, 0, packet);
 }
 
+void network_calm(struct sim *sim)
+{
+    sim->plan.loss_permille = sim->plan.duplicate_permille = sim->plan.reorder_permille = 0;
+    /* Streams deliver in order. Else small appends overtake each other and are rejected, and
+     * followers take about one entry in a round trip. */
+    sim->plan.jitter_us = 0;
+}
+
+/* For each append that is lost or overtaken, a leader sends its whole window again. Of a backlog
+ * that is 16 messages of the real size, but 512 small ones, so catching up can cost a thousand
+ * events an entry. A run that has had enough of that gets a calm network. A storm that goes on
+ * there, or is made of messages of the real size, still fails the run. */
+static void note_rejection(struct sim *sim, const struct node *leader)
+{
+    if (!leader->flags.message_bytes || ++sim->small_rejected != SMALL_REJECTED_MAX)
+        return;
+    sim_say(sim, "the network is calm from here on");
+    sim->counts->networks_calmed++;
+    network_calm(sim);
+}
+
 static void send_one(struct node *from, const struct raft_message *message)
 {
     struct sim *sim = from->sim;
@@ -65,6 +88,8 @@ static void send_one(struct node *from, const struct raft_message *message)
     if (!to || (!member_reaches(from, to->id) && from->heard[to->at] != to->id))
         return;
     sim_note(sim, message->type, message->to ^ message->index << 8 ^ message->term << 40);
+    if (message->type == RAFT_MSG_APP_RESP && message->reject)
+        note_rejection(sim, to);
     if (sim->cut[from->at][to->at] || to->state != MEMBER_UP) {
         sim->counts->message_cut++;
         if (sim_chance(sim, 250))

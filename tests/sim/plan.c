@@ -42,6 +42,9 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
     static const size_t tail_bytes[] = {0, 1, 2000, 20000};
     ret_flags->tail_bytes = tail_bytes[sim_below(sim, 4)];
     ret_flags->declines = ret_flags->checkpoint_bytes % 4 != 0;
+    const struct sim_script *script = sim->options.script;
+    ret_flags->counts_log_bytes =
+        ret_flags->checkpoint_bytes % 3 == 0 && !(script && script->calm[HARDSHIP_segments]);
     unsigned older_one_in = sim->plan.profile == PROFILE_handover ? 2 : 5;
     ret_flags->is_older = ret_flags->checkpoint_bytes % older_one_in == 0;
     ret_flags->mass_keys = ret_flags->kept_entries % 3; /* a new draw would change the kept seeds */

@@ -291,6 +291,8 @@ static void happen(struct sim *sim, const struct event *event)
         failover_step(sim);
         if (sim->upkeep)
             upkeep_probe(sim);
+        if (sim->losses)
+            losses_probe(sim);
         sim_at(sim, sim->now_us + LINKS_US, EVENT_LINKS, 0, 0, NULL);
         break;
     case EVENT_CALM:

@@ -168,6 +168,7 @@
     X(restores)          \
     X(old_logs_left)     \
     X(origins_refused)   \
+    X(networks_calmed)   \
     X(installs)          \
     X(crash_calls)       \
     X(crash_points)
@@ -267,6 +268,7 @@ enum sim_hit {
     X(relapse)                                                                          \
     X(passes)   /* of the core end after a few steps */                                 \
     X(slices)   /* of the store's idle work are small and take long, bulk pieces too */ \
+    X(segments) /* the log is released by its bytes too */                              \
     X(forget)   /* the disk forgets what waits for a sync */                            \
     X(auth)     /* users and roles change, and requests are judged by them */           \
     X(far)      /* a seed may take this profile, */                                     \
@@ -335,6 +337,7 @@ struct sim_flags {
     bool declines; /* without a leader */
     bool is_older; /* as a leader it does not announce that it takes bound proposals */
     unsigned snapshot_entries, kept_entries;
+    bool counts_log_bytes; /* the log is bounded to as many segments as in production */
     uint64_t log_segment_bytes, store_segment_bytes, checkpoint_bytes;
     size_t log_cache_bytes; /* 0: as usual */
     unsigned apply_ops_max; /* likewise */
@@ -407,6 +410,7 @@ struct sim {
     uint64_t settled_index; /* what all have applied at the end */
     uint64_t healed_us;
     uint64_t jumped_us;         /* when a clock last did */
+    uint64_t small_rejected;    /* appends of leaders that send small messages */
     uint64_t rotten_ended_us;   /* when a member with rotten bytes last did; 0: none */
     uint64_t stood_us;          /* sum of all the time for which members stood still */
     struct node *forced;        /* the last member of a lost majority; NULL: none */
@@ -657,6 +661,8 @@ bool member_inside(struct node *self, void (*call)(void *ctx), void *ctx);
 void network_send(struct node *from, const struct raft_message *messages, size_t count);
 void network_deliver(struct sim *sim, const struct event *event);
 void network_drop(void *packet);
+/* From here on no message is lost, repeated or overtaken, except at a cut. */
+void network_calm(struct sim *sim);
 void network_ask(struct node *from, const struct replica_lease_forward *ask);
 void network_answer(struct node *from, const struct served_ask *served, err error,
                     const struct replica_lease_answer *answer);
