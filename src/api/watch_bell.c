@@ -31,23 +31,34 @@ static bool has_changes(const struct watch_bell *self, const struct mvcc_view *v
     return false;
 }
 
+static bool is_sick(const struct replica_view *view)
+{
+    return view->disk_full || view->disk_stalled;
+}
+
 /* A compaction has no events, but it waits for the hub's pin. */
 static bool has_other_news(const struct watch_bell *self, const struct replica_view *view)
 {
     return self->rung_compact != view->mvcc->compact_revision ||
            self->rung_leader != view->leader_id ||
-           self->rung_auth != auth_view_stamp(&view->auth) || view->disk_full || view->disk_stalled;
+           self->rung_auth != auth_view_stamp(&view->auth) || self->rung_sick || is_sick(view);
 }
 
 bool watch_bell_rings(struct watch_bell *self, const struct replica_view *view)
 {
     atomic_thread_fence(memory_order_seq_cst);
-    if (!atomic_load_explicit(&self->wanted, memory_order_relaxed))
+    if (!atomic_load_explicit(&self->wanted, memory_order_relaxed)) {
+        /* The front may take this view by itself, so the next one can be news even if it has the
+         * leader of the last ring. */
+        self->has_rung = false;
         return false;
-    bool rings = has_other_news(self, view) || has_changes(self, view->mvcc);
+    }
+    bool rings = !self->has_rung || has_other_news(self, view) || has_changes(self, view->mvcc);
     self->seen_seq = view->mvcc->seq;
     if (!rings)
         return false;
+    self->has_rung = true;
+    self->rung_sick = is_sick(view);
     self->rung_seq = view->mvcc->seq;
     self->rung_compact = view->mvcc->compact_revision;
     self->rung_auth = auth_view_stamp(&view->auth);
@@ -57,5 +68,5 @@ bool watch_bell_rings(struct watch_bell *self, const struct replica_view *view)
 
 void watch_bell_enter_store(struct watch_bell *self)
 {
-    self->seen_seq = self->rung_seq = 0;
+    self->has_rung = false;
 }

@@ -16,6 +16,8 @@ struct watch_bell {
     _Atomic bool wanted; /* it has streams, so new views matter */
     struct watch_interest interest;
     /* The core's: the last view that it has woken the front for, and the last that it has seen. */
+    bool has_rung; /* since the front wants views; the rest means nothing without it */
+    bool rung_sick;
     int64_t rung_compact;
     uint64_t rung_leader, rung_auth, rung_seq;
     uint64_t seen_seq;

@@ -199,7 +199,9 @@ static bool run(void *ctx)
     bool idle =
         self->counted.streams == 0 && self->counted.watchers == 0 && !watch_hub_holds(self->hub);
     if (list_empty(&self->owners) && idle && front->leader_wishes == 0) {
-        atomic_store_explicit(&self->bell.wanted, false, memory_order_relaxed);
+        /* A store in each pass would take the cache line away from the core. */
+        if (atomic_load_explicit(&self->bell.wanted, memory_order_relaxed))
+            atomic_store_explicit(&self->bell.wanted, false, memory_order_relaxed);
         return false;
     }
     atomic_thread_fence(memory_order_seq_cst); /* watch_bell.h */

@@ -13,6 +13,7 @@ foreach name : [
   'store_test',
   'store_threads_test',
   'tail_test',
+  'watch_interest_test',
   'watch_memory_test',
   'watch_model_test',
   'watch_test',
