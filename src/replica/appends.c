@@ -84,12 +84,17 @@ static uint64_t first_of_newest_segment(const struct replica *self)
     return log_cache_first_within(&self->log, self->settings.kept_bytes_max / KEPT_PARTS);
 }
 
-/* A record lets old segments go, so one is also due for each segment. */
+/* A record lets old segments go, so one is also due for each segment. The segment that begins with
+ * this start does not count unless the disk is full: the first write after a takeover cuts etcd's
+ * large segment, and a record would end the way back to etcd at once. */
 bool appends_record_due(const struct replica *self, uint64_t index)
 {
     uint64_t recorded = self->appends.snapshot_recorded;
-    return index >= recorded + self->settings.snapshot_entries ||
-           (index > recorded && first_of_newest_segment(self) > recorded);
+    if (index >= recorded + self->settings.snapshot_entries)
+        return true;
+    uint64_t first = first_of_newest_segment(self);
+    return index > recorded && first > recorded &&
+           (first > self->appends.first_of_start || disk_is_full(self));
 }
 
 void appends_heard(struct replica *self, const struct raft_message *message)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from common import SNAPSHOT_COUNT, Hosts
 from harness import foreign
+from harness.client import Client
 from harness.faults import KILLS_BEFORE, KILLS_BEHIND, Orders
 from harness.programs import run
 from harness.verdict import leave
@@ -26,7 +27,12 @@ def switch(hosts, program):
 
 
 def check_early_way_back(hosts, theirs):
-    """No export is needed before the log has a newer snapshot record."""
+    """No export is needed before the log has a newer snapshot record. None is due although etcd's segment is
+    larger than ours, so that the first write cuts it."""
+    member, = hosts.members
+    with Client(member) as client:
+        for _ in range(17):
+            client.put(b"large", bytes(1 << 20))
     switch(hosts, hosts.etcd)
     hosts.write(2)
     switch(hosts, theirs)
