@@ -60,6 +60,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .resting.max_bytes = part_of(RESTING_BYTES_FULL, room, 1),
         .unsent.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
+        .unread.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
     };
     if (self->conn_request_bytes > self->request_bytes / 2)
         self->conn_request_bytes = self->request_bytes / 2;

@@ -21,7 +21,7 @@ struct bounds {
     size_t request_bytes; /* requests being worked on; further calls wait undecoded */
     size_t waiting_bytes; /* their messages; above it only connections without any are read */
     size_t large_bytes;   /* large requests that have arrived only in part */
-    size_t unsent_bytes;  /* answers that wait for clients; above it their next calls wait too */
+    size_t unsent_bytes;  /* its part of `unsent`; below it, a front disconnects nobody */
     size_t sort_bytes; /* items that sorted ranges collect before they answer; further ones wait */
     /* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones
      * walk the index again. */
@@ -40,6 +40,9 @@ struct bounds {
     struct shared_bound resting;
     /* Output that waits for slow clients. Above this, those with the most are disconnected. */
     struct shared_bound unsent;
+    /* The same memory, as far as HTTP/2 streams hold it. A connection that holds more than is left
+     * begins no calls. It waits for its own client to read, so no front has to wake another. */
+    struct shared_bound unread;
     /* Small partial messages and headers, and HTTP bodies (rpc/limits.h). */
     struct shared_bound arriving, bodies;
 };

@@ -74,21 +74,23 @@ err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int 
     return OK;
 }
 
-/* Exchanges with the other loops what each holds of requests that are still arriving. */
-static void share_input(struct client_conns *self)
+/* Exchanges with the other loops what each holds of arriving requests and unread answers. */
+static void share_bounds(struct client_conns *self)
 {
     struct bounds *bounds = self->config.bounds;
     size_t arriving_bytes = shared_bound_update(&bounds->arriving, &self->arriving_reported_bytes,
                                                 rpc_pool_arriving_bytes(self->pool));
     size_t bodies_bytes = shared_bound_update(&bounds->bodies, &self->bodies_reported_bytes,
                                               rpc_pool_bodies_bytes(self->pool));
-    rpc_pool_set_elsewhere(self->pool, arriving_bytes, bodies_bytes);
+    size_t unread_bytes = shared_bound_update(&bounds->unread, &self->unread_reported_bytes,
+                                              rpc_pool_unsent_bytes(self->pool));
+    rpc_pool_set_elsewhere(self->pool, arriving_bytes, bodies_bytes, unread_bytes);
 }
 
 bool client_conns_read(struct client_conns *self, uint64_t begin_ns)
 {
     struct io_socket *socket;
-    share_input(self);
+    share_bounds(self);
     while (clock_mono_ns() - begin_ns <= FRONT_SLICE_NS &&
            (socket = io_socket_take_ready(&self->sockets_ready))) {
         struct client_conn *conn = socket->owner;
@@ -128,7 +130,7 @@ bool client_conns_write(struct client_conns *self)
     while (!list_empty(&busy))
         list_push(&self->output, list_pop(&busy));
     heap_note(self);
-    share_input(self);
+    share_bounds(self);
     uint64_t next_ms = rpc_pool_next_ms(self->pool);
     if (next_ms == UINT64_MAX)
         io_loop_timer_stop(self->config.loop, &self->timer);

@@ -47,7 +47,8 @@ struct client_conns {
     struct list sockets_ready;
     _Atomic uint64_t read_count; /* reads of bytes or of a connection's end; for any thread */
     bool shutting_down;
-    size_t arriving_reported_bytes, bodies_reported_bytes; /* to config.bounds */
+    size_t arriving_reported_bytes, bodies_reported_bytes,
+        unread_reported_bytes; /* to config.bounds */
     struct large_messages large;
     struct slow_clients slow;
     struct heap_trim heap;

@@ -35,7 +35,8 @@ bool h2_server_full(const struct h2_server *self)
 {
     const struct rpc_conn *conn = self->conn;
     const struct rpc_pool *pool = conn->pool;
-    size_t all = pool->unsent_bytes, max = pool->limits.unsent_bytes_max;
+    size_t all = pool->unsent_bytes + pool->unsent_elsewhere_bytes;
+    size_t max = pool->limits.unsent_bytes_max;
     size_t left = all < max ? max - all : 0;
     size_t most = pool->limits.conn_unsent_bytes_max;
     /* The more other connections leave unread, the lower this connection's limit. */

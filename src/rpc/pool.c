@@ -267,8 +267,15 @@ size_t rpc_pool_bodies_bytes(const struct rpc_pool *self)
     return self->bodies_bytes;
 }
 
-void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t bodies_bytes)
+size_t rpc_pool_unsent_bytes(const struct rpc_pool *self)
 {
+    return self->unsent_bytes;
+}
+
+void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t bodies_bytes,
+                            size_t unsent_bytes)
+{
+    self->unsent_elsewhere_bytes = unsent_bytes;
     self->arriving_elsewhere_bytes = arriving_bytes;
     self->bodies_elsewhere_bytes = bodies_bytes;
 }

@@ -31,7 +31,10 @@ size_t rpc_pool_freed_bytes(const struct rpc_pool *self);
 void rpc_pool_forget_freed(struct rpc_pool *self);
 /* The memory that counts against limits.bodies_bytes_max. */
 size_t rpc_pool_bodies_bytes(const struct rpc_pool *self);
-/* What other pools hold of bodies_bytes_max and arriving_bytes_max, if several share them. */
-void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t bodies_bytes);
+/* The memory that counts against limits.unsent_bytes_max. */
+size_t rpc_pool_unsent_bytes(const struct rpc_pool *self);
+/* What other pools hold of these three limits, if several share them. */
+void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t bodies_bytes,
+                            size_t unsent_bytes);
 /* The memory that counts against limits.arriving_bytes_max. */
 size_t rpc_pool_arriving_bytes(const struct rpc_pool *self);

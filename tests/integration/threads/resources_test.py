@@ -20,8 +20,10 @@ from harness.cluster import Cluster, Member, http_get
 from harness.contend import Contend
 from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.http2 import http1
+from harness.raw import PUT, Side, field
 from harness.verdict import leave, skip_part
 from harness.waiting import PATIENCE_S, wait_for
+from harness.watching import Stream, create
 
 MIB = 1 << 20
 LISTENING, ESTABLISHED = "0A", "01"
@@ -129,6 +131,22 @@ def limits_hold_for_the_process_and_fit_its_container(etcd):
             assert http_get("http://%s/health" % member.client, PATIENCE_S)[0] == 200
 
 
+def paused_streams_hold_up_no_call(etcd):
+    """The gRPC proxy pauses up to 64 streams of a connection. Their events are more than a 32nd of the limit."""
+    with running(etcd, variable="32") as member, Client(member) as writer:
+        side = Side(member.client)
+        side.channel = grpc.insecure_channel(member.client, [("grpc.http2.bdp_probe", 0)])  # its windows stay small
+        streams = [Stream(side, read=False) for _ in range(64)]
+        for stream in streams:
+            stream.send(create(b"k"))
+        wait_for(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == len(streams), "all watch")
+        wait_for(lambda: writer.put(b"k", bytes(30000))
+                 and member.metric("etcd_debugging_mvcc_slow_watcher_total") == len(streams), "all are behind")
+        side.must(PUT, field(1, b"another"))
+        for stream in streams:
+            stream.close()
+
+
 def bodies_count_for_the_process(etcd):
     """In 256 MiB, HTTP bodies that are still arriving get 15.4 MiB, although each thread holds only 3 MiB."""
     request = http1("POST", "/v3/kv/put", body=bytes(3 * MIB))
@@ -157,6 +175,7 @@ def the_largest_request_passes_the_smallest_limits(etcd):
 def main(etcd):
     connections_spread_evenly(etcd)
     the_flag_sets_the_threads(etcd)
+    paused_streams_hold_up_no_call(etcd)
     if not can_make_up_a_host():
         skip_part("containers: no control groups, or no namespaces for this user")
         return
