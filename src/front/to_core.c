@@ -339,6 +339,8 @@ void to_core_free_spares(struct front *self)
         free(self->to_core.spare_batches);
         self->to_core.spare_batches = next;
     }
+    if (self->to_core.entries.len == 0) /* it is as large as the largest write has been */
+        buf_done(&self->to_core.entries);
 }
 
 void to_core_done(struct front *self)

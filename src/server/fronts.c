@@ -12,10 +12,22 @@
 
 /* Readers only wait for the disk, so their number does not depend on the processors. */
 #define READERS 8
+/* Each front has spares, and passes one request of any size however small its part of the bounds
+ * is. So a container gets more than a few fronts only if it has the memory for them. */
+#define FRONTS_FEW         8
+#define FRONT_MEMORY_BYTES (UINT64_C(128) << 20)
 _Static_assert(FRONTS_MAX <= METRIC_LANES, "each front counts in a lane of its own");
 
+static unsigned threads_max(uint64_t memory_bytes)
+{
+    uint64_t fitting = memory_bytes / FRONT_MEMORY_BYTES;
+    if (fitting < FRONTS_FEW)
+        return FRONTS_FEW;
+    return fitting < FRONTS_MAX ? (unsigned)fitting : FRONTS_MAX;
+}
+
 /* With 0, the front runs on the core's thread. Two processors are left to the core and the disk. */
-static unsigned threads_wanted(const struct config *config, unsigned cpus)
+static unsigned threads_wanted(const struct config *config, struct io_resources resources)
 {
     if (config->client_threads >= 0)
         return (unsigned)config->client_threads;
@@ -23,15 +35,16 @@ static unsigned threads_wanted(const struct config *config, unsigned cpus)
     uint64_t count;
     if (chosen && err_ok(number_read_unsigned(chosen, 10, &count)) && count <= FRONTS_MAX)
         return (unsigned)count;
-    if (cpus <= 2)
+    if (resources.cpus <= 2)
         return 0;
-    return cpus - 2 > FRONTS_MAX ? FRONTS_MAX : cpus - 2;
+    unsigned most = threads_max(resources.memory_bytes);
+    return resources.cpus - 2 < most ? resources.cpus - 2 : most;
 }
 
 void fronts_init(struct fronts *self, const struct config *config)
 {
     struct io_resources resources = io_resources_read();
-    unsigned wanted = threads_wanted(config, resources.cpus);
+    unsigned wanted = threads_wanted(config, resources);
     CHECK(wanted <= FRONTS_MAX);
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};
     bounds_init(&self->bounds, self->count, resources.memory_bytes);

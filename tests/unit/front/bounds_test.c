@@ -19,7 +19,7 @@ static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
 
 static void more_fronts_get_no_more_memory(void **state)
 {
-    for (unsigned fronts = 1; fronts <= 8; fronts++)
+    for (unsigned fronts = 1; fronts <= 32; fronts++)
         assert_in_range(sum_of_bounds(fronts, UINT64_MAX), 2111 * MIB, 2112 * MIB);
 }
 
@@ -33,11 +33,20 @@ static void clients_get_half_of_a_containers_memory(void **state)
     }
 }
 
+/* A container gets a front beyond the eighth only for each 128 MiB. */
+static void many_fronts_fit_a_container_too(void **state)
+{
+    for (unsigned fronts = 9; fronts <= 32; fronts++)
+        assert_in_range(sum_of_bounds(fronts, 128 * MIB * fronts), 63 * MIB * fronts,
+                        64 * MIB * fronts);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(more_fronts_get_no_more_memory),
         cmocka_unit_test(clients_get_half_of_a_containers_memory),
+        cmocka_unit_test(many_fronts_fit_a_container_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
