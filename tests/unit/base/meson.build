@@ -4,7 +4,7 @@ foreach name, suites : {
     'pages': ['unit'],
     'values': ['unit'],
     'wheel': ['unit'],
-    'metrics': ['unit'],
+    'metrics': ['unit', 'threads'],
     'threads': ['unit', 'threads'],
     'log': ['unit', 'threads'],
     'chronicle': ['unit', 'threads'],

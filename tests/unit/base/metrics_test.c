@@ -3,6 +3,7 @@
 
 #include "base/metrics.h"
 
+#include <pthread.h>
 #include <stdio.h>
 
 static struct metric sent_b = {.name = "z_sent_total", .help = "Bytes.", .labels = "To=\"b\""};
@@ -173,6 +174,52 @@ static void the_same_series_is_shown_once(void **state)
     }
 }
 
+#define COUNTING_THREADS (METRIC_LANES + 2) /* two of them find no lane */
+#define COUNTS           1000
+
+static struct metric calls, level = {.kind = METRIC_GAUGE};
+static struct metric waits = {
+    .kind = METRIC_HISTOGRAM, .bucket_start = 1, .bucket_factor = 2, .bucket_count = 1};
+static pthread_barrier_t all_have_asked;
+
+static void *count_in_a_lane(void *unused)
+{
+    metrics_take_lane();
+    (void)pthread_barrier_wait(&all_have_asked);
+    for (unsigned i = 0; i < COUNTS; i++) {
+        metric_add(&calls, 1);
+        metric_add(&level, 1);
+        metric_observe(&waits, i % 2 ? 1 : 3);
+    }
+    metrics_leave_lane();
+    return NULL;
+}
+
+/* Fronts get new threads with each store, and go on from the counts of the old ones. */
+static void lanes_add_up_and_outlast_their_threads(void **state)
+{
+    pthread_t threads[COUNTING_THREADS];
+    assert_int_equal(pthread_barrier_init(&all_have_asked, NULL, COUNTING_THREADS), 0);
+    for (uint64_t round = 1; round <= 2; round++) {
+        for (unsigned i = 0; i < COUNTING_THREADS; i++)
+            assert_int_equal(pthread_create(&threads[i], NULL, count_in_a_lane, NULL), 0);
+        int64_t meanwhile = metric_read(&calls).value;
+        for (unsigned i = 0; i < COUNTING_THREADS; i++)
+            assert_int_equal(pthread_join(threads[i], NULL), 0);
+        const uint64_t all = round * COUNTING_THREADS * COUNTS;
+        const struct metric_reading reading = metric_read(&waits);
+        assert_in_range(meanwhile, all - all / round, all);
+        assert_int_equal(metric_read(&calls).value, all);
+        assert_int_equal(reading.count, all);
+        assert_int_equal(reading.buckets[0], all / 2);
+        assert_int_equal(reading.buckets[1], all / 2);
+        assert_int_equal(reading.sum_ns, all * 2000000000);
+        assert_int_equal(metric_read(&level).value, all / round);
+        metric_set(&level, 0);
+    }
+    assert_int_equal(pthread_barrier_destroy(&all_have_asked), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +229,7 @@ int main(void)
         cmocka_unit_test(numbers_look_as_etcds_do),
         cmocka_unit_test(text_stops_at_its_limit),
         cmocka_unit_test(the_same_series_is_shown_once),
+        cmocka_unit_test(lanes_add_up_and_outlast_their_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,6 +172,76 @@ static void a_task_from_another_thread_wakes_the_loop(void **state)
     }
 }
 
+#define LETTERS 200
+
+/* A stage that reads the last of its inboxes, between two stages that may post to it. */
+static struct {
+    struct io_stage before, reader, after;
+    struct mailbox boxes[IO_STAGE_INBOXES];
+    struct mailbox_node letter;
+    const struct io_stage *poster; /* in the next pass */
+    atomic_uint taken;
+} office;
+
+static void *letter_post(void *unused)
+{
+    mailbox_post(&office.boxes[IO_STAGE_INBOXES - 1], &office.letter);
+    return NULL;
+}
+
+static bool stage_post(void *stage)
+{
+    if (office.poster == stage)
+        office.poster = letter_post(NULL);
+    return false;
+}
+
+static bool stage_take(void *unused)
+{
+    office.taken += mailbox_take(&office.boxes[IO_STAGE_INBOXES - 1]) != NULL;
+    return false;
+}
+
+static void *post_one_by_one(void *unused)
+{
+    for (unsigned i = 0; i < LETTERS; i++) {
+        while (office.taken < 2 + i)
+            (void)usleep(i % 16);
+        letter_post(NULL);
+    }
+    return NULL;
+}
+
+static void the_loop_sleeps_only_on_empty_inboxes(void **state)
+{
+    office.before = (struct io_stage){.order = 1, .run = stage_post, .ctx = &office.before};
+    office.reader = (struct io_stage){.order = 2, .run = stage_take};
+    office.after = (struct io_stage){.order = 3, .run = stage_post, .ctx = &office.after};
+    for (unsigned i = 0; i < IO_STAGE_INBOXES; i++) {
+        mailbox_init(&office.boxes[i], io_loop_wake_fn, loop);
+        office.reader.inboxes[i] = &office.boxes[i];
+    }
+    struct io_stage *stages[] = {&office.before, &office.reader, &office.after};
+    for (unsigned i = 0; i < 3; i++)
+        io_loop_stage_add(loop, stages[i]);
+
+    office.poster = &office.before;
+    io_loop_run_once(loop, 0);
+    assert_int_equal(office.taken, 1);
+    uint64_t from_ms = clock_mono_ms();
+    office.poster = &office.after;
+    io_loop_run_once(loop, 50); /* no empty pass comes first */
+    assert_true(clock_mono_ms() - from_ms >= 45);
+
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, post_one_by_one, NULL), 0);
+    while (office.taken < 2 + LETTERS) /* a lost wake-up ends in the test's timeout */
+        io_loop_run_once(loop, 100 * DEADLINE_MS);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    for (unsigned i = 0; i < 3; i++)
+        io_loop_stage_remove(loop, stages[i]);
+}
+
 static void *stop_from_afar(void *ctx)
 {
     io_loop_stop(loop);
@@ -693,6 +763,7 @@ int main(void)
         T(a_lazy_timer_shares_a_wake_up_and_does_not_wait_for_ever),
         T(a_wake_up_before_the_wait_is_not_lost),
         T(a_task_from_another_thread_wakes_the_loop),
+        T(the_loop_sleeps_only_on_empty_inboxes),
         T(another_thread_stops_the_loop),
         T(a_task_posted_before_the_stop_is_run),
         T(a_signal_is_a_call_in_the_loop),
