@@ -28,7 +28,8 @@ def calling(cluster: Cluster, load: str, **flags: object) -> Iterator[Report]:
 
 
 def mix(binary: str, bench: Bench, rate: int) -> Report:
-    """tests/interop/programs/client37/crowd/kubernetes.go describes the calls. They repeat every five seconds."""
+    """tests/interop/programs/client37/crowd/kubernetes.go describes the calls. A round of them takes five
+    seconds at the lower rate."""
     folder = certificates(bench)
     with Cluster(binary, 3, tls=folder) as cluster, calling(cluster, "kubernetes", identity=folder + "/root", rate=rate,
                                                             seconds=5 * math.ceil(bench.seconds / 5)) as report:

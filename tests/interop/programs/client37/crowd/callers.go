@@ -27,12 +27,12 @@ func membersCPU() (sum time.Duration) {
 	return sum
 }
 
-// measure watches a load that is running, and then ends it.
+// measure watches a load that is running. The work that `end` waits for is counted too.
 func measure(end func()) figures {
-	defer end()
 	time.Sleep(warmUp)
 	begin, cpuBefore, callsBefore := time.Now(), membersCPU(), calls.Load()
 	time.Sleep(time.Duration(*seconds) * time.Second)
+	end()
 	made := float64(calls.Load() - callsBefore)
 	return figures{"cpu_us": float64((membersCPU() - cpuBefore).Microseconds()) / made,
 		"per_second": made / time.Since(begin).Seconds()}

@@ -12,16 +12,15 @@ import (
 )
 
 // The calls of three API servers, each at its own member. As in Kubernetes, a server has one
-// connection for each resource, and watches all of its objects with their previous values. Calls
+// connection for each resource, and watches all Pods and leases with their previous values. Calls
 // come at random moments. Of ten, five renew a node's lease, two update a Pod, two read a Pod and
-// one makes an event. Now and then a server lists all Pods in pages, and one compacts.
+// one makes an event. In each round of calls a server lists all Pods in pages, and one compacts.
 const (
 	apiServers    = 3
 	podCount      = 2000
 	nodeCount     = 2000
 	pageKeys      = 500
-	listEvery     = 5 * time.Second
-	compactEvery  = 5 * time.Second
+	roundCalls    = 5000
 	podsPrefix    = "/registry/pods/"
 	leasesPrefix  = "/registry/leases/kube-node-lease/"
 	eventsPrefix  = "/registry/events/"
@@ -34,6 +33,7 @@ type resource struct {
 	prefix    string
 	clients   [apiServers]*clientv3.Client
 	revisions []atomic.Int64 // of each object, as the servers' caches have it
+	unseen    atomic.Int64   // events that the watchers are still owed
 }
 
 var objectBytes = func() string {
@@ -54,29 +54,33 @@ func (self *resource) key(object int) string {
 	return fmt.Sprintf("%snamespace-%d/object-%08d", self.prefix, object%50, object)
 }
 
-func (self *resource) watch() {
+func (self *resource) watch(from int64) {
+	self.unseen.Store(0)
 	for _, client := range self.clients {
 		events := client.Watch(clientv3.WithRequireLeader(context.Background()), self.prefix, clientv3.WithPrefix(),
-			clientv3.WithPrevKV(), clientv3.WithProgressNotify())
+			clientv3.WithRev(from), clientv3.WithPrevKV(), clientv3.WithProgressNotify())
 		go func() {
 			for {
-				receive(events)
+				self.unseen.Add(-int64(len(receive(events).Events)))
 			}
 		}()
 	}
 }
 
-// update is a compare-and-swap, which gets the present object if it loses.
+// update is a compare-and-swap. If it loses, it gets the present object and tries again.
 func (self *resource) update(server, object, bytes int) {
 	key, value := self.key(object), objectBytes[object:object+bytes]
-	answer := must(self.clients[server].Txn(context.Background()).
-		If(clientv3.Compare(clientv3.ModRevision(key), "=", self.revisions[object].Load())).
-		Then(clientv3.OpPut(key, value)).Else(clientv3.OpGet(key)).Commit())
-	revision := answer.Header.Revision
-	if !answer.Succeeded {
+	for revision := self.revisions[object].Load(); ; {
+		answer := must(self.clients[server].Txn(context.Background()).
+			If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).
+			Then(clientv3.OpPut(key, value)).Else(clientv3.OpGet(key)).Commit())
+		if answer.Succeeded {
+			self.revisions[object].Store(answer.Header.Revision)
+			self.unseen.Add(apiServers)
+			return
+		}
 		revision = answer.Responses[0].GetResponseRange().Kvs[0].ModRevision
 	}
-	self.revisions[object].Store(revision)
 }
 
 func (self *resource) create(server, object int, lease clientv3.LeaseID) {
@@ -105,12 +109,17 @@ func podBytes(object int) int {
 	return 2000 + object*8000/podCount
 }
 
-// compactAtIntervals drops the history before its previous turn.
-func compactAtIntervals(client *clientv3.Client) {
-	for {
-		revision := must(client.Get(context.Background(), "compact_rev_key")).Header.Revision
-		time.Sleep(compactEvery)
-		must(client.Compact(context.Background(), revision))
+func (self *resource) revision() int64 {
+	return must(self.clients[0].Get(context.Background(), "compact_rev_key")).Header.Revision
+}
+
+// keepUp lists the Pods in each round, and drops the history from before the previous one.
+func keepUp(pods *resource, rounds <-chan int) {
+	previous := pods.revision()
+	for round := range rounds {
+		pods.list(round % apiServers)
+		must(pods.clients[0].Compact(context.Background(), previous))
+		previous = pods.revision()
 	}
 }
 
@@ -120,17 +129,11 @@ func kubernetes() figures {
 	eventLease := must(events.clients[0].Grant(context.Background(), eventLeaseTTL)).ID
 	inParallel(podCount, func(n int) { pods.update(n%apiServers, n, podBytes(n)) })
 	inParallel(nodeCount, func(n int) { leases.update(n%apiServers, n, smallObject) })
-	for _, each := range []*resource{pods, leases, events} {
-		each.watch()
-	}
-	go compactAtIntervals(pods.clients[0])
-	go func() {
-		for server := 0; ; server++ {
-			time.Sleep(listEvery / 2)
-			pods.list(server % apiServers)
-			time.Sleep(listEvery / 2)
-		}
-	}()
+	from := pods.revision() + 1
+	pods.watch(from)
+	leases.watch(from)
+	rounds := make(chan int)
+	go keepUp(pods, rounds)
 
 	var ended atomic.Bool
 	go func() {
@@ -138,6 +141,9 @@ func kubernetes() figures {
 		for n := 0; !ended.Load(); n++ {
 			due = due.Add(time.Duration(random.ExpFloat64() * float64(time.Second) / float64(*rate)))
 			time.Sleep(time.Until(due))
+			if n%roundCalls == roundCalls/2 {
+				rounds <- n / roundCalls
+			}
 			kind, server := random.IntN(10), random.IntN(apiServers)
 			pod, node := random.IntN(podCount), random.IntN(nodeCount)
 			places <- struct{}{}
@@ -157,5 +163,10 @@ func kubernetes() figures {
 			}()
 		}
 	}()
-	return measure(func() { ended.Store(true) })
+	return measure(func() {
+		ended.Store(true)
+		for pods.unseen.Load() > 0 || leases.unseen.Load() > 0 {
+			time.Sleep(time.Millisecond)
+		}
+	})
 }
