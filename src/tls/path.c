@@ -180,14 +180,27 @@ static void note(struct search *self, enum progress progress, int code,
     self->reason = *reason;
 }
 
+static bool last_has_signed(const STACK_OF(X509) * path)
+{
+    int last = sk_X509_num(path) - 1;
+    return last == 0 || X509_verify(sk_X509_value(path, last - 1),
+                                    X509_get0_pubkey(sk_X509_value(path, last))) == 1;
+}
+
+/* OpenSSL checks every signature of the path, so the search has left out the trusted authority's.
+ * It is checked again only after a failure: an authority that has not signed is a mere namesake,
+ * and its faults must not be reported. Go's rules come later, because a stranger could make them
+ * take long. */
 static bool try_path(struct search *self)
 {
     struct tls_reason reason;
-    int code = X509_V_OK;
-    for (int depth = 1; code == X509_V_OK && depth < sk_X509_num(self->path); depth++)
-        code = check_go_rules(self->path, depth, &reason);
-    if (code == X509_V_OK)
-        code = check_with_openssl(self->path, &reason);
+    int code = check_with_openssl(self->path, &reason), go_code = X509_V_OK;
+    if (code != X509_V_OK && !last_has_signed(self->path))
+        return false;
+    for (int depth = 1; go_code == X509_V_OK && depth < sk_X509_num(self->path); depth++)
+        go_code = check_go_rules(self->path, depth, &reason);
+    if (go_code != X509_V_OK)
+        code = go_code;
     enum progress progress = code == X509_V_OK ? UNWANTED_PATH : INVALID_PATH;
     if (code == X509_V_OK)
         code = self->query->accept(self->query->ctx, self->path, &reason);
@@ -224,12 +237,12 @@ static bool closes_circle(const STACK_OF(X509) * path, const X509 *issuer)
     return false;
 }
 
-static bool has_signed(struct search *self, const X509 *issuer, X509 *cert)
+static bool may_have_signed(struct search *self, const X509 *issuer, const X509 *cert)
 {
     const char *issuer_fault = tls_form_check_usable(issuer);
     const char *fault = issuer_fault ? issuer_fault : tls_form_check_signature(cert);
     if (!fault)
-        return X509_verify(cert, X509_get0_pubkey(issuer)) == 1;
+        return true;
     struct tls_reason reason;
     note(self, UNFIT_ISSUER, refuse(issuer_fault ? issuer : cert, fault, &reason), &reason);
     return false;
@@ -268,10 +281,10 @@ static bool try_issuers(struct search *self, X509 *cert, bool trusted)
                 continue;
             if (++self->issuers_tried > ISSUERS_TRIED_MAX)
                 return false;
-            if (closes_circle(self->path, issuer) || !has_signed(self, issuer, cert))
+            if (closes_circle(self->path, issuer) || !may_have_signed(self, issuer, cert))
                 continue;
             CHECK(sk_X509_push(self->path, issuer));
-            if (trusted ? try_path(self) : extend(self))
+            if (trusted ? try_path(self) : last_has_signed(self->path) && extend(self))
                 return true;
             (void)sk_X509_pop(self->path);
         }
