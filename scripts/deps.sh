@@ -23,7 +23,7 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
 test_packages="$test_packages libisal-dev" # the tests build earlier releases, which used it
-static_packages="ca-certificates rpm cmake"
+static_packages="ca-certificates rpm cmake make perl"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
     llvm-14 createrepo-c dnf cron"

@@ -44,6 +44,9 @@ build_release() {
 build_static() {
     [ -z "$cross" ] || fail "static programs cannot be cross-built"
     scripts/deps.sh --static
+    # A package must get the newest OpenSSL and libcurl, and Meson looks for them only when it configures.
+    scripts/openssl.sh --update >/dev/null
+    [ ! -f build-static/build.ninja ] || flock -o build-static ninja -C build-static reconfigure
     build_in build-static -Dstatic=true
 }
 

@@ -15,7 +15,7 @@ fail() {
 
 add() { # package, version, copyright file
     mkdir -p "$folder"
-    echo "$1 $2" >>"$folder/VERSIONS"
+    grep -qsxF "$1 $2" "$folder/VERSIONS" || echo "$1 $2" >>"$folder/VERSIONS"
     install -m 644 "$3" "$folder/$1.txt"
     # Debian's files only refer to the text of a common licence.
     for text in $(grep -oE '/usr/share/common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "$3"); do
@@ -33,12 +33,11 @@ rm -f "$folder/VERSIONS"
 packages=
 for file in $(linked) "$@"; do
     file=$(realpath "$file")
-    case $file in
-    */curl-*/lib/libcurl.a) # built by scripts/curl.sh
-        add curl "$(cat "${file%/lib/*}/version")" "${file%/lib/*}/copyright"
+    built=${file%/lib/*}
+    if [ -f "$built/package" ]; then # by scripts/source-common.sh
+        add $(cat "$built/package") "$built/copyright"
         continue
-        ;;
-    esac
+    fi
     owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}" 2>/dev/null) ||
         fail "cannot find the licence of $file: no Debian package holds it"
     packages="$packages ${owner%%: *}"

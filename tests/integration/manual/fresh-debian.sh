@@ -4,9 +4,9 @@
 set -eu
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 debian=$root/.deps/debian
-mirror=/srv/mirror
+mirror=/srv/debian # by that word scripts/source-common.sh knows it
 offered="$("$root/scripts/deps.sh" --list 12) ca-certificates rpm ccache busybox curl etcd-server etcd-client apt-utils gnupg prometheus
-    prometheus-node-exporter buildah python3-yaml"
+    prometheus-node-exporter buildah python3-yaml cmake make perl"
 
 inside() {
     chroot "$debian" sh -ec "mkdir -p $mirror/partial; cd $mirror; $1" >&2
@@ -18,10 +18,14 @@ if [ ! -e "$debian/etc/apt/debian.list" ]; then
 fi
 if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered" ]; then
     apt="apt-get -qq -o Dir::Etc::SourceList=debian.list -o Dir::Cache::Archives=$mirror -o APT::Sandbox::User=root"
-    inside "$apt update
+    sed 's/^deb /deb-src /; s/bookworm/trixie/' "$debian/etc/apt/debian.list" | sort -u >"$debian/etc/apt/next.list"
+    inside "$apt -o Dir::Etc::SourceList=next.list update
+        $apt -o Dir::Etc::SourceList=next.list source --download-only openssl
+        $apt update
+        $apt source --download-only curl
         $apt install --download-only --no-install-recommends $(echo $offered)
         $apt download node-llhttp"
-    (cd "$debian$mirror" && apt-ftparchive packages . >Packages)
+    (cd "$debian$mirror" && apt-ftparchive packages . >Packages && apt-ftparchive sources . >Sources)
     echo "deb [trusted=yes] copy:$mirror ./" >"$debian/etc/apt/sources.list"
     inside "apt-get -qq update"
     echo "$offered" >"$debian$mirror/offered"
