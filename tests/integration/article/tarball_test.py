@@ -65,7 +65,8 @@ def main():
         tarball, = work.glob("*.tar.gz")
         run("tar", "-C", work, "-xf", tarball)
         unpacked = work / tarball.name.removesuffix(".tar.gz")
-        assert sorted(path.name for path in unpacked.glob("etcd*")) == TOOLS, "people install etcd*"
+        assert sorted(path.name for path in unpacked.glob("etcd*")) == sorted([*TOOLS, "etcd-backup"]), \
+            "people install etcd*"
         check_licenses(unpacked / "licenses")
         check_cluster(tarball)
         check_bare_root(unpacked, work / "root")
