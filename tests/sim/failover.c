@@ -6,7 +6,7 @@
  *  2. a member campaigns no sooner than raft's timer could, unless it has pre-votes and its
  *     leader's port has refused it;
  *  3. a follower asks to lead at most once in 30 election timeouts, and only if a quorum has just
- *     answered its probes.
+ *     answered its probes, unless its leader has reported damaged files (replica/renewal.h).
  *
  * With --profile links nothing breaks but links. The first fault is one cut link, which the seed
  * picks among all, or the leader's slow links:
@@ -135,9 +135,11 @@ static void check_vote_request(struct node *member, const struct raft_message *r
     }
 }
 
-static void check_request_to_lead(struct node *member)
+static void check_request_to_lead(struct node *member, const struct node *leader)
 {
     struct sim *sim = member->sim;
+    if ((sim->upkeep || sim->losses) && leader && leader->suspect)
+        return;
     struct seen *seen = seen_by(member);
     uint64_t now_ms = member_ms(member), election_ms = sim_election_us(sim) / MS;
     if (seen->asked_ms && now_ms < seen->asked_ms + 30 * election_ms)
@@ -159,7 +161,7 @@ void failover_send(struct node *member, const struct raft_message *message)
     else if (message->type == RAFT_MSG_VOTE)
         check_vote_request(member, message);
     else if (message->type == RAFT_MSG_TRANSFER_LEADER && message->from == member->id)
-        check_request_to_lead(member);
+        check_request_to_lead(member, network_member(member->sim, message->to));
 }
 
 /* ---- the profile ----------------------------------------------------------------------------- */
