@@ -103,6 +103,17 @@ void appends_heard(struct replica *self, const struct raft_message *message)
         self->appends.held_by_all = raft_heartbeat_held_by_all(message);
 }
 
+/* The end of the old segments that all members hold; 0 if there is no old segment. A segment goes
+ * only with the first entry of the next one. */
+static uint64_t unneeded_end(const struct replica *self)
+{
+    uint64_t first = first_of_newest_segment(self);
+    uint64_t held = self->leading ? raft_match_min(self->raft) : self->appends.held_by_all;
+    if (first <= self->appends.released + 1)
+        return 0;
+    return held < first ? held : first;
+}
+
 /* The index up to which the log may be released. Keep the newest entries, except old segments that
  * all members hold, and those that active followers lack. But never keep more than kept_bytes_max;
  * a follower further behind gets a snapshot. */
@@ -110,11 +121,8 @@ static uint64_t releasable(const struct replica *self, uint64_t recorded)
 {
     uint64_t kept = disk_is_full(self) ? 0 : self->settings.kept_entries;
     uint64_t index = recorded > kept ? recorded - kept : 0;
-    uint64_t unneeded = self->leading ? raft_match_min(self->raft) : self->appends.held_by_all;
-    if (unneeded >= first_of_newest_segment(self))
-        unneeded = first_of_newest_segment(self) - 1;
-    if (unneeded > index)
-        index = unneeded;
+    if (unneeded_end(self) > index)
+        index = unneeded_end(self);
     if (self->leading && raft_active_match_min(self->raft) < index)
         index = raft_active_match_min(self->raft);
     uint64_t within = log_cache_first_within(&self->log, self->settings.kept_bytes_max);
