@@ -193,19 +193,6 @@ static struct survey_result survey(struct stand_in *self, Doctorpb__Chart *chart
     return wait.result;
 }
 
-static void stop_loop(void *loop)
-{
-    io_loop_stop(loop);
-}
-
-static void serve_for(struct stand_in *self, uint64_t ms)
-{
-    struct io_timer timer;
-    io_timer_init(&timer, stop_loop, self->loop);
-    io_loop_timer_after(self->loop, &timer, ms);
-    io_loop_run(self->loop);
-}
-
 /* The member that has this host's ports, if it answers at its advertised URL. */
 static const Doctorpb__Chart *find_running(struct stand_in *self)
 {
@@ -390,7 +377,7 @@ static void collect_until(struct stand_in *self, uint64_t end_ms,
         if (missing[0] && crc32c(0, bytes_str(missing)) != told)
             waiting(findings_tame(&self->round, missing));
         told = crc32c(0, bytes_str(missing));
-        serve_for(self, PAUSE_MS);
+        io_loop_run_for(self->loop, PAUSE_MS);
     }
 }
 
@@ -440,7 +427,7 @@ void stand_in_linger(struct stand_in *self)
     uint64_t end_ms = self->wait_end_ms + 2 * ROUND_MS;
     self->is_finished = true;
     while (self->listens && is_needed(self) && io_loop_now_ms(self->loop) < end_ms)
-        serve_for(self, PAUSE_MS);
+        io_loop_run_for(self->loop, PAUSE_MS);
 }
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */

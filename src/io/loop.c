@@ -257,6 +257,16 @@ void io_loop_run(struct io_loop *self)
     atomic_store(&self->stopping, false);
 }
 
+void io_loop_run_for(struct io_loop *self, uint64_t ms)
+{
+    struct io_timer timer;
+    io_timer_init(&timer, io_loop_stop_fn, self);
+    io_loop_refresh(self);
+    io_loop_timer_after(self, &timer, ms);
+    io_loop_run(self);
+    io_loop_timer_stop(self, &timer);
+}
+
 void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms)
 {
     io_loop_refresh(self);
@@ -273,6 +283,11 @@ void io_loop_stop(struct io_loop *self)
 {
     atomic_store(&self->stopping, true);
     io_loop_wake(self);
+}
+
+void io_loop_stop_fn(void *loop)
+{
+    io_loop_stop(loop);
 }
 
 void io_loop_wake(struct io_loop *self)

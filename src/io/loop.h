@@ -35,9 +35,13 @@ void io_loop_free(struct io_loop *self);
 /* Runs passes until io_loop_stop; the pass in which it is seen is finished. Every task that was
  * posted before io_loop_stop has run when this returns. */
 void io_loop_run(struct io_loop *self);
+/* The same, but for at most ms from now. */
+void io_loop_run_for(struct io_loop *self, uint64_t ms);
 /* At most one wait of at most timeout_ms and one pass. */
 void io_loop_run_once(struct io_loop *self, uint32_t timeout_ms);
 void io_loop_stop(struct io_loop *self);
+/* The same with a callback's signature. */
+void io_loop_stop_fn(void *loop);
 /* Asks for a pass soon. Costs a system call only if the loop sleeps. */
 void io_loop_wake(struct io_loop *self);
 /* The same with a mailbox's signature. */

@@ -207,16 +207,11 @@ enum coracle_status coracle_open(const struct coracle_options *options, struct c
     return status;
 }
 
-static void stop_loop(void *loop)
-{
-    io_loop_stop(loop);
-}
-
 void coracle_close(struct coracle *client)
 {
     if (!client)
         return;
-    library_run(client, stop_loop, client->loop);
+    library_run(client, io_loop_stop_fn, client->loop);
     pthread_join(client->thread, NULL);
     destroy(client);
 }

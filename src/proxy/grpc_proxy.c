@@ -241,21 +241,10 @@ err grpc_proxy_new(struct io_loop *loop, const struct grpc_proxy_config *config,
     return OK;
 }
 
-static void stop_loop(void *loop)
-{
-    io_loop_stop(loop);
-}
-
 void grpc_proxy_drain(struct grpc_proxy *self)
 {
-    struct io_loop *loop = self->context.loop;
-    struct io_timer timer;
     client_conns_shutdown(&self->conns);
-    io_timer_init(&timer, stop_loop, loop);
-    io_loop_timer_after(loop, &timer, DRAIN_MS);
-    io_loop_wake(loop);
-    io_loop_run(loop);
-    io_loop_timer_stop(loop, &timer);
+    io_loop_run_for(self->context.loop, DRAIN_MS);
 }
 
 void grpc_proxy_free(struct grpc_proxy *self)

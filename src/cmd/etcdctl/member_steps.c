@@ -242,22 +242,6 @@ static int step(struct steps *self)
 
 /* ---- the whole -------------------------------------------------------------------------- */
 
-static void stop_loop(void *loop)
-{
-    io_loop_stop(loop);
-}
-
-/* The loop goes on, so that the client answers its servers' pings. */
-static void pause_for(struct io_loop *loop, uint64_t ms)
-{
-    struct io_timer timer;
-    io_timer_init(&timer, stop_loop, loop);
-    io_loop_refresh(loop);
-    io_loop_timer_after(loop, &timer, ms);
-    io_loop_run(loop);
-    io_loop_timer_stop(loop, &timer);
-}
-
 /* A second member of that name could not join, and the commands could not tell the two apart. */
 static int check_name(struct ctl *ctl, const struct member_plan *plan)
 {
@@ -295,7 +279,7 @@ int member_plan_run(struct ctl *ctl, const struct member_plan *plan)
             break;
         }
         if (self.waiting[0])
-            pause_for(ctl->loop, ROUND_MS);
+            io_loop_run_for(ctl->loop, ROUND_MS);
     }
     arena_done(&self.round);
     return code;
