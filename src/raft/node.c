@@ -122,6 +122,7 @@ static void tick_leader(struct raft *self)
     }
     if (self->role != RAFT_LEADER)
         return;
+    raft_tick_renewals(self);
     if (self->heartbeat_elapsed >= self->config.heartbeat_ticks) {
         self->heartbeat_elapsed = 0;
         step_own(self, (struct raft_message){.type = RAFT_MSG_BEAT, .from = self->config.id});

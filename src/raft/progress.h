@@ -33,8 +33,9 @@ struct raft_progress {
     /* A snapshot has reached it, and it has accepted nothing since: the quorum checks that it may
      * still miss while it opens the new store. */
     uint8_t install_checks;
-    bool recent_active; /* heard from since the last quorum check */
-    bool was_active;    /* heard from in the period before that */
+    unsigned renewal_ticks; /* for which it has been left out */
+    bool recent_active;     /* heard from since the last quorum check */
+    bool was_active;        /* heard from in the period before that */
     bool flow_paused;
     bool probe_out; /* a probe with entries was sent, and nothing has come back */
     bool unfit;     /* its last heartbeat answer asked not to be handed the leadership */

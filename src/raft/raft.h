@@ -271,8 +271,10 @@ bool raft_quorum_has_room(const struct raft *self, bool without_self);
 bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
 /* Sends a follower a snapshot although its log is complete, because its state is wrong. It takes
  * only a snapshot that is ahead of its log, so it gets no entries until the others have committed
- * an empty entry that this call proposes.
- * Fails: ERR_AGAIN if the others are no quorum, or while another member waits for a snapshot. */
+ * an empty entry that this call proposes. The renewal is given up if they do not do that within an
+ * election timeout.
+ * Fails: ERR_AGAIN if the others are no quorum with room on their disks, or while another member
+ * waits for a snapshot. */
 MUST err raft_renew_peer(struct raft *self, uint64_t peer);
 /* An unfit member says so in each heartbeat answer, and raft_heir passes it over. It may still win
  * an election. */

@@ -50,7 +50,7 @@ err raft_renew_peer(struct raft *self, uint64_t id)
 {
     struct raft_progress *renewed = raft_tracker_get(&self->tracker, id);
     if (self->role != RAFT_LEADER || !renewed || renewed->state != RAFT_REPLICATE ||
-        !raft_tracker_quorum_lately(&self->tracker, id))
+        !raft_tracker_quorum_has_room(&self->tracker, id))
         return ERR_AGAIN;
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
@@ -61,16 +61,29 @@ err raft_renew_peer(struct raft *self, uint64_t id)
             return ERR_AGAIN;
     }
     renewed->renews = true;
+    renewed->renewal_ticks = 0;
     err e = raft_propose(self, BYTES_NONE, NULL);
     renewed->renews = renewed->renews && err_ok(e);
     return e;
+}
+
+/* The others may answer heartbeats and yet store nothing, as with a hung disk. No write would then
+ * be committed for as long as the renewed member is left out. */
+void raft_tick_renewals(struct raft *self)
+{
+    RAFT_TRACKER_FOREACH(peer, &self->tracker)
+    {
+        if (peer->renews && self->log.committed < peer->next &&
+            ++peer->renewal_ticks >= self->config.election_ticks)
+            peer->renews = false;
+    }
 }
 
 /* Holds back entries until a snapshot is ahead of the member's log, so that the member installs it
  * like any other (raft_renew_peer). */
 static bool send_renewal(struct raft *self, struct raft_progress *peer)
 {
-    if (!raft_tracker_quorum_lately(&self->tracker, peer->id)) { /* it is needed for commits */
+    if (!raft_tracker_quorum_has_room(&self->tracker, peer->id)) { /* it is needed for commits */
         peer->renews = false;
         return false;
     }

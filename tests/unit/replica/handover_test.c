@@ -247,6 +247,44 @@ static void a_member_without_room_delays_no_new_store_for_another(void **ctx)
     world_end(&w);
 }
 
+static struct node *begin_beside_a_damaged_member(struct world *w, struct node **ret_other)
+{
+    world_begin(w, 3, 20);
+    w->snapshot_entries = 1000;
+    world_boot_all(w);
+    struct node *leader = world_lead(w);
+    *ret_other = &w->nodes[(leader->at + 1) % 3];
+    return leader;
+}
+
+static void writes_go_on_while_a_new_store_must_wait(struct world *w, struct node *leader)
+{
+    struct node *damaged = &w->nodes[(leader->at + 2) % 3];
+    world_run(w, 1000);
+    replica_peer_files(leader->replica, damaged->id, FILES_WANT_STORE);
+    world_run(w, 200);
+    const struct answer *answer = world_await(w, node_put(leader, "k", "v"), 2000);
+    assert_true(err_ok(answer->result.error));
+    assert_int_equal(damaged->installs, 0);
+    world_end(w);
+}
+
+static void a_new_store_stops_no_writes_beside_a_full_disk(void **ctx)
+{
+    struct world w;
+    struct node *other, *leader = begin_beside_a_damaged_member(&w, &other);
+    other->disk_full = true;
+    writes_go_on_while_a_new_store_must_wait(&w, leader);
+}
+
+static void a_new_store_stops_no_writes_beside_a_hung_disk(void **ctx)
+{
+    struct world w;
+    struct node *other, *leader = begin_beside_a_damaged_member(&w, &other);
+    other->hold_log = true;
+    writes_go_on_while_a_new_store_must_wait(&w, leader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +299,8 @@ int main(void)
         cmocka_unit_test(alone_without_room_a_member_refuses_writes_until_there_is),
         cmocka_unit_test(who_alone_can_lead_does_so_without_room),
         cmocka_unit_test(a_member_without_room_delays_no_new_store_for_another),
+        cmocka_unit_test(a_new_store_stops_no_writes_beside_a_full_disk),
+        cmocka_unit_test(a_new_store_stops_no_writes_beside_a_hung_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
