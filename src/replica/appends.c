@@ -37,6 +37,7 @@ static struct append *append_new(struct replica *self, const struct raft_entry *
     raft_entries_ref(a->entries, entry_count);
     a->bytes = (size_t)raft_entries_bytes(entries, entry_count);
     self->appends.bytes += a->bytes;
+    self->appends.life_bytes += a->bytes;
     self->appends.count++;
     *self->appends.end = a;
     self->appends.end = &a->next;
@@ -79,22 +80,26 @@ void appends_sync_state(struct replica *self)
     a->out.hard_state = self->log.hard_state;
 }
 
-static uint64_t first_of_newest_segment(const struct replica *self)
+static uint64_t segment_bytes(const struct replica *self)
 {
-    return log_cache_first_within(&self->log, self->settings.kept_bytes_max / KEPT_PARTS);
+    return self->settings.kept_bytes_max / KEPT_PARTS;
 }
 
-/* A record lets old segments go, so one is also due for each segment. The segment that begins with
- * this start does not count unless the disk is full: the first write after a takeover cuts etcd's
- * large segment, and a record would end the way back to etcd at once. */
+static uint64_t first_of_newest_segment(const struct replica *self)
+{
+    return log_cache_first_within(&self->log, segment_bytes(self));
+}
+
+/* A record lets old segments go, so one is also due for each segment. That begins once this life
+ * has written a segment's worth: the first write after a takeover may cut etcd's large segment, and
+ * a record would end the way back to etcd at once. */
 bool appends_record_due(const struct replica *self, uint64_t index)
 {
     uint64_t recorded = self->appends.snapshot_recorded;
     if (index >= recorded + self->settings.snapshot_entries)
         return true;
-    uint64_t first = first_of_newest_segment(self);
-    return index > recorded && first > recorded &&
-           (first > self->appends.first_of_start || disk_is_full(self));
+    return index > recorded && first_of_newest_segment(self) > recorded &&
+           (self->appends.life_bytes >= segment_bytes(self) || disk_is_full(self));
 }
 
 void appends_heard(struct replica *self, const struct raft_message *message)

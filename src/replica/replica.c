@@ -106,7 +106,6 @@ static void take_start(struct replica *self, const struct replica_config *config
     self->applied_term = self->published.term = start->applied_term;
     self->applying.skip_until = start->skip_until;
     self->appends.snapshot_recorded = start->recorded_index;
-    self->appends.first_of_start = start->last_index + 1;
     self->appends.released = start->snapshot_index;
     self->flush.next = (struct replica_flush){
         .seq = mvcc_store_seq(store),
