@@ -30,10 +30,11 @@ bool quota_admits(struct request *request, int64_t cost)
         return false;
     }
     if (cost == 0 || front->config.quota_bytes <= 0 ||
-        view->size_in_use_bytes + view->uncounted_bytes + cost < front->config.quota_bytes)
+        view->size_in_use_bytes + view->uncounted_bytes + cost < front->config.quota_bytes ||
+        (front->config.waits_for_room && !is_raised(view, 0))) {
+        request->needs_room = cost > 0;
         return true;
-    if (front->config.waits_for_room && !is_raised(view, 0))
-        return true;
+    }
     if (is_raised(view, view->member_id)) {
         request_fail(request, ERR_NO_SPACE);
         return false;

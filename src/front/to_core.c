@@ -166,7 +166,9 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
                                               .request_id = request_id,
                                               .data = bytes_of(NULL, len),
                                               .deadline_ms = deadline_of(request),
+                                              .needs_room = request->needs_room,
                                               .until_swept = request->until_swept};
+    request->needs_room = false;
     uint8_t *at = propose(self, &proposal);
     request->question.request_id = request_id;
     request->tab.counts[TOP_WRITTEN_BYTES] += len;

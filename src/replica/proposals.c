@@ -98,6 +98,7 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
         p->kind = PENDING_ENTRY;
         p->data = from->data;
         p->blob = raft_blob_ref(from->blob);
+        p->needs_room = from->needs_room;
         p->until_swept = from->until_swept;
         if (from->deadline_ms)
             p->deadline_ms = from->deadline_ms;
@@ -228,6 +229,11 @@ static struct raft_entry entry_of(const struct replica *self, const struct pendi
     return entry;
 }
 
+static bool lacks_room(const struct replica *self, const struct pending *p)
+{
+    return p->needs_room && relief_holds_writes(self);
+}
+
 /* Gives raft as many of the oldest proposals as fit into one message. False if raft refuses. */
 static bool send_entries(struct replica *self)
 {
@@ -238,7 +244,7 @@ static bool send_entries(struct replica *self)
     LIST_FOREACH (node, &self->proposals.unsent) {
         const struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
         if (n == FORWARD_ENTRIES_MAX || (n && bytes + p->data.len > FORWARD_BYTES_MAX) ||
-            is_given_up(self, p) || has_caller(p) != has_caller(oldest))
+            is_given_up(self, p) || lacks_room(self, p) || has_caller(p) != has_caller(oldest))
             break;
         bytes += p->data.len;
         entries[n++] = entry_of(self, p);
@@ -260,8 +266,18 @@ static bool has_bound_before(const struct replica *self, uint64_t term)
 
 static bool may_send_more(struct replica *self)
 {
-    return !appends_are_many(self) && !disk_holds_writes(self) && !relief_holds_writes(self) &&
+    return !appends_are_many(self) && !disk_holds_writes(self) &&
            window_admits(self, first_of(&self->proposals.unsent)->start_ms);
+}
+
+/* They are older than all that are unsent, and keep their order. */
+static void requeue(struct replica *self, struct list *stage)
+{
+    while (!list_empty(stage)) {
+        struct list *newest = stage->prev;
+        list_remove(newest);
+        list_push_front(&self->proposals.unsent, newest);
+    }
 }
 
 void proposals_send(struct replica *self)
@@ -271,10 +287,14 @@ void proposals_send(struct replica *self)
     send_changes(self);
     if (has_bound_before(self, raft_term(self->raft)))
         return;
+    if (!relief_holds_writes(self))
+        requeue(self, &self->proposals.roomless);
     while (!list_empty(&self->proposals.unsent) && may_send_more(self)) {
         struct pending *oldest = first_of(&self->proposals.unsent);
         if (is_given_up(self, oldest))
             fail(self, oldest, ERR_CONTEXT_DEADLINE);
+        else if (lacks_room(self, oldest))
+            list_push(&self->proposals.roomless, list_pop(&self->proposals.unsent));
         else if (!send_entries(self))
             return;
     }
@@ -282,15 +302,11 @@ void proposals_send(struct replica *self)
 
 bool proposals_requeue_lost(struct replica *self)
 {
-    struct list *bound = &self->proposals.bound;
     uint64_t term = BUG(repeated_too_early) ? raft_term(self->raft) : self->applied_term;
     if (!has_bound_before(self, term))
         return false;
-    while (!list_empty(bound)) {
-        struct list *newest = bound->prev;
-        list_remove(newest);
-        list_push_front(&self->proposals.unsent, newest);
-    }
+    requeue(self, &self->proposals.roomless);
+    requeue(self, &self->proposals.bound);
     return true;
 }
 
@@ -332,6 +348,7 @@ static void decline_all(struct replica *self, struct list *stage)
 
 void proposals_decline_unsent(struct replica *self)
 {
+    decline_all(self, &self->proposals.roomless);
     decline_all(self, &self->proposals.unsent);
     decline_all(self, &self->proposals.unsent_changes);
     if (BUG(sent_write_declined))
@@ -473,6 +490,7 @@ void proposals_init(struct replica *self)
     list_init(&proposals->aging);
     list_init(&proposals->sweeping);
     list_init(&proposals->unsent);
+    list_init(&proposals->roomless);
     list_init(&proposals->unsent_changes);
     list_init(&proposals->bound);
     list_init(&proposals->unbound);

@@ -20,6 +20,7 @@ struct pending {
     uint64_t sent_term;     /* in which raft was last given it; 0: never */
     uint64_t sent_to;       /* the leader then */
     uint64_t window_number; /* as window_take gave it; 0: it takes no room */
+    bool needs_room;
     bool until_swept;
     int64_t compact_revision;  /* while it waits for the sweep */
     struct state_result swept; /* the answer that waits for the sweep; it has no children */
@@ -36,6 +37,7 @@ struct proposals {
     struct list sweeping; /* physical compactions that are applied but not yet swept */
     /* By stage, each oldest first. */
     struct list unsent;         /* entries that wait for raft, lost ones included */
+    struct list roomless;       /* unsent ones that wait for room under the quota */
     struct list unsent_changes; /* of members: sent one at a time, without blocking entries */
     struct list bound;          /* entries that enter a log in one and the same term, or never */
     struct list unbound;        /* the other entries that were sent */

@@ -175,7 +175,7 @@ static void wait_for_room(struct replica *self)
     }
     if (!relief->raise_ms)
         relief->raise_ms = self->now_ms + RAISE_AFTER_MS;
-    if (self->now_ms < relief->raise_ms || list_empty(&self->proposals.unsent))
+    if (self->now_ms < relief->raise_ms || list_empty(&self->proposals.roomless))
         return;
     propose_alarm(self, self->member_id, true);
     relief->raise_ms = self->now_ms + election_ms(self);

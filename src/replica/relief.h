@@ -15,9 +15,10 @@
  *     history.
  *  4. A member lifts only the NOSPACE that names it, after 10 s below the low mark. Another member
  *     may still be full. The leader does the same for a removed member, which no longer can.
- *  5. At the quota, a member's writes wait for room. It raises NOSPACE only if none has come after
- *     three seconds, and the writes then fail by that alarm. Otherwise one slow sync during a
- *     compaction would stop all writes for ten seconds.
+ *  5. At the quota, a member's writes that need room wait for it. Deletions and compactions pass
+ *     them. The member raises NOSPACE only if no room has come after three seconds, and the waiting
+ *     writes then fail by that alarm. Otherwise one slow sync during a compaction would stop all
+ *     writes for ten seconds.
  *
  * A part of struct replica; private to this folder. */
 #pragma once

@@ -167,6 +167,7 @@ struct replica_proposal {
     struct bytes data;   /* canonical InternalRaftRequest, inside blob */
     struct raft_blob *blob;
     uint64_t deadline_ms; /* of its caller: it is not sent from then on; 0: none */
+    bool needs_room;      /* it waits while the quota is full (relief.h) */
     bool until_swept;     /* a physical compaction: answered once it has finished, or has stood
                            * still for the time below */
 };

@@ -102,6 +102,18 @@ def the_kept_history_is_spared_although_the_alarm_follows():
         assert client.get(b"k", revision=2).count == 1 and not cluster.members[0].log_lines(COMPACTED)
 
 
+def a_full_quota_lets_deletions_and_compactions_pass():
+    with running(1, "1h") as cluster:
+        client = Client(cluster.members[0])
+        for _ in range(QUOTA_BYTES // len(VALUE)):
+            client.put(b"k", VALUE)
+        wait_for(lambda: in_use(client.member) >= QUOTA_BYTES, "the quota is full")
+        client.delete(b"k")
+        client.compact(client.get(b"k").header.revision, physical=True)
+        assert not client.alarms() and not client.member.log_lines("NOSPACE")
+        client.put(b"k", VALUE)
+
+
 def each_byte_counts_once():
     """Also if the store's disk stands still, and many changes are written in one go afterwards."""
     cluster = Cluster(ETCD, 1, ["--quota-backend-bytes=%d" % QUOTA_BYTES])
@@ -143,7 +155,7 @@ def bad_settings_are_refused():
 
 
 CASES = [one_key_under_a_watcher, live_keys_fill_the_quota, the_kept_history_is_spared_although_the_alarm_follows,
-         each_byte_counts_once, etcd_applies_the_compactions, bad_settings_are_refused]
+         a_full_quota_lets_deletions_and_compactions_pass, each_byte_counts_once, etcd_applies_the_compactions, bad_settings_are_refused]
 
 run_cases(CASES, only=sys.argv[3:])
 leave(0)
