@@ -90,16 +90,16 @@ static uint64_t first_of_newest_segment(const struct replica *self)
     return log_cache_first_within(&self->log, segment_bytes(self));
 }
 
-/* A record lets old segments go, so one is also due for each segment. That begins once this life
- * has written a segment's worth: the first write after a takeover may cut etcd's large segment, and
- * a record would end the way back to etcd at once. */
+/* A record lets old segments go, so one is also due for each segment. Until this life has written a
+ * segment's worth, only a much longer log counts: the first write after a takeover may cut etcd's
+ * large segment, and a record would end the way back to etcd at once. */
 bool appends_record_due(const struct replica *self, uint64_t index)
 {
     uint64_t recorded = self->appends.snapshot_recorded;
-    if (index >= recorded + self->settings.snapshot_entries)
-        return true;
-    return index > recorded && first_of_newest_segment(self) > recorded &&
-           (self->appends.life_bytes >= segment_bytes(self) || disk_is_full(self));
+    bool by_segment = self->appends.life_bytes >= segment_bytes(self) || disk_is_full(self);
+    uint64_t bytes = by_segment ? segment_bytes(self) : self->settings.kept_bytes_max / 2;
+    return index >= recorded + self->settings.snapshot_entries ||
+           (index > recorded && log_cache_first_within(&self->log, bytes) > recorded);
 }
 
 void appends_heard(struct replica *self, const struct raft_message *message)
