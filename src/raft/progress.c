@@ -15,6 +15,7 @@ static void progress_enter(struct raft_progress *self, enum raft_progress_state 
     self->state = state;
     self->flow_paused = false;
     self->probe_out = false;
+    self->renews = false;
     self->install_checks = 0;
     self->pending_snapshot = 0;
     raft_inflights_reset(&self->inflights);

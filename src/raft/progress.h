@@ -40,7 +40,7 @@ struct raft_progress {
     bool probe_out; /* a probe with entries was sent, and nothing has come back */
     bool unfit;     /* its last heartbeat answer asked not to be handed the leadership */
     bool no_room;   /* its last heartbeat answer reported a full disk */
-    bool renews;    /* see raft_renew_peer */
+    bool renews;    /* see raft_renew_peer; until its snapshot has arrived */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
     bool append_due_empty; /* even without entries */

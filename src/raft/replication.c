@@ -73,7 +73,7 @@ void raft_tick_renewals(struct raft *self)
 {
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
-        if (peer->renews && self->log.committed < peer->next &&
+        if (peer->renews && peer->state == RAFT_REPLICATE && self->log.committed < peer->next &&
             ++peer->renewal_ticks >= self->config.election_ticks)
             peer->renews = false;
     }
@@ -89,8 +89,8 @@ static bool send_renewal(struct raft *self, struct raft_progress *peer)
     }
     if (self->log.applied < peer->next)
         return false;
-    peer->renews = false;
-    return send_snapshot(self, peer);
+    peer->renews = send_snapshot(self, peer);
+    return peer->renews;
 }
 
 /* Sends the entries from peer->next on, with index and term of the one before for the consistency
@@ -299,6 +299,9 @@ static void append_accepted(struct raft *self, struct raft_progress *peer, uint6
         raft_progress_become_replicate(peer);
         break;
     case RAFT_SNAPSHOT:
+        /* Entries would overtake the snapshot of a renewal, and the member would then drop it. */
+        if (peer->renews && peer->match < peer->pending_snapshot)
+            break;
         /* However the member caught up, our log now reaches back to its match. */
         if (peer->match + 1 >= raft_log_first_index(&self->log)) {
             trace_peer(self, "resumes replication to", peer);

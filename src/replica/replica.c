@@ -216,9 +216,7 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
     /* The log has too much to write. The leader will send these entries again. */
     if (message->type == RAFT_MSG_APP && message->entry_count && appends_are_many(self))
         return true;
-    /* See replica_set_staging. */
-    if (message->type == RAFT_MSG_APP && self->snapshots.staging &&
-        message->index > raft_last_index(self->raft))
+    if (snapshots_ignore(self, message))
         return true;
     if (message->type == RAFT_MSG_SNAP || links_refuse(self, message) ||
         (message->type == RAFT_MSG_PROP && has_joint_change(message)))

@@ -158,7 +158,8 @@ bool replica_step_snapshot(struct replica *self, const struct raft_message *mess
                            uint64_t now_ms);
 /* Set this from when the leader is told that its snapshot has arrived until the snapshot is stepped
  * or given up. Appends beyond our log are dropped meanwhile instead of rejected, because a
- * rejection would make the leader send the snapshot again. */
+ * rejection would make the leader send the snapshot again. So are that leader's new entries, which
+ * could overtake the snapshot of a renewal and make it look useless. */
 void replica_set_staging(struct replica *self, bool staging);
 
 struct replica_proposal {

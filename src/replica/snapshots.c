@@ -68,6 +68,15 @@ void snapshots_free(struct replica *self)
 void replica_set_staging(struct replica *self, bool staging)
 {
     self->snapshots.staging = staging;
+    self->snapshots.staging_term = raft_term(self->raft);
+}
+
+bool snapshots_ignore(const struct replica *self, const struct raft_message *message)
+{
+    if (message->type != RAFT_MSG_APP || !self->snapshots.staging)
+        return false;
+    bool is_senders = message->term == self->snapshots.staging_term;
+    return message->index + (is_senders ? message->entry_count : 0) > raft_last_index(self->raft);
 }
 
 bool replica_step_snapshot(struct replica *self, const struct raft_message *message,

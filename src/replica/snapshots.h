@@ -11,11 +11,14 @@ struct snapshots {
     uint64_t installing; /* index of a received snapshot that raft has accepted; 0: none */
     bool installed;      /* its record is durable: no later append is finished any more */
     bool staging;        /* see replica_set_staging */
+    uint64_t staging_term;
 };
 
 /* raft's storage call. */
 MUST err snapshots_offer(void *ctx, struct raft_snapshot *ret_snapshot);
 void snapshots_take(struct replica *self, const struct raft_message *message);
+/* Whether the message must be dropped because a snapshot is being staged. */
+bool snapshots_ignore(const struct replica *self, const struct raft_message *message);
 void snapshots_hand_out(struct replica *self);
 void snapshots_free_spent(struct replica *self);
 void snapshots_free(struct replica *self);

@@ -166,6 +166,43 @@ static void whoever_dies_meanwhile_all_come_to_the_same(void **ctx)
     assert_true(installs > 50);
 }
 
+static void a_late_acknowledgement_does_not_undo_a_renewal(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 31);
+    w.snapshot_entries = 1000;
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w), *damaged = &w.nodes[(leader->at + 1) % 3];
+    world_run(&w, 500);
+    damaged->hold_log = true;
+    (void)world_await(&w, node_put(leader, "k", "v"), 900);
+    w.links[leader->at][damaged->at].way_ms = 60;
+    replica_peer_files(leader->replica, damaged->id, FILES_WANT_STORE);
+    world_run(&w, 100); /* the snapshot is on its way */
+    w.links[leader->at][damaged->at].way_ms = 0;
+    damaged->hold_log = false;
+    world_run(&w, 300);
+    assert_int_equal(damaged->installs, 1);
+    world_end(&w);
+}
+
+static void no_entries_overtake_a_snapshot_that_is_being_staged(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 32);
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w), *staging = &w.nodes[(leader->at + 1) % 3];
+    world_run(&w, 500);
+    replica_set_staging(staging->replica, true);
+    (void)world_await(&w, node_put(leader, "k", "v"), 900);
+    world_run(&w, 50);
+    assert_int_equal(staging->disk.entry_count, leader->disk.entry_count - 1);
+    replica_set_staging(staging->replica, false);
+    world_run(&w, 100);
+    assert_int_equal(staging->disk.entry_count, leader->disk.entry_count);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +211,8 @@ int main(void)
         cmocka_unit_test(a_new_member_begins_with_the_state),
         cmocka_unit_test(what_follows_on_a_state_that_is_arriving_is_not_refused),
         cmocka_unit_test(whoever_dies_meanwhile_all_come_to_the_same),
+        cmocka_unit_test(a_late_acknowledgement_does_not_undo_a_renewal),
+        cmocka_unit_test(no_entries_overtake_a_snapshot_that_is_being_staged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
