@@ -42,7 +42,10 @@ def flipped(path, offset):
 def lost_and_damaged_files():
     with Stopped(ETCD, log_apart=True) as cluster:
         member, = cluster.start().members
-        revision = write(member, 20, bytes(1 << 20))
+        write(member, 10, bytes(1 << 20))
+        member.stop()  # the first log file would go if one run wrote a file's worth
+        member.start().wait_healthy()
+        revision = write(member, 10, bytes(1 << 20))
         wait_for(lambda: glob.glob(member.dir + "/member/store/*/*.checkpoint"), "a checkpoint")
         member.stop()
         segments = sorted(glob.glob(member.dir + "/member/store/*/*.seg"))
