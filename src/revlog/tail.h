@@ -23,7 +23,7 @@ struct tail_limits {
     uint64_t mass_keys; /* a mass deletion has at least so many; 0: TAIL_MASS_KEYS */
 };
 #define TAIL_MASS_KEYS  4096
-#define TAIL_KEEP_BYTES ((size_t)4 << 20)
+#define TAIL_KEEP_BYTES ((size_t)8 << 20)
 #define TAIL_MAX_BYTES  ((size_t)64 << 20)
 
 /* Begins behind last_seq: the first append must carry last_seq + 1. epoch outlives the tail.
