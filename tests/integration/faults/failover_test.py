@@ -16,7 +16,6 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 REFUSES = "its port refuses connections"
-SILENT = "it has been silent for an election timeout"
 
 
 def term_of(member):
@@ -33,6 +32,10 @@ def wait_connected(members):
                  member.name + " is connected")
 
 
+def was_refused(marks):
+    return any(member.log_lines(REFUSES, since=mark) for member, mark in marks.items())
+
+
 def leaders_die(args):
     with Cluster(args.etcd, args.members, tls=make_certificates(args.etcdutl)) as cluster, cluster.logs_on_failure():
         voters = list(cluster.members)
@@ -40,19 +43,21 @@ def leaders_die(args):
         add(cluster, voters[0], learner, "--learner")
         learner.start()
         load = Load(voters, threads=2, timeout_s=2, pause_s=0.01).start()
-        for reason in (REFUSES, SILENT):
+        for is_killed in True, False:
             wait_connected(voters)
             load.wait_more()
             victim = wait_leader(voters)
             marks = {m: m.log_size() for m in voters if m is not victim}
-            if reason == REFUSES:
+            if is_killed:
                 victim.kill()
+                wait_for(lambda marks=marks: was_refused(marks), REFUSES)
             else:
                 victim.signal(signal.SIGSTOP)
-            wait_for(lambda marks=marks, reason=reason: any(m.log_lines(reason, since=marks[m]) for m in marks), reason)
             wait_leader(list(marks))
+            # A frozen leader need not be called silent, because raft's own timer may come a tick sooner.
+            assert was_refused(marks) == is_killed
             load.wait_more()
-            if reason == REFUSES:
+            if is_killed:
                 victim.start()
             else:
                 victim.signal(signal.SIGCONT)
