@@ -6,6 +6,7 @@
 
 A KIND is the end of a file's name, such as .wal.
 """
+import contextlib
 import functools
 import glob
 import http.client
@@ -65,6 +66,8 @@ def stop_with_file(cluster, role, kind, rng):
         leader = wait_leader(cluster.members)
         member = leader if role == "leader" else rng.choice([m for m in cluster.members if m is not leader])
         write_history(member)
+        with contextlib.suppress(AssertionError):  # a stop ends the cleaning, which may not have written its file yet
+            wait_for(lambda member=member: glob.glob(member.dir + "/member/" + kind), kind, 5)
         member_id = id_at(member, member)
         member.stop()
         if paths := files_of(member, kind):
