@@ -141,8 +141,8 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
 void raft_broadcast_append(struct raft *self);
 void raft_flush_appends(struct raft *self);
 void raft_broadcast_heartbeat(struct raft *self, bool to_learners);
-/* Commits what a quorum holds, if it is of this term (R 5.4.2). */
 void raft_tick_renewals(struct raft *self);
+/* Commits what a quorum holds, if it is of this term (R 5.4.2). */
 bool raft_try_commit(struct raft *self);
 err raft_recv_beat(struct raft *self, const struct raft_message *m);
 err raft_recv_check_quorum(struct raft *self, const struct raft_message *m);

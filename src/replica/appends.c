@@ -126,8 +126,9 @@ static uint64_t releasable(const struct replica *self, uint64_t recorded)
 {
     uint64_t kept = disk_is_full(self) ? 0 : self->settings.kept_entries;
     uint64_t index = recorded > kept ? recorded - kept : 0;
-    if (unneeded_end(self) > index)
-        index = unneeded_end(self);
+    uint64_t unneeded = unneeded_end(self);
+    if (unneeded > index)
+        index = unneeded;
     if (self->leading && raft_active_match_min(self->raft) < index)
         index = raft_active_match_min(self->raft);
     uint64_t within = log_cache_first_within(&self->log, self->settings.kept_bytes_max);

@@ -1,6 +1,7 @@
 #include "watch/watch_interest.h"
 
 #include "base/check.h"
+#include "index/key_prefix.h"
 
 /* FNV-1a, which gives the hashes of all prefixes in one pass. It needs no seed, because a collision
  * costs only a wake-up. */
@@ -22,9 +23,7 @@ static size_t shared_bytes(const struct mvcc_span *span)
     if (span->kind != MVCC_SPAN_RANGE)
         return span->kind == MVCC_SPAN_KEY ? span->key.len : 0;
     struct bytes key = span->key, end = span->end;
-    size_t len = 0;
-    while (len < key.len && len < end.len && key.data[len] == end.data[len])
-        len++;
+    size_t len = key_shared_bytes(key, end);
     bool ends_at_next_byte =
         len < key.len && len + 1 == end.len && key.data[len] + 1 == end.data[len];
     return len + ends_at_next_byte;
