@@ -102,6 +102,11 @@ static inline int64_t config_quota_bytes(const struct config *self)
 {
     return self->quota_backend_bytes ? self->quota_backend_bytes : CONFIG_QUOTA_DEFAULT;
 }
+/* Whether writes wait at a full quota, for the compaction that will make room. */
+static inline bool config_waits_for_room(const struct config *self)
+{
+    return self->auto_compaction_at_quota != 0;
+}
 /* --corrupt-check-time; 0: off. Not set, it is a period of ours. */
 #define CONFIG_CORRUPT_CHECK_DEFAULT_NS ((int64_t)600 * 1000000000)
 static inline bool config_corrupt_check_is_set(const struct config *self)

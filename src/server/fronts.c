@@ -115,7 +115,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .workers = store.workers,
         .readers = store.readers,
         .quota_bytes = config_quota_bytes(config),
-        .waits_for_room = config->auto_compaction_at_quota != 0,
+        .waits_for_room = config_waits_for_room(config),
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
         .identity = *shared->identity,

@@ -83,7 +83,7 @@ err life_settings_init(struct life_settings *self, const struct config *config,
         .revisions = revisions,
         .quota_percent = (unsigned)config->auto_compaction_at_quota,
         .quota_bytes = config_quota_bytes(config),
-        .waits_for_room = config->auto_compaction_at_quota != 0,
+        .waits_for_room = config_waits_for_room(config),
         .keep_ms = ((uint64_t)config->auto_compaction_keep_ns + NS_PER_MS - 1) / NS_PER_MS};
     self->scrub_interval_ms = (uint64_t)(config->scrub_interval_ns / NS_PER_MS);
     self->peers = peers_of(config, &self->arena);
