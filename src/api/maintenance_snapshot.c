@@ -32,7 +32,7 @@
 #define GUARD_CHANGES 1000
 #define JOB_NS        UINT64_C(2000000) /* and in this time at most */
 #define PAUSE_MS      60000             /* after this pause, a client may lose its place */
-#define SNAPSHOTS_MAX 8                 /* at a time, of one front */
+#define SNAPSHOTS_MAX 8                 /* at a time, of the process */
 #define HTTP2_CANCEL  8
 
 static struct metric snapshot_seconds = {
@@ -48,6 +48,8 @@ static void register_metrics(void)
 {
     metric_register(&snapshot_seconds);
 }
+
+static atomic_uint process_count;
 
 /* The Snapshot calls of one front. */
 struct snapshots {
@@ -138,6 +140,7 @@ static void snapshot_work(struct io_job *job)
 static void snapshot_free(struct snapshot_call *self)
 {
     self->all->count--;
+    process_count--;
     list_remove(&self->served);
     io_loop_timer_stop(self->front->config.loop, &self->pace);
     snapshot_source_free(self->source);
@@ -298,13 +301,15 @@ void maintenance_snapshot(struct request *request, const ProtobufCMessage *messa
 {
     struct front *front = request->front;
     struct snapshots *all = service_state(front, &snapshot_workers_service);
-    if (all->count >= SNAPSHOTS_MAX && !make_place(all)) {
+    /* A front cannot displace another front's client, so its first call always gets a place. */
+    if (process_count >= SNAPSHOTS_MAX && all->count > 0 && !make_place(all)) {
         request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
         return;
     }
     struct snapshot_call *self = calloc(1, sizeof(*self));
     CHECK(self);
     all->count++;
+    process_count++;
     self->all = all;
     self->front = front;
     self->request = request;

@@ -64,6 +64,19 @@ void watch_owner_done(struct watch_owner *self, struct watch_front *watch)
     watch_front_wake(watch);
 }
 
+/* Tells the other fronts of this front's watchers, and returns the bytes of all. */
+static size_t share_bytes(struct watch_front *self)
+{
+    size_t own = watch_hub_bytes(self->hub);
+    return own +
+           shared_bound_update(&self->front->config.bounds->watchers, &self->reported_bytes, own);
+}
+
+bool watch_front_has_room(struct watch_front *self)
+{
+    return share_bytes(self) < self->front->config.bounds->watchers.max_bytes;
+}
+
 /* ── Running ────────────────────────────────────────────────────────────────────────────────── */
 
 void watch_front_wake(struct watch_front *self)
@@ -218,6 +231,7 @@ static bool run(void *ctx)
     }
     uint64_t stale_ms = end_stale(self, view);
     more = run_busy(self) || more;
+    (void)share_bytes(self);
     watch_metrics_count(self);
     arm(self, view->leader_id ? stale_ms : watch_leader(self, view));
     front_guard_leave(front);

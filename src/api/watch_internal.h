@@ -41,6 +41,7 @@ struct watch_front {
     struct io_timer timer;
     struct prng prng;
     struct watch_counts counted; /* as the metrics have them */
+    size_t reported_bytes;       /* to bounds.watchers */
     uint64_t ran_ms;
     uint64_t stale_since_ms; /* this member has got no entries since then; 0: it gets them */
     uint64_t told_responses, told_events; /* in the run of the hub that goes on */
@@ -52,6 +53,8 @@ struct watch_front *watch_front_of(const struct front *front);
 /* Makes the owner's stream. */
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch);
 void watch_owner_done(struct watch_owner *self, struct watch_front *watch);
+/* Whether the watchers of all fronts leave room for another one. */
+bool watch_front_has_room(struct watch_front *self);
 /* A pass soon: the hub has got something to do. */
 void watch_front_wake(struct watch_front *self);
 

@@ -18,6 +18,7 @@
      BODIES_BYTES_FULL + SORT_BYTES_FULL + REMEMBERING_BYTES_FULL + RESTING_BYTES_FULL + \
      UNSENT_BYTES_FULL)
 
+#define WATCHERS_BYTES_FULL    (4096 * MIB)
 #define CONN_BYTES_FULL        (64 * MIB)
 #define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
 #define REPORT_STEP_BYTES      ((size_t)32 << 10)
@@ -35,6 +36,14 @@ static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
 static uint64_t room_in(uint64_t memory_bytes)
 {
     return memory_bytes / 2 < ALL_BYTES_FULL ? memory_bytes / 2 : ALL_BYTES_FULL;
+}
+
+/* Watchers are many and last long, like the index's keys, and so share the index's half. */
+static size_t watchers_room_in(uint64_t memory_bytes)
+{
+    if (memory_bytes / 4 < BOUND_BYTES_MIN)
+        return BOUND_BYTES_MIN;
+    return memory_bytes / 4 < WATCHERS_BYTES_FULL ? memory_bytes / 4 : WATCHERS_BYTES_FULL;
 }
 
 size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes)
@@ -59,6 +68,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .conn_request_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .resting.max_bytes = part_of(RESTING_BYTES_FULL, room, 1),
+        .watchers.max_bytes = watchers_room_in(memory_bytes),
         .unsent.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
         .unread.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
     };

@@ -38,6 +38,8 @@ struct bounds {
     /* ── Of all fronts together ── */
     /* Streams and lock waiters, which may stay open for ever. Above this, new ones fail. */
     struct shared_bound resting;
+    /* Watchers and their keys. Above this, new ones are refused. */
+    struct shared_bound watchers;
     /* Output that waits for slow clients. Above this, those with the most are disconnected. */
     struct shared_bound unsent;
     /* The same memory, as far as HTTP/2 streams hold it. A connection that holds more than is left

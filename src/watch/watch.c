@@ -5,6 +5,8 @@
 
 /* Walks get at least one in this many steps of a run. */
 #define WALK_SHARE 4
+/* A watcher with its places in its stream's table and queue. */
+#define WATCHER_COST_BYTES (sizeof(struct watcher) + 4 * sizeof(uint32_t))
 
 /* ── Streams ────────────────────────────────────────────────────────────────────────────────── */
 
@@ -393,6 +395,11 @@ void watch_hub_counts(const struct watch_hub *self, struct watch_counts *ret_cou
         .events = self->events,
         .pending = watch_chunk_events(&self->live) + watch_chunk_events(&self->walks.chunk),
     };
+}
+
+size_t watch_hub_bytes(const struct watch_hub *self)
+{
+    return self->watcher_count * WATCHER_COST_BYTES + self->ranges.bytes;
 }
 
 /* ── Another store ───────────────────────────────────────────────────────────────────────────── */

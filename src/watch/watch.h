@@ -138,6 +138,8 @@ struct watch_counts {
     uint64_t pending; /* events of the responses in the making */
 };
 void watch_hub_counts(const struct watch_hub *self, struct watch_counts *ret_counts);
+/* About what the watchers and their ranges take. */
+size_t watch_hub_bytes(const struct watch_hub *self);
 
 /* A stream of one client: watchers that share one way out. owner is handed to the ops. */
 struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner);

@@ -107,6 +107,12 @@ static bool ends_above(const struct watch_range *self, struct bytes key)
            bytes_compare(key, bytes_of(range_bytes(self) + self->key_len, self->end_len)) < 0;
 }
 
+static size_t range_cost_bytes(const struct mvcc_span *span)
+{
+    size_t end_len = span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
+    return sizeof(struct watch_interval) + span->key.len + end_len;
+}
+
 static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *span)
 {
     size_t end_len = span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
@@ -132,6 +138,7 @@ static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *spa
     memcpy(bytes, span->key.data, span->key.len);
     if (end_len)
         memcpy(bytes + span->key.len, span->end.data, end_len);
+    self->bytes += range_cost_bytes(span);
     if (self->interest)
         watch_interest_add(self->interest, span);
     return number;
@@ -353,6 +360,7 @@ void watch_ranges_unref(struct watch_ranges *self, uint32_t number)
     if (--range->refs > 0)
         return;
     struct mvcc_span span = watch_range_span(range);
+    self->bytes -= range_cost_bytes(&span);
     if (self->interest)
         watch_interest_remove(self->interest, &span);
     if (is_interval(number))

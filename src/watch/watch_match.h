@@ -40,6 +40,7 @@ struct watch_ranges {
     struct watch_slab slabs[WATCH_RANGE_SLABS];
     struct watch_table table; /* key ranges by key */
     uint32_t root;            /* of the intervals */
+    size_t bytes;             /* about what the ranges take */
     uint64_t seed;
     struct watch_interest *interest; /* borrowed, and kept up to date; may be NULL */
 };

@@ -131,6 +131,49 @@ def limits_hold_for_the_process_and_fit_its_container(etcd):
             assert http_get("http://%s/health" % member.client, PATIENCE_S)[0] == 200
 
 
+def watchers_count_for_the_process(etcd):
+    """In 32 MiB, watchers get 8 MiB. Each of these has a key of half a MiB."""
+    def is_taken(stream, number):
+        response = stream.create(b"%d" % number + bytes(MIB // 2))
+        assert not response.canceled or response.reason == "etcdserver: too many requests", response
+        return not response.canceled
+
+    with running(etcd, variable="4", limits={"memory.max": 32 * MIB}) as member, Client(member) as writer:
+        streams = [Stream(Side(member.client)) for _ in range(4)]
+        early = streams[0].create(b"k").watch_id
+        taken = sum(is_taken(streams[i % 4], i) for i in range(24))
+        assert 16 <= taken <= 19, "%d watchers" % taken  # a thread reports its last one a little later
+        writer.put(b"k")
+        streams[0].wait_events(early, 1)
+        for stream in streams[1:]:
+            stream.close()
+        wait_for(lambda: is_taken(streams[0], 24), "closed streams have made room")
+        streams[0].close()
+
+
+def snapshots_count_for_the_process(etcd):
+    """Eight are sent at a time, and one at each other thread."""
+    def is_sent(stream):
+        try:
+            return bool(next(stream))
+        except grpc.RpcError as e:
+            assert e.details() == "etcdserver: too many requests", e
+            return False
+
+    with running(etcd, variable="4") as member, Client(member) as writer:
+        writer.put(b"k", bytes(MIB))
+        options = [("grpc.http2.bdp_probe", 0), ("grpc.use_local_subchannel_pool", 1)]
+        channels = [grpc.insecure_channel(member.client, options) for _ in range(4)]
+        streams, sent = [], 0
+        for channel in channels:
+            for _ in range(4):
+                streams.append(channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=PATIENCE_S))
+                sent += is_sent(streams[-1])
+        assert 8 <= sent <= 10, "%d snapshots" % sent
+        for stream in streams:
+            stream.cancel()
+
+
 def paused_streams_hold_up_no_call(etcd):
     """The gRPC proxy pauses up to 64 streams of a connection. Their events are more than a 32nd of the limit."""
     with running(etcd, variable="32") as member, Client(member) as writer:
@@ -176,11 +219,13 @@ def main(etcd):
     connections_spread_evenly(etcd)
     the_flag_sets_the_threads(etcd)
     paused_streams_hold_up_no_call(etcd)
+    snapshots_count_for_the_process(etcd)
     if not can_make_up_a_host():
         skip_part("containers: no control groups, or no namespaces for this user")
         return
     threads_follow_the_processors(etcd)
     limits_hold_for_the_process_and_fit_its_container(etcd)
+    watchers_count_for_the_process(etcd)
     bodies_count_for_the_process(etcd)
     the_largest_request_passes_the_smallest_limits(etcd)
 

@@ -41,12 +41,22 @@ static void many_fronts_fit_a_container_too(void **state)
                         64 * MIB * fronts);
 }
 
+static void watchers_get_a_quarter_of_a_container(void **state)
+{
+    struct bounds b;
+    bounds_init(&b, 8, 256 * MIB);
+    assert_int_equal(b.watchers.max_bytes, 64 * MIB);
+    bounds_init(&b, 32, UINT64_MAX);
+    assert_int_equal(b.watchers.max_bytes, 4096 * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(more_fronts_get_no_more_memory),
         cmocka_unit_test(clients_get_half_of_a_containers_memory),
         cmocka_unit_test(many_fronts_fit_a_container_too),
+        cmocka_unit_test(watchers_get_a_quarter_of_a_container),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
