@@ -44,7 +44,7 @@ struct incoming {
     const struct snapshot_receiver_config *config;
     struct storage_build_config build;
     char *path;
-    struct io_bulk file; /* .file < 0: removed */
+    struct io_bulk file; /* .file < 0: not made yet, or removed */
     struct buf filling, writing;
     uint64_t written;
     uint64_t begin_ns;
@@ -63,7 +63,8 @@ struct snapshot_receiver {
     struct snapshot_receiver_wire wire;
     char *parent;
     struct incoming *current;
-    bool taken; /* a state is being recorded in the log; a restart follows */
+    bool taken;  /* a state is being recorded in the log; a restart follows */
+    bool closes; /* the workers take no more jobs */
 };
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */
@@ -90,21 +91,6 @@ static void incoming_free(struct incoming *self)
     free(self);
 }
 
-/* Abandons the state. While a worker still uses its file, no other state is accepted, because the
- * next state would be written under the same name. */
-static void leave(struct incoming *self)
-{
-    self->from = NULL;
-    atomic_store(&self->given_up, true);
-    if (BUG(snapshot_file_shared) && self->home->current == self)
-        self->home->current = NULL;
-    if (self->busy)
-        return;
-    if (self->home->current == self)
-        self->home->current = NULL;
-    incoming_free(self);
-}
-
 static void post(struct incoming *self, void (*work)(struct io_job *),
                  void (*done)(struct io_job *))
 {
@@ -115,6 +101,40 @@ static void post(struct incoming *self, void (*work)(struct io_job *),
         wire->post(wire->ctx, &self->job);
     else
         io_workers_post(self->config->bulk, &self->job);
+}
+
+static void leave(struct incoming *self);
+
+static void file_drop_work(struct io_job *job)
+{
+    file_drop(LIST_ENTRY(job, struct incoming, job));
+}
+
+static void drop_done(struct io_job *job)
+{
+    struct incoming *self = LIST_ENTRY(job, struct incoming, job);
+    self->busy = false;
+    leave(self);
+}
+
+/* Abandons the state. While a worker still uses its file, no other state is accepted, because the
+ * next state would be written under the same name. */
+static void leave(struct incoming *self)
+{
+    self->from = NULL;
+    atomic_store(&self->given_up, true);
+    if (BUG(snapshot_file_shared) && self->home->current == self)
+        self->home->current = NULL;
+    if (self->busy)
+        return;
+    /* That takes a sync for each MiB. If the sender has died, an election needs the core now. */
+    if (self->file.file >= 0 && !self->home->closes) {
+        post(self, file_drop_work, drop_done);
+        return;
+    }
+    if (self->home->current == self)
+        self->home->current = NULL;
+    incoming_free(self);
 }
 
 static uint64_t now_ms(const struct snapshot_receiver *self)
@@ -165,13 +185,6 @@ static void drop_work(struct io_job *job)
     (void)storage_store_remove(build->fs, build->parent, build->index, ".staged").code;
 }
 
-static void drop_done(struct io_job *job)
-{
-    struct incoming *self = LIST_ENTRY(job, struct incoming, job);
-    self->busy = false;
-    leave(self);
-}
-
 static void stage_done(struct io_job *job)
 {
     struct incoming *self = LIST_ENTRY(job, struct incoming, job);
@@ -203,10 +216,25 @@ static void stage_done(struct io_job *job)
 
 /* ── Receiving ──────────────────────────────────────────────────────────────────────────────── */
 
+/* On the worker, because the member may have fallen behind through a disk that hangs. */
+static err file_make(struct incoming *self)
+{
+    if (self->file.file >= 0)
+        return OK;
+    int file;
+    TRY(io_open(self->build.fs, IO_CWD, self->path, IO_READ | IO_WRITE | IO_CREATE | IO_TRUNCATE,
+                0600, &file));
+    self->file.file = file;
+    return OK;
+}
+
 static void write_work(struct io_job *job)
 {
     struct incoming *self = LIST_ENTRY(job, struct incoming, job);
     const struct io_fs *fs = self->build.fs;
+    self->error = file_make(self);
+    if (self->error.code)
+        return;
     self->error = io_bulk_write(fs, &self->file, buf_bytes(&self->writing), self->written);
     self->written += self->writing.len;
     buf_clear(&self->writing);
@@ -215,6 +243,9 @@ static void write_work(struct io_job *job)
 static void sync_work(struct io_job *job)
 {
     struct incoming *self = LIST_ENTRY(job, struct incoming, job);
+    self->error = file_make(self); /* if no byte has come */
+    if (self->error.code)
+        return;
     uint64_t from_ns = clock_mono_ns();
     self->error = io_sync(self->build.fs, self->file.file);
     metric_observe_ns(&sync_seconds, clock_mono_ns() - from_ns);
@@ -308,14 +339,7 @@ void *snapshot_receiver_begin(struct snapshot_receiver *self, const struct raft_
     buf_init(&in->writing, 0);
     int n = asprintf(&in->path, "%s/" FILE_NAME, self->parent);
     CHECK(n > 0);
-    err e = io_open(in->build.fs, IO_CWD, in->path, IO_READ | IO_WRITE | IO_CREATE | IO_TRUNCATE,
-                    0600, &in->file.file);
-    if (e.code) {
-        LOGW("a snapshot cannot be received", LOG_STR("path", in->path), LOG_ERR(e));
-        in->file.file = -1;
-        incoming_free(in);
-        return NULL;
-    }
+    in->file.file = -1;
     self->current = in;
     return in;
 }
@@ -360,7 +384,10 @@ struct snapshot_receiver *snapshot_receiver_new(const struct snapshot_receiver_c
 
 void snapshot_receiver_give_up(struct snapshot_receiver *self)
 {
-    if (self && self->current)
+    if (!self)
+        return;
+    self->closes = true;
+    if (self->current)
         atomic_store(&self->current->given_up, true);
 }
 
@@ -368,6 +395,7 @@ void snapshot_receiver_free(struct snapshot_receiver *self)
 {
     if (!self)
         return;
+    self->closes = true;
     if (self->current)
         leave(self->current);
     free(self->parent);

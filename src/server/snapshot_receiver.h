@@ -8,7 +8,8 @@
  * the snapshot. An aborted or refused transfer leaves no files, and the next start removes those
  * that a crash leaves.
  *
- * Thread: the core's loop.  Owns: the file and the staged store, until raft has taken it. */
+ * Thread: the core's loop, which leaves the disk to workers until the member stops.
+ * Owns: the file and the staged store, until raft has taken it. */
 #pragma once
 
 #include "datadir/staged_store.h"

@@ -1,7 +1,7 @@
 """A member that lacks what no log has any more is given the state: under load, over kills of the one
 that receives and of the one that sends, and all members come to the same.
 
-    transfer_test.py ETCD BENCH [--quick]
+    transfer_test.py ETCD BENCH FAULT_LIBRARY [--quick]
 """
 import os
 import signal
@@ -10,11 +10,12 @@ import threading
 
 from harness.client import Client, leader_of, wait_leader, wait_same
 from harness.cluster import STEADY_LEADER, Cluster, http_get
+from harness.faults import IS_SLOW, SYNC, Fault
 from harness.programs import bench
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
 
-ETCD, BENCH = sys.argv[1:3]
+ETCD, BENCH, FAULT_LIBRARY = sys.argv[1:4]
 QUICK = "--quick" in sys.argv
 FLAGS = ["--snapshot-count=200", "--snapshot-catchup-entries=100"] + STEADY_LEADER
 APPLIED = '"applied snapshot"'
@@ -154,6 +155,34 @@ def killed_sending(cluster):
     assert_came_by_snapshot(member, before)
 
 
+def the_receivers_disk_hangs(cluster):
+    """The member answers and votes while the file is made, and while it is removed."""
+    member = cluster.members[0]
+    member.kill()
+    others = left_behind(cluster, member)
+    fault = Fault(member, FAULT_LIBRARY, "received.tmp")
+    fault.strike("openat64", IS_SLOW, int(1000 * TRANSFER_S))
+    member.start()
+    wait_for(lambda: fault.get("blow_struck"), "it makes the file")
+    assert http_get("http://%s/livez" % member.client, PATIENCE_S)[0] == 200
+    member.kill()
+
+    fault.strike("pwritev64", IS_SLOW, 50, count=1 << 20)
+    fault.set(stall=SYNC)
+    member.start()
+    wait_for(lambda: received_bytes(member) > 2 * MEGABYTE, "a snapshot arrives", TRANSFER_S)
+    leader = wait_leader(others)
+    leader.kill()
+    fault.set(blow=0)
+    wait_for(lambda: fault.get("stalled"), "it removes the file")
+    assert http_get("http://%s/livez" % member.client, PATIENCE_S)[0] == 200
+    wait_leader(others)
+    fault.clear()
+    leader.start()
+    member.wait_healthy(TRANSFER_S)
+    wait_same(cluster.members)
+
+
 def stopped_meanwhile(cluster):
     """SIGTERM while a snapshot arrives ends the member as always."""
     member = cluster.members[1]
@@ -173,7 +202,7 @@ def main():
     with Cluster(ETCD, 3, flags=FLAGS) as cluster:
         tests = [under_load, killed_receiving]
         if not QUICK:
-            tests = [a_log_is_let_go_of] + tests + [killed_sending, stopped_meanwhile]
+            tests = [a_log_is_let_go_of] + tests + [killed_sending, stopped_meanwhile, the_receivers_disk_hangs]
         run_cases(tests, cluster)
 
 
