@@ -24,12 +24,14 @@ bool quota_admits(struct request *request, int64_t cost)
 {
     struct front *front = request->front;
     const struct replica_view *view = front_view(front);
+    /* A member that declines writes knows only old sizes and alarms, so the core answers. */
+    bool is_judged = cost > 0 && !view->declines;
     /* Apply would refuse it too, but its entry would use up the log's last room. */
-    if (view->disk_full && cost > 0 && is_raised(view, view->member_id)) {
+    if (is_judged && view->disk_full && is_raised(view, view->member_id)) {
         request_fail(request, ERR_NO_SPACE);
         return false;
     }
-    if (cost == 0 || front->config.quota_bytes <= 0 ||
+    if (!is_judged || front->config.quota_bytes <= 0 ||
         view->size_in_use_bytes + view->uncounted_bytes + cost < front->config.quota_bytes ||
         (front->config.waits_for_room && !is_raised(view, 0))) {
         request->needs_room = cost > 0;

@@ -11,6 +11,7 @@
  *     votes, pre-votes and     commit        the sender's commit index (commit_in_votes),
  *       their answers          reject_hint   and the term of that entry
  *     MsgHeartbeat             index         the newest entry that every member holds
+ *     MsgHeartbeat             reject        the receiver gets no entries, because its disk is full
  *     MsgHeartbeatResp         reject        the sender's disk is full
  *     MsgHeartbeatResp         index         1: the sender should not be handed the leadership
  *     MsgHeartbeatResp         log_term      microseconds in which the sender reaches a quorum
@@ -58,6 +59,16 @@ static inline uint64_t raft_heartbeat_held_by_all(const struct raft_message *m)
 static inline void raft_heartbeat_set_held_by_all(struct raft_message *m, uint64_t index)
 {
     m->index = index;
+}
+
+static inline bool raft_heartbeat_left_out(const struct raft_message *m)
+{
+    return m->reject;
+}
+
+static inline void raft_heartbeat_set_left_out(struct raft_message *m, bool left_out)
+{
+    m->reject = left_out;
 }
 
 static inline uint64_t raft_read_sender_term(const struct raft_message *m)

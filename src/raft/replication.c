@@ -93,13 +93,18 @@ static bool send_renewal(struct raft *self, struct raft_progress *peer)
     return peer->renews;
 }
 
+static bool is_left_out(const struct raft *self, const struct raft_progress *peer)
+{
+    return peer->no_room && raft_quorum_has_room(self, false);
+}
+
 /* Sends the entries from peer->next on, with index and term of the one before for the consistency
  * check (paper 5.3). If the log has released them, a snapshot goes instead (paper 7). Returns false
  * if nothing was sent. */
 bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool even_empty)
 {
     CHECK(self->role == RAFT_LEADER);
-    if (raft_progress_paused(peer) || (peer->no_room && raft_quorum_has_room(self, false)))
+    if (raft_progress_paused(peer) || is_left_out(self, peer))
         return false;
     if (peer->renews)
         return send_renewal(self, peer);
@@ -208,10 +213,10 @@ void raft_broadcast_heartbeat(struct raft *self, bool to_learners)
         uint64_t commit = peer->match < self->log.committed && !BUG(commit_beyond_match)
                               ? peer->match
                               : self->log.committed;
-        raft_send(self, (struct raft_message){.type = RAFT_MSG_HEARTBEAT,
-                                              .to = peer->id,
-                                              .commit = commit,
-                                              .context = context});
+        struct raft_message heartbeat = {
+            .type = RAFT_MSG_HEARTBEAT, .to = peer->id, .commit = commit, .context = context};
+        raft_heartbeat_set_left_out(&heartbeat, is_left_out(self, peer));
+        raft_send(self, heartbeat);
         if (peer->sent_commit < commit)
             peer->sent_commit = commit;
     }

@@ -1,4 +1,5 @@
 #include "base/bug.h"
+#include "raft/borrowed.h"
 #include "replica/replica_internal.h"
 
 #define DISK_ALARM_MASK (UINT64_MAX << 32)
@@ -68,11 +69,18 @@ static bool hangs(const struct replica *self)
            disk_store_hangs(self);
 }
 
-/* The leader sends no entries to a full member, unless it has raised the alarm. */
+void disk_health_heard(struct replica *self, const struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_HEARTBEAT && message->term == raft_term(self->raft))
+        self->disk.told_left_out = raft_heartbeat_left_out(message);
+}
+
+/* The leader sends no entries to a full member, unless it has raised the alarm. Nor does it send
+ * the entry that lowers the alarm, so only its heartbeats tell of that. */
 static bool is_left_out(const struct replica *self)
 {
     if (disk_is_full(self))
-        return !disk_alarm_is_raised(self, self->member_id);
+        return !disk_alarm_is_raised(self, self->member_id) || self->disk.told_left_out;
     return self->settings.decline_without_leader && hangs(self) && !BUG(hung_member_serves);
 }
 

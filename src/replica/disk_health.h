@@ -23,6 +23,7 @@ struct disk_health {
     uint64_t may_write_ms; /* when it last had room or led */
     bool catches_up;       /* it stood back, and has not caught up since */
     bool stood_back;       /* for its disk, in the last pass */
+    bool told_left_out;    /* the last heartbeat said that it gets no entries */
     bool store_stalled;
     bool stalled;    /* a write to the log has taken longer than the election timeout */
     bool unreadable; /* the store could not be read for a follower's snapshot */
@@ -30,6 +31,8 @@ struct disk_health {
 
 void disk_health_tick(struct replica *self);
 void disk_health_run(struct replica *self);
+/* Raft has accepted the message. */
+void disk_health_heard(struct replica *self, const struct raft_message *message);
 /* Log or store find no room for another file. */
 bool disk_is_full(const struct replica *self);
 /* True if writes wait for a stalled store. While the tail has room the stall hurts nobody, and on a

@@ -213,8 +213,9 @@ static bool has_joint_change(const struct raft_message *message)
 bool replica_step(struct replica *self, const struct raft_message *message, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    /* The log has too much to write. The leader will send these entries again. */
-    if (message->type == RAFT_MSG_APP && message->entry_count && appends_are_many(self))
+    /* The log has too much to write. The leader will send these entries again. Even the answer to
+     * an empty append would wait for the log, and one comes for each round of reads. */
+    if (message->type == RAFT_MSG_APP && appends_are_many(self))
         return true;
     if (snapshots_ignore(self, message))
         return true;
@@ -230,6 +231,7 @@ bool replica_step(struct replica *self, const struct raft_message *message, uint
         appends_heard(self, message);
         forwarded_heard(self, message);
         decline_heard(self, message);
+        disk_health_heard(self, message);
         campaign_heard(self, message);
         links_heard(self, message);
     }

@@ -141,6 +141,22 @@ def fill(cluster, args, sick, leads):
         recover(cluster, sick)
 
 
+def restart_beside_a_full_disk(cluster, args, sick, victim):
+    """The leader raises NOSPACE meanwhile, and the full member does not get the entry that lowers it."""
+    other = next(m for m in cluster.members if m not in (sick, victim))
+    sick.fault.set(fail_with=errno.ENOSPC, fail=ALLOCATE)
+    write_until(other, lambda: "the disk is full" in readiness(sick), "it is not ready")
+    victim.stop()
+    if len(cluster.members) == 3:
+        wait_for(lambda: "NOSPACE" in http_get("http://%s/health" % sick.client)[1], "it knows of the alarm")
+    victim.start().wait_healthy()
+    wait_for(lambda: not error_of(Client(other).put, b"key"), "the alarm is lowered")
+    wait_for(lambda: error_of(Client(sick).put, b"key", timeout=1) == DECLINED, "it declines writes")
+    with Caller(cluster.members, args.rate):
+        wait_writes(other)
+        recover(cluster, sick)
+
+
 def kill(cluster, args, victim):
     """A call that is at the victim may fail, so the client knows only the others."""
     other = arrange(cluster, victim, leads=True)
@@ -193,7 +209,8 @@ def main():
         parts |= {"hung-log-" + role: (hang, log, leads, "the disk of the write-ahead log stalls"),
                   "hung-store-" + role: (hang, store, leads, "the disk of the store stalls"),
                   "full-log-" + role: (fill, log, leads), "full-store-" + role: (fill, store, leads)}
-    parts |= {"killed-leader": (kill, third), "restarts": (roll,)}
+    parts |= {"restart-beside-full": (restart_beside_a_full_disk, store, third), "killed-leader": (kill, third),
+              "restarts": (roll,)}
     with cluster, cluster.logs_on_failure():
         turn_on_users(cluster, args)
         for name in parts if args.parts == "all" else args.parts.split(","):

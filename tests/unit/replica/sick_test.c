@@ -151,6 +151,52 @@ static void no_write_is_lost_in_the_moment_when_a_disk_fills(void **ctx)
     }
 }
 
+static void a_full_member_declines_again_when_the_others_no_longer_need_it(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 9, 0), *full = after(leader, 1), *away = after(leader, 2);
+    full->disk_full = true;
+    assert_int_equal(outcome(&w, node_put(leader, "a", "1")), 0);
+    world_kill(&w, away->at);
+    world_run(&w, PATIENCE_MS);
+    assert_int_equal(view_of(full)->alarms->count, 1);
+    assert_int_equal(outcome(&w, node_read(full)), 0);
+    world_boot(&w, away->at);
+    world_run(&w, PATIENCE_MS);
+    assert_int_equal(outcome(&w, node_put(leader, "a", "2")), 0);
+    assert_int_equal(outcome(&w, node_read(full)), ERR_DECLINED_);
+    assert_int_equal(outcome(&w, node_put(full, "a", "3")), ERR_DECLINED_);
+    full->disk_full = false;
+    world_run(&w, PATIENCE_MS);
+    assert_int_equal(outcome(&w, node_put(full, "a", "4")), 0);
+    world_end(&w);
+}
+
+/* The leader answers each answer to a heartbeat with an empty append, if the member is behind. */
+static void reads_at_the_leader_pile_up_nothing_before_a_hung_log(void **ctx)
+{
+    struct world w;
+    struct node *first = begin(&w, 30, 0), *sick = after(first, 1), *leader = after(first, 2);
+    sick->hold_log = true;
+    for (unsigned i = 0; i < 600; i++) /* more than may be in flight */
+        assert_int_equal(outcome(&w, node_put(first, "a", "1")), 0);
+    replica_resign(first->replica, w.now_ms);
+    world_run(&w, 2 * ELECTION_MS);
+    unsigned waiting[2];
+    for (unsigned half = 0; half < 2; half++) {
+        struct replica_status status;
+        for (unsigned i = 0; i < 2100; i++)
+            assert_int_equal(outcome(&w, node_read(leader)), 0);
+        replica_status_get(sick->replica, &status);
+        waiting[half] = status.appends_in_flight;
+    }
+    assert_int_equal(waiting[1], waiting[0]);
+    sick->hold_log = false;
+    world_run(&w, PATIENCE_MS);
+    assert_int_equal(outcome(&w, node_put(sick, "a", "2")), 0);
+    world_end(&w);
+}
+
 static void a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir(void **ctx)
 {
     for (unsigned place = 1; place < 3; place++) {
@@ -218,6 +264,8 @@ int main(void)
         cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),
         cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
+        cmocka_unit_test(a_full_member_declines_again_when_the_others_no_longer_need_it),
+        cmocka_unit_test(reads_at_the_leader_pile_up_nothing_before_a_hung_log),
         cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
         cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
         cmocka_unit_test(the_window_lets_no_write_time_out_on_long_links),
