@@ -12,8 +12,9 @@ from measure import Bench, Cluster, Figures, Group, Load, Member, Report, Row, l
 from harness import rot
 from harness.client import try_post
 from harness.cluster import is_go_program
-from harness.replacing import ALL, forget_last_repair, is_ready, lose_disk
+from harness.replacing import ALL, forget_last_repair, lose_disk, wait_ready
 
+REPAIR_S_MAX = 500
 VALUE_BYTES = 100_000
 QUOTA_BYTES = 64 << 20
 SCRUB_DELAY_S = 4  # after a start: an eighth of the interval
@@ -98,13 +99,6 @@ def over_repairs(name: str, cluster: Cluster, bench: Bench, quick: bool, harm: C
     return over_turns(name, quick, turn)
 
 
-def wait_ready(member: Member) -> None:
-    end = time.monotonic() + 500
-    while not is_ready(member):
-        assert member.alive() and time.monotonic() < end, "it does not recover: " + member.log_tail()
-        time.sleep(0.1)
-
-
 def group_flipped(binary: str, bench: Bench, quick: bool) -> Figures:
     def flip(member: Member) -> None:
         forget_last_repair(member)
@@ -114,8 +108,8 @@ def group_flipped(binary: str, bench: Bench, quick: bool) -> Figures:
     def repair(member: Member) -> None:
         since = member.log_size()
         try_post(member, "maintenance/hashkv")  # reads the value, as the scrub would one day
-        member.wait_for_log("replaced the damaged store", since=since, timeout_s=500)
-        wait_ready(member)
+        member.wait_for_log("replaced the damaged store", since=since, timeout_s=REPAIR_S_MAX)
+        wait_ready(member, REPAIR_S_MAX)
 
     if is_go_program(binary):
         return {}
@@ -131,7 +125,8 @@ def group_emptied(binary: str, bench: Bench, quick: bool) -> Figures:
     if is_go_program(binary):
         return {}
     with Cluster(binary, 3, [*BIG_QUOTA, ALL]) as cluster:
-        return over_repairs("emptied", cluster, bench, quick, empty, lambda member: wait_ready(member.start()))
+        return over_repairs("emptied", cluster, bench, quick, empty,
+                            lambda member: wait_ready(member.start(), REPAIR_S_MAX))
 
 
 def group_quota(binary: str, bench: Bench, quick: bool) -> Figures:

@@ -34,6 +34,12 @@ port_locks = []  # held while this process lives
 started = []  # every member that has run, also those that have left their cluster
 
 
+def has_ipv6():
+    with contextlib.suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
+        return True
+    return False
+
+
 def free_ports(count):
     """Ports that nobody listens on, this process's until it ends.
 

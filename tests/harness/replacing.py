@@ -40,11 +40,11 @@ def is_ready(member):
     return http_get("http://%s/readyz" % member.client, 5)[0] == 200
 
 
-def wait_ready(member):
+def wait_ready(member, timeout_s=2 * PATIENCE_S):
     def check():
         assert member.alive(), "%s has ended:\n%s" % (member.name, member.log_tail())
         return is_ready(member)
-    wait_for(check, lambda: "%s is ready; %s" % (member.name, member.cluster.log_tails()), 2 * PATIENCE_S)
+    wait_for(check, lambda: "%s is ready; %s" % (member.name, member.cluster.log_tails()), timeout_s)
 
 
 def wait_replaced(member, old_id):

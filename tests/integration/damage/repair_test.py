@@ -7,14 +7,13 @@ import contextlib
 import glob
 import itertools
 import os
-import socket
 import sys
 from pathlib import Path
 
 from harness import foreign, rot
 from harness.certificates import make_certificates
 from harness.client import Client, attempt, b64, rpc, try_post, wait_leader, wait_same
-from harness.cluster import Cluster
+from harness.cluster import Cluster, has_ipv6
 from harness.disks import Disk
 from harness.history import History
 from harness.membership import add_learner, enable_users, wait_voter
@@ -350,9 +349,7 @@ def with_tls_and_users():
 
 
 def a_read_replica_with_ipv6_while_the_quota_is_full():
-    try:
-        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
-    except OSError:
+    if not has_ipv6():
         return skip_part("no IPv6")
     cluster = Cluster(ETCD, 1, SCRUB)
     voter, = cluster.members

@@ -14,7 +14,7 @@ from pathlib import Path
 from harness import foreign, membership, rot
 from harness.certificates import make_certificates
 from harness.client import Client, rpc, wait_leader, wait_same
-from harness.cluster import Cluster
+from harness.cluster import Cluster, has_ipv6
 from harness.load import Load
 from harness.programs import run
 from harness.replacing import (ALL, BEGINS, ENDS, WAITS, forget_last_repair, id_at, is_ready, listed, lose_disk,
@@ -296,9 +296,7 @@ def a_replica_stays_a_replica():
 
 def with_ipv6_and_automatic_tls():
     """The emptied member loses its certificate too."""
-    try:
-        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
-    except OSError:
+    if not has_ipv6():
         return skip_part("no IPv6")
     cluster = Cluster(ETCD, 3, [ALL, "--peer-auto-tls"])
     for member in cluster.members:

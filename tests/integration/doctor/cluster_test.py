@@ -16,7 +16,7 @@ import threading
 import urllib.request
 
 from harness.certificates import make_certificates
-from harness.cluster import Cluster, debian_etcd, free_ports, http_get
+from harness.cluster import Cluster, debian_etcd, free_ports, has_ipv6, http_get
 from harness.findings import Report
 from harness.membership import Seeded, add, enable_users, new_member, remove, wait_voter
 from harness.programs import clean_environment, etcdctl, run
@@ -164,9 +164,7 @@ def with_tls_and_users():
 
 
 def with_ipv6_and_automatic_tls():
-    try:
-        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
-    except OSError:
+    if not has_ipv6():
         skip_part("no IPv6")
         return
     cluster = new_cluster(flags=["--peer-auto-tls"])

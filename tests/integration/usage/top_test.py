@@ -9,14 +9,13 @@ import json
 import queue
 import re
 import signal
-import socket
 import sys
 import time
 
 from harness import foreign
 from harness.certificates import make_certificates
 from harness.client import Client, b64, error_of, post, rpc, try_post
-from harness.cluster import Cluster, free_ports, http_get
+from harness.cluster import Cluster, free_ports, has_ipv6, http_get
 from harness.programs import etcdctl
 from harness.proxies import Proxy
 from harness.terminal import OnTerminal
@@ -167,9 +166,9 @@ def names_certificates_and_addresses():
     cluster = Cluster(ETCD, tls=folder, flags=["--client-cert-auth"])
     member = cluster.members[0]
     others = {"unix://%s/socket:0" % cluster.dir: "unix"}
-    with contextlib.suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
+    if has_ipv6():
         others["http://[::1]:%d" % free_ports(1)[0]] = "::1"
-    if len(others) == 1:
+    else:
         skip_part("clients over IPv6")
     member.flags = ["--listen-client-urls", ",".join(["http://" + member.client, "https://" + member.secure_client,
                                                       *others])]
