@@ -54,11 +54,16 @@ def follower_of(members):
     return next(member for member in members if member is not leader)
 
 
-def flip_value(member, revision):
+def wait_in_file(member, revision):
+    """The path and the offset of the value."""
     def written():
         with contextlib.suppress(AssertionError, FileNotFoundError):
             return rot.value_at(member, revision)
-    path, offset = wait_for(written, "the value is in a file")
+    return wait_for(written, "the value is in a file")
+
+
+def flip_value(member, revision):
+    path, offset = wait_in_file(member, revision)
     rot.flip(path, offset)
     return path
 
@@ -150,7 +155,9 @@ def cut(path):
 def make_every_kind_of_file(members):
     """A segment that is mostly alive gets a file of dead bits when a later one is cleaned."""
     for key in b"gone", b"gone", b"a", b"b", b"c":
-        put(members[0], key, bytes(100 if key == b"gone" else 1200000))
+        revision = put(members[0], key, bytes(100 if key == b"gone" else 1200000))
+    for member in members:
+        wait_in_file(member, revision)  # else one write with the fillers would put them in a later segment
     for _ in range(18):
         revision = put(members[0], b"~filler", bytes(1000000))
     wait_for(lambda: all(rot.store_files(member, "*.checkpoint") for member in members), "checkpoints")
