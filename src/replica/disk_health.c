@@ -59,7 +59,7 @@ static bool is_overdue(const struct replica *self, uint64_t since_ms, unsigned e
 
 bool disk_store_hangs(const struct replica *self)
 {
-    return self->disk.store_stalled && tail_is_half_full(self->tail);
+    return self->disk.store_stalled && (tail_is_half_full(self->tail) || relief_holds_writes(self));
 }
 
 static bool hangs(const struct replica *self)
@@ -84,9 +84,17 @@ static bool is_left_out(const struct replica *self)
     return self->settings.decline_without_leader && hangs(self) && !BUG(hung_member_serves);
 }
 
+/* A damaged member gets no entries while its new store travels, which can take minutes. */
+static bool awaits_store(const struct replica *self)
+{
+    return self->settings.decline_without_leader && self->renewal.files == FILES_WANT_STORE &&
+           barriers_is_behind(self);
+}
+
 bool disk_stands_back(const struct replica *self)
 {
-    return follows(self) && (is_left_out(self) || self->disk.stood_back || self->disk.catches_up);
+    return follows(self) && (is_left_out(self) || self->disk.stood_back || self->disk.catches_up ||
+                             awaits_store(self));
 }
 
 bool disk_declines_read(const struct replica *self, uint64_t index)

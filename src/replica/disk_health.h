@@ -6,7 +6,9 @@
  *                                   3                   stands back
  *     the store does not answer     3                   is not chosen as an heir
  *       and the tail is half full   3                   hands over, stands back
+ *       or writes wait at the quota
  *     the disk is full              0                   hands over, stands back
+ *     a new store is on its way     0                   stands back
  *
  * To stand back is to decline writes and reads until the disk works and the member has caught up.
  * A leader never does, because if it could not hand over there may be no better member.

@@ -173,7 +173,7 @@ static void wait_for_room(struct replica *self)
         relief->raise_ms = 0;
         return;
     }
-    if (!relief->raise_ms)
+    if (!relief->raise_ms || decline_is_due(self)) /* its sweeps are behind, too */
         relief->raise_ms = self->now_ms + RAISE_AFTER_MS;
     if (self->now_ms < relief->raise_ms || list_empty(&self->proposals.roomless))
         return;

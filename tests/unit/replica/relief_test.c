@@ -8,6 +8,7 @@
 static struct node *begin(struct world *w, unsigned count, uint64_t keep_ms)
 {
     world_begin(w, count, 41);
+    w->declines = true;
     w->compaction = (struct replica_compaction){.quota_percent = 80,
                                                 .quota_bytes = QUOTA_BYTES,
                                                 .keep_ms = keep_ms,
@@ -170,6 +171,29 @@ static void at_the_quota_writes_wait_for_room_before_the_alarm(void **ctx)
     world_end(&w);
 }
 
+/* Its sweeps wait for its disk, so it alone reaches the quota. */
+static void a_hung_store_raises_no_alarm_for_the_others(void **ctx)
+{
+    for (unsigned place = 0; place < 2; place++) {
+        struct world w;
+        struct node *leader = begin(&w, 3, SECOND_MS), *sick = &w.nodes[(leader->at + place) % 3];
+        sick->hold_store = true;
+        (void)put_and_wait(&w, sick, 100);
+        set_in_use(sick, 100);
+        const struct answer *answer = world_await(&w, node_put(sick, "k", "v"), 5 * SECOND_MS);
+        assert_int_equal(answer->result.error.code, ERR_DECLINED_);
+        world_run(&w, 5 * SECOND_MS);
+        sick->hold_store = false;
+        world_run(&w, SECOND_MS);
+        uint64_t token = node_put(sick, "k", "v");
+        world_run(&w, SECOND_MS);
+        set_in_use(sick, 50);
+        assert_true(err_ok(world_await(&w, token, 900)->result.error));
+        assert_int_equal(view_of(sick)->alarms->count, 0);
+        world_end(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +203,7 @@ int main(void)
         cmocka_unit_test(a_member_lifts_only_its_own_alarm_and_only_after_a_while),
         cmocka_unit_test(the_leader_lifts_the_alarm_of_a_removed_member),
         cmocka_unit_test(at_the_quota_writes_wait_for_room_before_the_alarm),
+        cmocka_unit_test(a_hung_store_raises_no_alarm_for_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,6 +172,24 @@ static void a_full_member_declines_again_when_the_others_no_longer_need_it(void 
     world_end(&w);
 }
 
+static void a_damaged_member_declines_only_while_its_new_store_travels(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 31, 0), *damaged = after(leader, 1);
+    replica_set_files(damaged->replica, FILES_WANT_STORE);
+    assert_int_equal(outcome(&w, node_put(damaged, "a", "1")), 0);
+    replica_set_staging(damaged->replica, true); /* it takes no entries */
+    assert_int_equal(outcome(&w, node_put(leader, "a", "2")), 0);
+    replica_fell_behind(damaged->replica);
+    world_run(&w, ELECTION_MS);
+    assert_int_equal(outcome(&w, node_put(damaged, "a", "3")), ERR_DECLINED_);
+    assert_int_equal(outcome(&w, node_read(damaged)), ERR_DECLINED_);
+    replica_set_staging(damaged->replica, false); /* the transfer has failed */
+    world_run(&w, ELECTION_MS);
+    assert_int_equal(outcome(&w, node_put(damaged, "a", "4")), 0);
+    world_end(&w);
+}
+
 /* The leader answers each answer to a heartbeat with an empty append, if the member is behind. */
 static void reads_at_the_leader_pile_up_nothing_before_a_hung_log(void **ctx)
 {
@@ -265,6 +283,7 @@ int main(void)
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),
         cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
         cmocka_unit_test(a_full_member_declines_again_when_the_others_no_longer_need_it),
+        cmocka_unit_test(a_damaged_member_declines_only_while_its_new_store_travels),
         cmocka_unit_test(reads_at_the_leader_pile_up_nothing_before_a_hung_log),
         cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
         cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
