@@ -10,13 +10,7 @@ if [ $# -gt 1 ]; then
     exit
 fi
 
-# Some bugs need rare faults to meet. Their search begins near a seed that shows them, or
-# keeps to one kind of run.
-case $1 in
-log_tail_left) from=9000000 ;;
-votes_without_commit) from=2200 ;;
-*) from=1 ;;
-esac
+# Some bugs need rare faults to meet. Their search keeps to the kind of run in which they do.
 case $1 in
 restored_* | origins_*) kind=--restores ;;
 link_handover_*) kind="--profile links" ;;
@@ -28,11 +22,18 @@ learner_confirms_reads | slow_learner_asks | replica_promoted | unreported_promo
 forces_again) kind="--profile forced" ;;
 held_without_end | named_term_ignored | repeated_without_promise) kind="--profile handover" ;;
 checkpoint_in_a_cleaning) kind="--profile clean" ;;
-checkpoint_ahead_of_removals) kind="--profile leases" ;;
+checkpoint_ahead_of_removals | *_alarms) kind="--profile leases" ;;
+log_tail_left | log_mark_unsynced) kind="--profile power" ;;
+misdirected_record_accepted) kind="--profile even" ;;
+votes_without_commit) kind="--profile leave --without reorder,duplicate,auth" ;;
+leads_before_durable | commit_old_term | stale_completion | lease_kept_unapplied)
+    kind="--profile lag" ;;
+two_changes_at_once | new_leader_changes | learner_unready | member_never_called)
+    kind="--profile lag" ;;
 *) kind= ;;
 esac
 began=$(date +%s)
-said=$("$sim" --quiet $kind --bug "$1" --from $from --seconds 600 2>&1)
+said=$("$sim" --quiet $kind --bug "$1" --seconds 600 2>&1)
 if [ $? != 1 ]; then
     echo "$1: NOT FOUND"
     exit 1

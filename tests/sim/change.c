@@ -465,7 +465,8 @@ static void begin(struct changes *self, struct project *project)
         return;
     }
     if (sim->plan.profile == PROFILE_leave) {
-        begin_leave(self, project, voters);
+        if (project == &self->projects[0]) /* the other one is kept free for the lost disk */
+            begin_leave(self, project, voters);
         return;
     }
     if (sim->forced && voters < sim->plan.members) {

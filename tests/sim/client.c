@@ -466,6 +466,12 @@ void clients_last(struct clients *self)
     }
 }
 
+void clients_arm(struct clients *self, struct node *member)
+{
+    self->sim->counts->alarm_raised++;
+    ask_write(self, op_new(self, OP_ARM, SIM_CLIENTS_MAX, member), member);
+}
+
 void clients_disarm(struct clients *self)
 {
     for (unsigned i = 0; i < self->sim->slots && model_alarm(self->sim->model); i++) {

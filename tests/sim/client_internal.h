@@ -22,6 +22,7 @@ enum op_kind {
     OP_KEEP,
     OP_LIST,
     OP_AUTH,
+    OP_ARM,
     OP_DISARM,
     OP_MOVE,
     OP_CHANGE

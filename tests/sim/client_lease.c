@@ -15,7 +15,7 @@ int64_t lease_any(struct clients *self)
     size_t count = model_lease_count(self->sim->model);
     if (!count)
         return 0;
-    size_t newest = count < 8 ? count : 8;
+    size_t newest = count < self->sim->plan.leases_asked ? count : self->sim->plan.leases_asked;
     return model_lease_at(self->sim->model, count - 1 - sim_below(self->sim, newest))->id;
 }
 

@@ -8,7 +8,8 @@
  *  4. no frame of the store runs ahead of the write-ahead log;
  *  5. that a change of members which it has applied is committed is durable once its log rests;
  *  6. the core comes to rest, and so does cleaning;
- *  7. it connects to whom it shows as members. */
+ *  7. it connects to whom it shows as members;
+ *  8. what a start has cut off the log is gone. */
 #include "sim.h"
 
 #include "base/check.h"
@@ -175,11 +176,29 @@ static void boot_refused(struct node *self, struct life *life, err e, const char
 
 static void ended(struct node *self, enum leave how);
 
+/* Or a segment could be closed with those bytes in it, and the log would then count as corrupt. A
+ * copy of the disk shows what the next start would find. */
+static void check_cut_is_gone(struct node *self, const struct life *life)
+{
+    struct disk *copy = disk_copy_after(self->disk, &(struct disk_hooks){0}, 1, false);
+    const struct wal_log_config config = {.fs = disk_fs(copy), .dir = life->boot.log_dir};
+    struct wal_log *log;
+    struct wal_log_recovery found;
+    struct wal_fault fault;
+    err e = wal_log_open(&config, &log, &found, &fault);
+    if (!err_ok(e) || found.cut.what)
+        sim_fail(self->sim, "m%u has started, and left torn bytes in its log", self->at);
+    wal_log_free(log);
+    disk_free(copy);
+}
+
 static void check_recovered(struct node *self, const struct life *life)
 {
     const struct wal_log_recovery *log = &life->boot.log_recovery;
     if (self->suspect)
         return;
+    if (log->cut.what)
+        check_cut_is_gone(self, life);
     if (log->last_index < self->applied_max)
         sim_fail(self->sim, "m%u had applied up to %llu, its log ends at %llu", self->at,
                  (unsigned long long)self->applied_max, (unsigned long long)log->last_index);
@@ -412,12 +431,20 @@ static uint64_t disk_time(struct node *self, uint64_t usual_us)
     return us + (longer_us < left_us ? longer_us : left_us);
 }
 
+static uint64_t log_time(struct node *self)
+{
+    struct sim *sim = self->sim;
+    uint64_t lag_us = sim->plan.log_lag_us, us = disk_time(self, 400);
+    bool lags = lag_us && sim->now_us + lag_us < sim->plan.chaos_us && sim_chance(sim, 500);
+    return lags ? us + sim_below(sim, lag_us) : us;
+}
+
 static void log_begin(struct node *self)
 {
     if (self->log_flies || !wal_log_begin(self->life->boot.log))
         return;
     self->log_flies = true;
-    sim_at(self->sim, self->sim->now_us + disk_time(self, 400), EVENT_LOG_DONE, self->at,
+    sim_at(self->sim, self->sim->now_us + log_time(self), EVENT_LOG_DONE, self->at,
            self->life_number, NULL);
 }
 

@@ -3,7 +3,7 @@ sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbr
   input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
   'member_boot.c', 'member_join.c', 'member_ask.c', 'member_look.c', 'forced.c', 'losses.c', 'upkeep.c', 'change.c',
-  'learners.c', 'roster.c', 'quorum.c',
+  'learners.c', 'lag.c', 'roster.c', 'quorum.c',
   'network.c', 'failover.c', 'tls_links.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
   'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep, doubles_dep])
@@ -23,6 +23,8 @@ foreach t : [
   ['links', ['ordinary'], 300, ['--quiet', '--profile', 'links', '--from', '1', '--seeds', is_plain ? '20' : '2']],
   ['learners', ['ordinary'], 300, ['--quiet', '--profile', 'learners', '--from', '1', '--seeds', is_plain ? '20' : '3']],
   ['learners-fresh', ['long-seeds'], 600, ['--profile', 'learners', '--fresh', '--seconds', '120']],
+  ['lag', ['ordinary'], 300, ['--quiet', '--profile', 'lag', '--from', '1', '--seeds', is_plain ? '9' : '3']],
+  ['lag-fresh', ['long-seeds'], 600, ['--profile', 'lag', '--fresh', '--seconds', '60']],
   ['restores', ['ordinary'], 300, ['--quiet', '--restores', '--from', '1', '--seeds', is_plain ? '20' : '4']],
   ['restores-fresh', ['long-seeds'], 600, ['--restores', '--fresh', '--seconds', '120']],
   ['trace', ['ordinary'], 120, ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash']],
@@ -31,7 +33,7 @@ foreach t : [
   ['crash-all', ['long-crashes', 'plain'], 3600, ['--crash-points']],
   ['kept-sanitized', ['long-seeds'], 600, ['--quiet', '--file', files('seeds.txt')]],
   # Small appends overtake each other while new members catch up. It is too slow for seeds.txt.
-  ['overtaken', ['long-seeds', 'plain'], 600, ['--quiet', '--from', '420003139', '--seeds', '1', '--without', 'segments']],
+  ['overtaken', ['long-seeds', 'plain'], 600, ['--quiet', '--from', '420003139', '--seeds', '1', '--without', 'segments,alarms']],
   ['fresh', ['long-seeds'], 1200, ['--fresh', '--seconds', '600']],
   ['of-commit', ['long-seeds', 'plain'], 1200, ['--of-commit', '--seconds', '600']],
 ]

@@ -6,6 +6,8 @@
 #include "member_internal.h"
 #include "roster.h"
 
+#define WITHHOLD_US (300 * MS)
+
 static uint64_t hit_below(struct sim *sim, uint64_t bound)
 {
     return prng_below(&sim->hit_prng, bound);
@@ -319,6 +321,10 @@ static void hit(struct sim *sim, enum sim_hit kind)
             sim_say(sim, "m%u's disk forgets", member->at);
         }
         break;
+    case HIT_alarm:
+        if (member->state == MEMBER_UP && !model_alarm(sim->model))
+            clients_arm(sim->clients, member);
+        break;
     case HIT_chase:
     case HIT_last:
     case HIT_strike:
@@ -417,22 +423,50 @@ static struct node *removed_at(struct sim *sim, uint64_t index)
     return NULL;
 }
 
+/* For a moment after a change of members, some do not hear that it is committed, and the others get
+ * no entry behind it. */
+bool nemesis_withholds(struct sim *sim, const struct node *to, const struct raft_message *message)
+{
+    if (sim->plan.profile != PROFILE_leave || sim->healed ||
+        (message->type != RAFT_MSG_APP && message->type != RAFT_MSG_HEARTBEAT))
+        return false;
+    for (size_t i = 0; i < message->entry_count; i++) {
+        const struct raft_entry *entry = &message->entries[i];
+        if (entry->type != RAFT_ENTRY_NORMAL && entry->index > sim->change_index) {
+            sim->change_index = entry->index;
+            sim->change_us = sim->now_us;
+        }
+    }
+    if (sim->now_us > sim->change_us + WITHHOLD_US)
+        return false;
+    if ((to->at + sim->change_index) % 2)
+        return message->commit >= sim->change_index;
+    return message->entry_count && message->index + message->entry_count > sim->change_index;
+}
+
+static uint64_t last_index_of(const struct node *member)
+{
+    struct replica_status status;
+    replica_status_get(member_replica(member), &status);
+    return status.last_index;
+}
+
 /* A voter that does not know of the change, and has more of the log than this one, which does. */
 static const struct node *unaware_ahead(struct sim *sim, const struct node *by, uint64_t index)
 {
     const struct raft_id_set *voters = &roster_at(oracle_roster(sim->oracle), index)->voters;
-    uint64_t last = wal_log_last_index(by->life->boot.log);
+    uint64_t last = last_index_of(by);
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct node *other = network_member(sim, voters->ids[i]);
         if (other && other->state == MEMBER_UP && other->changed_index < index &&
-            wal_log_last_index(other->life->boot.log) > last)
+            last_index_of(other) > last)
             return other;
     }
     return NULL;
 }
 
-/* Mostly who is removed knows first: with it gone, and another one lost, one alone of those that
- * are left knows by whom they are counted, and it is behind. */
+/* With the removed member gone and the leader lost, one alone of those that are left knows by whom
+ * they are counted, and it is behind. Until then nobody else may tell the one that is ahead. */
 void nemesis_change_heard(struct sim *sim, const struct node *by, uint64_t index)
 {
     if (sim->plan.profile != PROFILE_leave || sim->healed || !hit_begin(sim, HIT_heard))
@@ -441,9 +475,12 @@ void nemesis_change_heard(struct sim *sim, const struct node *by, uint64_t index
     if (!gone || gone == by || !ahead)
         return;
     cuts_clear(sim);
-    cut_one(sim, gone->at, 0);
+    for (unsigned i = 0; i < sim->slots; i++)
+        if (i != by->at && i != ahead->at)
+            cut_one(sim, i, 0);
     heal_later(sim);
-    sim_say(sim, "m%u is removed, as m%u knows, and is cut off", gone->at, by->at);
+    sim_say(sim, "m%u is removed, as m%u knows, which is left alone with m%u", gone->at, by->at,
+            ahead->at);
     changes_lose(sim, by, ahead);
 }
 

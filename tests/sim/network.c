@@ -97,7 +97,7 @@ static void send_one(struct node *from, const struct raft_message *message)
                                 (struct cluster_version){0, 0}, member_ms(from));
         return;
     }
-    if (sim_chance(sim, sim->plan.loss_permille)) {
+    if (nemesis_withholds(sim, to, message) || sim_chance(sim, sim->plan.loss_permille)) {
         sim->counts->message_lost++;
         return;
     }

@@ -32,9 +32,8 @@
 
 #include <stdlib.h>
 
-#define TERMS_MAX     4096
-#define ENTRIES_GET   64
-#define SUSPECT_PASTS 100
+#define TERMS_MAX   4096
+#define ENTRIES_GET 64
 
 struct committed {
     uint64_t term, hash;
@@ -415,7 +414,7 @@ void oracle_compare(struct oracle *self, struct node *member, const struct repli
     int64_t past = past_revision(self, view);
     oracle_compare_key(self, member, view, (unsigned)sim_below(self->sim, self->sim->plan.keys),
                        past);
-    for (unsigned i = 0; member->suspect && i < SUSPECT_PASTS; i++)
+    for (unsigned i = 0; member->suspect && i < self->sim->plan.suspect_reads; i++)
         oracle_compare_key(self, member, view, (unsigned)sim_below(self->sim, self->sim->plan.keys),
                            past_revision(self, view));
     compare_hash(self, member, view, view->mvcc->revision);
@@ -449,7 +448,7 @@ static void look_heard(struct oracle *self, const struct node *member)
         const struct node *other = self->sim->members[i];
         count += other->state == MEMBER_UP && other->changed_index >= member->changed_index;
     }
-    if (count == 2)
+    if (count >= 2)
         nemesis_change_heard(self->sim, member, member->changed_index);
 }
 

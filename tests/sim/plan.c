@@ -359,6 +359,7 @@ static void nemesis_profile(struct sim *sim, struct sim_plan *plan)
     case PROFILE_losses:   /* losses_plan */
     case PROFILE_forced:   /* forced_plan */
     case PROFILE_learners: /* learners_plan */
+    case PROFILE_lag:      /* lag_plan */
     case PROFILE_any:
     case PROFILE_COUNT:
         break;
@@ -380,6 +381,7 @@ static void plan_steps(struct sim *sim)
     bool slices = sim_chance(sim, 400);
     unsigned forget = sometimes(sim, 250, 300, 5000);
     unsigned auth = sometimes(sim, 300, 10, 40);
+    unsigned alarm = sometimes(sim, 150, 3000, 10000);
     sim->prng = saved;
     const struct sim_script *script = sim->options.script;
     if (sim->options.crash.on)
@@ -394,6 +396,10 @@ static void plan_steps(struct sim *sim)
         plan->rate_ms[HIT_forget] = forget;
     if (!script || !script->calm[HARDSHIP_auth])
         plan->weight_auth = auth;
+    /* Full disks raise an alarm only if most are full at once, which hardly happens. */
+    bool is_usual = plan->profile < PROFILE_links && !sim->options.restores;
+    if (is_usual && (!script || !script->calm[HARDSHIP_alarms]))
+        plan->rate_ms[HIT_alarm] = alarm;
 }
 
 /* Each seed leaves some faults out and makes others frequent: what all of them together would
@@ -429,6 +435,8 @@ void nemesis_plan(struct sim *sim)
     plan->pause_us[0] = 1500 * MS;
     plan->pause_us[1] = 4 * SECOND;
     plan->lease_ttls = 6;
+    plan->leases_asked = 8;
+    plan->suspect_reads = 100;
     plan->think_us = sim_chance(sim, 150) ? 2 * MS : 20 * MS + sim_below(sim, 300 * MS);
     plan->restart_us = 800 * MS;
     plan->patience_us = sim_chance(sim, 400) ? 200 * MS + sim_below(sim, SECOND) : 9 * SECOND;

@@ -2,7 +2,8 @@
  * made use of, a message has left the member that gave it.
  *
  *  1. who leads has the votes of a majority of voters;
- *  2. what a leader commits a majority of voters has acknowledged in its term;
+ *  2. what a leader commits a majority of voters has acknowledged in its term, and it ends with
+ *     an entry of that term;
  *  3. who leads proposes no change of members while one in its log is not applied;
  *     voters being those of one configuration that it had applied in that pass: no learner, nobody
  *     who was removed. */
@@ -151,8 +152,17 @@ static void check_committed(struct quorum *self, const struct node *member,
                             const struct replica_status *status, uint64_t applied_before)
 {
     struct raft_id_set who = {0};
-    if (wal_log_last_index(member->life->boot.log) >= status->commit_index)
+    struct wal_log *log = member->life->boot.log;
+    bool is_durable = wal_log_last_index(log) >= status->commit_index;
+    if (is_durable)
         CHECK(raft_id_set_add(&who, member->id));
+    /* Entries of earlier terms were durable before its own vote was. */
+    uint64_t term;
+    if (is_durable && err_ok(wal_log_term(log, status->commit_index, &term)) &&
+        term != status->term)
+        sim_fail(self->sim, "m%u commits %llu of term %llu by itself in term %llu", member->at,
+                 (unsigned long long)status->commit_index, (unsigned long long)term,
+                 (unsigned long long)status->term);
     for (size_t i = 0; i < self->count; i++) {
         const struct acknowledged *entry = &self->acknowledged[i];
         if (entry->term == status->term && entry->index >= status->commit_index)

@@ -135,16 +135,25 @@ static int64_t compaction_of(struct sim *sim)
     return way < 7 ? any : model_rows_deletion_before(model_rows(sim->model), any);
 }
 
+static Etcdserverpb__AlarmRequest *alarm_of(struct clients *self, uint64_t member_id, bool raise)
+{
+    Etcdserverpb__AlarmRequest *alarm = ARENA_NEW(&self->arena, Etcdserverpb__AlarmRequest);
+    etcdserverpb__alarm_request__init(alarm);
+    alarm->action = raise ? ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE
+                          : ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    alarm->memberid = member_id;
+    alarm->alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    return alarm;
+}
+
 void request_make(struct clients *self, struct op *op, Etcdserverpb__InternalRaftRequest *request)
 {
     struct sim *sim = self->sim;
     struct arena *arena = &self->arena;
-    if (op->kind == OP_DISARM) {
-        request->alarm = ARENA_NEW(arena, Etcdserverpb__AlarmRequest);
-        etcdserverpb__alarm_request__init(request->alarm);
-        request->alarm->action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
-        request->alarm->memberid = model_alarm(sim->model);
-        request->alarm->alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    if (op->kind == OP_ARM) {
+        request->alarm = alarm_of(self, sim->members[op->member]->id, true);
+    } else if (op->kind == OP_DISARM) {
+        request->alarm = alarm_of(self, model_alarm(sim->model), false);
     } else if (op->kind == OP_AUTH) {
         auth_request_make(self, op, request);
     } else if (op->kind == OP_PUT) {

@@ -191,6 +191,8 @@ static void start(struct sim *sim)
         crash_plan(sim);
     if (sim->plan.profile == PROFILE_learners)
         learners_plan(sim);
+    if (sim->plan.profile == PROFILE_lag)
+        lag_plan(sim);
     if (sim->plan.profile == PROFILE_forced)
         forced_plan(sim);
     if (sim->plan.profile == PROFILE_losses)

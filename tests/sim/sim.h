@@ -14,6 +14,7 @@
  *     client.c    clients and what they may see; client_*.c: one kind of request each
  *     change.c    members that are added, promoted, replaced, removed
  *     learners.c  --join, learners that promote themselves, read replicas
+ *     lag.c       logs that are slower than the network
  *     forced.c    a lost majority, and --force-new-cluster
  *     losses.c    members that lose their logs, and have themselves replaced
  *     upkeep.c    the scrub, new stores for damaged ones, and compaction before the quota fills
@@ -45,7 +46,7 @@
  *   members     added as learners or voters, promoted (too soon too), removed at any time, started
  *               again after that; one whose disk is lost is replaced, at its address or another;
  *               as long as enough voters are left for whatever of it comes true
- *   clients     give up at any time: by a deadline, by cancelling, or without a word
+ *   clients     give up at any time: by a deadline, by cancelling, or without a word; raise NOSPACE
  *
  * What must hold is said where it is checked: oracle.c, client.c, member.c. */
 #pragma once
@@ -124,6 +125,7 @@
     X(disk_lost)          \
     X(struck_in_repair)   \
     X(left_started)       \
+    X(alarm_raised)       \
     X(client_gave_up)
 
 #define SIM_COUNTS(X)    \
@@ -249,7 +251,8 @@ struct node;
     X(chase)        \
     X(anew)         \
     X(heard)        \
-    X(forget)
+    X(forget)       \
+    X(alarm)
 enum sim_hit {
 #define X(name) HIT_##name,
     SIM_HITS(X)
@@ -271,6 +274,7 @@ enum sim_hit {
     X(segments) /* the log is released by its bytes too */                              \
     X(forget)   /* the disk forgets what waits for a sync */                            \
     X(auth)     /* users and roles change, and requests are judged by them */           \
+    X(alarms)   /* are raised as for a full quota */                                    \
     X(far)      /* a seed may take this profile, */                                     \
     X(handover) /* or this one, */                                                      \
     X(clean)    /* or this */
@@ -314,6 +318,7 @@ struct sim_crash {
     X(scrub)    /* only if asked for: see upkeep.c */                                           \
     X(quota)    /* likewise */                                                                  \
     X(learners) /* only if asked for: see learners.c */                                         \
+    X(lag)      /* only if asked for: see lag.c */                                              \
     X(forced)   /* only if asked for: see forced.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,
@@ -359,7 +364,9 @@ struct sim_plan {
     unsigned leader_permille; /* of what hits a member: besides its share */
     uint64_t pause_us[2];
     unsigned misdirect_permille; /* of rot: sectors of segments, on one member */
+    unsigned suspect_reads;      /* of the past, when a member with rotten bytes is compared */
     unsigned lease_ttls;         /* so many lengths of leases, in seconds */
+    unsigned leases_asked;       /* clients use so many of the newest */
     bool clients_stay;           /* each at one member, with one lease */
     uint64_t think_us, patience_us, restart_us;
     unsigned value_bytes; /* of most; 0: any */
@@ -375,6 +382,7 @@ struct sim_plan {
     unsigned strike_permille;     /* what has just begun is broken in the middle */
     unsigned checkpoint_permille; /* who has just published a checkpoint ends */
     uint64_t worker_us;           /* until a worker has done what it is given */
+    uint64_t log_lag_us;          /* a write to the log takes up to so much longer */
     unsigned heartbeat_ms, election_ticks;
     unsigned pass_steps_max;  /* drawn for each pass; 0: as the flags have it */
     uint64_t piece_bytes;     /* of bulk writing and slices; 0: as usual */
@@ -409,13 +417,14 @@ struct sim {
     uint64_t crash_call;    /* file calls so far */
     uint64_t settled_index; /* what all have applied at the end */
     uint64_t healed_us;
-    uint64_t jumped_us;         /* when a clock last did */
-    uint64_t small_rejected;    /* appends of leaders that send small messages */
-    uint64_t rotten_ended_us;   /* when a member with rotten bytes last did; 0: none */
-    uint64_t stood_us;          /* sum of all the time for which members stood still */
-    struct node *forced;        /* the last member of a lost majority; NULL: none */
-    uint64_t forced_index;      /* the entry that has left it alone; 0: none yet */
-    uint64_t isolated_until_us; /* see learners.c; 0: nobody is */
+    uint64_t jumped_us;               /* when a clock last did */
+    uint64_t small_rejected;          /* appends of leaders that send small messages */
+    uint64_t rotten_ended_us;         /* when a member with rotten bytes last did; 0: none */
+    uint64_t stood_us;                /* sum of all the time for which members stood still */
+    struct node *forced;              /* the last member of a lost majority; NULL: none */
+    uint64_t forced_index;            /* the entry that has left it alone; 0: none yet */
+    uint64_t isolated_until_us;       /* see learners.c; 0: nobody is */
+    uint64_t change_index, change_us; /* the newest change of members, and its first sending */
     struct stream *streams;
     struct failover *failover;
     struct changes *changes;   /* NULL: members stay */
@@ -501,6 +510,7 @@ void restores_check_last(struct sim *sim);
  */
 
 void nemesis_plan(struct sim *sim);
+void lag_plan(struct sim *sim);
 void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags);
 void nemesis_rot(struct sim *sim, struct node *member, const char *suffix, bool flip);
 void nemesis_start(struct sim *sim);
@@ -517,8 +527,10 @@ void nemesis_cleaned(struct sim *sim, struct node *member);
 void nemesis_installs(struct sim *sim, struct node *member);
 /* The first to apply a change of members. */
 void nemesis_changed(struct sim *sim, struct node *member);
-/* Two know of the change at `index`, the newest of the two by now. */
+/* Several know of the change at `index`, this one since just now. */
 void nemesis_change_heard(struct sim *sim, const struct node *by, uint64_t index);
+/* Whether this message is to be lost for what it says. */
+bool nemesis_withholds(struct sim *sim, const struct node *to, const struct raft_message *message);
 /* Nothing breaks from here on. */
 void nemesis_end(struct sim *sim);
 
@@ -741,6 +753,8 @@ void lives_sent(struct clients *self, const struct node *from, const struct raft
 void lives_applied(struct clients *self, uint64_t request_id, const struct raft_entry *entry);
 /* At the end: every member takes a write, a read and a question about a lease, and answers. */
 void clients_last(struct clients *self);
+/* As a front does when the quota is full. */
+void clients_arm(struct clients *self, struct node *member);
 /* As an operator would, once there is room again. */
 void clients_disarm(struct clients *self);
 void clients_check_last(struct clients *self);

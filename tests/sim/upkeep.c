@@ -2,8 +2,11 @@
  *
  * `scrub`: bits flip and sectors go astray in every kind of file of a minority, and no operator
  * helps. The seed's number chooses a step of the first repair, and the file call at which the
- * process ends in it. An hour of the wall clock takes HOUR_US.
- *  1. in the end, a member that has kept running reads all its records, and starts without damage;
+ * process ends in it. Every fourth seed has no such end, and one fault at a time: among many, some
+ * read finds one, and the repair hides what the scrub has missed. An hour of the wall clock takes
+ * HOUR_US.
+ *  1. in the end, a member that has kept running has sound records and rows, and starts without
+ * damage;
  *  2. a member that needs damaged bytes ends only if it leads, or may not ask for a store;
  *  3. a store that was received is installed, whatever has become of the old one;
  *  4. the damaged store is kept;
@@ -19,6 +22,7 @@
 #include "base/check.h"
 #include "datadir/condemned.h"
 #include "member_internal.h"
+#include "revlog/verify.h"
 
 #include <stdlib.h>
 
@@ -46,6 +50,7 @@ struct upkeep {
     uint64_t scrub_interval_ms;
     struct replica_compaction compaction;
     bool rots_log, rots_rows, has_struck;
+    bool is_subtle; /* one fault at a time, and few reads that could find it */
     struct patient patients[SIM_MEMBERS_MAX];
     int64_t revision, compacted;     /* the highest that any member has reached */
     uint64_t made_us[REVISIONS_MAX]; /* when a member first had the revision */
@@ -61,9 +66,11 @@ static struct patient *patient_of(const struct node *member)
 static void plan_scrub(struct sim *sim)
 {
     struct sim_plan *plan = &sim->plan;
-    /* A sweep is to meet damaged rows before the scrub does. */
+    sim->upkeep->is_subtle = sim->options.seed % (STEP_COUNT + 1) == STEP_COUNT;
     sim->upkeep->rots_rows = sim_chance(sim, 300);
-    sim->upkeep->scrub_interval_ms = sim->upkeep->rots_rows ? 15000 : 1000 + sim_below(sim, 2000);
+    /* A sweep is to meet damaged rows before the scrub does. */
+    bool sweeps = sim->upkeep->rots_rows && !sim->upkeep->is_subtle;
+    sim->upkeep->scrub_interval_ms = sweeps ? 15000 : 1000 + sim_below(sim, 2000);
     sim->upkeep->rots_log = sim_chance(sim, 200);
     sim->slots = plan->members = plan->members < 3 ? 3 : plan->members;
     plan->chaos_us = 12 * SECOND + sim_below(sim, 12 * SECOND);
@@ -71,8 +78,10 @@ static void plan_scrub(struct sim *sim)
     plan->clients = 1 + (unsigned)sim_below(sim, 2);
     plan->think_us = 60 * MS + sim_below(sim, 100 * MS);
     plan->weight_txn = 40;
-    plan->weight_compact = sim->upkeep->rots_rows ? 100 : sim_chance(sim, 500) ? 4 : 0;
+    plan->weight_compact = sweeps ? 100 : sim_chance(sim, 500) ? 4 : 0;
     plan->weight_put = 100;
+    if (sim->upkeep->is_subtle)
+        plan->suspect_reads = plan->weight_past = 0;
     plan->weight_list = plan->weight_auth = 0;
     plan->release_log = true;
     plan->change_permille = plan->relapse_permille = 0;
@@ -138,15 +147,28 @@ static void rot_log(void *ctx)
     patient_of(member)->has_log_rot = member->suspect;
 }
 
-static void read_all_records(void *ctx)
+/* Reads by seq would not do: they find much in memory, and use only a part of a row file. */
+static void check_segment(const struct node *member, const struct segment *segment)
+{
+    char name[SEGMENT_NAME_BYTES];
+    segment_name_print(&segment->name, "", name);
+    for (size_t at = 0, len = 0; at < segment->row_map.len; at += len)
+        if (!err_ok(verify_rows_item(segment, at, bytes_skip(segment->row_map, at), &len)))
+            sim_fail(member->sim, "m%u has damage left: %s.row at %zu", member->at, name, at);
+    struct mvcc_record record;
+    for (uint32_t i = 0; i < segment_row_count(segment); i++)
+        if (!err_ok(segment_record_read(segment, i, &record)))
+            sim_fail(member->sim, "m%u has damage left: %s.seg, record %u", member->at, name, i);
+}
+
+static void check_store(void *ctx)
 {
     struct node *member = ctx;
     const struct mvcc_view *view = member_view_enter(member)->mvcc;
+    const struct segment_table *table = revlog_table(view->log);
     struct revlog_fault fault;
-    for (uint64_t seq = 1; seq <= view->seq; seq++) {
-        struct mvcc_record record;
-        (void)revlog_read(view->log, seq, &record, NULL).code; /* the log notes any damage */
-    }
+    for (unsigned i = 0; i < table->count; i++)
+        check_segment(member, table->segments[i]);
     if (revlog_is_damaged(view->log, &fault))
         sim_fail(member->sim, "m%u has damage left: %s at %llu", member->at, fault.file,
                  (unsigned long long)fault.offset);
@@ -166,16 +188,19 @@ static void check_scrubbed(struct node *member)
         return;
     patient->known_by_us = 0;
     if (!revlog_is_damaged(member->life->boot.store.recovery.log, NULL))
-        (void)member_inside(member, read_all_records, member);
+        (void)member_inside(member, check_store, member);
 }
 
 void upkeep_rot(struct sim *sim)
 {
     static const char *const suffixes[] = {".seg", ".seg", ".seg", ".row", ".checkpoint", ".dead"};
     struct node *member = sim->members[sim_below(sim, (sim->plan.members - 1) / 2)];
-    if (member->state != MEMBER_UP || member->installs)
+    if (member->state != MEMBER_UP || member->installs ||
+        (sim->upkeep->is_subtle && patient_of(member)->known_by_us))
         return;
-    if (sim->upkeep->rots_log)
+    if (sim->upkeep->is_subtle)
+        nemesis_rot(sim, member, sim->upkeep->rots_rows ? ".row" : ".seg", true);
+    else if (sim->upkeep->rots_log)
         (void)member_inside(member, rot_log, member);
     else if (sim->upkeep->rots_rows)
         for (unsigned i = 0; i < ROW_FLIPS; i++)
@@ -325,7 +350,7 @@ void upkeep_check_healed(struct sim *sim)
             check_compacted(sim, member);
         if (member->state != MEMBER_UP || !member->suspect || patient_of(member)->has_log_rot)
             continue;
-        (void)member_inside(member, read_all_records, member);
+        (void)member_inside(member, check_store, member);
         member->suspect = false; /* all checks hold for it again */
         patient_of(member)->must_be_sound = true;
         sim->counts->members_healed++;
