@@ -425,6 +425,8 @@ static uint64_t disk_time(struct node *self, uint64_t usual_us)
     if (self->stalls && sim->now_us < sim->plan.chaos_us) {
         longer_us += self->stall_us;
         self->stalls--;
+        if (self->rested_us < sim->now_us + 2 * longer_us)
+            self->rested_us = sim->now_us + 2 * longer_us;
     }
     /* No fault outlasts the chaos: where it ends within, the work is as if begun then. */
     uint64_t left_us = sim->now_us < sim->plan.chaos_us ? sim->plan.chaos_us - sim->now_us : 0;

@@ -595,6 +595,7 @@ struct node {
     bool full;
     uint64_t full_until_us, slow_until_us, stall_us;
     unsigned stalls;                /* so many syncs take stall_us longer */
+    uint64_t rested_us;             /* when its stalls are over, and as much time again */
     struct raft_hard_state durable; /* what its log holds for good */
     uint64_t changed_index;         /* the newest change of members that this life has applied */
     bool installs;                  /* a received state is being staged or installed */

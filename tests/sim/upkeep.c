@@ -181,10 +181,14 @@ static void expect_scrubbed(struct node *member)
     patient_of(member)->known_by_us = sim->now_us + sim->upkeep->scrub_interval_ms * MS + LATE_US;
 }
 
+/* The scrub waits for a disk that stalls, and then leaves it alone for as long again. */
 static void check_scrubbed(struct node *member)
 {
     struct patient *patient = patient_of(member);
-    if (!member_runs(member) || !patient->known_by_us || member->sim->now_us < patient->known_by_us)
+    uint64_t now_us = member->sim->now_us;
+    if (patient->known_by_us && now_us < member->rested_us)
+        expect_scrubbed(member);
+    if (!member_runs(member) || !patient->known_by_us || now_us < patient->known_by_us)
         return;
     patient->known_by_us = 0;
     if (!revlog_is_damaged(member->life->boot.store.recovery.log, NULL))
