@@ -153,12 +153,29 @@ static int compare_timelines(const void *a, const void *b)
     return (left->timeline > right->timeline) - (left->timeline < right->timeline);
 }
 
+static err note_entry(void *has_entry, const struct objects_entry *entry)
+{
+    *(bool *)has_entry = true;
+    return OK;
+}
+
 err archive_timelines(struct archive *self, struct archive_names *starts)
 {
     struct walk walk = {
         .archive = self, .folder = ARCHIVE_TIMELINES, .visit = add_name, .ctx = starts};
     TRY(walk_run(&walk, ""));
-    if (starts->count) /* 10000 lists before 9999 */
-        qsort(starts->items, starts->count, sizeof(*starts->items), compare_timelines);
+    if (starts->count == 0)
+        return OK;
+    /* 10000 lists before 9999. */
+    qsort(starts->items, starts->count, sizeof(*starts->items), compare_timelines);
+
+    /* A follower makes the folder before the start. If it is killed in between, or is just there
+     * now, the number must stay free. */
+    char folder[ARCHIVE_NAME_BYTES];
+    bool has_entry = false;
+    archive_name_timeline(starts->items[starts->count - 1].timeline, folder);
+    TRY(from_objects(self, objects_list(self->objects, folder, "", note_entry, &has_entry)));
+    if (!has_entry)
+        starts->count--;
     return OK;
 }

@@ -41,7 +41,8 @@ MUST err archive_get(struct archive *self, const struct archive_name *name, stru
                      struct archive_head *ret_head);
 MUST err archive_delete(struct archive *self, const struct archive_name *name);
 
-/* The names of all timelines' starts, ascending. Not all of these objects need to exist. */
+/* The names of all timelines' starts, ascending. Not all of these objects need to exist. An empty
+ * folder with the highest number is no timeline yet. */
 MUST err archive_timelines(struct archive *self, struct archive_names *starts);
 
 /* What a visit returns to end a walk, which then succeeds. */

@@ -14,6 +14,11 @@ static const char *const folders[] = {
     [ARCHIVE_GAP] = "gaps",    [ARCHIVE_PART] = "parts",
 };
 
+void archive_name_timeline(uint32_t timeline, char text[ARCHIVE_NAME_BYTES])
+{
+    (void)snprintf(text, ARCHIVE_NAME_BYTES, ARCHIVE_TIMELINES "/" TIMELINE_FORMAT, timeline);
+}
+
 const char *archive_name_folder(uint32_t timeline, enum archive_kind kind,
                                 char text[ARCHIVE_NAME_BYTES])
 {

@@ -40,6 +40,8 @@ struct archive_name {
 const char *archive_name_text(const struct archive_name *self, char text[ARCHIVE_NAME_BYTES]);
 const char *archive_name_folder(uint32_t timeline, enum archive_kind kind,
                                 char text[ARCHIVE_NAME_BYTES]);
+/* The folder that holds all of a timeline. */
+void archive_name_timeline(uint32_t timeline, char text[ARCHIVE_NAME_BYTES]);
 
 /* Take the last part of a name, and accept only what the functions above write.
  * Fail: ERR_SYNTAX. */

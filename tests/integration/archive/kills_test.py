@@ -38,7 +38,8 @@ def survives(tools, program, library, cluster, history, call, how, spare):
     follower.wait_revision(history.write(3))
     follower.stop()
     (timeline, state, first, last), = archive.spans()
-    assert (timeline, state, last) == (1, "restorable", history.revision), (call, how, spare, archive.spans())
+    assert (timeline, state, last) == (1, "restorable", history.revision), (
+        call, how, spare, archive.spans(), follower.log_text())
     archive.run("verify")
     revision = history.rng.randint(first, last)
     check_restore(tools, archive, revision, history.ranges[revision], "--rev", revision)
