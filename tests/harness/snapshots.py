@@ -4,6 +4,8 @@ import json
 from harness.cluster import Cluster
 from harness.programs import run
 
+SAVE_S_MAX = 600  # etcdctl saves at a low priority, so a large store takes long beside other tests
+
 
 class Tools:
     """One side's programs."""
@@ -11,18 +13,19 @@ class Tools:
     def __init__(self, etcd, ctl, utl):
         self.etcd, self.ctl, self.utl = etcd, ctl, utl
 
-    def __call__(self, tool, *args, fails=False):
-        done = run(tool, *args, status=None, environment={"ETCDCTL_API": "3"})
+    def __call__(self, tool, *args, fails=False, **more):
+        done = run(tool, *args, status=None, environment={"ETCDCTL_API": "3"}, **more)
         if (done.returncode != 0) != fails:
             raise AssertionError("%s %s: %d\n%s%s" % (
                 tool, args, done.returncode, done.stdout, done.stderr))
         return done.stdout if not fails else (done.returncode, done.stderr)
 
-    def at(self, member, *args):
-        return self(self.ctl, "--endpoints", member.client, "--dial-timeout=60s", "--command-timeout=60s", *args)
+    def at(self, member, *args, timeout_s=60):
+        return self(self.ctl, "--endpoints", member.client, "--dial-timeout=60s", "--command-timeout=%ds" % timeout_s,
+                    *args, timeout_s=2 * timeout_s)
 
     def save(self, member, path):
-        self.at(member, "snapshot", "save", path)
+        self.at(member, "snapshot", "save", path, timeout_s=SAVE_S_MAX)
         return path
 
     def status(self, path):
