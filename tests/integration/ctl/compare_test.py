@@ -298,7 +298,7 @@ member remove
 member remove x
 member remove 1234
 member update
-member update x
+member update x --peer-urls=http://127.0.0.1:2
 member promote
 member promote x
 member promote 1234
