@@ -426,6 +426,13 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
     list_push(&hub->conns, &self->hub_node);
 }
 
+void endpoint_conn_inherit_addresses(struct endpoint_conn *self, const struct endpoint_conn *from)
+{
+    memcpy(self->addresses, from->addresses, sizeof(self->addresses));
+    self->address_count = from->address_count;
+    self->address_at = from->address_at;
+}
+
 void endpoint_conn_done(struct endpoint_conn *self)
 {
     endpoint_conn_disconnect(self);

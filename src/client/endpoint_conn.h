@@ -83,6 +83,8 @@ struct endpoint_conn {
 void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
                         const struct endpoint_conn_config *config, struct endpoint *endpoint,
                         bool bad);
+/* For a further connection to the same endpoint, in case no name server answers. */
+void endpoint_conn_inherit_addresses(struct endpoint_conn *self, const struct endpoint_conn *from);
 /* Open calls end Unavailable, fetches with ERR_CLOSED. Not from an event of rpc. */
 void endpoint_conn_done(struct endpoint_conn *self);
 /* Goes back to IDLE. Calls and fetches end as with endpoint_conn_done. */

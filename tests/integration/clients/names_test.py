@@ -20,10 +20,14 @@ from library import Library
 SLOW_S = 2.5  # more than the time for dialling
 # The system sorts addresses by how near they are to its own, 127.0.0.1.
 OFF, FROZEN, ALIVE = "127.0.0.2", "127.0.0.4", "127.0.0.200"
-ADDRESSES = {"slow.test": [ALIVE], "quick.test": [ALIVE], "several.test": [OFF, FROZEN, ALIVE]}
+ADDRESSES = {"slow.test": [ALIVE], "quick.test": [ALIVE], "several.test": [OFF, FROZEN, ALIVE],
+             "fleeting.test": ["127.0.0.1"]}
+outage = threading.Event()
 
 
 def resolve(name, kind):
+    if name == "fleeting.test" and outage.is_set():
+        return name_server.SERVER_FAILURE, []
     if name == "slow.test":
         time.sleep(SLOW_S)
     if name == "unanswered.test":
@@ -71,6 +75,21 @@ def a_name_without_answer(etcd, shell, cluster, port):
         ctl(etcd, "--endpoints", endpoints, "--command-timeout=20s", "put", "k", "v", status=0)
 
 
+def a_restart_without_name_servers(etcd, shell, *unused):
+    """The name server may itself depend on the cluster."""
+    with Cluster(etcd) as cluster:
+        member = cluster.members[0]
+        endpoint = member.client.replace("127.0.0.1", "fleeting.test")
+        with Proxy(cluster, "--endpoints=" + endpoint) as proxy, Library(shell, endpoint) as client:
+            put(Side(proxy.client), b"k")
+            client.must("put", "k")
+            outage.set()
+            member.stop()
+            member.start()
+            put(Side(proxy.client), b"k")
+            client.must("get", "k")
+
+
 def main(etcd, shell, *only):
     name_server.isolate(resolve)
     cluster = Cluster(etcd, flags=["--enable-v2"])
@@ -78,7 +97,8 @@ def main(etcd, shell, *only):
     port = int(member.client.split(":")[1])
     member.flags = ["--listen-client-urls=http://%s,http://%s:%d" % (member.client, ALIVE, port)]
     with cluster:
-        run_cases([slow_dns, dead_addresses, a_name_without_answer], etcd, shell, cluster, port, only=only, at_once=3)
+        run_cases([slow_dns, dead_addresses, a_name_without_answer, a_restart_without_name_servers],
+                  etcd, shell, cluster, port, only=only, at_once=4)
 
 
 if __name__ == "__main__":
