@@ -33,11 +33,12 @@ struct client_watch_stream {
     bool has_leader;
     bool progress; /* wanted when it opens */
     bool closing;
-    bool reopening; /* the call was cancelled to get one with a new token */
+    bool reopening; /* the call was cancelled to get one with a new token, or at another member */
     struct list waiting, creating, live;
     struct map by_id; /* live; the key is id + 1, since ids begin at 0 */
     uint64_t retry_ms;
     unsigned leaderless; /* streams in a row that ended for want of a leader */
+    unsigned crowded;    /* or for want of room */
     struct arena arena;  /* of the call */
 };
 
@@ -158,7 +159,7 @@ static void on_created(struct client_watch_stream *self,
     if (watch->next == 0)
         watch->next = header_revision(response) + 1;
     bool is_first = !watch->told_created;
-    watch->told_created = true;
+    watch->told_created = watch->request.resumes = true;
     if (is_first && watch->request.created) /* last, because the event may cancel the watch */
         watch->request.created(watch->request.ctx, header_revision(response));
 }
@@ -182,17 +183,31 @@ static bool token_refused(struct client_watch_stream *self, struct bytes reason)
     return login_note_refusal(&self->client->login, self->call->token_number, reason);
 }
 
+/* Rule 5. The first of the watches is the one that was refused. */
+static bool seeks_room(struct client_watch_stream *self, struct list *watches, struct bytes reason)
+{
+    if (list_empty(watches) ||
+        !bytes_equal(reason, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS))))
+        return false;
+    self->client->eager = true; /* or this member may stay the only one with a connection */
+    return LIST_ENTRY(watches->next, struct client_watch, node)->request.resumes ||
+           (list_empty(&self->live) && ++self->crowded < self->client->conn_count);
+}
+
 static void on_response(void *ctx, const ProtobufCMessage *message)
 {
     struct client_watch_stream *self = ctx;
     const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)message;
-    if (response->canceled && token_refused(self, bytes_str(response->cancel_reason))) {
+    struct bytes reason = bytes_str(response->cancel_reason);
+    if (response->canceled &&
+        (token_refused(self, reason) || seeks_room(self, &self->creating, reason))) {
         self->reopening = true;
         client_call_cancel(self->call);
         return;
     }
-    self->retry_ms = 0;
-    self->leaderless = 0;
+    self->leaderless = self->crowded = 0;
+    if (self->creating.next == self->creating.prev) /* no further watch can be refused */
+        self->retry_ms = 0;
     if (response->created) {
         on_created(self, response);
         return;
@@ -243,7 +258,8 @@ static bool worth_another(struct client_watch_stream *self, const struct client_
         return self->leaderless > 0;
     }
     return result->status == GRPC_UNAVAILABLE || result->status == GRPC_INTERNAL ||
-           result->status == GRPC_CANCELLED || result->status == GRPC_OK;
+           result->status == GRPC_CANCELLED || result->status == GRPC_OK ||
+           seeks_room(self, &self->waiting, result->text);
 }
 
 static void stream_open(struct client_watch_stream *self);
@@ -257,12 +273,12 @@ static void on_done(void *ctx, const struct client_result *result)
         free(self);
         return;
     }
-    bool needs_token = self->reopening || token_refused(self, result->text);
+    bool reopens = self->reopening || token_refused(self, result->text);
     self->call = NULL;
     self->open = false;
     self->reopening = false;
     all_wait(self);
-    if ((needs_token && !self->client->closing) || worth_another(self, result)) {
+    if ((reopens && !self->client->closing) || worth_another(self, result)) {
         self->retry_ms = self->retry_ms ? self->retry_ms * 2 : RETRY_MS_MIN;
         if (self->retry_ms > RETRY_MS_MAX)
             self->retry_ms = RETRY_MS_MAX;

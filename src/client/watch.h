@@ -17,6 +17,8 @@
  *    1 s, for as long as it takes.
  * 4. If the server refuses a watch because the stream's token has ended, the client logs in again
  *    and moves all watches to a new stream.
+ * 5. If a member has no room for a watch, a new stream asks the next one. A watch that has been in
+ *    place goes on asking. A new one ends after as many refusals as there are endpoints.
  *
  * Thread: the client's loop.  Owns: its watches. Freed before its client.
  * The rules for resuming follow etcd's Go client. */
@@ -47,6 +49,7 @@ struct client_watch_request {
     bool prev_kv;
     bool progress_notify;
     bool only_deletions;
+    bool resumes; /* it has been in place before (rule 5) */
     /* Events, progress (no events), and last of all the cancellation, where the server sent one.
      * The answer lives for this event. */
     void (*told)(void *ctx, const Etcdserverpb__WatchResponse *response);

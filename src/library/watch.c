@@ -52,6 +52,7 @@ static void on_created(void *ctx, int64_t revision)
     struct coracle_watch *self = ctx;
     if (self->request.start_revision == 0)
         self->request.start_revision = revision + 1;
+    self->request.resumes = true;
     monitor_enter(&self->monitor);
     self->created = true;
     monitor_leave(&self->monitor);
@@ -98,8 +99,10 @@ static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
         end_with(self, library_fail(CORACLE_COMPACTED, "revisions before %" PRId64 " are compacted",
                                     response->compact_revision));
     } else if (response->canceled || response->created) {
-        const struct client_result refusal = {.status = GRPC_CANCELLED,
-                                              .text = bytes_str(response->cancel_reason)};
+        struct client_result refusal = {.status = GRPC_CANCELLED,
+                                        .text = bytes_str(response->cancel_reason)};
+        if (bytes_equal(refusal.text, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS))))
+            refusal.status = GRPC_RESOURCE_EXHAUSTED;
         end_with(self, library_status(&refusal));
     } else if (response->n_events) {
         enqueue(self, response);

@@ -10,6 +10,7 @@
 
 #define REOPEN_MS    50
 #define ASK_AGAIN_MS 250
+#define NO_ROOM_MS   500
 /* How far readers of one feed may drift apart. A single reader needs no such room. */
 #define BACKLOG_BATCHES_MAX 1024
 
@@ -98,12 +99,24 @@ static void take_created(struct feed *self)
     wake_readers(self);
 }
 
+/* A watch that has been in place is not given up because one member has no room for it. */
+static bool seeks_room(const struct feed *self, struct bytes reason)
+{
+    return self->created_revision &&
+           bytes_equal(reason, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS)));
+}
+
 static void take_canceled(struct feed *self, const struct watch_reply *reply)
 {
     if (self->open && reply->compact_revision > self->backlog.next) {
         self->compact_revision = reply->compact_revision;
         feed_close(self);
         wake_readers(self);
+        return;
+    }
+    if (seeks_room(self, reply->cancel_reason)) {
+        feed_close(self);
+        feed_open(self, NO_ROOM_MS);
         return;
     }
     /* A watch that is opened again is refused if its token has run out meanwhile. Its clients then
@@ -197,6 +210,8 @@ static void on_done(void *ctx, enum grpc_status status, struct bytes text)
     forget_call(self);
     if (lost)
         feed_open(self, REOPEN_MS);
+    else if (seeks_room(self, text))
+        feed_open(self, NO_ROOM_MS);
     else
         end(self, status, text);
 }

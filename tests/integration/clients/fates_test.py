@@ -6,22 +6,25 @@
 import concurrent.futures
 import contextlib
 import http.server
+import signal
 import subprocess
 import sys
 import threading
 
 from harness.client import grpc
 from harness.cluster import Cluster, free_ports
-from harness.programs import clean_environment
+from harness.programs import Live, clean_environment
 from harness.proxies import Proxy, ctl
 from harness.raw import PUT, Side, field
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
+from harness.watching import Stream
 
-from library import NO_EFFECT, OK, OPEN, TIMEOUT, UNAVAILABLE, Library
+from library import EXHAUSTED, NO_EFFECT, OK, OPEN, TIMEOUT, UNAVAILABLE, Library
 
 DECLINED = ("UNAVAILABLE", "there is no connection available")
 TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
+NO_ROOM = "etcdserver: too many requests"
 PUT_K = field(1, b"k")
 SERVING, NOT_SERVING = 1, 2
 
@@ -80,6 +83,50 @@ class SickOnPut(Servers):
             self.sick = context.peer()
             self.released.wait(PATIENCE_S)
         return b""
+
+
+class Crowded(Servers):
+    """Each watch gets the next of the outcomes."""
+
+    def service(self, details):
+        is_watch = details.method == "/etcdserverpb.Watch/Watch"
+        return grpc.stream_stream_rpc_method_handler(self.watch) if is_watch else None
+
+    def watch(self, requests, context):
+        next(requests)
+        outcome, self.outcomes = self.outcomes[0], self.outcomes[1:] or self.outcomes
+        created = field(1, field(3, 1)) + field(3, True)
+        if outcome == "no stream":
+            context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, NO_ROOM)
+        yield created + (field(4, True) + field(6, NO_ROOM.encode()) if outcome == "no watcher" else b"")
+        if outcome == "dies":
+            context.abort(grpc.StatusCode.UNAVAILABLE, "")
+        if outcome == "serves":
+            yield field(1, field(3, 2)) + field(11, field(2, field(1, b"w") + field(3, 2) + field(4, 1)))
+        with contextlib.suppress(grpc.RpcError):
+            list(requests)
+
+
+def watches_without_room(etcd, shell):
+    """A new watch asks each endpoint once. One that has been in place does not give up."""
+    moving = ["dies", "no stream"] + ["no watcher"] * 3 + ["serves"]
+    with Crowded() as servers:
+        with Library(shell, servers.endpoints) as client:
+            servers.answer(*["no watcher"] * 3, "serves")
+            assert client.call("watch", "w") == (EXHAUSTED, NO_ROOM)
+            servers.answer("no watcher", "no stream", *moving)
+            client.must("watch", "w")
+            assert client.must("changes", 1, 1) == "1"
+        servers.answer(*moving)
+        watch = Live(etcd + "ctl", servers.endpoints, ["watch", "w"])
+        wait_for(lambda: watch.text() == "PUT\nw\n\n", watch.text)
+        watch.end(signal.SIGTERM)
+        with Proxy(Cluster(etcd), "--endpoints=" + servers.endpoints) as in_front:
+            stream = Stream(Side(in_front.client))
+            servers.answer("no watcher", *moving)
+            assert stream.create(b"w").reason == NO_ROOM
+            assert [e.revision for e in stream.wait_events(stream.create(b"w").watch_id, 1)] == [2]
+            stream.close()
 
 
 def etcdctl(etcd, shell):
@@ -164,4 +211,4 @@ def v2_tool(etcd, shell):
 
 
 if __name__ == "__main__":
-    leave(run_cases([etcdctl, mirror, library, proxy, v2_tool], *sys.argv[1:3], only=sys.argv[3:]))
+    leave(run_cases([etcdctl, mirror, library, proxy, watches_without_room, v2_tool], *sys.argv[1:3], only=sys.argv[3:]))

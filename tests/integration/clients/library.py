@@ -4,7 +4,7 @@ import subprocess
 from harness.programs import clean_environment
 from harness.waiting import PATIENCE_S
 
-OK, TIMEOUT, UNAVAILABLE = 0, 2, 3
+OK, TIMEOUT, UNAVAILABLE, EXHAUSTED = 0, 2, 3, 8
 OPEN, NO_EFFECT = "the write may or may not take effect", "the write had no effect"
 
 
