@@ -125,14 +125,16 @@ static void repeat(struct client_call *self)
 }
 
 /* Whether a server's error says that it has judged the request. The others say only that the server
- * has stopped waiting, or could not deliver its answer. */
+ * has stopped waiting, or could not deliver its answer. A write that crosses the quota only when it
+ * is applied takes effect, and gets the same error as one that is refused. */
 static bool is_verdict(enum grpc_status status, struct bytes text)
 {
     if (status == GRPC_UNKNOWN)
         return client_error_known(text) &&
                !bytes_has_prefix(text, bytes_str(err_text(ERR_TIMEOUT)));
     if (status == GRPC_RESOURCE_EXHAUSTED)
-        return !bytes_has_prefix(text, bytes_str(err_text(ERR_RESPONSE_TOO_LARGE)));
+        return !bytes_has_prefix(text, bytes_str(err_text(ERR_RESPONSE_TOO_LARGE))) &&
+               !bytes_equal(text, bytes_str(err_text(ERR_NO_SPACE)));
     return status != GRPC_OK && status != GRPC_UNAVAILABLE && status != GRPC_DEADLINE_EXCEEDED &&
            status != GRPC_CANCELLED && status != GRPC_INTERNAL && status != GRPC_DATA_LOSS;
 }

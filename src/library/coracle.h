@@ -22,8 +22,9 @@
 extern "C" {
 #endif
 
-/* After CORACLE_TIMEOUT or CORACLE_UNAVAILABLE a write may or may not have happened. The library
- * repeats reads by itself, but never a write that a member may have seen. */
+/* After CORACLE_TIMEOUT or CORACLE_UNAVAILABLE a write may or may not have happened, and also
+ * after CORACLE_EXHAUSTED at the quota. The library repeats reads by itself, but never a write that
+ * a member may have seen. */
 enum coracle_status {
     CORACLE_OK = 0,
     CORACLE_FAILED = 1, /* anything not listed here */

@@ -54,8 +54,10 @@ enum coracle_status library_status(const struct client_result *result)
     struct bytes detail = result->detail.len ? result->detail : BYTES_LIT("");
     const char *fate = client_fate_text(result->fate);
     enum coracle_status status = classify(result);
-    /* Programs take every other status to mean that the write was refused. */
-    if (result->fate == CLIENT_FATE_OPEN && status != CORACLE_TIMEOUT)
+    /* Programs take every other status to mean that the write was refused. But they must be
+     * able to tell a full quota, which no retry mends. */
+    if (result->fate == CLIENT_FATE_OPEN && status != CORACLE_TIMEOUT &&
+        !bytes_equal(text, bytes_str(err_text(ERR_NO_SPACE))))
         status = CORACLE_UNAVAILABLE;
     return library_fail(status, "%.*s%s%.*s%s%s", (int)text.len, text.data, detail.len ? ": " : "",
                         (int)detail.len, detail.data, fate ? "; " : "", fate ? fate : "");

@@ -25,6 +25,7 @@ from library import EXHAUSTED, NO_EFFECT, OK, OPEN, TIMEOUT, UNAVAILABLE, Librar
 DECLINED = ("UNAVAILABLE", "there is no connection available")
 TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
 NO_ROOM = "etcdserver: too many requests"
+NO_SPACE = "etcdserver: mvcc: database space exceeded"
 PUT_K = field(1, b"k")
 SERVING, NOT_SERVING = 1, 2
 
@@ -164,6 +165,8 @@ def library(etcd, shell):
                         ("INTERNAL", "input/output error"), ("UNKNOWN", DECLINED[1])]:
             servers.answer(outcome, None)
             assert (client.call("put", "k"), servers.puts) == ((UNAVAILABLE, outcome[1] + "; " + OPEN), 1)
+        servers.answer(("RESOURCE_EXHAUSTED", NO_SPACE))
+        assert client.call("put", "k") == (EXHAUSTED, NO_SPACE + "; " + OPEN)
         servers.answer(("UNKNOWN", "etcdserver: too many requests"))
         assert client.call("put", "k") == (1, "etcdserver: too many requests")
     with Library(shell, servers.endpoints, 0.1) as client:
