@@ -70,6 +70,7 @@ void fitness_update(struct peers *peers)
         enum member_condition condition = peer->active ? peer->probe.condition : CONDITION_SOUND;
         metric_set(&peer->metrics->disk_full, condition == CONDITION_DISK_FULL);
         metric_set(&peer->metrics->disk_stalled, condition == CONDITION_DISK_STALLED);
+        metric_set(&peer->metrics->files_damaged, condition == CONDITION_DAMAGED);
         metric_set(&peer->metrics->fit, is_fit(peer));
     }
     int64_t fit = 0;

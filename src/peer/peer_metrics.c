@@ -74,6 +74,8 @@ static void register_all(struct peer_metrics *self)
         METRIC_GAUGE, self->to_label);
     add(&self->disk_stalled, "coracle_peer_disk_stalled",
         "Whether a peer says that its disk does not answer.", METRIC_GAUGE, self->to_label);
+    add(&self->files_damaged, "coracle_peer_files_damaged",
+        "Whether a peer says that its files are damaged.", METRIC_GAUGE, self->to_label);
     add(&self->is_replica, "coracle_peer_is_read_replica",
         "Whether a peer last said that it is a read replica.", METRIC_GAUGE, self->to_label);
     add(&self->fit, "coracle_peer_healthy",
@@ -95,6 +97,7 @@ void peer_metrics_forget_probe(struct peer_metrics *self)
 {
     metric_set(&self->disk_full, 0);
     metric_set(&self->disk_stalled, 0);
+    metric_set(&self->files_damaged, 0);
     metric_set(&self->fit, 0);
     metric_set(&self->lag, -1);
     metric_set(&self->clock_offset, 0);

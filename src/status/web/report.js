@@ -34,6 +34,7 @@ function ownState(report) {
     lag: report.unapplied,
     full: value(report, "coracle_disk_full"),
     stalled: value(report, "coracle_disk_stalled"),
+    damaged: value(report, "coracle_files_damaged"),
     replica: value(report, "coracle_is_read_replica"),
     behind: report.behind,
   };
@@ -51,6 +52,7 @@ function peerState(report, id) {
     lag: reachable && lag >= 0 ? lag : NaN,
     full: value(report, "coracle_peer_disk_full", to),
     stalled: value(report, "coracle_peer_disk_stalled", to),
+    damaged: value(report, "coracle_peer_files_damaged", to),
     replica: value(report, "coracle_peer_is_read_replica", to),
     behind: !value(report, "coracle_peer_healthy", to),
     roundTrip: reachable && trips ? roundTripOf(report, id, trips) : NaN,

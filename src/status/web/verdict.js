@@ -28,6 +28,7 @@ function* memberProblems(report, member) {
   if (!member.reachable) yield ["warn", [name(), " is unreachable from this member."]];
   else if (member.full) yield [tone, [disk, " is full."]];
   else if (member.stalled) yield [tone, [disk, " does not answer."]];
+  else if (member.damaged) yield [tone, ["The files of ", name(), " are damaged. Its log says whether it can repair them."]];
   else if (member.behind && hasLeader(report)) yield ["warn", [name(), " is behind."]];
   if (member.clock > CLOCK_S) yield ["warn", ["The clock of ", name(), ` differs by ${duration(member.clock)}.`]];
 }
@@ -83,6 +84,7 @@ export function healthOf(report, member) {
   if (alarm) return ["bad", alarm.type];
   if (member.full) return ["bad", "Disk full"];
   if (member.stalled) return ["bad", "Disk stalled"];
+  if (member.damaged) return ["bad", "Damaged"];
   if (!hasLeader(report)) return member.own ? ["bad", "No leader"] : ["warn", "Reachable"];
   return member.behind ? ["warn", "Behind"] : ["good", "Healthy"];
 }

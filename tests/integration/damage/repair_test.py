@@ -120,6 +120,9 @@ def a_value_that_nobody_reads():
         sick.wait_for_log(WAITS, "less than an hour ago")
         assert rot.page(sick, "/readyz")[0] == 503 and sick.metric("coracle_files_damaged") == 1
         assert len(sick.log_lines(ASKS)) == 1
+        peer = next(m for m in cluster.members if m is not sick)
+        told = 'coracle_peer_files_damaged{To="%x"}' % Client(sick).member_id()
+        wait_for(lambda: peer.metric(told) == 1, "a peer knows of the damage")
         with repairing(sick):
             let_an_hour_pass(sick)
         assert evidence_of(sick) != [first]
