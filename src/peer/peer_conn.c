@@ -14,10 +14,12 @@
 
 enum conn_state { PEER_CONN_LOOKUP, PEER_CONN_CONNECTING, PEER_CONN_OPEN, PEER_CONN_CLOSING };
 
-/* A lookup cannot be cancelled, so it is allocated separately and may outlive its connection. */
+/* A lookup cannot be cancelled, so it may outlive its connections. All that dial an address share
+ * one. Otherwise a slow name would take all workers, and the other members could not be dialled. */
 struct conn_lookup {
     struct io_lookup lookup;
-    struct peer_conn *conn;
+    struct list node;
+    struct peer_conn_net *net; /* NULL: it has ended */
 };
 
 struct peer_conn {
@@ -180,38 +182,54 @@ static void dial_failed(struct peer_conn *self, err why)
         conn_fail(self, why);
 }
 
+static void take_addresses(struct peer_conn *self, const struct io_lookup *lookup)
+{
+    self->lookup = NULL;
+    if (self->state != PEER_CONN_LOOKUP)
+        return;
+    self->address_count =
+        lookup->count < PEER_CONN_ADDRESSES_MAX ? lookup->count : PEER_CONN_ADDRESSES_MAX;
+    memcpy(self->addresses, lookup->addresses, self->address_count * sizeof(self->addresses[0]));
+    if (!connect_next(self))
+        conn_fail(self, err_ok(lookup->result) ? ERR_UNREACHABLE : lookup->result);
+}
+
 static void looked_up(struct io_lookup *lookup)
 {
     struct conn_lookup *job = LIST_ENTRY(lookup, struct conn_lookup, lookup);
-    struct peer_conn *self = job->conn;
-    if (self) {
-        self->lookup = NULL;
-        self->address_count =
-            lookup->count < PEER_CONN_ADDRESSES_MAX ? lookup->count : PEER_CONN_ADDRESSES_MAX;
-        if (err_ok(lookup->result))
-            memcpy(self->addresses, lookup->addresses,
-                   self->address_count * sizeof(self->addresses[0]));
-        else
-            self->address_count = 0;
-        if (!connect_next(self))
-            conn_fail(self, err_ok(lookup->result) ? ERR_UNREACHABLE : lookup->result);
+    if (job->net) {
+        list_remove(&job->node);
+        LIST_FOREACH (node, &job->net->conns) {
+            struct peer_conn *conn = LIST_ENTRY(node, struct peer_conn, node);
+            if (conn->lookup == job)
+                take_addresses(conn, lookup);
+        }
     }
     free(job);
 }
 
-static err start_lookup(struct peer_conn *self, const struct peer_url *url)
+/* The lookup that is under way for this URL, or a new one. */
+static err lookup_for(struct peer_conn_net *net, const struct peer_url *url,
+                      struct conn_lookup **ret_job)
 {
+    LIST_FOREACH (node, &net->lookups) {
+        struct conn_lookup *job = LIST_ENTRY(node, struct conn_lookup, node);
+        if (job->lookup.port == url->port && strcmp(job->lookup.host, url->host) == 0) {
+            *ret_job = job;
+            return OK;
+        }
+    }
     struct conn_lookup *job = calloc(1, sizeof(*job));
     CHECK(job);
-    job->conn = self;
-    err e = io_lookup_start(&job->lookup, self->net->workers, self->net->loop, url->host, url->port,
-                            looked_up, job);
+    err e = io_lookup_start(&job->lookup, net->workers, net->loop, url->host, url->port, looked_up,
+                            job);
     if (!err_ok(e)) {
         free(job);
         return e;
     }
-    self->lookup = job;
-    self->state = PEER_CONN_LOOKUP;
+    job->net = net;
+    list_push(&net->lookups, &job->node);
+    *ret_job = job;
     return OK;
 }
 
@@ -233,8 +251,9 @@ struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_co
             conn_fail(self, self->why);
         return self;
     }
+    self->state = PEER_CONN_LOOKUP;
     if (!dial->url->is_unix)
-        e = start_lookup(self, dial->url);
+        e = lookup_for(net, dial->url, &self->lookup);
     if (!err_ok(e))
         conn_fail(self, e);
     return self;
@@ -390,8 +409,6 @@ static void conn_bury(struct peer_conn *self)
     rpc_client_free(self->client);
     if (self->has_socket)
         io_socket_close(&self->socket);
-    if (self->lookup)
-        self->lookup->conn = NULL;
     list_remove(&self->node);
     list_remove(&self->output_node);
     if (self->owner)
@@ -594,6 +611,7 @@ void peer_conn_net_init(struct peer_conn_net *self, struct io_loop *loop,
     self->pool = rpc_pool_new(limits, io_loop_now_ms(loop));
     self->accepted_max = ACCEPTED_MAX;
     list_init(&self->conns);
+    list_init(&self->lookups);
     list_init(&self->output);
     list_init(&self->ready);
     io_timer_init(&self->tick_timer, tick_fired, self);
@@ -606,6 +624,8 @@ void peer_conn_net_done(struct peer_conn_net *self)
     /* No connection has an owner any more, so freeing one cannot affect another. */
     LIST_FOREACH_SAFE (node, after, &self->conns)
         conn_bury(LIST_ENTRY(node, struct peer_conn, node));
+    for (struct list *node; (node = list_pop(&self->lookups));)
+        LIST_ENTRY(node, struct conn_lookup, node)->net = NULL;
     io_loop_timer_stop(self->loop, &self->tick_timer);
     io_loop_timer_stop(self->loop, &self->sweep_timer);
     rpc_pool_free(self->pool);

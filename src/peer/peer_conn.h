@@ -48,8 +48,9 @@ struct peer_conn_net {
     void *ctx;                         /* the holder's */
     uint64_t write_timeout_ms;
     struct list conns;
-    struct list output; /* have something to write, or are to be buried */
-    struct list ready;  /* sockets */
+    struct list lookups; /* of names, under way */
+    struct list output;  /* have something to write, or are to be buried */
+    struct list ready;   /* sockets */
     unsigned accepted_count;
     unsigned accepted_max;
     bool tick_due, sweep_due;

@@ -136,7 +136,7 @@ static err open_peer_bridge(struct life *self)
     const struct peer_bridge_config bridge = {.settings = self->config.settings,
                                               .identity = self->config.identity,
                                               .loop = self->config.loop,
-                                              .workers = self->workers,
+                                              .workers = self->config.resolvers,
                                               .bulk = self->transfers,
                                               .dialer = &self->dialer,
                                               .epoch = &self->epoch,

@@ -20,6 +20,7 @@ struct life_config {
     const struct io_fs *fs;
     struct io_loop *loop;
     const struct peer_dialer *dialer; /* without workers */
+    struct io_workers *resolvers;     /* of peers' names; their jobs may come back after the life */
     const struct identity_config *identity;
     struct request_ids *ids;
     unsigned front_count;
@@ -65,5 +66,5 @@ MUST err life_assemble(struct life *self, const char **ret_reason);
 void life_start(struct life *self, struct front_inbox *const *fronts);
 /* Ends the passes, and waits until log and store have finished their writes. NULL is legal. */
 void life_stop(struct life *self);
-/* After life_stop. Leaves nothing behind on the loop. NULL is legal. */
+/* After life_stop. Leaves only the resolvers' jobs to the loop. NULL is legal. */
 void life_free(struct life *self);

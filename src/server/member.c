@@ -39,6 +39,8 @@
 #define STOP_KEYS_PER_MS  4000
 #define STOP_EXTRA_MS_MAX 7000
 #define READY_POLL_MS     100
+/* Seven members may lose three, and the lookup of a lost member's name may take long. */
+#define RESOLVERS 4
 /* A member that has applied its own removal keeps running until a peer tells it that it is removed.
  * Peers that do not know yet that the removal is committed still count it as a voter, and may lack
  * a quorum without it; its answers to their vote requests tell them the commit index. If no peer
@@ -54,6 +56,7 @@ struct member_run {
     struct life_settings settings;
     struct io_fs fs;
     struct io_loop *loop;
+    struct io_workers *resolvers;
     struct request_ids ids;
     struct auth_settings auth;
     struct member_tls tls;
@@ -337,6 +340,7 @@ static void take_down(struct member_run *self)
     life_stop(self->life);
     fronts_close(&self->fronts);
     life_free(self->life);
+    io_workers_free(self->resolvers);
     auth_settings_close(&self->auth);
     if (self->loop) {
         io_loop_timer_stop(self->loop, &self->stop_timer);
@@ -383,6 +387,7 @@ static err make_life(struct member_run *self)
                                      .fs = &self->fs,
                                      .loop = self->loop,
                                      .dialer = &self->tls.dialer,
+                                     .resolvers = self->resolvers,
                                      .identity = &self->auth.identity,
                                      .ids = &self->ids,
                                      .front_count = self->fronts.count,
@@ -527,6 +532,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(auth_settings_open(&self->auth, self->config, &self->reasons, ret_reason));
     *ret_reason = "out of descriptors or threads";
     TRY(io_loop_new(&self->loop));
+    TRY(io_workers_new(RESOLVERS, &self->resolvers));
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);

@@ -9,6 +9,8 @@ process_tests += [
   ['members-commands-all', 'long-versions', [files('commands_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, 'all']],
   ['members-replicas', 'ordinary', [files('replicas_test.py'), etcd_exe, etcdutl_exe]],
   ['members-replicas-all', 'long-versions', [files('replicas_test.py'), etcd_exe, etcdutl_exe, 'all']],
+  ['members-names', 'ordinary', [files('names_test.py'), etcd_exe], {'fronts': 0}],
+  ['members-names-snapshot', 'long-faults', [files('names_test.py'), etcd_exe, 'snapshot']],
   ['members-links', 'ordinary', [files('links_test.py'), etcd_exe, '--members', '1', '--ways', '0,200', '--changes',
     '3'], {'fronts': 1}],
   ['members-links-near', 'long-faults', [files('links_test.py'), etcd_exe, '--members', '1,2,3,5,7', '--ways', '0,50',
