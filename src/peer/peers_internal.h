@@ -141,6 +141,7 @@ struct peer {
     uint64_t active_since_ms; /* of the last change; 0: never */
     struct cluster_version version;
     struct snapshot_out *snapshot; /* that is sent to it; NULL: none */
+    uint64_t snapshot_after_ms;    /* it was busy with another, and gets none before */
     /* Reports that wait for the input stage. */
     bool report_snapshot_sent;
     bool report_unreachable, report_snapshot_failed, report_active, report_version;

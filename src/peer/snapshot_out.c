@@ -20,6 +20,8 @@
 
 /* After the last byte, the receiver must sync the file before it answers. */
 #define ANSWER_TIMEOUT_MS 30000
+/* Raft tries again at each answer to a heartbeat, but a hung disk may refuse for hours. */
+#define REFUSED_PAUSE_MS  1000
 #define HELD_BYTES        4096 /* enough for an hour */
 #define DRIPS_PER_TIMEOUT 5
 #define REFUSAL_BYTES_MAX 1024
@@ -303,6 +305,8 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
     uint64_t theirs = 0;
     (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
     peer_refused(peer, "snapshot", status, buf_bytes(&self->answer), theirs);
+    if (status == 503)
+        peer->snapshot_after_ms = io_loop_now_ms(peer->peers->loop) + REFUSED_PAUSE_MS;
     end(self, ERR_REFUSED, NULL);
 }
 
@@ -325,7 +329,8 @@ static const struct peer_conn_owner owner = {.opened = on_opened,
 static bool may_begin(const struct peers *self, const struct peer *peer)
 {
     return peer && !peer->snapshot && self->bulk && !self->shut_down &&
-           self->snapshot_count < SNAPSHOTS_MAX;
+           self->snapshot_count < SNAPSHOTS_MAX &&
+           io_loop_now_ms(self->loop) >= peer->snapshot_after_ms;
 }
 
 void peers_send_snapshot(struct peers *self, const struct raft_message *message,

@@ -140,7 +140,7 @@ static void *snapshot_begin(void *ctx, const struct raft_message *message,
     self->state_index = message->snapshot->index;
     self->state_from = from;
     buf_clear(&self->state);
-    return self;
+    return self->state_refused ? NULL : self;
 }
 
 static bool snapshot_piece(void *snapshot, struct bytes piece)

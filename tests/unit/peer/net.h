@@ -35,6 +35,7 @@ struct node {
     struct buf state;
     size_t state_room; /* it pauses there; 0: never */
     bool state_begun, state_ended, state_cut;
+    bool state_refused; /* as if another were being written */
     struct cluster_version version;
     /* What it was asked, and what came of what it asked. */
     uint64_t promotion_number, promotion_id, read_number;

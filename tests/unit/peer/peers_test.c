@@ -356,6 +356,23 @@ static void test_snapshot_paused(void **state)
     pair_free(pair);
 }
 
+static void test_snapshot_refused(void **state)
+{
+    struct pair *pair = pair_up(NULL);
+    pair->b.state_refused = true;
+    uint64_t begin_ms = io_loop_now_ms(net.loop);
+    for (unsigned arrivals = 0; arrivals < 2; arrivals += pair->b.state_begun) {
+        struct sent_state sent = {0};
+        node_forget(&pair->a);
+        pair->b.state_begun = false;
+        send_state(pair, &sent);
+        NET_WAIT(&net, pair->a.reports[PEER_SNAPSHOT_FAILED] && sent.freed);
+        io_loop_run_once(net.loop, 50);
+    }
+    assert_true(io_loop_now_ms(net.loop) >= begin_ms + 1000);
+    pair_free(pair);
+}
+
 static void test_snapshot_fails(void **state)
 {
     struct pair *pair = pair_up(NULL);
@@ -524,25 +541,16 @@ static void test_urls_in_turn(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_streams),
-        cmocka_unit_test(test_many_messages),
-        cmocka_unit_test(test_one_direction),
-        cmocka_unit_test(test_gone),
-        cmocka_unit_test(test_nobody_there),
-        cmocka_unit_test(test_full),
-        cmocka_unit_test(test_silence),
-        cmocka_unit_test(test_forwarded_read),
-        cmocka_unit_test(test_snapshot),
-        cmocka_unit_test(test_snapshot_measured_for_long),
-        cmocka_unit_test(test_snapshot_paused),
-        cmocka_unit_test(test_snapshot_fails),
-        cmocka_unit_test(test_snapshot_malformed),
-        cmocka_unit_test(test_removed),
-        cmocka_unit_test(test_other_cluster),
-        cmocka_unit_test(test_other_version),
-        cmocka_unit_test(test_probe),
-        cmocka_unit_test(test_remote),
-        cmocka_unit_test(test_urls_in_turn),
+        cmocka_unit_test(test_streams),         cmocka_unit_test(test_many_messages),
+        cmocka_unit_test(test_one_direction),   cmocka_unit_test(test_gone),
+        cmocka_unit_test(test_nobody_there),    cmocka_unit_test(test_full),
+        cmocka_unit_test(test_silence),         cmocka_unit_test(test_forwarded_read),
+        cmocka_unit_test(test_snapshot),        cmocka_unit_test(test_snapshot_measured_for_long),
+        cmocka_unit_test(test_snapshot_paused), cmocka_unit_test(test_snapshot_refused),
+        cmocka_unit_test(test_snapshot_fails),  cmocka_unit_test(test_snapshot_malformed),
+        cmocka_unit_test(test_removed),         cmocka_unit_test(test_other_cluster),
+        cmocka_unit_test(test_other_version),   cmocka_unit_test(test_probe),
+        cmocka_unit_test(test_remote),          cmocka_unit_test(test_urls_in_turn),
     };
     return cmocka_run_group_tests(tests, pair_setup, pair_teardown);
 }
