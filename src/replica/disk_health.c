@@ -84,11 +84,21 @@ static bool is_left_out(const struct replica *self)
     return self->settings.decline_without_leader && hangs(self) && !BUG(hung_member_serves);
 }
 
-/* A damaged member gets no entries while its new store travels, which can take minutes. */
+void replica_await_snapshot(struct replica *self, uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    if (!self->disk.snapshot_ms)
+        self->disk.snapshot_ms = now_ms ? now_ms : 1;
+    replica_fell_behind(self);
+}
+
+/* A member gets no entries while its new store travels, which can take minutes. */
 static bool awaits_store(const struct replica *self)
 {
-    return self->settings.decline_without_leader && self->renewal.files == FILES_WANT_STORE &&
-           barriers_is_behind(self);
+    bool takes_long =
+        self->disk.snapshot_ms && is_overdue(self, self->disk.snapshot_ms, DECLINE_AFTER_ELECTIONS);
+    return self->settings.decline_without_leader && barriers_is_behind(self) &&
+           (takes_long || self->renewal.files == FILES_WANT_STORE);
 }
 
 bool disk_stands_back(const struct replica *self)
@@ -185,6 +195,8 @@ static void watch_return(struct replica *self)
     }
     self->disk.stood_back = is_out;
     self->disk.catches_up &= barriers_is_behind(self);
+    if (!barriers_is_behind(self))
+        self->disk.snapshot_ms = 0;
 }
 
 void disk_health_run(struct replica *self)

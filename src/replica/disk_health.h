@@ -8,7 +8,8 @@
  *       and the tail is half full   3                   hands over, stands back
  *       or writes wait at the quota
  *     the disk is full              0                   hands over, stands back
- *     a new store is on its way     0                   stands back
+ *     a snapshot is on its way      3                   stands back
+ *       to replace a damaged store  0
  *
  * To stand back is to decline writes and reads until the disk works and the member has caught up.
  * A leader never does, because if it could not hand over there may be no better member.
@@ -23,6 +24,7 @@ struct disk_health {
     size_t alarm_count;
     bool log_full, store_full;
     uint64_t may_write_ms; /* when it last had room or led */
+    uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
     bool catches_up;       /* it stood back, and has not caught up since */
     bool stood_back;       /* for its disk, in the last pass */
     bool told_left_out;    /* the last heartbeat said that it gets no entries */

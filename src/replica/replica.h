@@ -190,6 +190,8 @@ void replica_withdraw(struct replica *self, struct replica_withdrawal what, uint
 void replica_read(struct replica *self, const uint64_t *tokens, size_t count, uint64_t now_ms);
 /* This member has missed entries: its views say is_behind until it has caught up again. */
 void replica_fell_behind(struct replica *self);
+/* The same, when a snapshot begins to arrive. If that takes long, the member declines calls. */
+void replica_await_snapshot(struct replica *self, uint64_t now_ms);
 
 /* Asks for a change of members; its texts are copied. One REPLY_MEMBER answers it. With
  * config.strict_reconfig it may fail with ERR_MEMBER_NOT_ENOUGH_STARTED or ERR_UNHEALTHY, and a new

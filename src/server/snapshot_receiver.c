@@ -321,7 +321,7 @@ void *snapshot_receiver_begin(struct snapshot_receiver *self, const struct raft_
         core_wake(self->config.core);
         return NULL;
     }
-    replica_fell_behind(self->config.replica);
+    replica_await_snapshot(self->config.replica, now_ms(self));
     core_wake(self->config.core);
     struct incoming *in = calloc(1, sizeof(*in));
     CHECK(in);

@@ -129,7 +129,8 @@ def streams_go_on(admin, member, others, channel, stream):
     observer.cancel()
     # It may have waited too long for the snapshot, but it never gets the old store's answer.
     answer, error = attempt(read.result, PATIENCE_S)
-    assert answer.kvs[0].mod_revision == written[-2] if answer else error[1].startswith("etcdserver: "), (answer, error)
+    gave_up = ("etcdserver: ", "there is no connection available")
+    assert answer.kvs[0].mod_revision == written[-2] if answer else error[1].startswith(gave_up), (answer, error)
 
     slow.thread.start()
     wait_for(lambda: slow.error or len(slow.events(1)) == LARGE_VALUES, "the slow client gets all, or an error")

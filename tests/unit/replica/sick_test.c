@@ -190,6 +190,29 @@ static void a_damaged_member_declines_only_while_its_new_store_travels(void **ct
     world_end(&w);
 }
 
+static void calls_wait_for_a_short_snapshot_but_not_for_a_long_one(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 32, 0), *late = after(leader, 1);
+    for (unsigned round = 0; round < 2; round++) {
+        replica_set_staging(late->replica, true); /* it takes no entries */
+        assert_int_equal(outcome(&w, node_put(leader, "a", "1")), 0);
+        replica_await_snapshot(late->replica, w.now_ms);
+        uint64_t read = node_read(late);
+        world_run(&w, 2 * ELECTION_MS);
+        assert_null(world_answer(&w, read));
+        replica_await_snapshot(late->replica, w.now_ms); /* the transfer begins again */
+        world_run(&w, 2 * ELECTION_MS);
+        assert_non_null(world_answer(&w, read));
+        assert_int_equal(outcome(&w, read), ERR_DECLINED_);
+        assert_int_equal(outcome(&w, node_put(late, "a", "2")), ERR_DECLINED_);
+        replica_set_staging(late->replica, false);
+        world_run(&w, ELECTION_MS);
+        assert_int_equal(outcome(&w, node_put(late, "a", "3")), 0);
+    }
+    world_end(&w);
+}
+
 /* The leader answers each answer to a heartbeat with an empty append, if the member is behind. */
 static void reads_at_the_leader_pile_up_nothing_before_a_hung_log(void **ctx)
 {
@@ -284,6 +307,7 @@ int main(void)
         cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
         cmocka_unit_test(a_full_member_declines_again_when_the_others_no_longer_need_it),
         cmocka_unit_test(a_damaged_member_declines_only_while_its_new_store_travels),
+        cmocka_unit_test(calls_wait_for_a_short_snapshot_but_not_for_a_long_one),
         cmocka_unit_test(reads_at_the_leader_pile_up_nothing_before_a_hung_log),
         cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
         cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
