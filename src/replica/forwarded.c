@@ -116,10 +116,16 @@ static const struct raft_conf_change *change_in(const struct raft_message *messa
     return NULL;
 }
 
+/* A leader that cannot hand over would gather proposals for as long as its log hangs. */
+static bool log_is_clogged(const struct replica *self)
+{
+    return raft_role(self->raft) == RAFT_LEADER && self->disk.stalled && appends_are_many(self);
+}
+
 static bool must_wait(struct replica *self, const struct raft_message *message)
 {
     struct raft_conf_change room;
-    if (raft_transferee(self->raft) != RAFT_NONE)
+    if (raft_transferee(self->raft) != RAFT_NONE || log_is_clogged(self))
         return true;
     const struct raft_conf_change *change = change_in(message, &room);
     if (!change || change->count == 0)
@@ -183,7 +189,7 @@ void forwarded_take(struct replica *self, const struct raft_message *message)
         return;
     if (should_hold(self, &timely))
         hold(self, &timely, entries);
-    else
+    else if (!log_is_clogged(self))
         step(self, &timely);
 }
 

@@ -21,7 +21,7 @@ struct forwarded {
 
 /* Steps a MsgProp, without the entries whose callers have given up. It is held first if it arrives
  * during a handover, or if it changes members while another change is under way, because raft would
- * drop it without telling the sender. */
+ * drop it without telling the sender. It is also held while much waits for a log that hangs. */
 void forwarded_take(struct replica *self, const struct raft_message *message);
 /* Steps the held messages that need wait no longer. */
 void forwarded_release(struct replica *self);

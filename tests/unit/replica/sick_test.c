@@ -238,6 +238,35 @@ static void reads_at_the_leader_pile_up_nothing_before_a_hung_log(void **ctx)
     world_end(&w);
 }
 
+/* With a member lost it cannot hand over, and the other one goes on forwarding. */
+static void forwarded_writes_do_not_pile_up_before_the_leaders_hung_log(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 33, 0), *follower = after(leader, 1);
+    world_kill(&w, after(leader, 2)->at);
+    world_run(&w, 3 * ELECTION_MS);
+    leader->hold_log = true;
+    static const unsigned writes[] = {3200, 4200}; /* more than may wait; more than can be held */
+    uint64_t last_index[2];
+    for (unsigned part = 0; part < 2; part++) {
+        struct replica_status status;
+        for (unsigned i = 0; i < writes[part]; i++) {
+            (void)node_put(follower, "a", "1");
+            world_step(&w);
+        }
+        replica_status_get(leader->replica, &status);
+        assert_true(status.is_leader);
+        last_index[part] = status.last_index;
+    }
+    assert_int_equal(last_index[1], last_index[0]);
+    world_run(&w, PATIENCE_MS); /* the oldest callers give up */
+    uint64_t held = node_put(follower, "a", "2");
+    world_run(&w, ELECTION_MS);
+    leader->hold_log = false;
+    assert_int_equal(outcome(&w, held), 0);
+    world_end(&w);
+}
+
 static void a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir(void **ctx)
 {
     for (unsigned place = 1; place < 3; place++) {
@@ -309,6 +338,7 @@ int main(void)
         cmocka_unit_test(a_damaged_member_declines_only_while_its_new_store_travels),
         cmocka_unit_test(calls_wait_for_a_short_snapshot_but_not_for_a_long_one),
         cmocka_unit_test(reads_at_the_leader_pile_up_nothing_before_a_hung_log),
+        cmocka_unit_test(forwarded_writes_do_not_pile_up_before_the_leaders_hung_log),
         cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
         cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
         cmocka_unit_test(the_window_lets_no_write_time_out_on_long_links),
