@@ -298,7 +298,7 @@ void life_free(struct life *self)
         replica_free(self->replica);
     }
     io_workers_free(self->workers);
-    io_loop_run_tasks(loop); /* cancelled lookups of names */
+    io_loop_run_tasks(loop); /* the ends of their jobs */
     boot_done(&self->boot);
     epoch_done(&self->epoch);
     storage_store_free(store);
