@@ -349,7 +349,9 @@ def lists_that_nobody_reads(address, cluster):
         s.sendall(question if n % 2 else listing)
         s.settimeout(60)
         s.recv(1, socket.MSG_PEEK)
-    assert member.memory_kib() - before < 250 * 1024, member.memory_kib() - before
+    # Each takes two of its forty values, or three under meson, whose MALLOC_PERTURB_ touches spare room.
+    grown = (member.memory_kib() - before) * 1024
+    assert grown < len(connections) * 4 * len(value), grown
     yield
     with hb.connect(address) as s:
         s.sendall(listing)
