@@ -117,7 +117,7 @@ static void what_was_acknowledged_is_there_after_all_were_killed(void **ctx)
     world_boot_all(&w);
     struct node *n = world_lead(&w);
     for (int i = 0; i < 200; i++) {
-        char text[8];
+        char text[12];
         snprintf(text, sizeof(text), "%d", i);
         assert_int_equal(world_await(&w, node_put(n, text, text), 500)->result.error.code, 0);
     }
@@ -127,7 +127,7 @@ static void what_was_acknowledged_is_there_after_all_were_killed(void **ctx)
     n = world_lead(&w);
     assert_int_equal(world_await(&w, node_read(n), 500)->result.error.code, 0);
     for (int i = 0; i < 200; i++) {
-        char text[8];
+        char text[12];
         char value[16];
         int64_t mod;
         snprintf(text, sizeof(text), "%d", i);
