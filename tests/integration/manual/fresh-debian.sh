@@ -19,6 +19,9 @@ fi
 if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered" ]; then
     apt="apt-get -qq -o Dir::Etc::SourceList=debian.list -o Dir::Cache::Archives=$mirror -o APT::Sandbox::User=root"
     sed 's/^deb /deb-src /; s/bookworm/trixie/' "$debian/etc/apt/debian.list" | sort -u >"$debian/etc/apt/next.list"
+    # An installed Debian also reads the security updates, where OpenSSL's newest version lies.
+    apt-get indextargets --format 'deb-src $(REPO_URI) trixie-security main' 'Label: Debian-Security' |
+        sort -u >>"$debian/etc/apt/next.list"
     inside "$apt -o Dir::Etc::SourceList=next.list update
         $apt -o Dir::Etc::SourceList=next.list source --download-only openssl
         $apt update
