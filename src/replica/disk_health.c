@@ -62,10 +62,10 @@ bool disk_store_hangs(const struct replica *self)
     return self->disk.store_stalled && (tail_is_half_full(self->tail) || relief_holds_writes(self));
 }
 
+/* A slow log may answer each write sooner, and yet stay stalled while the others keep it busy. */
 static bool hangs(const struct replica *self)
 {
-    const struct append *oldest = self->appends.first;
-    return (oldest && is_overdue(self, oldest->issued_ms, DECLINE_AFTER_ELECTIONS)) ||
+    return (self->disk.stalled && is_overdue(self, self->disk.stall_ms, DECLINE_AFTER_ELECTIONS)) ||
            disk_store_hangs(self);
 }
 
@@ -156,7 +156,10 @@ static void watch_room(struct replica *self)
 
 static void watch_stall(struct replica *self)
 {
-    self->disk.stalled = self->appends.first && is_overdue(self, self->appends.first->issued_ms, 1);
+    const struct append *oldest = self->appends.first;
+    if (oldest && !self->disk.stalled)
+        self->disk.stall_ms = oldest->issued_ms;
+    self->disk.stalled = oldest && is_overdue(self, oldest->issued_ms, 1);
     self->disk.store_stalled = self->flush.pending && !self->disk.store_full &&
                                is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
 }

@@ -3,7 +3,7 @@
  *     trouble                       election timeouts   this member
  *     the log does not answer       1                   hands over, holds writes, and declines
  *                                                       the reads that would wait for the log
- *                                   3                   stands back
+ *       or stays that far behind    3                   stands back
  *     the store does not answer     3                   is not chosen as an heir
  *       and the tail is half full   3                   hands over, stands back
  *       or writes wait at the quota
@@ -25,6 +25,7 @@ struct disk_health {
     bool log_full, store_full;
     uint64_t may_write_ms; /* when it last had room or led */
     uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
+    uint64_t stall_ms;     /* if stalled: when the write was issued that began it */
     bool catches_up;       /* it stood back, and has not caught up since */
     bool stood_back;       /* for its disk, in the last pass */
     bool told_left_out;    /* the last heartbeat said that it gets no entries */

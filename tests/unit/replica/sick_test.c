@@ -75,6 +75,29 @@ static void a_hung_log_sends_clients_on_until_its_member_has_caught_up(void **ct
     }
 }
 
+/* The others' writes keep its log busy, so a write that waited for the stall's end would fail. */
+static void a_slow_log_serves_a_write_or_declines_it(void **ctx)
+{
+    for (unsigned percent = 80; percent <= 160; percent += 20) {
+        struct world w;
+        struct node *leader = begin(&w, 34, 0), *slow = after(leader, 1);
+        slow->sync_ms = ELECTION_MS * percent / 100;
+        uint64_t token = 0;
+        for (unsigned ms = 0; ms < 9 * ELECTION_MS; ms += WORLD_TICK_MS) {
+            (void)node_put(leader, "a", "1");
+            if (ms == 4 * ELECTION_MS)
+                token = node_put(slow, "b", "1");
+            world_run(&w, WORLD_TICK_MS);
+        }
+        int code = world_await(&w, token, 1)->result.error.code;
+        assert_true(code == 0 || (code == ERR_DECLINED_ && percent > 100));
+        slow->sync_ms = 0;
+        world_run(&w, 5 * ELECTION_MS);
+        assert_int_equal(outcome(&w, node_put(slow, "b", "2")), 0);
+        world_end(&w);
+    }
+}
+
 static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
 {
     struct world w;
@@ -330,6 +353,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
+        cmocka_unit_test(a_slow_log_serves_a_write_or_declines_it),
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
         cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),

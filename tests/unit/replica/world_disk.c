@@ -189,6 +189,8 @@ void node_take_append(struct node *n, const struct replica_append *a)
     struct world *w = n->world;
     struct disk_job *job = calloc(1, sizeof(*job));
     job->due_ms = w->now_ms + (w->log_delay_ms ? prng_below(&w->prng, w->log_delay_ms) : 0);
+    if (n->sync_ms)
+        job->due_ms = (w->now_ms / n->sync_ms + 2) * n->sync_ms;
     job->batch = a->batch;
     job->entry_count = a->entry_count;
     job->entries = calloc(a->entry_count + 1, sizeof(*job->entries));
