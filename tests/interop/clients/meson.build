@@ -5,8 +5,9 @@ process_tests += [
     '--burst']],
   ['clients-sick-member', 'ordinary', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault,
     'hung-log-leader,restarts', '--rate', '200']],
+  # At this rate, sanitized members that share the processors fall behind until calls time out.
   ['clients-sick-member-long', 'long-faults', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
-    disk_fault, 'all', '--calls', '100000', '--rate', '1000']],
+    disk_fault, 'all', '--calls', '100000', '--rate', '1000'], {'alone': true}],
   ['clients-sick-member-of-5', 'long-faults', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
     disk_fault, 'all', '--members', '5']],
   ['clients-sick-member-of-7', 'long-faults', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
