@@ -97,11 +97,10 @@ void log_cache_append(struct log_cache *self, const struct raft_entry *entries, 
         drop_first(self);
 }
 
-bool log_cache_evict(struct log_cache *self, unsigned count)
+void log_cache_evict(struct log_cache *self, uint64_t index)
 {
-    for (; count > 0 && self->count > 1; count--)
+    while (self->count > 1 && cached_first(self) <= index)
         drop_first(self);
-    return self->count > 1;
 }
 
 err log_cache_init(struct log_cache *self, const struct replica_log *older,

@@ -4,7 +4,7 @@
  *     first_index (storage) … | cached first … last |
  *
  * An entry is added when its batch is durable; until then raft keeps it. Entries that a batch
- * replaces are dropped at the same time.
+ * replaces are dropped at the same time. The replica evicts those that it is done with.
  * Entries lie in chunks, because doubling one large array would stop the core while it touches the
  * fresh memory: 13 ms at 16,384 entries in a small virtual machine.
  * Thread: the core's.  Owns: references to cached entries. */
@@ -37,8 +37,8 @@ MUST err log_cache_init(struct log_cache *self, const struct replica_log *older,
 void log_cache_done(struct log_cache *self);
 /* Durable from now on; replaces what is at and after the first. entries[0].index <= last + 1. */
 void log_cache_append(struct log_cache *self, const struct raft_entry *entries, size_t count);
-/* Drops up to `count` of the oldest entries, but not the newest. Returns true if more can go. */
-bool log_cache_evict(struct log_cache *self, unsigned count);
+/* Drops the entries up to this index from memory, but not the newest. */
+void log_cache_evict(struct log_cache *self, uint64_t index);
 /* The oldest entry of the log's newest `bytes`. */
 uint64_t log_cache_first_within(const struct log_cache *self, uint64_t bytes);
 /* raft's table over it. */

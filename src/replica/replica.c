@@ -196,7 +196,8 @@ void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned s
 bool replica_drop_caches(struct replica *self)
 {
     publish_free_spares(self);
-    return log_cache_evict(&self->log, RECLAIM_MAX) || tail_evict(self->tail, RECLAIM_MAX);
+    log_cache_evict(&self->log, self->log.last);
+    return tail_evict(self->tail, RECLAIM_MAX);
 }
 
 /* --- events ------------------------------------------------------------------------------ */
@@ -394,6 +395,13 @@ static void pass_ready(struct replica *self)
         barriers_confirmed(self, ready.read_states[i].context, ready.read_states[i].index);
 }
 
+/* An applied entry is read again only for a follower that lacks it. */
+static void pass_evict_entries(struct replica *self)
+{
+    uint64_t held = self->leading ? raft_match_min(self->raft) : UINT64_MAX;
+    log_cache_evict(&self->log, held < self->applied_index ? held : self->applied_index);
+}
+
 static uint64_t pass_deadline(const struct replica *self)
 {
     uint64_t deadline = self->next_tick_ms;
@@ -471,6 +479,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     more |= leases_run(self);
     publish_hand_out(self);
     publish_flush(self);
+    pass_evict_entries(self);
     tail_shed(self->tail);
     (void)epoch_reclaim(self->epoch, RECLAIM_MAX);
     pass_end(self, more || self->window.reopened);

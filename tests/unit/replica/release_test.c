@@ -2,6 +2,8 @@
  * release), nor what a member that is heard of still lacks, but for the bound in bytes. */
 #include "world.h"
 
+#include "wire/encode.h"
+
 #include <stdio.h>
 
 static void begin(struct world *w, uint64_t seed)
@@ -228,6 +230,45 @@ static void segments_stay_under_a_leader_that_says_nothing(void **ctx)
     world_end(&w);
 }
 
+/* Returns a reference to the bytes of the entry. The logs of all members refer to the same. */
+static struct raft_blob *put_shared(struct node *n)
+{
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    uint8_t key = 'k';
+    header.id = request_ids_take(&n->ids, 1);
+    put.key = (ProtobufCBinaryData){1, &key};
+    request.header = &header;
+    request.put = &put;
+    struct arena arena;
+    arena_init(&arena, 256);
+    struct replica_proposal p = {.token = TOKEN_NONE, .request_id = header.id};
+    p.blob = raft_blob_copy(wire_encode_arena(&request.base, &arena), &p.data);
+    replica_propose(n->replica, &p, 1, n->world->now_ms);
+    arena_done(&arena);
+    return p.blob;
+}
+
+static void only_the_leader_keeps_in_memory_what_a_member_lacks(void **ctx)
+{
+    (void)ctx;
+    struct world w;
+    begin(&w, 10);
+    struct node *leader = world_lead(&w), *away = follower_of(&w, leader);
+    away->cut = true;
+    struct raft_blob *blob = put_shared(leader);
+    put_many(&w, leader, 3, 5);
+    world_run(&w, 50);
+    assert_int_equal(blob->refs, 2);
+    away->cut = false;
+    world_run(&w, 1000);
+    assert_int_equal(node_applied(away), node_applied(leader));
+    assert_int_equal(blob->refs, 1);
+    raft_blob_unref(blob);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +281,7 @@ int main(void)
         cmocka_unit_test(segments_that_all_hold_go),
         cmocka_unit_test(segments_stay_while_a_member_is_away),
         cmocka_unit_test(segments_stay_under_a_leader_that_says_nothing),
+        cmocka_unit_test(only_the_leader_keeps_in_memory_what_a_member_lacks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
