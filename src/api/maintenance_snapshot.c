@@ -49,8 +49,6 @@ static void register_metrics(void)
     metric_register(&snapshot_seconds);
 }
 
-static atomic_uint process_count;
-
 /* The Snapshot calls of one front. */
 struct snapshots {
     struct front *front;
@@ -140,7 +138,7 @@ static void snapshot_work(struct io_job *job)
 static void snapshot_free(struct snapshot_call *self)
 {
     self->all->count--;
-    process_count--;
+    self->front->config.bounds->snapshot_count--;
     list_remove(&self->served);
     io_loop_timer_stop(self->front->config.loop, &self->pace);
     snapshot_source_free(self->source);
@@ -302,14 +300,15 @@ void maintenance_snapshot(struct request *request, const ProtobufCMessage *messa
     struct front *front = request->front;
     struct snapshots *all = service_state(front, &snapshot_workers_service);
     /* A front cannot displace another front's client, so its first call always gets a place. */
-    if (process_count >= SNAPSHOTS_MAX && all->count > 0 && !make_place(all)) {
+    if (front->config.bounds->snapshot_count >= SNAPSHOTS_MAX && all->count > 0 &&
+        !make_place(all)) {
         request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
         return;
     }
     struct snapshot_call *self = calloc(1, sizeof(*self));
     CHECK(self);
     all->count++;
-    process_count++;
+    front->config.bounds->snapshot_count++;
     self->all = all;
     self->front = front;
     self->request = request;

@@ -18,6 +18,12 @@
      BODIES_BYTES_FULL + SORT_BYTES_FULL + REMEMBERING_BYTES_FULL + RESTING_BYTES_FULL + \
      UNSENT_BYTES_FULL)
 
+/* What each of up to KEEPING_FRONTS fronts may keep. */
+#define KEEPING_FRONTS           8
+#define SPARE_BLOCK_BYTES_FULL   (8 * MIB)
+#define SPARE_REQUEST_BYTES_FULL (4 * MIB)
+#define COPIES_BYTES_FULL        (16 * MIB)
+
 #define WATCHERS_BYTES_FULL    (4096 * MIB)
 #define CONN_BYTES_FULL        (64 * MIB)
 #define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
@@ -30,6 +36,12 @@ static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
 {
     size_t bytes = (size_t)(full_bytes * room_bytes / ALL_BYTES_FULL / parts);
     return bytes > BOUND_BYTES_MIN ? bytes : BOUND_BYTES_MIN;
+}
+
+static size_t kept_part_of(size_t full_bytes, uint64_t room_bytes, unsigned front_count)
+{
+    size_t bytes = part_of(KEEPING_FRONTS * full_bytes, room_bytes, front_count);
+    return bytes < full_bytes ? bytes : full_bytes;
 }
 
 /* The other half is for the index, the log's newest entries and the page cache. */
@@ -65,6 +77,10 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .sort_bytes = part_of(SORT_BYTES_FULL, room, front_count),
         .remembering_walks =
             (unsigned)(part_of(REMEMBERING_BYTES_FULL, room, front_count) / REMEMBERING_WALK_BYTES),
+        .spare_block_bytes = kept_part_of(SPARE_BLOCK_BYTES_FULL, room, front_count),
+        .spare_request_bytes = kept_part_of(SPARE_REQUEST_BYTES_FULL, room, front_count),
+        .token_cache_bytes = kept_part_of(TOKEN_CACHE_BYTES_FULL, room, front_count),
+        .copies_bytes = kept_part_of(COPIES_BYTES_FULL, room, front_count),
         .conn_request_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .resting.max_bytes = part_of(RESTING_BYTES_FULL, room, 1),

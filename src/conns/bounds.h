@@ -27,6 +27,12 @@ struct bounds {
      * walk the index again. */
     unsigned remembering_walks;
 
+    /* ── What each front may keep. Beyond eight fronts, they divide what eight would get. ── */
+    size_t spare_block_bytes;   /* freed memory of its connections, for reuse */
+    size_t spare_request_bytes; /* freed requests, likewise */
+    size_t token_cache_bytes;   /* JSON Web Tokens whose signature it has checked */
+    size_t copies_bytes;        /* unread answers that it rescues from a store that is replaced */
+
     /* ── Of each connection ── */
     /* Requests that wait or are worked on. At this limit the front stops reading from the
      * connection, so that one client cannot take all of the front's credit. */
@@ -47,6 +53,8 @@ struct bounds {
     struct shared_bound unread;
     /* Small partial messages and headers, and HTTP bodies (rpc/limits.h). */
     struct shared_bound arriving, bodies;
+    /* Open calls of Maintenance.Snapshot. */
+    atomic_uint snapshot_count;
 };
 
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
@@ -60,6 +68,8 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
 
 /* bounds.unsent before it shrinks. A client that is the only slow one may always hold this much. */
 #define UNSENT_BYTES_FULL ((size_t)512 << 20)
+/* bounds.token_cache_bytes before it shrinks. */
+#define TOKEN_CACHE_BYTES_FULL ((size_t)4 << 20)
 
 /* As bounds.request_bytes and bounds.conn_request_bytes, but by number. */
 #define FRONT_REQUESTS_MAX 16384
@@ -67,8 +77,6 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
 
 /* How long one stage may run before the loop moves on. */
 #define FRONT_SLICE_NS 1000000
-/* Freed requests that are kept for reuse, each with its first arena block. */
-#define REQUEST_SPARES_MAX 2048
 /* An answer up to this size is built in one buffer. A larger one is sent from a data source. */
 #define ANSWER_SMALL_BYTES ((size_t)32 << 10)
 /* The largest JSON answer that is built in one buffer. */

@@ -17,7 +17,6 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define CACHE_BYTES_MAX (4U << 20)
 #define ARENA_BYTES     2048
 #define JSON_DEPTH_MAX  32
 #define TOKEN_BYTES_MIN 64 /* the shortest signature and header are longer */
@@ -209,7 +208,7 @@ struct jwt_verifier {
     const struct jwt *jwt;
     struct map by_checksum; /* of two tokens with one checksum, only the later is kept */
     struct list by_use;     /* least recently used first */
-    size_t size;
+    size_t size, size_max;
 };
 
 static void forget(struct jwt_verifier *self, struct entry *entry)
@@ -254,7 +253,7 @@ static struct entry *verify_and_remember(struct jwt_verifier *self, struct bytes
     struct entry *same_checksum = map_get(&self->by_checksum, checksum);
     if (same_checksum)
         forget(self, same_checksum);
-    shrink_to(self, CACHE_BYTES_MAX - size);
+    shrink_to(self, size < self->size_max ? self->size_max - size : 0);
     (void)map_put(&self->by_checksum, checksum, entry);
     list_push(&self->by_use, &entry->node);
     self->size += size;
@@ -303,11 +302,12 @@ err jwt_verify(struct jwt_verifier *self, struct bytes token, int64_t now_s,
     return OK;
 }
 
-struct jwt_verifier *jwt_verifier_new(const struct jwt *jwt)
+struct jwt_verifier *jwt_verifier_new(const struct jwt *jwt, size_t cache_bytes)
 {
     struct jwt_verifier *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->jwt = jwt;
+    self->size_max = cache_bytes;
     map_init(&self->by_checksum);
     list_init(&self->by_use);
     return self;

@@ -36,9 +36,9 @@ bool jwt_can_sign(const struct jwt *self);
 MUST err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64_t now_s,
                   struct buf *out);
 
-/* A verifier remembers up to 4 MiB of the tokens that it found valid, so that only a token's first
- * use pays for the signature. `jwt` must outlive the verifier. */
-struct jwt_verifier *jwt_verifier_new(const struct jwt *jwt);
+/* A verifier remembers up to cache_bytes of the tokens that it found valid, so that only a token's
+ * first use pays for the signature. `jwt` must outlive the verifier. */
+struct jwt_verifier *jwt_verifier_new(const struct jwt *jwt, size_t cache_bytes);
 /* NULL is fine. */
 void jwt_verifier_free(struct jwt_verifier *self);
 /* True if jwt_verify will not have to check a signature, which takes up to a millisecond. */

@@ -160,6 +160,7 @@ static struct rpc_limits front_limits(const struct front_config *config)
     limits.arriving_bytes_max = config->bounds->arriving.max_bytes;
     limits.unsent_bytes_max = config->bounds->unread.max_bytes;
     limits.conn_unsent_bytes_max = config->bounds->conn_unread_bytes;
+    limits.spare_bytes_max = config->bounds->spare_block_bytes;
     /* One body of the largest size must fit, and a piece more, which makes it too large (413). */
     size_t one_body = limits.body_bytes_max + IO_READ_BYTES_MAX;
     limits.bodies_bytes_max =
@@ -201,7 +202,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     };
     client_conns_init(&self->conns, &conns);
     to_core_init(self);
-    identity_init(&self->identity, &config->identity);
+    identity_init(&self->identity, &config->identity, config->bounds->token_cache_bytes);
     list_init(&self->admission.waiting);
     list_init(&self->jobs);
     list_init(&self->awaiting_leader);

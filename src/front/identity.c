@@ -15,10 +15,10 @@ struct last_token {
     uint64_t at_ms, revision;
 };
 
-void identity_init(struct identity *self, const struct identity_config *config)
+void identity_init(struct identity *self, const struct identity_config *config, size_t cache_bytes)
 {
     self->token_kind = config->token_kind;
-    self->verifier = config->jwt ? jwt_verifier_new(config->jwt) : NULL;
+    self->verifier = config->jwt ? jwt_verifier_new(config->jwt, cache_bytes) : NULL;
     self->last = calloc(1, sizeof(*self->last));
     CHECK(self->last);
 }

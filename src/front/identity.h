@@ -24,7 +24,8 @@ struct identity {
     struct last_token *last;
 };
 
-void identity_init(struct identity *self, const struct identity_config *config);
+/* cache_bytes: as in jwt_verifier_new. */
+void identity_init(struct identity *self, const struct identity_config *config, size_t cache_bytes);
 void identity_done(struct identity *self);
 
 /* The token in a header's value, which may begin with "Bearer ". */

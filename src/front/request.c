@@ -12,6 +12,9 @@
 
 #include <stdlib.h>
 
+/* A spare request with its first arena block, about. */
+#define SPARE_BYTES (2 * (size_t)REQUEST_BYTES)
+
 static void slot_take(struct request *self)
 {
     struct front *front = self->front;
@@ -113,7 +116,8 @@ void request_free(struct request *self)
     memset(self, 0, sizeof(*self));
     list_init(&self->node);
     self->arena = arena;
-    if (front->requests.spare_request_count < REQUEST_SPARES_MAX) {
+    if (front->requests.spare_request_count * SPARE_BYTES <
+        front->config.bounds->spare_request_bytes) {
         self->data = front->requests.spare_requests;
         front->requests.spare_requests = self;
         front->requests.spare_request_count++;

@@ -8,8 +8,6 @@
 /* More than rpc frames ahead of the socket. A source that fails after its last byte has been framed
  * closes the connection. */
 #define COPY_BYTES_MAX ((size_t)2 << 20)
-/* Of all copies that one front makes when it leaves a store. */
-#define COPIES_BYTES_MAX ((size_t)16 << 20)
 
 struct store_source {
     struct list node;             /* front.store_sources, while `inner` is in use */
@@ -70,7 +68,9 @@ struct rpc_data_source store_source_wrap(struct front *front, const struct rpc_d
 
 void store_sources_leave(struct front *front)
 {
-    size_t room = COPIES_BYTES_MAX;
+    size_t room = front->config.bounds->copies_bytes;
+    if (room < COPY_BYTES_MAX)
+        room = COPY_BYTES_MAX;
     LIST_FOREACH_SAFE (node, after, &front->store_sources) {
         struct store_source *self = LIST_ENTRY(node, struct store_source, node);
         if (self->left && self->left <= COPY_BYTES_MAX && self->left <= room) {

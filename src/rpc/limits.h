@@ -49,6 +49,9 @@ struct rpc_limits {
      * zero window could hold its memory and pins for ever. */
     uint32_t stall_timeout_ms;
 
+    /* Freed blocks that the pool keeps for reuse; further ones go back to malloc. */
+    size_t spare_bytes_max;
+
     /* HTTP/1.1. */
     size_t body_bytes_max;     /* a body collected whole; above it 413 */
     size_t bodies_bytes_max;   /* those of all connections: many slow senders; above it 503 */

@@ -92,7 +92,7 @@ void pool_release(struct rpc_pool *self, void *p)
     CHECK(head->magic == POOL_MAGIC);
     self->used_bytes -= head->size;
     if (POOL_KEEPS && head->class < POOL_CLASSES &&
-        self->kept_bytes + head->size <= POOL_KEPT_BYTES_MAX) {
+        self->kept_bytes + head->size <= self->limits.spare_bytes_max) {
         struct pool_free *freed = p;
         freed->next = self->free[head->class];
         self->free[head->class] = freed;
@@ -315,6 +315,7 @@ struct rpc_limits rpc_limits_default(void)
         .conn_unsent_bytes_max = 64 << 20,
         .unsent_bytes_max = 512 << 20,
         .stall_timeout_ms = 5 * 60 * 1000,
+        .spare_bytes_max = 8 << 20,
         .body_bytes_max = 1572864 + 524288,
         .bodies_bytes_max = 256 << 20,
         .target_bytes_max = 16 << 10,

@@ -1,8 +1,8 @@
 /* The pool as the folder's own files see it: memory by size class, output blocks, the wheel.
  * Size classes: steps of 16 bytes up to 256, then eight steps a doubling up to 16 KiB. Each block
  * follows a head that names its class, and is aligned to 8 bytes. Freed blocks wait in their
- * class's list until POOL_KEPT_BYTES_MAX, then go back to malloc. Sanitizer and DCHECK builds keep
- * none, so that use after free is seen. */
+ * class's list until limits.spare_bytes_max, then go back to malloc. Sanitizer and DCHECK builds
+ * keep none, so that use after free is seen. */
 #pragma once
 
 #include "base/list.h"
@@ -14,7 +14,6 @@
 #include <nghttp2/nghttp2.h>
 
 #define POOL_CLASSES        64
-#define POOL_KEPT_BYTES_MAX (8u << 20)
 #define POOL_SHOWN_IOVS_MAX 1000
 
 struct pool_free {

@@ -107,15 +107,19 @@ static bool ends_above(const struct watch_range *self, struct bytes key)
            bytes_compare(key, bytes_of(range_bytes(self) + self->key_len, self->end_len)) < 0;
 }
 
+static size_t stored_end_len(const struct mvcc_span *span)
+{
+    return span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
+}
+
 static size_t range_cost_bytes(const struct mvcc_span *span)
 {
-    size_t end_len = span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
-    return sizeof(struct watch_interval) + span->key.len + end_len;
+    return sizeof(struct watch_interval) + span->key.len + stored_end_len(span);
 }
 
 static uint32_t range_new(struct watch_ranges *self, const struct mvcc_span *span)
 {
-    size_t end_len = span->kind == MVCC_SPAN_RANGE ? span->end.len : 0;
+    size_t end_len = stored_end_len(span);
     size_t len = span->key.len + end_len;
     CHECK(len > 0); /* an empty key has become one zero byte */
     uint32_t class = len > INLINE_BYTES_MAX ? 0 : (uint32_t)((len - 1) / CLASS_STEP_BYTES);

@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct jwt_verifier *verifier;
     if (!verifier)
-        verifier = jwt_verifier_new(issuer_jwt());
+        verifier = jwt_verifier_new(issuer_jwt(), 4 << 20);
     struct bytes input = bytes_of(data, size);
     struct jwt_claims claims;
     CHECK(!err_ok(jwt_verify(verifier, input, 1000, &claims)));

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#define CACHE_BYTES  (512 << 10)
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define NO_KEY       BYTES_LIT("")
 
@@ -59,7 +60,7 @@ static void try_method(const char *method, unsigned key)
 
     const struct jwt_claims sent = {BYTES_LIT("ü\",\"username\":\"root\xC0\x80"), 42};
     struct jwt_claims got;
-    struct jwt_verifier *verifier = jwt_verifier_new(checker);
+    struct jwt_verifier *verifier = jwt_verifier_new(checker, CACHE_BYTES);
     assert_true(err_ok(jwt_sign(signer, &sent, 1000, &token)));
     assert_true(err_ok(jwt_verify(verifier, buf_bytes(&token), 1000, &got)));
     assert_true(bytes_equal(got.username, sent.username));
@@ -113,7 +114,7 @@ static void tokens_of_other_issuers(void **state)
     };
     struct buf AUTO(buf_done) token = {0};
     struct jwt *jwt = issuer_jwt();
-    struct jwt_verifier *verifier = jwt_verifier_new(jwt);
+    struct jwt_verifier *verifier = jwt_verifier_new(jwt, CACHE_BYTES);
     for (size_t i = 0; i < COUNT(cases); i++) {
         issuer_sign(bytes_str(cases[i].header), bytes_str(cases[i].claims), &token);
         if (valid(verifier, &token, 1000) != cases[i].valid)
@@ -128,7 +129,7 @@ static void more_tokens_than_the_cache_holds(void **state)
     static uint8_t name[8000];
     memset(name, 'n', sizeof(name));
     struct jwt *jwt = issuer_jwt();
-    struct jwt_verifier *verifier = jwt_verifier_new(jwt);
+    struct jwt_verifier *verifier = jwt_verifier_new(jwt, CACHE_BYTES);
     for (uint64_t i = 0; i < 600; i++) {
         struct buf AUTO(buf_done) token = {0};
         struct jwt_claims claims = {bytes_of(name, sizeof(name)), i % 300};
@@ -141,11 +142,27 @@ static void more_tokens_than_the_cache_holds(void **state)
     jwt_free(jwt);
 }
 
+static void a_full_cache_forgets_the_oldest_token(void **state)
+{
+    struct buf AUTO(buf_done) first = {0};
+    struct buf AUTO(buf_done) second = {0};
+    struct jwt *jwt = issuer_jwt();
+    struct jwt_verifier *verifier = jwt_verifier_new(jwt, 1); /* too small even for one */
+    issuer_sign(BYTES_LIT(ISSUER_HEADER), BYTES_LIT(USER "}"), &first);
+    issuer_sign(BYTES_LIT(ISSUER_HEADER), BYTES_LIT(USER "0}"), &second);
+    assert_true(valid(verifier, &first, 0) && valid(verifier, &second, 0));
+    assert_false(jwt_is_known(verifier, buf_bytes(&first)));
+    assert_true(jwt_is_known(verifier, buf_bytes(&second)));
+    assert_true(valid(verifier, &first, 0));
+    jwt_verifier_free(verifier);
+    jwt_free(jwt);
+}
+
 static void only_valid_tokens_become_known(void **state)
 {
     struct buf AUTO(buf_done) token = {0};
     struct jwt *jwt = issuer_jwt();
-    struct jwt_verifier *verifier = jwt_verifier_new(jwt);
+    struct jwt_verifier *verifier = jwt_verifier_new(jwt, CACHE_BYTES);
     struct jwt_claims got;
     issuer_sign(BYTES_LIT(ISSUER_HEADER), BYTES_LIT(USER "}"), &token);
     for (size_t cut = 1; cut <= 8; cut++) {
@@ -204,6 +221,7 @@ int main(void)
         cmocka_unit_test(each_method_accepts_only_what_it_signed),
         cmocka_unit_test(tokens_of_other_issuers),
         cmocka_unit_test(more_tokens_than_the_cache_holds),
+        cmocka_unit_test(a_full_cache_forgets_the_oldest_token),
         cmocka_unit_test(only_valid_tokens_become_known),
         cmocka_unit_test(wrong_keys_are_explained),
         cmocka_unit_test(options_are_parsed),

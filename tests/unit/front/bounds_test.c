@@ -50,12 +50,31 @@ static void watchers_get_a_quarter_of_a_container(void **state)
     assert_int_equal(b.watchers.max_bytes, 4096 * MIB);
 }
 
+static uint64_t sum_of_kept(unsigned fronts, uint64_t memory_bytes)
+{
+    struct bounds b;
+    bounds_init(&b, fronts, memory_bytes);
+    return fronts *
+           (b.spare_block_bytes + b.spare_request_bytes + b.token_cache_bytes + b.copies_bytes);
+}
+
+static void many_fronts_keep_no_more_than_eight(void **state)
+{
+    for (unsigned fronts = 1; fronts <= 8; fronts++) {
+        assert_int_equal(sum_of_kept(fronts, UINT64_MAX), fronts * 32 * MIB);
+        assert_in_range(sum_of_kept(fronts, 256 * MIB), MIB, 20 * MIB);
+    }
+    for (unsigned fronts = 9; fronts <= 32; fronts++)
+        assert_in_range(sum_of_kept(fronts, UINT64_MAX), 255 * MIB, 256 * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(more_fronts_get_no_more_memory),
         cmocka_unit_test(clients_get_half_of_a_containers_memory),
         cmocka_unit_test(many_fronts_fit_a_container_too),
+        cmocka_unit_test(many_fronts_keep_no_more_than_eight),
         cmocka_unit_test(watchers_get_a_quarter_of_a_container),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
