@@ -14,6 +14,12 @@
 
 /* A spare request with its first arena block, about. */
 #define SPARE_BYTES (2 * (size_t)REQUEST_BYTES)
+/* The address sanitizer would not see a service use a freed request that is kept. */
+#if defined(__SANITIZE_ADDRESS__)
+#define KEEPS_SPARES false
+#else
+#define KEEPS_SPARES true
+#endif
 
 static void slot_take(struct request *self)
 {
@@ -116,8 +122,8 @@ void request_free(struct request *self)
     memset(self, 0, sizeof(*self));
     list_init(&self->node);
     self->arena = arena;
-    if (front->requests.spare_request_count * SPARE_BYTES <
-        front->config.bounds->spare_request_bytes) {
+    size_t spare_bytes = front->requests.spare_request_count * SPARE_BYTES;
+    if (KEEPS_SPARES && spare_bytes < front->config.bounds->spare_request_bytes) {
         self->data = front->requests.spare_requests;
         front->requests.spare_requests = self;
         front->requests.spare_request_count++;
