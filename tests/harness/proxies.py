@@ -3,7 +3,7 @@
 from harness.cluster import Member, free_ports, http_get
 from harness.load import Load
 from harness.programs import run
-from harness.raw import PUT, RANGE, Side, field, fields, number_of
+from harness.raw import PUT, RANGE, Side, field, fields, revision_of
 from harness.waiting import wait_for
 from harness.watching import key_value
 
@@ -49,10 +49,6 @@ class Proxy(Member):
         status, body = http_get("http://%s/proxy/metrics" % self.client, 20)
         assert status == 200, body
         return next(float(line.split()[1]) for line in body.splitlines() if line.startswith(name + " "))
-
-
-def revision_of(answer):
-    return number_of(number_of(answer, 1), 3)
 
 
 def put(side, key, value=b"", lease=0):

@@ -78,6 +78,10 @@ def number_of(data, wanted, default=0):
     return default
 
 
+def revision_of(answer):
+    return number_of(number_of(answer, 1), 3)
+
+
 def without_names(answer):
     """An answer without what names the cluster: of its header only the revision is left."""
     out = b""

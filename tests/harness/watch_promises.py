@@ -2,15 +2,11 @@
 import threading
 import time
 
-from harness.raw import COMPACT, DELETE_RANGE, PUT, Side, field, number_of
+from harness.raw import COMPACT, DELETE_RANGE, PUT, Side, field, revision_of
 from harness.waiting import wait_for
 from harness.watching import Stream, cancel, create
 
 PREFIX = (b"k/", b"k0")
-
-
-def revision_of(answer):
-    return number_of(number_of(answer, 1), 3)
 
 
 def put(side, key, value):

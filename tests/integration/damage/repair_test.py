@@ -17,7 +17,7 @@ from harness.cluster import Cluster, has_ipv6
 from harness.disks import Disk
 from harness.history import History
 from harness.membership import add_learner, enable_users, wait_voter
-from harness.replacing import ALL, forget_last_repair, segments
+from harness.replacing import ALL, forget_last_repair, segments, wait_ready
 from harness.verdict import leave, run_cases, skip_part
 from harness.waiting import wait_for
 
@@ -78,10 +78,6 @@ def let_an_hour_pass(member):
         seconds, rest = f.read().split(" ", 1)
     with open(path, "w") as f:
         f.write("%d %s" % (int(seconds) - 3600, rest))
-
-
-def wait_ready(member):
-    wait_for(lambda: rot.page(member, "/readyz")[0] == 200, "%s is ready" % member.name)
 
 
 def wait_rounds(member, count=2):

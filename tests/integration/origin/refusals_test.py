@@ -10,6 +10,7 @@ import sys
 
 from harness.client import wait_leader, wait_same
 from harness.origins import Stopped, origin_of, refused, shown, write
+from harness.rot import flip, flipped
 from harness.verdict import leave
 from harness.waiting import wait_for
 
@@ -24,19 +25,6 @@ def without(*paths):
     yield
     for path in paths:
         os.rename(path + ".away", path)
-
-
-def flip(path, offset):
-    with open(path, "r+b") as f:
-        byte = os.pread(f.fileno(), 1, offset)[0]
-        os.pwrite(f.fileno(), bytes([byte ^ 1]), offset)
-
-
-@contextlib.contextmanager
-def flipped(path, offset):
-    flip(path, offset)
-    yield
-    flip(path, offset)
 
 
 def lost_and_damaged_files():

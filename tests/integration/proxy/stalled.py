@@ -3,22 +3,16 @@ A library would read ahead by megabytes, and by how many depends on the machine'
 import socket
 import struct
 
-DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
-END_STREAM, ACK, END_HEADERS = 1, 1, 4
-INITIAL_WINDOW_SIZE, WIDE = 4, 1 << 30
+from harness.http2 import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, WINDOW_UPDATE, frame, opening, settings
 
-
-def frame(kind, flags, stream, payload=b""):
-    return struct.pack("!IBI", len(payload) << 8 | kind, flags, stream) + payload
+WIDE = 1 << 30
 
 
 class Stalled:
     def __init__(self, endpoint):
         host, port = endpoint.split(":")
         self.socket = socket.create_connection((host, int(port)), 120)
-        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-                            + frame(SETTINGS, 0, 0, struct.pack("!HI", INITIAL_WINDOW_SIZE, 0))
-                            + frame(SETTINGS, ACK, 0))
+        self.socket.sendall(opening(window=0) + frame(SETTINGS, ACK, 0))
         self.stream = -1
 
     def call(self, path, *requests):
@@ -34,8 +28,7 @@ class Stalled:
 
     def messages(self):
         """Opens the windows, and yields the messages of all calls."""
-        self.socket.sendall(frame(SETTINGS, 0, 0, struct.pack("!HI", INITIAL_WINDOW_SIZE, WIDE))
-                            + frame(WINDOW_UPDATE, 0, 0, struct.pack("!I", WIDE)))
+        self.socket.sendall(settings(window=WIDE) + frame(WINDOW_UPDATE, 0, 0, struct.pack("!I", WIDE)))
         incoming, pending = self.socket.makefile("rb"), {}
         while True:
             word, _, stream = struct.unpack("!IBI", incoming.read(9))

@@ -81,8 +81,8 @@ static void stages_run_by_their_order_while_there_is_more(void **state)
     io_loop_run_once(loop, 0);
     assert_int_equal(order_len, 3);
     uint64_t from_ms = clock_mono_ms();
-    io_loop_run_once(loop, 5000); /* a said "more": no wait */
-    assert_true(clock_mono_ms() - from_ms < 1000);
+    io_loop_run_once(loop, 2 * DEADLINE_MS); /* a said "more": no wait */
+    assert_true(clock_mono_ms() - from_ms < DEADLINE_MS);
     assert_int_equal(order_len, 6);
     assert_memory_equal(order, "abcabc", 6);
     for (unsigned i = 0; i < 3; i++)

@@ -1,43 +1,37 @@
 #!/usr/bin/env python3
 """A real etcd leads a cluster of two whose other member is our side of the members' protocol:
 streams both ways, votes, appends in compact form, probes and versions. Needs Debian's etcd."""
+import base64
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.request
 
-from harness.cluster import free_ports
+from harness.cluster import debian_etcd, free_ports
+from harness.waiting import PATIENCE_S, wait_for
 
-DEADLINE_S = 40
 PUTS = 200
 
 
 def put(client, key, value):
-    import base64
     body = json.dumps({"key": base64.b64encode(key.encode()).decode(),
                        "value": base64.b64encode(value).decode()}).encode()
-    with urllib.request.urlopen(client + "/v3/kv/put", body, timeout=10) as answer:
+    with urllib.request.urlopen(client + "/v3/kv/put", body, timeout=PATIENCE_S) as answer:
         return json.load(answer)
 
 
 def wait(what, condition, processes):
-    until = time.monotonic() + DEADLINE_S
-    while not condition():
+    def check():
         for p in processes:
             assert p.poll() is None, "%s ended early: %s" % (p.args[0], p.returncode)
-        assert time.monotonic() < until, "no " + what
-        time.sleep(0.05)
+        return condition()
+    wait_for(check, what)
 
 
 def main():
-    follower, etcd = sys.argv[1], shutil.which("etcd")
-    if not etcd:
-        print("no etcd here")
-        return 77
+    follower, etcd = sys.argv[1], debian_etcd()
     peer, client_port, ours = free_ports(3)
     etcd_url = "http://127.0.0.1:%d" % peer
     our_url = "http://127.0.0.1:%d" % ours
@@ -69,7 +63,7 @@ def main():
             assert int(answer["header"]["revision"]) == PUTS + 1, answer
             wait("version", lambda: said("version 3."), processes)
             other.stdin.close()
-            assert other.wait(DEADLINE_S) == 0
+            assert other.wait(PATIENCE_S) == 0
             assert said("end receiving 1 1 sending 1 1 active 1"), open(seen_path).read()
             with open(seen_path) as lines:
                 highest = max(int(line.split()[3]) for line in lines

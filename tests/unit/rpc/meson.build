@@ -10,4 +10,4 @@ foreach name : ['measure', 'serve']
     dependencies: [rpc_dep, cmocka_dep])}
 endforeach
 test('rpc-real-clients', find_program('real_clients_test.py'), args: [rpc_programs['serve']],
-  suite: 'unit', timeout: 120, is_parallel: false)
+  suite: 'unit', env: harness_path, timeout: 120, is_parallel: false)

@@ -3,18 +3,20 @@
 
 usage: real_clients_test.py path/to/rpc_serve      (exit 77: a client is not installed)
 """
-import shutil
 import subprocess
 import sys
 import tempfile
 import threading
 
+from harness.programs import need
+from harness.verdict import skip
+from harness.waiting import PATIENCE_S
+
 try:
     import grpc
 except ImportError:
-    sys.exit(77)
-if not shutil.which("curl") or not shutil.which("h2load"):
-    sys.exit(77)
+    skip("python3-grpcio is not installed")
+need("curl", "h2load")
 
 
 def same(value):
@@ -119,7 +121,7 @@ def main():
     finally:
         watchdog.cancel()
         server.stdin.close()
-    expect(server.wait(10), 0)
+    expect(server.wait(PATIENCE_S), 0)
 
 
 main()
