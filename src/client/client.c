@@ -59,8 +59,7 @@ static void on_login(void *ctx, const struct client_result *result)
     if (self->closing || login_take_result(&self->login, result))
         return;
     /* A busy or unreachable cluster must not end watches. Each call has its own deadline. */
-    if (result->status == GRPC_DEADLINE_EXCEEDED ||
-        bytes_equal(result->text, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS)))) {
+    if (result->status == GRPC_DEADLINE_EXCEEDED || client_error_is_crowded(result->text)) {
         login_start(self, LOGIN_RETRY_MS);
         return;
     }

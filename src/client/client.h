@@ -159,3 +159,5 @@ const char *client_token(const struct client *self);
 
 /* Whether etcd's clients know the text as a named error: such are shown without their code. */
 bool client_error_known(struct bytes text);
+/* Whether the text says that a member has no room for a request now. Another member may have. */
+bool client_error_is_crowded(struct bytes text);

@@ -32,3 +32,8 @@ bool client_error_known(struct bytes text)
             return true;
     return false;
 }
+
+bool client_error_is_crowded(struct bytes text)
+{
+    return bytes_equal(text, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS)));
+}

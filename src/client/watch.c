@@ -20,7 +20,6 @@ struct client_watch {
     int64_t next;              /* rule 2; 0: from now on */
     int64_t id;                /* live */
     bool live;
-    bool told_created;
     bool cancelled; /* while creating or ending: goes in silence */
     bool ending;    /* its cancellation is being told */
 };
@@ -158,8 +157,8 @@ static void on_created(struct client_watch_stream *self,
     (void)map_put(&self->by_id, (uint64_t)watch->id + 1, watch);
     if (watch->next == 0)
         watch->next = header_revision(response) + 1;
-    bool is_first = !watch->told_created;
-    watch->told_created = watch->request.resumes = true;
+    bool is_first = !watch->request.resumes;
+    watch->request.resumes = true;
     if (is_first && watch->request.created) /* last, because the event may cancel the watch */
         watch->request.created(watch->request.ctx, header_revision(response));
 }
@@ -186,8 +185,7 @@ static bool token_refused(struct client_watch_stream *self, struct bytes reason)
 /* Rule 5. The first of the watches is the one that was refused. */
 static bool seeks_room(struct client_watch_stream *self, struct list *watches, struct bytes reason)
 {
-    if (list_empty(watches) ||
-        !bytes_equal(reason, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS))))
+    if (list_empty(watches) || !client_error_is_crowded(reason))
         return false;
     self->client->eager = true; /* or this member may stay the only one with a connection */
     return LIST_ENTRY(watches->next, struct client_watch, node)->request.resumes ||

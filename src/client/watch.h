@@ -49,7 +49,7 @@ struct client_watch_request {
     bool prev_kv;
     bool progress_notify;
     bool only_deletions;
-    bool resumes; /* it has been in place before (rule 5) */
+    bool resumes; /* it has been in place before (rule 5), so `created` is not told */
     /* Events, progress (no events), and last of all the cancellation, where the server sent one.
      * The answer lives for this event. */
     void (*told)(void *ctx, const Etcdserverpb__WatchResponse *response);

@@ -101,7 +101,7 @@ static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
     } else if (response->canceled || response->created) {
         struct client_result refusal = {.status = GRPC_CANCELLED,
                                         .text = bytes_str(response->cancel_reason)};
-        if (bytes_equal(refusal.text, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS))))
+        if (client_error_is_crowded(refusal.text))
             refusal.status = GRPC_RESOURCE_EXHAUSTED;
         end_with(self, library_status(&refusal));
     } else if (response->n_events) {

@@ -102,8 +102,7 @@ static void take_created(struct feed *self)
 /* A watch that has been in place is not given up because one member has no room for it. */
 static bool seeks_room(const struct feed *self, struct bytes reason)
 {
-    return self->created_revision &&
-           bytes_equal(reason, bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS)));
+    return self->created_revision && client_error_is_crowded(reason);
 }
 
 static void take_canceled(struct feed *self, const struct watch_reply *reply)
