@@ -32,10 +32,10 @@ static struct client_request login_request(const struct login *login,
 
 static void on_login(void *ctx, const struct client_result *result);
 
-/* Does nothing unless a call waits for the login. */
+/* Does nothing unless a call or a waiter waits for the login. */
 static void login_start(struct client *self, uint64_t delay_ms)
 {
-    bool awaited = false;
+    bool awaited = !list_empty(&self->login.waiters);
     LIST_FOREACH (node, &self->waiting)
         awaited |= login_holds_back(&self->login, LIST_ENTRY(node, struct client_call, node));
     if (!awaited)
@@ -51,13 +51,25 @@ static void login_start(struct client *self, uint64_t delay_ms)
     self->login.call = client_call_start(self, &request);
 }
 
+static void tell_waiters(struct client *self, const struct client_result *failure)
+{
+    for (struct list *node; (node = list_pop(&self->login.waiters));) {
+        struct login_waiter *waiter = LIST_ENTRY(node, struct login_waiter, node);
+        waiter->done(waiter, failure);
+    }
+}
+
 static void on_login(void *ctx, const struct client_result *result)
 {
     struct client *self = ctx;
     self->login.call = NULL;
     hub_touch(&self->hub);
-    if (self->closing || login_take_result(&self->login, result))
+    if (self->closing)
         return;
+    if (login_take_result(&self->login, result)) {
+        tell_waiters(self, NULL);
+        return;
+    }
     /* A busy or unreachable cluster must not end watches. Each call has its own deadline. */
     if (result->status == GRPC_DEADLINE_EXCEEDED || client_error_is_crowded(result->text)) {
         login_start(self, LOGIN_RETRY_MS);
@@ -68,6 +80,7 @@ static void on_login(void *ctx, const struct client_result *result)
         if (login_holds_back(&self->login, call))
             call_end(call, result->status, result->local, result->text);
     }
+    tell_waiters(self, result);
 }
 
 struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,

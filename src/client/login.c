@@ -27,6 +27,7 @@ static void free_secret(char *text)
 void login_init(struct login *self, const struct client_config *config)
 {
     *self = (struct login){.token = copy_or_null(config->token)};
+    list_init(&self->waiters);
     arena_init(&self->arena, ARENA_BYTES);
     if (self->token || !config->password || !config->password[0])
         return;

@@ -6,7 +6,15 @@
  * Thread: the client's loop. Internal to src/client. */
 #pragma once
 
+#include "base/list.h"
 #include "client/client.h"
+
+/* Asks for a login without a call. It is taken from its list, and told once how the login ended:
+ * `failure` is NULL after a success. */
+struct login_waiter {
+    struct list node;
+    void (*done)(struct login_waiter *self, const struct client_result *failure);
+};
 
 struct login {
     char *user; /* NULL: the client never logs in */
@@ -14,6 +22,7 @@ struct login {
     char *token;     /* NULL: calls carry no token */
     uint64_t number; /* of the token */
     bool needed;     /* calls must wait for a login */
+    struct list waiters;
     struct client_call *call;
     struct arena arena; /* of `call` */
 };

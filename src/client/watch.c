@@ -33,7 +33,8 @@ struct client_watch_stream {
     bool progress; /* wanted when it opens */
     bool closing;
     bool reopening; /* the call was cancelled to get one with a new token, or at another member */
-    struct list waiting, creating, live;
+    struct list waiting, creating, live; /* while it is open, `waiting` waits for the login */
+    struct login_waiter login;
     struct map by_id; /* live; the key is id + 1, since ids begin at 0 */
     uint64_t retry_ms;
     unsigned leaderless; /* streams in a row that ended for want of a leader */
@@ -192,15 +193,49 @@ static bool seeks_room(struct client_watch_stream *self, struct list *watches, s
            (list_empty(&self->live) && ++self->crowded < self->client->conn_count);
 }
 
+static void reopen(struct client_watch_stream *self)
+{
+    self->reopening = true;
+    client_call_cancel(self->call);
+}
+
+static void on_login(struct login_waiter *waiter, const struct client_result *failure)
+{
+    struct client_watch_stream *self = LIST_ENTRY(waiter, struct client_watch_stream, login);
+    if (!failure) {
+        reopen(self);
+        return;
+    }
+    LIST_FOREACH_SAFE (node, after, &self->waiting)
+        watch_end(LIST_ENTRY(node, struct client_watch, node), failure);
+}
+
+/* Rule 4. The password may have changed, and then no other stream could serve the live watches. */
+static void renew_token(struct client_watch_stream *self, bool of_new_watch)
+{
+    struct client *client = self->client;
+    if (!of_new_watch || !client->login.needed || list_empty(&self->creating) ||
+        list_empty(&self->live)) {
+        reopen(self);
+        return;
+    }
+    list_push(&self->waiting, list_pop(&self->creating));
+    list_remove(&self->login.node);
+    list_push(&client->login.waiters, &self->login.node);
+    hub_touch(&client->hub);
+}
+
 static void on_response(void *ctx, const ProtobufCMessage *message)
 {
     struct client_watch_stream *self = ctx;
     const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)message;
     struct bytes reason = bytes_str(response->cancel_reason);
-    if (response->canceled &&
-        (token_refused(self, reason) || seeks_room(self, &self->creating, reason))) {
-        self->reopening = true;
-        client_call_cancel(self->call);
+    if (response->canceled && token_refused(self, reason)) {
+        renew_token(self, response->created);
+        return;
+    }
+    if (response->canceled && seeks_room(self, &self->creating, reason)) {
+        reopen(self);
         return;
     }
     self->leaderless = self->crowded = 0;
@@ -275,6 +310,7 @@ static void on_done(void *ctx, const struct client_result *result)
     self->call = NULL;
     self->open = false;
     self->reopening = false;
+    list_remove(&self->login.node);
     all_wait(self);
     if ((reopens && !self->client->closing) || worth_another(self, result)) {
         self->retry_ms = self->retry_ms ? self->retry_ms * 2 : RETRY_MS_MIN;
@@ -315,6 +351,8 @@ struct client_watch_stream *client_watch_stream_new(struct client *client, bool 
     list_init(&self->waiting);
     list_init(&self->creating);
     list_init(&self->live);
+    list_init(&self->login.node);
+    self->login.done = on_login;
     map_init(&self->by_id);
     arena_init(&self->arena, ARENA_BYTES);
     return self;
@@ -333,6 +371,7 @@ void client_watch_stream_free(struct client_watch_stream *self)
     free_all(&self->waiting);
     free_all(&self->creating);
     free_all(&self->live);
+    list_remove(&self->login.node);
     self->closing = true;
     if (self->call) /* on_done frees it */
         client_call_cancel(self->call);

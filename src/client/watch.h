@@ -16,7 +16,8 @@
  *    Internal, or by the server's own will is begun anew, 25 ms later and then ever more slowly to
  *    1 s, for as long as it takes.
  * 4. If the server refuses a watch because the stream's token has ended, the client logs in again
- *    and moves all watches to a new stream.
+ *    and moves all watches to a new stream. If that login fails, the live watches stay where they
+ *    are, and only the refused ones end.
  * 5. If a member has no room for a watch, a new stream asks the next one. A watch that has been in
  *    place goes on asking. A new one ends after as many refusals as there are endpoints.
  *

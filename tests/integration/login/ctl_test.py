@@ -29,8 +29,8 @@ def set_up(ctl):
         ctl(*line.split())
 
 
-def end_tokens(ctl):
-    ctl(ROOT, "user", "passwd", "ann", "--interactive=false", stdin="a:b\n")
+def end_tokens(ctl, password="a:b"):
+    ctl(ROOT, "user", "passwd", "ann", "--interactive=false", stdin=password + "\n")
 
 
 def watches_outlive_tokens(ctl):
@@ -43,6 +43,23 @@ def watches_outlive_tokens(ctl):
             expected += ["PUT", key, str(i)]
             wait_for(lambda: watch.text().split() == expected, lambda: (expected, watch.text(), watch.errors()))
     watch.end(signal.SIGKILL)
+
+
+def a_failed_login_ends_only_the_new_watch(ctl):
+    watch = ctl.start(ANN, "watch", "-i")
+    watch.type("watch b7 --rev=1")
+    ctl(ROOT, "put", "b7", "1")
+    wait_for(watch.text, watch.errors)
+    end_tokens(ctl, "other")
+    watch.type("watch b8")
+    wait_for(lambda: "authentication failed" in watch.errors(), watch.errors)
+    ctl(ROOT, "put", "b7", "2")
+    wait_for(lambda: watch.text().split()[3:] == ["PUT", "b7", "2"], watch.errors)
+    end_tokens(ctl)
+    watch.type("watch b8 --rev=1")
+    ctl(ROOT, "put", "b8", "3")
+    wait_for(lambda: watch.text().split()[6:] == ["PUT", "b8", "3"], watch.errors)
+    equal(watch.end(signal.SIGKILL)[2].count("watch was canceled"), 1)
 
 
 def keepalives_outlive_tokens(ctl):
@@ -128,6 +145,7 @@ def main():
         ctl = Etcdctl(sys.argv[1], cluster.endpoints())
         set_up(ctl)
         watches_outlive_tokens(ctl)
+        a_failed_login_ends_only_the_new_watch(ctl)
         keepalives_outlive_tokens(ctl)
         calls_outlive_tokens(ctl, cluster.members[0])
         ways_to_log_in(ctl, cluster.members[0])
