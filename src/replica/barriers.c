@@ -245,7 +245,7 @@ void barriers_release(struct replica *self)
     while (*at) {
         struct read_group *group = *at;
         bool waits = group->index > self->published.index;
-        if (waits && !disk_declines_read(self, group->index)) {
+        if (waits && group->waiting.count && !disk_declines_read(self, group->index)) {
             at = &group->next;
             continue;
         }

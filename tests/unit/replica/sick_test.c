@@ -1,6 +1,7 @@
 /* A member whose disk hangs or fills up, that resigns, or that is flooded with large writes. */
 #include "world.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -117,6 +118,32 @@ static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
     sick->hold_store = false;
     world_run(&w, 2 * ELECTION_MS);
     assert_int_equal(outcome(&w, put_bytes(sick, 1000)), 0);
+    world_end(&w);
+}
+
+static void reads_that_time_out_leave_nothing_behind(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 37);
+    w.tail_max_bytes = 16 << 10;
+    for (unsigned i = 0; i < w.count; i++)
+        world_boot(&w, i);
+    struct node *leader = world_lead(&w), *stuck = after(leader, 1);
+    stuck->hold_store = true;
+    for (unsigned i = 0; i < 40; i++)
+        assert_int_equal(outcome(&w, put_bytes(leader, 1000)), 0);
+    size_t used_bytes[2];
+    for (unsigned half = 0; half < 2; half++) {
+        uint64_t read = 0;
+        w.answer_count = 0;
+        for (unsigned i = 0; i < 500; i++) {
+            read = node_read(stuck);
+            world_run(&w, 2);
+        }
+        assert_int_equal(world_await(&w, read, 10000)->result.error.code, ERR_TIMEOUT_);
+        used_bytes[half] = mallinfo2().uordblks; /* 0 under a sanitizer */
+    }
+    assert_true(used_bytes[1] < used_bytes[0] + (16 << 10));
     world_end(&w);
 }
 
@@ -355,6 +382,7 @@ int main(void)
         cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
         cmocka_unit_test(a_slow_log_serves_a_write_or_declines_it),
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
+        cmocka_unit_test(reads_that_time_out_leave_nothing_behind),
         cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),
         cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
