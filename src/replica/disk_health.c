@@ -154,14 +154,33 @@ static void watch_room(struct replica *self)
     }
 }
 
+/* One long entry can fill the tails of all members, however good their disks are. */
+void disk_health_note_tail(struct replica *self)
+{
+    if (!tail_is_half_full(self->tail) || state_is_busy(self->state) || self->disk.store_full)
+        self->disk.tail_room_ms = self->now_ms;
+}
+
+/* A slow store may answer often, while the others' writes keep its tail half full. That
+ * hurts nobody until a write or apply waits for it. */
+static bool store_stalls(const struct replica *self)
+{
+    bool is_silent =
+        self->flush.pending && is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
+    bool hurts = self->disk.store_stalled || !list_empty(&self->proposals.unsent) ||
+                 tail_is_full(self->tail);
+    bool is_slow = hurts && is_overdue(self, self->disk.tail_room_ms, DECLINE_AFTER_ELECTIONS);
+    return !self->disk.store_full && (is_silent || is_slow);
+}
+
 static void watch_stall(struct replica *self)
 {
     const struct append *oldest = self->appends.first;
     if (oldest && !self->disk.stalled)
         self->disk.stall_ms = oldest->issued_ms;
     self->disk.stalled = oldest && is_overdue(self, oldest->issued_ms, 1);
-    self->disk.store_stalled = self->flush.pending && !self->disk.store_full &&
-                               is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
+    disk_health_note_tail(self);
+    self->disk.store_stalled = store_stalls(self);
 }
 
 void disk_health_tick(struct replica *self)
