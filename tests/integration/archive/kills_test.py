@@ -27,10 +27,16 @@ def survives(tools, program, library, cluster, history, call, how, spare):
     orders = Orders(os.path.join(archive.scratch, "orders"), library, "/target")
     orders.strike(call, how, spare=spare)
     follower = archive.follow(cluster.endpoints(), *HASTY, environment=orders.environment).expect_kill()
+    seen = 0
 
     def is_over():
-        history.write(1)
-        return not follower.alive() or follower.log_lines("took a base")[1:] and follower.log_lines("pruned")
+        """Writes follow the bases and not the clock. Else a slow machine would make ever more calls to kill at."""
+        nonlocal seen
+        bases = len(follower.log_lines("took a base"))
+        if bases > seen:
+            seen = bases
+            history.write(2)
+        return not follower.alive() or bases > 1 and follower.log_lines("pruned")
     wait_for(is_over, follower.log_text)
     follower.kill()
 
