@@ -97,9 +97,10 @@ void log_cache_append(struct log_cache *self, const struct raft_entry *entries, 
         drop_first(self);
 }
 
-void log_cache_evict(struct log_cache *self, uint64_t index)
+void log_cache_evict(struct log_cache *self, uint64_t index, size_t kept_bytes)
 {
-    while (self->count > 1 && cached_first(self) <= index)
+    while (self->count > 1 && cached_first(self) <= index &&
+           self->bytes - entry_cost(entry_at(self, 0)) >= kept_bytes)
         drop_first(self);
 }
 

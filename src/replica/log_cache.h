@@ -37,8 +37,9 @@ MUST err log_cache_init(struct log_cache *self, const struct replica_log *older,
 void log_cache_done(struct log_cache *self);
 /* Durable from now on; replaces what is at and after the first. entries[0].index <= last + 1. */
 void log_cache_append(struct log_cache *self, const struct raft_entry *entries, size_t count);
-/* Drops the entries up to this index from memory, but not the newest. */
-void log_cache_evict(struct log_cache *self, uint64_t index);
+/* Drops the entries up to this index from memory, except the newest `kept_bytes` and the last
+ * entry. */
+void log_cache_evict(struct log_cache *self, uint64_t index, size_t kept_bytes);
 /* The oldest entry of the log's newest `bytes`. */
 uint64_t log_cache_first_within(const struct log_cache *self, uint64_t bytes);
 /* raft's table over it. */

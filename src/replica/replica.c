@@ -196,7 +196,7 @@ void replica_set_slices(struct replica *self, unsigned apply_ops_max, unsigned s
 bool replica_drop_caches(struct replica *self)
 {
     publish_free_spares(self);
-    log_cache_evict(&self->log, self->log.last);
+    log_cache_evict(&self->log, self->log.last, 0);
     return tail_evict(self->tail, RECLAIM_MAX);
 }
 
@@ -395,11 +395,13 @@ static void pass_ready(struct replica *self)
         barriers_confirmed(self, ready.read_states[i].context, ready.read_states[i].index);
 }
 
-/* An applied entry is read again only for a follower that lacks it. */
+/* An applied entry is read again only for a follower that lacks it. Each member keeps a few, so
+ * that as a new leader it can commit without opening a file. */
 static void pass_evict_entries(struct replica *self)
 {
     uint64_t held = self->leading ? raft_match_min(self->raft) : UINT64_MAX;
-    log_cache_evict(&self->log, held < self->applied_index ? held : self->applied_index);
+    log_cache_evict(&self->log, held < self->applied_index ? held : self->applied_index,
+                    self->log.bytes_max / LOG_CACHE_KEPT_PARTS);
 }
 
 static uint64_t pass_deadline(const struct replica *self)

@@ -70,6 +70,7 @@ enum {
 #define WINDOW_BYTES     ((size_t)1 << 20)
 /* Enough for the entries that are on their way. Older ones are read from the log's mapped files. */
 #define LOG_CACHE_BYTES       ((size_t)2 << 20)
+#define LOG_CACHE_KEPT_PARTS  8 /* one part stays even if every member has it */
 #define FORWARD_BYTES_MAX     ((size_t)1 << 20)
 #define FORWARD_ENTRIES_MAX   512u
 #define MESSAGE_BYTES_MAX     (UINT64_C(1) << 20)

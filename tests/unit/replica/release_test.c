@@ -250,7 +250,7 @@ static struct raft_blob *put_shared(struct node *n)
     return p.blob;
 }
 
-static void only_the_leader_keeps_in_memory_what_a_member_lacks(void **ctx)
+static void only_the_leader_keeps_older_entries_for_a_member(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -259,6 +259,9 @@ static void only_the_leader_keeps_in_memory_what_a_member_lacks(void **ctx)
     away->cut = true;
     struct raft_blob *blob = put_shared(leader);
     put_many(&w, leader, 3, 5);
+    world_run(&w, 50);
+    assert_int_equal(blob->refs, 3); /* the follower might lead next */
+    put_many(&w, leader, 10, 5);
     world_run(&w, 50);
     assert_int_equal(blob->refs, 2);
     away->cut = false;
@@ -281,7 +284,7 @@ int main(void)
         cmocka_unit_test(segments_that_all_hold_go),
         cmocka_unit_test(segments_stay_while_a_member_is_away),
         cmocka_unit_test(segments_stay_under_a_leader_that_says_nothing),
-        cmocka_unit_test(only_the_leader_keeps_in_memory_what_a_member_lacks),
+        cmocka_unit_test(only_the_leader_keeps_older_entries_for_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
