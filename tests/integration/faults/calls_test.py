@@ -108,8 +108,9 @@ class Calls:
         killed = blow[2] in (KILLS_BEFORE, KILLS_BEHIND)
         assert status == (-9 if killed else 1), "%s: %s ended with %d:\n%s" % (
             name_of(blow), member.name, status, member.log_tail())
-        assert killed or blow[3] not in AGAIN or blow[2] != FAILS, "%s ends a member:\n%s" % (
-            name_of(blow), member.log_tail())
+        # From mmap, EAGAIN means that too much memory is locked.
+        is_passing = blow[2] == FAILS and blow[3] in AGAIN and blow[1] != "mmap64"
+        assert not is_passing, "%s ends a member:\n%s" % (name_of(blow), member.log_tail())
         self.counts["ended"] += 1
 
     def strike(self, member, blow):
