@@ -1,21 +1,11 @@
 #include "base/arena.h"
 
 #include "base/check.h"
+#include "base/sanitizer.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#if defined(__SANITIZE_ADDRESS__)
-#define ONE_BLOCK_EACH 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define ONE_BLOCK_EACH 1
-#endif
-#endif
-#ifndef ONE_BLOCK_EACH
-#define ONE_BLOCK_EACH 0
-#endif
 
 #define ALIGN       ((size_t)16)
 #define BLOCK_BYTES ((size_t)4096)
@@ -46,7 +36,7 @@ static struct arena_block *arena_free_all_but_one(struct arena *self)
     struct arena_block *kept = NULL;
     for (struct arena_block *block = self->blocks, *older; block; block = older) {
         older = block->older;
-        if (!kept && !ONE_BLOCK_EACH && block->cap == self->block_bytes)
+        if (!kept && !ADDRESS_SANITIZED && block->cap == self->block_bytes)
             kept = block;
         else
             free(block);
@@ -81,11 +71,11 @@ void arena_done(struct arena *self)
 static uint8_t *arena_alloc_slow(struct arena *self, size_t n)
 {
     CHECK(n <= PTRDIFF_MAX - sizeof(struct arena_block));
-    if (self->blocks && n > self->block_bytes / 2 && !ONE_BLOCK_EACH) {
+    if (self->blocks && n > self->block_bytes / 2 && !ADDRESS_SANITIZED) {
         self->blocks->older = block_new(n, self->blocks->older);
         return self->blocks->older->data;
     }
-    size_t cap = ONE_BLOCK_EACH || n > self->block_bytes ? n : self->block_bytes;
+    size_t cap = ADDRESS_SANITIZED || n > self->block_bytes ? n : self->block_bytes;
     self->blocks = block_new(cap, self->blocks);
     self->at = self->blocks->data + n;
     self->end = self->blocks->data + cap;
@@ -97,7 +87,7 @@ static uint8_t *arena_take(struct arena *self, size_t n, size_t align)
     self->used_bytes += n;
     size_t pad = -(uintptr_t)self->at & (align - 1);
     size_t room = (size_t)(self->end - self->at);
-    if (ONE_BLOCK_EACH || !self->at || room < pad || room - pad < n)
+    if (ADDRESS_SANITIZED || !self->at || room < pad || room - pad < n)
         return arena_alloc_slow(self, n);
     uint8_t *p = self->at + pad;
     self->at = p + n;

@@ -9,17 +9,12 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/sanitizer.h"
 
 #include <stdlib.h>
 
 /* A spare request with its first arena block, about. */
 #define SPARE_BYTES (2 * (size_t)REQUEST_BYTES)
-/* The address sanitizer would not see a service use a freed request that is kept. */
-#if defined(__SANITIZE_ADDRESS__)
-#define KEEPS_SPARES false
-#else
-#define KEEPS_SPARES true
-#endif
 
 static void slot_take(struct request *self)
 {
@@ -123,7 +118,7 @@ void request_free(struct request *self)
     list_init(&self->node);
     self->arena = arena;
     size_t spare_bytes = front->requests.spare_request_count * SPARE_BYTES;
-    if (KEEPS_SPARES && spare_bytes < front->config.bounds->spare_request_bytes) {
+    if (!ADDRESS_SANITIZED && spare_bytes < front->config.bounds->spare_request_bytes) {
         self->data = front->requests.spare_requests;
         front->requests.spare_requests = self;
         front->requests.spare_request_count++;

@@ -3,22 +3,12 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/list.h"
+#include "base/sanitizer.h"
 #include "index/index_region.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-
-#if defined(__SANITIZE_ADDRESS__)
-#define SLAB_PLAIN 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define SLAB_PLAIN 1
-#endif
-#endif
-#ifndef SLAB_PLAIN
-#define SLAB_PLAIN 0
-#endif
 
 #define CHUNK_BYTES (INDEX_REGION_BYTES / 32)
 /* Sizes go up in steps of 8 bytes to SMALL_BYTES, and from there in steps of SMALL_BYTES. */
@@ -146,7 +136,7 @@ void *slab_take(struct slab *self, size_t bytes)
 {
     bytes = slab_round(bytes);
     self->used_bytes += bytes;
-    if (SLAB_PLAIN || bytes > OBJECT_BYTES_MAX) {
+    if (ADDRESS_SANITIZED || bytes > OBJECT_BYTES_MAX) {
         void *object = malloc(bytes);
         CHECK(object);
         return object;
@@ -176,7 +166,7 @@ void slab_give(struct slab *self, void *object, size_t bytes)
 {
     bytes = slab_round(bytes);
     self->used_bytes -= bytes;
-    if (SLAB_PLAIN || bytes > OBJECT_BYTES_MAX) {
+    if (ADDRESS_SANITIZED || bytes > OBJECT_BYTES_MAX) {
         free(object);
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/sanitizer.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +16,7 @@ struct pool_head {
 #define POOL_MAGIC      0x706fu
 #define BLOCK_BYTES_MAX ((UINT64_C(1) << 40) - 1)
 
-#if defined(__SANITIZE_ADDRESS__) || defined(CORACLE_DCHECK)
+#if ADDRESS_SANITIZED || defined(CORACLE_DCHECK)
 #define POOL_KEEPS false
 #else
 #define POOL_KEEPS true
