@@ -6,6 +6,9 @@
 /* Some HTTP clients shut down their sending side right after the request, and read on. One that
  * does so later than this has waited first, and has now closed the connection. */
 #define HALF_CLOSE_NS UINT64_C(100000000)
+/* A member that stood still reads request and close together, and cannot tell the two kinds apart.
+ * It gives up a request that has lain in the socket for so long. */
+#define HALF_CLOSE_UNREAD_MS 1000
 
 /* Clients ask the same again and again: the last method is looked at first. */
 static const struct method *conn_method(struct front_conn *self, const struct rpc_call *call,
@@ -200,12 +203,19 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
         request_set_credit(request, CREDIT_UNREAD);
 }
 
+static bool has_waited(const struct request *request)
+{
+    return clock_mono_ns() - request->begin_ns > HALF_CLOSE_NS ||
+           (request->conn &&
+            io_socket_quiet_ms(&request->conn->base.socket) > HALF_CLOSE_UNREAD_MS);
+}
+
 /* A client that has given up waiting for a lock must not get it, nor may its write be sent. */
 static void http_half_closed(void *ctx, struct http_exchange *exchange)
 {
     struct request *request = http_exchange_data(exchange);
     const struct method *method = request ? request->method : NULL;
-    if (request && clock_mono_ns() - request->begin_ns > HALF_CLOSE_NS)
+    if (request && has_waited(request))
         to_core_withdraw(request);
     if (request &&
         (request->credit == CREDIT_RESTS || (method && (method->server_streams || method->blocks))))

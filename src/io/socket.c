@@ -152,6 +152,13 @@ static bool peer_silent(int fd, bool *ret_waits)
            (info.tcpi_retransmits >= SILENT_SENDS || info.tcpi_probes >= SILENT_SENDS);
 }
 
+uint64_t io_socket_quiet_ms(const struct io_socket *self)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof(info);
+    return getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &len) ? 0 : info.tcpi_last_data_recv;
+}
+
 static void on_timer(void *ctx)
 {
     struct io_socket *self = ctx;

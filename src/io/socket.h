@@ -105,6 +105,8 @@ static inline MUST err io_socket_read(struct io_socket *self, void *to, size_t c
  * The next write must begin with the bytes that did not go. */
 MUST err io_socket_write(struct io_socket *self, const struct iovec *iov, size_t count,
                          size_t *ret_len);
+/* Since the kernel last received bytes, however late they were read. 0 if it is not TCP. */
+uint64_t io_socket_quiet_ms(const struct io_socket *self);
 /* No more bytes from us; the peer's still come. */
 void io_socket_shutdown(struct io_socket *self);
 MUST err io_socket_peer(const struct io_socket *self, struct io_address *ret_address);

@@ -280,9 +280,23 @@ static void requeue(struct replica *self, struct list *stage)
     }
 }
 
+/* Calls that lay in sockets while this process stood still are read before the cancellations behind
+ * them. The fronts get a heartbeat interval to read on. A pause meanwhile does not prolong it, or a
+ * starved member might never send. */
+static bool awaits_cancellations(struct replica *self)
+{
+    struct proposals *proposals = &self->proposals;
+    if (!proposals->resume_ms && leases_paused_ms(self))
+        proposals->resume_ms = self->now_ms + self->settings.heartbeat_ms;
+    else if (self->now_ms >= proposals->resume_ms)
+        proposals->resume_ms = 0;
+    return proposals->resume_ms != 0;
+}
+
 void proposals_send(struct replica *self)
 {
-    if (raft_leader(self->raft) == RAFT_NONE || appends_are_many(self))
+    if (awaits_cancellations(self) || raft_leader(self->raft) == RAFT_NONE ||
+        appends_are_many(self))
         return;
     send_changes(self);
     if (has_bound_before(self, raft_term(self->raft)))

@@ -41,6 +41,7 @@ struct proposals {
     struct list unsent_changes; /* of members: sent one at a time, without blocking entries */
     struct list bound;          /* entries that enter a log in one and the same term, or never */
     struct list unbound;        /* the other entries that were sent */
+    uint64_t resume_ms;         /* after a pause, none is sent before this time; 0: no pause */
     unsigned pending_count, failed_count;
     uint64_t committed_count;
 };

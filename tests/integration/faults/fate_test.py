@@ -11,6 +11,7 @@ import os
 import signal
 import socket
 import sys
+import time
 
 from harness.client import Client, b64, error_of, post, rpc, try_post, wait_leader
 from harness.cluster import Cluster, http_get
@@ -136,6 +137,21 @@ def sends_nothing_for_callers_that_gave_up(etcd):
         assert revision_once_all_is_sent(alone) == 2
 
 
+def drops_a_write_that_was_given_up_while_it_stood_still(etcd):
+    """With one thread, the close is read in the pass after the request, however starved the machine is."""
+    with Cluster(etcd, flags=["--client-threads=0"]) as cluster:
+        member = cluster.members[0]
+        before = revision_once_all_is_sent(member)
+        member.signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, member.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        with http_put(member, "late") as left:
+            left.shutdown(socket.SHUT_WR)
+            time.sleep(1.2)  # the length of the pause
+            member.signal(signal.SIGCONT)
+            assert b" 499 " in left.recv(4096)
+        assert revision_once_all_is_sent(member) == before + 1
+
+
 def waits_like_etcd_if_told_to(etcd):
     with Cluster(etcd, 3, ["--decline-without-leader=false", "--heartbeat-interval=50",
                            "--election-timeout=250"]) as cluster:
@@ -150,6 +166,7 @@ def serves_a_client_that_shuts_down_its_sending_side(etcd):
 
 
 run_cases([declines_what_needs_a_quorum, sends_nothing_for_callers_that_gave_up, waits_like_etcd_if_told_to,
-           serves_a_client_that_shuts_down_its_sending_side, reports_no_downgrade_as_canceled],
-          sys.argv[1], only=sys.argv[2:], at_once=5)
+           serves_a_client_that_shuts_down_its_sending_side, reports_no_downgrade_as_canceled,
+           drops_a_write_that_was_given_up_while_it_stood_still],
+          sys.argv[1], only=sys.argv[2:], at_once=6)
 leave()

@@ -159,6 +159,25 @@ static void a_change_of_members_whose_caller_has_given_up_is_not_sent(void **ctx
     world_end(&w);
 }
 
+/* The write and its cancellation have both lain in a socket, and are read one after the other. */
+static void a_member_that_stood_still_waits_for_cancellations(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, 11, true);
+    for (unsigned i = 0; i < 2; i++) {
+        struct node *n = after(leader, i);
+        n->frozen = true;
+        world_run(&w, ELECTION_MS / 2);
+        n->frozen = false;
+        uint64_t timely = node_put(n, "timely", "1"), canceled = node_put(n, "canceled", "1");
+        world_run(&w, WORLD_TICK_MS / 2);
+        node_withdraw_last(n);
+        assert_int_equal(outcome(&w, canceled), ERR_CONTEXT_CANCELED_);
+        assert_int_equal(world_await(&w, timely, ELECTION_MS / 2)->result.error.code, 0);
+    }
+    end_with_puts(&w, 2);
+}
+
 static void a_leader_that_stood_still_judges_each_write_by_its_own_deadline(void **ctx)
 {
     struct world w;
@@ -242,6 +261,7 @@ int main(void)
         cmocka_unit_test(a_write_whose_caller_has_given_up_is_not_sent),
         cmocka_unit_test(a_lost_write_whose_caller_has_given_up_is_not_repeated),
         cmocka_unit_test(a_change_of_members_whose_caller_has_given_up_is_not_sent),
+        cmocka_unit_test(a_member_that_stood_still_waits_for_cancellations),
         cmocka_unit_test(a_leader_that_stood_still_judges_each_write_by_its_own_deadline),
         cmocka_unit_test(a_leader_that_stood_still_for_long_takes_fresh_writes),
         cmocka_unit_test(a_member_that_is_cut_off_declines_what_it_has_not_sent),
