@@ -154,10 +154,13 @@ static void watch_room(struct replica *self)
     }
 }
 
-/* One long entry can fill the tails of all members, however good their disks are. */
+/* One long entry can fill the tails of all members, however good their disks are. Behind a mass
+ * deletion they all fill to the half, and further only once another member has finished it. */
 void disk_health_note_tail(struct replica *self)
 {
-    if (!tail_is_half_full(self->tail) || state_is_busy(self->state) || self->disk.store_full)
+    bool all_wait = state_is_busy(self->state) ||
+                    (tail_writes_deletion(self->tail) && !tail_is_full(self->tail));
+    if (!tail_is_half_full(self->tail) || all_wait || self->disk.store_full)
         self->disk.tail_room_ms = self->now_ms;
 }
 

@@ -153,6 +153,7 @@ struct world {
     bool lease_checkpoints;
     struct replica_compaction compaction;
     size_t tail_max_bytes; /* 0: the usual */
+    uint64_t mass_keys;    /* likewise */
     err promoted;          /* what came of the last promotion that a leader judged */
     unsigned promoted_count;
     struct answer *answers;
