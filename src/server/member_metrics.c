@@ -47,7 +47,8 @@
     X(voters, "coracle_voters", "Members that are no learners.",                                   \
       (int64_t)membership_voter_count(view->members))                                              \
     X(disk_full, "coracle_disk_full", "Whether the disk is full.", view->disk_full)                \
-    X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs.", view->disk_stalled)          \
+    X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs although the disk has room.",   \
+      view->disk_stalled && !view->disk_full)                                                      \
     X(compacted_at, "etcd_debugging_mvcc_db_compaction_last",                                      \
       "When the last compaction ended, in seconds since 1970.",                                    \
       wall_s_of(view->compaction_done_ms))
