@@ -102,7 +102,7 @@ static const char *cancel_text(struct ctl *ctl, const Etcdserverpb__WatchRespons
         return "etcdserver: mvcc: required revision has been compacted";
     if (reason.len == 0)
         return "etcdserver: mvcc: required revision is a future revision";
-    if (client_error_known(reason))
+    if (response->created || client_error_known(reason))
         return response->cancel_reason;
     return arena_printf(&ctl->arena, "rpc error: code = FailedPrecondition desc = %s",
                         response->cancel_reason);

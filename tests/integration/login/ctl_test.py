@@ -102,7 +102,9 @@ def ways_to_log_in(ctl, member):
     ]:
         equal(ctl.run(*args), (code, "", "Error: etcdserver: " + error), args)
     equal(ctl.run("--user=ann:wrong", "endpoint", "health")[0], 1)
-    equal(ctl.run(ANN, "watch", "0")[0], 5)
+    code, _, errors = ctl.start(ANN, "watch", "0").end()
+    equal(code, 5)
+    assert "FailedPrecondition" not in errors and "permission denied" in errors, errors
 
 
 def the_terminal_hides_the_password(ctl):
