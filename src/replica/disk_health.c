@@ -165,13 +165,14 @@ void disk_health_note_tail(struct replica *self)
 }
 
 /* A slow store may answer often, while the others' writes keep its tail half full. That
- * hurts nobody until a write or apply waits for it. */
+ * hurts nobody until a write or apply waits for it. Writes also wait if all stores are equally
+ * slow, but only a faster member fills the tail, and only then is another leader better. */
 static bool store_stalls(const struct replica *self)
 {
     bool is_silent =
         self->flush.pending && is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
-    bool hurts = self->disk.store_stalled || !list_empty(&self->proposals.unsent) ||
-                 tail_is_full(self->tail);
+    bool hurts = self->disk.store_stalled || tail_is_full(self->tail) ||
+                 (!self->leading && !list_empty(&self->proposals.unsent));
     bool is_slow = hurts && is_overdue(self, self->disk.tail_room_ms, DECLINE_AFTER_ELECTIONS);
     return !self->disk.store_full && (is_silent || is_slow);
 }

@@ -8,7 +8,7 @@
  *       and the tail is half full   3                   hands over, stands back
  *       or writes wait at the quota
  *     the tail stays half full,     3                   hands over, stands back
- *       and writes or apply wait
+ *       and apply or a follower's writes wait
  *     the disk is full              0                   hands over, stands back
  *     a snapshot is on its way      3                   stands back
  *       to replace a damaged store  0

@@ -163,6 +163,25 @@ static void writes_at_the_pace_of_all_stores_are_not_declined(void **ctx)
     world_end(&w);
 }
 
+static void equally_slow_stores_keep_their_leader(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 39, 64 << 10);
+    uint64_t tokens[24] = {0};
+    for (unsigned ms = 0; ms < 20 * ELECTION_MS; ms++) {
+        for (unsigned i = 0; i < 24; i++) {
+            struct node *n = after(leader, i);
+            n->record_ms = 10;
+            if (ms % 50 == i && (!tokens[i] || world_answer(&w, tokens[i])))
+                tokens[i] = put_bytes(n, 1000);
+        }
+        world_step(&w);
+        assert_false(view_of(leader)->disk_stalled);
+        assert_ptr_equal(world_leader(&w), leader);
+    }
+    world_end(&w);
+}
+
 /* The stores of the first `slow_count` members behind the leader need 12 election timeouts for its
  * tombstones. Returns the leader. */
 static struct node *begin_mass_deletion(struct world *w, unsigned slow_count)
@@ -473,6 +492,7 @@ int main(void)
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
         cmocka_unit_test(a_slow_store_declines_the_writes_that_it_would_hold_for_ever),
         cmocka_unit_test(writes_at_the_pace_of_all_stores_are_not_declined),
+        cmocka_unit_test(equally_slow_stores_keep_their_leader),
         cmocka_unit_test(writes_behind_a_mass_deletion_make_no_member_sick),
         cmocka_unit_test(a_store_that_alone_is_slow_at_a_mass_deletion_declines),
         cmocka_unit_test(reads_that_time_out_leave_nothing_behind),
