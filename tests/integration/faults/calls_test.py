@@ -26,7 +26,7 @@ from harness.history import History, Upkeep
 from harness.programs import clean_environment
 from harness.snapshots import Restored, Tools
 from harness.verdict import leave
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 # What the manual pages name, and what a filesystem or socket below may add.
 ERRORS = {
@@ -170,7 +170,7 @@ class Calls:
         phase, call, how, number, count = blow
         orders.strike(call, how, number, self.chance.randrange(4), count)
         done = subprocess.run(command, env=clean_environment(ETCDCTL_API="3", **orders.environment),
-                              capture_output=True, text=True, timeout=60)
+                              capture_output=True, text=True, timeout=10 * PATIENCE_S)
         struck = orders.get("blow_struck")
         self.counts["struck" if struck else "not met"] += 1
         killed = struck and how in (KILLS_BEFORE, KILLS_BEHIND)
@@ -233,6 +233,7 @@ class Calls:
         upkeep.start()
         wait_for(lambda: self.history.acknowledged() > 10, "writes")
         for number, blow in enumerate(self.blows(), 1):
+            print(number, name_of(blow), flush=True)
             if blow[0] in (SAVING, RESTORING):
                 self.strike_tool(blow)
             else:
