@@ -25,8 +25,11 @@ process_tests += [
   ['faults-leader-kills', 'ordinary', [files('leader_kills_test.py'), etcd_exe, '--kills', '3'], {'fronts': 2}],
   ['faults-leader-kills-many', 'long-kills', [files('leader_kills_test.py'), etcd_exe, '--kills', '1000'],
     {'build': 'plain'}],
-  ['faults-leader-kills-3.7', 'long-kills', [files('leader_kills_test.py'), etcd_exe, '--kills', '1000', '--members',
+  # Two halves side by side, because each of these kills waits for an election timeout.
+  ['faults-leader-kills-3.7-1', 'long-kills', [files('leader_kills_test.py'), etcd_exe, '--kills', '500', '--members',
     'ours,ours,3.7'], {'build': 'plain'}],
+  ['faults-leader-kills-3.7-2', 'long-kills', [files('leader_kills_test.py'), etcd_exe, '--kills', '500', '--members',
+    '3.7,ours,ours'], {'build': 'plain'}],
   ['faults-leader-kills-five', 'long-versions', [files('leader_kills_test.py'), etcd_exe, '--kills', '100',
     '--members', 'ours,ours,ours,8ee299e,3.7']],
   ['faults-leader-kills-3.4', 'long-versions', [files('leader_kills_test.py'), etcd_exe, '--kills', '100',
