@@ -154,37 +154,14 @@ static void watch_room(struct replica *self)
     }
 }
 
-/* One long entry can fill the tails of all members, however good their disks are. Behind a mass
- * deletion they all fill to the half, and further only once another member has finished it. */
-void disk_health_note_tail(struct replica *self)
-{
-    bool all_wait = state_is_busy(self->state) ||
-                    (tail_writes_deletion(self->tail) && !tail_is_full(self->tail));
-    if (!tail_is_half_full(self->tail) || all_wait || self->disk.store_full)
-        self->disk.tail_room_ms = self->now_ms;
-}
-
-/* A slow store may answer often, while the others' writes keep its tail half full. That
- * hurts nobody until a write or apply waits for it. Writes also wait if all stores are equally
- * slow, but only a faster member fills the tail, and only then is another leader better. */
-static bool store_stalls(const struct replica *self)
-{
-    bool is_silent =
-        self->flush.pending && is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
-    bool hurts = self->disk.store_stalled || tail_is_full(self->tail) ||
-                 (!self->leading && !list_empty(&self->proposals.unsent));
-    bool is_slow = hurts && is_overdue(self, self->disk.tail_room_ms, DECLINE_AFTER_ELECTIONS);
-    return !self->disk.store_full && (is_silent || is_slow);
-}
-
 static void watch_stall(struct replica *self)
 {
     const struct append *oldest = self->appends.first;
     if (oldest && !self->disk.stalled)
         self->disk.stall_ms = oldest->issued_ms;
     self->disk.stalled = oldest && is_overdue(self, oldest->issued_ms, 1);
-    disk_health_note_tail(self);
-    self->disk.store_stalled = store_stalls(self);
+    self->disk.store_stalled = self->flush.pending && !self->disk.store_full &&
+                               is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
 }
 
 void disk_health_tick(struct replica *self)

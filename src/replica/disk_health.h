@@ -7,8 +7,6 @@
  *     the store does not answer     3                   is not chosen as an heir
  *       and the tail is half full   3                   hands over, stands back
  *       or writes wait at the quota
- *     the tail stays half full,     3                   hands over, stands back
- *       and apply or a follower's writes wait
  *     the disk is full              0                   hands over, stands back
  *     a snapshot is on its way      3                   stands back
  *       to replace a damaged store  0
@@ -28,7 +26,6 @@ struct disk_health {
     uint64_t may_write_ms; /* when it last had room or led */
     uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
     uint64_t stall_ms;     /* if stalled: when the write was issued that began it */
-    uint64_t tail_room_ms; /* when the tail last had room for this member's writes */
     bool catches_up;       /* it stood back, and has not caught up since */
     bool stood_back;       /* for its disk, in the last pass */
     bool told_left_out;    /* the last heartbeat said that it gets no entries */
@@ -39,8 +36,6 @@ struct disk_health {
 
 void disk_health_tick(struct replica *self);
 void disk_health_run(struct replica *self);
-/* Call after the tail has shrunk, because it may be half full again by the next tick. */
-void disk_health_note_tail(struct replica *self);
 /* Raft has accepted the message. */
 void disk_health_heard(struct replica *self, const struct raft_message *message);
 /* Log or store find no room for another file. */

@@ -352,7 +352,6 @@ void replica_flush_done(struct replica *self, const struct replica_flushed *flus
         self->sweep.more = true;
     }
     self->disk.store_full = flushed->disk_full;
-    disk_health_note_tail(self);
     replica_store_resized(self, flushed->size_bytes, flushed->size_in_use_bytes);
 }
 

@@ -99,7 +99,7 @@ static void take_start(struct replica *self, const struct replica_config *config
 {
     const struct replica_start *start = &config->start;
     struct mvcc_store *store = state_store(config->state);
-    self->now_ms = self->start_ms = self->disk.tail_room_ms = config->now_ms;
+    self->now_ms = self->start_ms = config->now_ms;
     self->next_tick_ms = config->now_ms + config->heartbeat_ms;
     self->leaderless_since_ms = config->now_ms ? config->now_ms : 1;
     self->applied_index = self->published.index = start->applied_index;

@@ -354,11 +354,6 @@ bool tail_can_wait(const struct tail *self, uint64_t seq)
     return gap_at(self, seq) && !atomic_load_explicit(&self->is_filling, memory_order_relaxed);
 }
 
-bool tail_writes_deletion(const struct tail *self)
-{
-    return gap_at(self, self->written + 1) != NULL;
-}
-
 uint64_t tail_first(const struct tail *self)
 {
     return atomic_load_explicit(&self->first, memory_order_acquire);

@@ -55,8 +55,6 @@ const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq);
 /* Whether seq belongs to a mass deletion behind which little had queued at the last tail_shed. No
  * writer is then about to wait for its tombstones. */
 bool tail_can_wait(const struct tail *self, uint64_t seq);
-/* Whether the oldest unwritten change belongs to a mass deletion. Thread: the core. */
-bool tail_writes_deletion(const struct tail *self);
 /* The oldest seq in the tail, or last + 1 if it is empty. It only grows. */
 uint64_t tail_first(const struct tail *self);
 uint64_t tail_last(const struct tail *self);

@@ -121,114 +121,6 @@ static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
     world_end(&w);
 }
 
-/* It answers often enough, but the others' writes never let its tail empty. */
-static void a_slow_store_declines_the_writes_that_it_would_hold_for_ever(void **ctx)
-{
-    for (unsigned place = 0; place < 2; place++) {
-        struct world w;
-        struct node *slow = after(begin(&w, 35, 16 << 10), place), *other = after(slow, 1);
-        uint64_t token = 0;
-        slow->record_ms = 10;
-        for (unsigned ms = 0; ms < 6 * ELECTION_MS; ms += 4) {
-            (void)put_bytes(other, 1000);
-            if (ms == ELECTION_MS)
-                token = node_put(slow, "b", "1");
-            world_run(&w, 4);
-        }
-        assert_int_equal(world_await(&w, token, 1)->result.error.code, ERR_DECLINED_);
-        assert_true(view_of(slow)->disk_stalled);
-        slow->record_ms = 0;
-        world_run(&w, PATIENCE_MS);
-        assert_int_equal(outcome(&w, node_put(slow, "b", "2")), 0);
-        world_end(&w);
-    }
-}
-
-/* The leader's writes pass whenever its store answers, and nothing waits at the followers. */
-static void writes_at_the_pace_of_all_stores_are_not_declined(void **ctx)
-{
-    struct world w;
-    struct node *leader = begin(&w, 36, 64 << 10);
-    uint64_t token = 0;
-    for (unsigned ms = 0; ms < 9 * ELECTION_MS; ms++) {
-        for (unsigned i = 0; i < w.count; i++) {
-            w.nodes[i].record_ms = 10;
-            assert_false(view_of(&w.nodes[i])->disk_stalled);
-        }
-        if (!token || world_answer(&w, token))
-            token = put_bytes(leader, 1000);
-        world_step(&w);
-    }
-    assert_ptr_equal(world_leader(&w), leader);
-    world_end(&w);
-}
-
-static void equally_slow_stores_keep_their_leader(void **ctx)
-{
-    struct world w;
-    struct node *leader = begin(&w, 39, 64 << 10);
-    uint64_t tokens[24] = {0};
-    for (unsigned ms = 0; ms < 20 * ELECTION_MS; ms++) {
-        for (unsigned i = 0; i < 24; i++) {
-            struct node *n = after(leader, i);
-            n->record_ms = 10;
-            if (ms % 50 == i && (!tokens[i] || world_answer(&w, tokens[i])))
-                tokens[i] = put_bytes(n, 1000);
-        }
-        world_step(&w);
-        assert_false(view_of(leader)->disk_stalled);
-        assert_ptr_equal(world_leader(&w), leader);
-    }
-    world_end(&w);
-}
-
-/* The stores of the first `slow_count` members behind the leader need 12 election timeouts for its
- * tombstones. Returns the leader. */
-static struct node *begin_mass_deletion(struct world *w, unsigned slow_count)
-{
-    world_begin(w, 3, 38);
-    w->declines = true;
-    w->tail_max_bytes = 16 << 10;
-    w->mass_keys = 128;
-    world_boot_all(w);
-    struct node *leader = world_lead(w);
-    assert_int_equal(outcome(w, node_put_many(leader, 128)), 0);
-    world_run(w, 2 * ELECTION_MS);
-    for (unsigned i = 1; i <= slow_count; i++)
-        after(leader, i)->record_ms = 10;
-    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    deletion.key = deletion.range_end = (ProtobufCBinaryData){1, (uint8_t *)""};
-    request.delete_range = &deletion;
-    assert_int_equal(outcome(w, node_propose(leader, &request)), 0);
-    return leader;
-}
-
-static void writes_behind_a_mass_deletion_make_no_member_sick(void **ctx)
-{
-    struct world w;
-    struct node *leader = begin_mass_deletion(&w, 3);
-    for (unsigned i = 0; i < 30; i++) {
-        struct node *n = after(leader, i);
-        (void)put_bytes(n, 1000);
-        assert_int_equal(outcome(&w, node_read(n)), 0);
-        world_run(&w, ELECTION_MS / 4);
-        assert_false(view_of(n)->disk_stalled);
-    }
-    assert_ptr_equal(world_leader(&w), leader);
-    world_end(&w);
-}
-
-static void a_store_that_alone_is_slow_at_a_mass_deletion_declines(void **ctx)
-{
-    struct world w;
-    struct node *leader = begin_mass_deletion(&w, 1);
-    for (unsigned i = 0; i < 20; i++)
-        assert_int_equal(outcome(&w, put_bytes(leader, 1000)), 0);
-    assert_int_equal(outcome(&w, node_put(after(leader, 1), "b", "1")), ERR_DECLINED_);
-    world_end(&w);
-}
-
 static void reads_that_time_out_leave_nothing_behind(void **ctx)
 {
     struct world w;
@@ -490,11 +382,6 @@ int main(void)
         cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
         cmocka_unit_test(a_slow_log_serves_a_write_or_declines_it),
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
-        cmocka_unit_test(a_slow_store_declines_the_writes_that_it_would_hold_for_ever),
-        cmocka_unit_test(writes_at_the_pace_of_all_stores_are_not_declined),
-        cmocka_unit_test(equally_slow_stores_keep_their_leader),
-        cmocka_unit_test(writes_behind_a_mass_deletion_make_no_member_sick),
-        cmocka_unit_test(a_store_that_alone_is_slow_at_a_mass_deletion_declines),
         cmocka_unit_test(reads_that_time_out_leave_nothing_behind),
         cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),

@@ -73,7 +73,7 @@ static void node_open_store(struct node *n)
     epoch_init(&n->epoch);
     n->slot = epoch_register(&n->epoch);
     /* All is kept, as there are no segments to read from. */
-    struct tail_limits limits = {(size_t)1 << 40, n->world->tail_max_bytes, n->world->mass_keys};
+    struct tail_limits limits = {(size_t)1 << 40, n->world->tail_max_bytes};
     n->tail = tail_new(&n->epoch, 0, &limits);
     n->log = revlog_new(&n->epoch, n->tail);
     struct mvcc_store_config config = {.epoch = &n->epoch, .log = n->log, .tail = n->tail};

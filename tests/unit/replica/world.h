@@ -64,7 +64,6 @@ struct node {
     bool disk_full;  /* as its store says */
     bool disk_full_told;
     uint64_t sync_ms; /* if not 0: each sync of its log takes so long, and covers all that waited */
-    uint64_t record_ms; /* if not 0: its store writes one record in so long, and answers each */
     int64_t more_in_use_bytes; /* what its store claims beyond the usual */
     bool frozen;               /* gets no time (SIGSTOP) */
     bool is_older;             /* as a leader it does not announce that it takes bound proposals */
@@ -153,7 +152,6 @@ struct world {
     bool lease_checkpoints;
     struct replica_compaction compaction;
     size_t tail_max_bytes; /* 0: the usual */
-    uint64_t mass_keys;    /* likewise */
     err promoted;          /* what came of the last promotion that a leader judged */
     unsigned promoted_count;
     struct answer *answers;

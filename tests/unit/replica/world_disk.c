@@ -221,11 +221,8 @@ void node_complete(struct node *n)
     }
     if (done)
         replica_log_done(n->replica, done, w->now_ms);
-    bool flushes = n->flush_waits && !n->hold_store && n->flush_due_ms <= w->now_ms &&
-                   (!n->record_ms || w->now_ms % n->record_ms == 0);
-    if (flushes && n->record_ms && n->written_seq + 1 < n->flush.open_seq) {
-        n->written_seq++;
-    } else if (flushes) {
+    bool flushes = n->flush_waits && !n->hold_store && n->flush_due_ms <= w->now_ms;
+    if (flushes) {
         n->flush_waits = false;
         disk_flush(&n->disk, n->tail, &n->flush);
         n->written_seq = n->flush.open_seq;
