@@ -202,7 +202,10 @@ err io_listener_new(struct io_loop *loop, const struct io_listener_config *confi
     if (fd < 0)
         return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_IO;
     io_socket_tune(fd);
+    struct io_address bound = {.len = sizeof(bound.storage)};
     err e = fd_bind(fd, config);
+    if (err_ok(e) && getsockname(fd, (struct sockaddr *)&bound.storage, &bound.len))
+        e = err_from_errno(errno);
     if (!err_ok(e)) {
         (void)close(fd);
         return e;
@@ -212,8 +215,7 @@ err io_listener_new(struct io_loop *loop, const struct io_listener_config *confi
     self->loop = loop;
     self->config = *config;
     self->fd = fd;
-    self->address = (struct io_address){.len = sizeof(self->address.storage)};
-    CHECK(getsockname(fd, (struct sockaddr *)&self->address.storage, &self->address.len) == 0);
+    self->address = bound;
     self->reserve = reserve_open();
     self->waiting = -1;
     if (uv_poll_init(io_loop_uv(loop), &self->poll, fd)) {
