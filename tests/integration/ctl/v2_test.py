@@ -11,7 +11,7 @@ import signal
 import subprocess
 import sys
 
-from harness.cluster import STEADY_LEADER, Cluster, debian_etcd, debian_etcdctl
+from harness.cluster import STEADY_LEADER, Cluster, debian_etcd, debian_etcdctl, http_get
 from harness.programs import Live, clean_environment
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -245,6 +245,7 @@ INDEX = re.compile(r'(?<=\[)(\d+)(?=\]$)|(?<=Index: )(\d+)|(?<=Index":)(\d+)|(?<
 TIMES = re.compile(r'("expiration":")[^"]*|("ttl":|TTL: )(?:[1-4]\d\d|500)\b')
 # Help texts are ours.
 HELP = re.compile(r"^(member|-h|help|.*--help)$")
+READS = re.compile(r"\b(get|ls|watch)\b")
 
 
 class Tool:
@@ -259,7 +260,13 @@ class Tool:
                              stderr=subprocess.PIPE, timeout=PATIENCE_S, env=env)
         return end.returncode, end.stdout.decode(), end.stderr.decode()
 
+    def catch_up(self):
+        """A tool reads at any member, and that one may not have applied the last write yet."""
+        for endpoint in self.endpoints.split(","):
+            wait_for(lambda: http_get(endpoint + "/v2/keys/?quorum=true")[0] == 200, "a read at " + endpoint)
+
     def clean(self):
+        self.catch_up()
         for key in self.run("ls")[1].split():
             self.run("rm", "-r", key)
         code, out, err = self.run("-o", "extended", "set", "/begin", "x")
@@ -278,6 +285,8 @@ class Tool:
     def answer(self, line, stdin=b""):
         line = line.replace("{E}", self.endpoints.split(",")[0])
         line = re.sub(r"\{N(?:\+(\d+))?\}", lambda m: str(self.base + int(m.group(1) or 0)), line)
+        if READS.search(line):
+            self.catch_up()
         own = re.match(r"(--endpoint|--peers|-C) ", line)
         code, out, err = self.run(*shlex.split(line), stdin=stdin, endpoints=not own)
         if HELP.match(line) or "Incorrect Usage" in out:
@@ -295,6 +304,7 @@ def forever(tool, words, changes, count):
                .group(1))
     for change in changes:
         assert tool.run(*change)[0] == 0, change
+    tool.catch_up()
     words = [w.replace("{N}", str(base)) for w in words]
     env = {"ETCDCTL_API": "2", "ETCDCTL_ENDPOINTS": tool.endpoints}
     live = Live(tool.path, tool.endpoints, words, env)
@@ -343,6 +353,7 @@ def members(tool, number):
     answers = [general(added, mid)]
     for words in (["member", "list"], ["member", "remove", mid], ["member", "remove", mid],
                   ["member", "list"]):
+        tool.catch_up()
         answers.append(general(tool.run(*words), mid))
     return answers
 
