@@ -130,7 +130,7 @@ def containers(reader):
     host = reader.hosts["builder"]
     enter(host, *blocks("containers.md", "Build the image")[0])
     enter(host, *blocks("containers.md", "Kubernetes")[0])
-    enter(host, "apt install -y python3-yaml\n"
+    enter(host, "apt install -y python3-yaml python3-cryptography\n"
                 "PYTHONPATH=tests python3 tests/integration/ops/containers_test.py build-static")
 
 
