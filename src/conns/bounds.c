@@ -18,10 +18,10 @@
      BODIES_BYTES_FULL + SORT_BYTES_FULL + REMEMBERING_BYTES_FULL + RESTING_BYTES_FULL + \
      UNSENT_BYTES_FULL)
 
-/* What each of up to KEEPING_FRONTS fronts may keep. */
-#define KEEPING_FRONTS           8
+/* What each of up to FRONTS_FEW fronts may keep. */
 #define SPARE_BLOCK_BYTES_FULL   (8 * MIB)
 #define SPARE_REQUEST_BYTES_FULL (4 * MIB)
+#define TOKEN_CACHE_BYTES_FULL   (4 * MIB)
 #define COPIES_BYTES_FULL        (16 * MIB)
 
 #define WATCHERS_BYTES_FULL    (4096 * MIB)
@@ -40,7 +40,7 @@ static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
 
 static size_t kept_part_of(size_t full_bytes, uint64_t room_bytes, unsigned front_count)
 {
-    size_t bytes = part_of(KEEPING_FRONTS * full_bytes, room_bytes, front_count);
+    size_t bytes = part_of(FRONTS_FEW * full_bytes, room_bytes, front_count);
     return bytes < full_bytes ? bytes : full_bytes;
 }
 

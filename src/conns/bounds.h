@@ -27,7 +27,7 @@ struct bounds {
      * walk the index again. */
     unsigned remembering_walks;
 
-    /* ── What each front may keep. Beyond eight fronts, they divide what eight would get. ── */
+    /* ── What each front may keep. More than FRONTS_FEW divide what those would get. ── */
     size_t spare_block_bytes;   /* freed memory of its connections, for reuse */
     size_t spare_request_bytes; /* freed requests, likewise */
     size_t token_cache_bytes;   /* JSON Web Tokens whose signature it has checked */
@@ -68,8 +68,9 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
 
 /* bounds.unsent before it shrinks. A client that is the only slow one may always hold this much. */
 #define UNSENT_BYTES_FULL ((size_t)512 << 20)
-/* bounds.token_cache_bytes before it shrinks. */
-#define TOKEN_CACHE_BYTES_FULL ((size_t)4 << 20)
+/* Each front keeps spares, and passes one request of any size however small its part of the bounds
+ * is. Up to this many fronts, that fits any container. */
+#define FRONTS_FEW 8
 
 /* As bounds.request_bytes and bounds.conn_request_bytes, but by number. */
 #define FRONT_REQUESTS_MAX 16384

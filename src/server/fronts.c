@@ -12,9 +12,7 @@
 
 /* Readers only wait for the disk, so their number does not depend on the processors. */
 #define READERS 8
-/* Each front has spares, and passes one request of any size however small its part of the bounds
- * is. So a container gets more than a few fronts only if it has the memory for them. */
-#define FRONTS_FEW         8
+/* A container gets more than FRONTS_FEW fronts only if it has this much for each. */
 #define FRONT_MEMORY_BYTES (UINT64_C(128) << 20)
 _Static_assert(FRONTS_MAX <= METRIC_LANES, "each front counts in a lane of its own");
 

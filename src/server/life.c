@@ -135,6 +135,7 @@ static err open_peer_bridge(struct life *self)
     const struct storage_build_config build = boot_build_config(&self->boot, &self->boot_config);
     const struct peer_bridge_config bridge = {.settings = self->config.settings,
                                               .identity = self->config.identity,
+                                              .token_cache_bytes = self->config.token_cache_bytes,
                                               .loop = self->config.loop,
                                               .workers = self->config.resolvers,
                                               .bulk = self->transfers,

@@ -22,6 +22,7 @@ struct life_config {
     const struct peer_dialer *dialer; /* without workers */
     struct io_workers *resolvers;     /* of peers' names; their jobs may come back after the life */
     const struct identity_config *identity;
+    size_t token_cache_bytes; /* for tokens that peers pass on */
     struct request_ids *ids;
     unsigned front_count;
     /* As in core_config. */

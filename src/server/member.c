@@ -389,6 +389,7 @@ static err make_life(struct member_run *self)
                                      .dialer = &self->tls.dialer,
                                      .resolvers = self->resolvers,
                                      .identity = &self->auth.identity,
+                                     .token_cache_bytes = self->fronts.bounds.token_cache_bytes,
                                      .ids = &self->ids,
                                      .front_count = self->fronts.count,
                                      .view_changed = view_changed,

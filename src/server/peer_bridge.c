@@ -1,6 +1,5 @@
 #include "server/peer_bridge.h"
 
-#include "conns/bounds.h"
 #include "datadir/remedy.h"
 #include "server/event_log.h"
 #include "server/member_log.h"
@@ -233,7 +232,7 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
                                  .removed = config->removed,
                                  .lost_entries = config->lost_entries,
                                  .ctx = config->ctx};
-    identity_init(&self->identity, config->identity, TOKEN_CACHE_BYTES_FULL);
+    identity_init(&self->identity, config->identity, config->token_cache_bytes);
     snapshot_sender_init(&self->snapshot_sender, config->replica, config->epoch, config->pins);
     self->snapshot_receiver = snapshot_receiver_new(
         &(struct snapshot_receiver_config){.loop = config->loop,

@@ -32,6 +32,7 @@ struct peer_bridge {
 struct peer_bridge_config {
     const struct life_settings *settings;
     const struct identity_config *identity;
+    size_t token_cache_bytes;
     struct io_loop *loop;
     struct io_workers *workers;
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
