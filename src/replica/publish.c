@@ -25,6 +25,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
 {
     const struct membership *members = old ? old->members : cluster_members(self);
     const struct member *own = membership_find(members, self->member_id);
+    bool disk_full = self->disk.log_full || self->disk.store_full;
     return (struct replica_view){
         .mvcc = mvcc,
         .members = members,
@@ -71,10 +72,10 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .is_stranded = barriers_is_stranded(self),
         .is_removed = self->is_removed,
         .is_published = cluster_is_published(self),
-        .disk_stalled = self->disk.stalled || self->disk.store_stalled,
+        .disk_stalled = !disk_full && (self->disk.stalled || self->disk.store_stalled),
         .store_stalled = self->disk.store_stalled,
         .log_stalled = self->disk.stalled,
-        .disk_full = self->disk.log_full || self->disk.store_full,
+        .disk_full = disk_full,
         .files = self->renewal.files,
         .declines = decline_is_due(self),
         .auth = state_auth(self->state),

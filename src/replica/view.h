@@ -62,7 +62,7 @@ struct replica_view {
     bool is_member;    /* it is in the applied membership: until then it catches up */
     bool is_removed;   /* this member has applied its own removal */
     bool is_published; /* its name and client URLs are in the applied membership */
-    bool disk_stalled; /* one of the next two */
+    bool disk_stalled; /* one of the next two, although the disk has room */
     bool store_stalled;
     bool log_stalled; /* the oldest append is older than an election timeout */
     bool disk_full;

@@ -48,7 +48,7 @@
       (int64_t)membership_voter_count(view->members))                                              \
     X(disk_full, "coracle_disk_full", "Whether the disk is full.", view->disk_full)                \
     X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs although the disk has room.",   \
-      view->disk_stalled && !view->disk_full)                                                      \
+      view->disk_stalled)                                                                          \
     X(compacted_at, "etcd_debugging_mvcc_db_compaction_last",                                      \
       "When the last compaction ended, in seconds since 1970.",                                    \
       wall_s_of(view->compaction_done_ms))

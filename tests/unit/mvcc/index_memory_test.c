@@ -1,5 +1,6 @@
 /* What a key costs in memory, by what the process really holds: at most 140 bytes a key of 64
  * bytes, whether loaded sorted, put in random order in one batch, or born one a batch. */
+#include "../base/heap.h"
 #include "index/index.h"
 
 #include "base/prng.h"
@@ -18,18 +19,6 @@
 #define KEYS        200000
 #define KEY_BYTES   64
 #define BYTES_A_KEY 140
-
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define MALLOC_IS_GLIBC 0
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define MALLOC_IS_GLIBC 0
-#else
-#define MALLOC_IS_GLIBC 1
-#endif
-#else
-#define MALLOC_IS_GLIBC 1
-#endif
 
 static size_t held_bytes(void)
 {

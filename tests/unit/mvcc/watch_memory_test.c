@@ -1,22 +1,9 @@
 /* What many watchers cost, beside the bytes of each distinct range: at most 100 bytes each,
  * allocator's overhead included; and what is left when they have gone. */
+#include "../base/heap.h"
 #include "store_fixture.h"
 
 #include "watch/watch.h"
-
-#include <malloc.h>
-
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define MALLOC_IS_GLIBC 0
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define MALLOC_IS_GLIBC 0
-#else
-#define MALLOC_IS_GLIBC 1
-#endif
-#else
-#define MALLOC_IS_GLIBC 1
-#endif
 
 #define BYTES_MAX 100
 #define STREAMS   4
@@ -46,12 +33,6 @@ static void progress(void *owner, int64_t id, int64_t revision)
 }
 
 static const struct watch_ops ops = {deliver, compacted, progress};
-
-static size_t heap_bytes(void)
-{
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
-}
 
 enum shape { KEYS, INTERVALS, SHARED };
 

@@ -1,7 +1,7 @@
 /* A member whose disk hangs or fills up, that resigns, or that is flooded with large writes. */
+#include "../base/heap.h"
 #include "world.h"
 
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,8 +13,7 @@ static struct node *begin(struct world *w, uint64_t seed, size_t tail_max_bytes)
     world_begin(w, 3, seed);
     w->declines = true;
     w->tail_max_bytes = tail_max_bytes;
-    for (unsigned i = 0; i < w->count; i++)
-        world_boot(w, i);
+    world_boot_all(w);
     struct node *leader = world_lead(w);
     world_run(w, 1000);
     return leader;
@@ -121,13 +120,29 @@ static void a_hung_store_costs_no_call_while_the_tail_fills(void **ctx)
     world_end(&w);
 }
 
+static void a_full_disk_is_not_also_called_stalled(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 5, 0), *sick = after(leader, 1);
+    sick->hold_log = true;
+    assert_int_equal(outcome(&w, node_put(leader, "a", "1")), 0);
+    world_run(&w, 2 * ELECTION_MS);
+    assert_true(view_of(sick)->disk_stalled);
+    sick->disk_full = true;
+    world_run(&w, ELECTION_MS);
+    assert_true(view_of(sick)->disk_full);
+    assert_false(view_of(sick)->disk_stalled);
+    world_end(&w);
+}
+
 static void reads_that_time_out_leave_nothing_behind(void **ctx)
 {
+    if (!MALLOC_IS_GLIBC)
+        skip();
     struct world w;
     world_begin(&w, 3, 37);
     w.tail_max_bytes = 16 << 10;
-    for (unsigned i = 0; i < w.count; i++)
-        world_boot(&w, i);
+    world_boot_all(&w);
     struct node *leader = world_lead(&w), *stuck = after(leader, 1);
     stuck->hold_store = true;
     for (unsigned i = 0; i < 40; i++)
@@ -141,7 +156,7 @@ static void reads_that_time_out_leave_nothing_behind(void **ctx)
             world_run(&w, 2);
         }
         assert_int_equal(world_await(&w, read, 10000)->result.error.code, ERR_TIMEOUT_);
-        used_bytes[half] = mallinfo2().uordblks; /* 0 under a sanitizer */
+        used_bytes[half] = heap_bytes();
     }
     assert_true(used_bytes[1] < used_bytes[0] + (16 << 10));
     world_end(&w);
@@ -382,6 +397,7 @@ int main(void)
         cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
         cmocka_unit_test(a_slow_log_serves_a_write_or_declines_it),
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
+        cmocka_unit_test(a_full_disk_is_not_also_called_stalled),
         cmocka_unit_test(reads_that_time_out_leave_nothing_behind),
         cmocka_unit_test(if_all_disks_hang_the_leader_keeps_its_calls),
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),
