@@ -301,11 +301,6 @@ void client_free(struct client *self)
     free(self);
 }
 
-bool client_looking_up(const struct client *self)
-{
-    return !list_empty(&self->hub.lookups);
-}
-
 unsigned client_endpoint_count(const struct client *self)
 {
     return self->conn_count;

@@ -72,11 +72,9 @@ struct client_config {
  * where no endpoint can be understood. One bad endpoint among good ones is never connected. */
 MUST err client_new(struct io_loop *loop, const struct client_config *config,
                     struct client **ret_client);
-/* Ends open calls Canceled. Waits for name lookups that are under way. Not from inside a
- * callback. NULL is legal. */
+/* Ends open calls Canceled. Does not wait for name lookups; one that has just ended is freed by
+ * a task of the loop. Not from inside a callback. NULL is legal. */
 void client_free(struct client *self);
-/* Names are being looked up: client_free would wait for them. */
-bool client_looking_up(const struct client *self);
 unsigned client_endpoint_count(const struct client *self);
 /* As it was given. */
 const char *client_endpoint(const struct client *self, unsigned index);

@@ -245,7 +245,6 @@ static void on_lookup(struct io_lookup *lookup)
 {
     struct endpoint_conn_lookup *box = lookup->ctx;
     struct endpoint_conn *self = box->conn;
-    list_remove(&box->node);
     if (self) {
         self->lookup = NULL;
         if (err_ok(lookup->result)) {
@@ -267,7 +266,6 @@ static void lookup_start(struct endpoint_conn *self)
     struct endpoint_conn_lookup *box = calloc(1, sizeof(*box));
     CHECK(box);
     box->conn = self;
-    list_init(&box->node);
     err e = hub_workers(self->hub, &workers);
     if (err_ok(e))
         e = io_lookup_start(&box->lookup, workers, self->hub->loop, dialled_host(self),
@@ -277,7 +275,6 @@ static void lookup_start(struct endpoint_conn *self)
         give_up(self, e);
         return;
     }
-    list_push(&self->hub->lookups, &box->node);
     self->lookup = box;
 }
 

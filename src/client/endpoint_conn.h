@@ -46,7 +46,6 @@ struct endpoint_conn_config {
 /* A lookup under way; it outlives a connection that is done. */
 struct endpoint_conn_lookup {
     struct io_lookup lookup;
-    struct list node;           /* among the hub's */
     struct endpoint_conn *conn; /* NULL: nobody waits */
 };
 

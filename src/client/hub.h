@@ -22,7 +22,6 @@ struct hub {
     struct io_workers *workers;      /* made when a name is looked up */
     struct list ready;               /* sockets */
     struct list conns;
-    struct list lookups; /* under way; each outlives what asked for it */
     struct io_stage stage;
     struct io_timer timer;
     uint64_t wake_ms; /* the service's next wish; UINT64_MAX: none */

@@ -2,6 +2,8 @@
 #include "client/endpoint_conn.h"
 #include "client/hub.h"
 
+#include <stdlib.h>
+
 #define SERVICE_ROUNDS_MAX 8
 
 static void on_timer(void *ctx)
@@ -65,19 +67,21 @@ void hub_init(struct hub *self, struct io_loop *loop, const struct rpc_limits *l
                          .stage = {.run = run, .ctx = self}};
     list_init(&self->ready);
     list_init(&self->conns);
-    list_init(&self->lookups);
     list_init(&self->stage.node);
     io_timer_init(&self->timer, on_timer, self);
     io_loop_stage_add(loop, &self->stage);
+}
+
+static void drop_lookup(struct io_job *job)
+{
+    free(LIST_ENTRY(job, struct endpoint_conn_lookup, lookup.job));
 }
 
 void hub_done(struct hub *self)
 {
     io_loop_stage_remove(self->loop, &self->stage);
     io_loop_timer_stop(self->loop, &self->timer);
-    io_workers_free(self->workers);
-    while (list_pop(&self->lookups)) { /* done, but their loop has not said so yet */
-    }
+    io_workers_abandon(self->workers, drop_lookup);
     rpc_pool_free(self->pool);
     tls_context_free(self->default_tls);
 }

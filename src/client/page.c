@@ -100,7 +100,7 @@ static void service(void *ctx)
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     if (self->over)
         return;
-    /* A lookup cannot be cancelled, so giving up on it would save no time. */
+    /* The time begins after the lookup, which the resolver limits. */
     if (self->looking_up)
         self->deadline_ms = now_ms + self->request->timeout_ms;
     self->looking_up = self->conn.state == ENDPOINT_CONN_LOOKUP;

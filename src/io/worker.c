@@ -5,6 +5,7 @@
 #include "io/background.h"
 
 #include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 
 #define THREADS_MAX     64
@@ -14,7 +15,10 @@ struct io_workers {
     pthread_mutex_t lock;
     pthread_cond_t posted;
     struct io_job *first, **end;
+    unsigned busy_count;
     bool stopping;
+    pthread_mutex_t returning; /* guards `drop`, and is held while a job is posted to its loop */
+    void (*drop)(struct io_job *job); /* set once the workers are abandoned */
     unsigned thread_count;
     pthread_t threads[THREADS_MAX];
 };
@@ -25,17 +29,21 @@ static void job_come_back(struct io_task *task)
     job->done(job);
 }
 
-static void job_do(struct io_job *job)
+static void job_do(struct io_workers *self, struct io_job *job)
 {
-    struct io_loop *loop = job->loop;
     bool comes_back = job->done != NULL;
     PAUSE_HERE("worker begin");
     job->work(job); /* without `done` it may have freed itself */
-    if (comes_back) {
-        job->task.run = job_come_back;
-        PAUSE_HERE("worker result");
-        io_loop_post(loop, &job->task);
-    }
+    if (!comes_back)
+        return;
+    job->task.run = job_come_back;
+    PAUSE_HERE("worker result");
+    pthread_mutex_lock(&self->returning);
+    if (self->drop)
+        self->drop(job);
+    else
+        io_loop_post(job->loop, &job->task);
+    pthread_mutex_unlock(&self->returning);
 }
 
 static void *worker_main(void *ctx)
@@ -51,9 +59,11 @@ static void *worker_main(void *ctx)
         self->first = job->next;
         if (!self->first)
             self->end = &self->first;
+        self->busy_count++;
         pthread_mutex_unlock(&self->lock);
-        job_do(job);
+        job_do(self, job);
         pthread_mutex_lock(&self->lock);
+        self->busy_count--;
     }
     pthread_mutex_unlock(&self->lock);
     return NULL;
@@ -71,6 +81,7 @@ static err workers_new(unsigned threads, void *(*run)(void *), struct io_workers
     struct io_workers *self = calloc(1, sizeof(*self));
     CHECK(self);
     pthread_mutex_init(&self->lock, NULL);
+    pthread_mutex_init(&self->returning, NULL);
     pthread_cond_init(&self->posted, NULL);
     self->end = &self->first;
     for (unsigned i = 0; i < threads; i++) {
@@ -106,8 +117,49 @@ void io_workers_free(struct io_workers *self)
         CHECK(pthread_join(self->threads[i], NULL) == 0);
     CHECK(!self->first);
     pthread_cond_destroy(&self->posted);
+    pthread_mutex_destroy(&self->returning);
     pthread_mutex_destroy(&self->lock);
     free(self);
+}
+
+static void *reaper_main(void *ctx)
+{
+    io_workers_free(ctx);
+    return NULL;
+}
+
+/* The caller may be a program that uses our library, and its signals are not for our threads. */
+static bool start_reaper(struct io_workers *self)
+{
+    sigset_t all, before;
+    pthread_t reaper;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    bool started = pthread_create(&reaper, NULL, reaper_main, self) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (started)
+        (void)pthread_detach(reaper);
+    return started;
+}
+
+void io_workers_abandon(struct io_workers *self, void (*drop)(struct io_job *job))
+{
+    if (!self)
+        return;
+    pthread_mutex_lock(&self->returning);
+    self->drop = drop;
+    pthread_mutex_unlock(&self->returning);
+
+    pthread_mutex_lock(&self->lock);
+    for (struct io_job *job; (job = self->first);) {
+        self->first = job->next;
+        drop(job);
+    }
+    bool is_busy = self->busy_count > 0;
+    pthread_mutex_unlock(&self->lock);
+
+    if (!is_busy || !start_reaper(self))
+        io_workers_free(self);
 }
 
 void io_workers_post(struct io_workers *self, struct io_job *job)

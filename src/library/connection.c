@@ -190,6 +190,8 @@ static enum coracle_status start(struct coracle *self, const struct coracle_opti
 static void destroy(struct coracle *self)
 {
     client_free(self->client);
+    if (self->loop)
+        io_loop_run_tasks(self->loop);
     io_loop_free(self->loop);
     tls_context_free(self->tls);
     free(self);

@@ -10,5 +10,6 @@ libcoracle = []
 if not static
   libcoracle = shared_library('coracle', link_whole: library_lib, dependencies: library_deps,
     soversion: 1, link_depends: 'libcoracle.map',
-    link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'libcoracle.map')
+    # nodelete: a name's lookup may outlast coracle_close, and so dlclose.
+    link_args: ['-Wl,-z,nodelete', '-Wl,--version-script=' + meson.current_source_dir() / 'libcoracle.map'])
 endif

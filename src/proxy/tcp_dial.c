@@ -91,3 +91,14 @@ void tcp_dial_cancel(struct tcp_dial *self)
     else
         free(self);
 }
+
+static void drop_lookup(struct io_job *job)
+{
+    free(LIST_ENTRY(job, struct tcp_dial, lookup.job));
+}
+
+void tcp_dialer_done(struct tcp_dialer *self)
+{
+    io_workers_abandon(self->workers, drop_lookup);
+    io_loop_run_tasks(self->loop); /* cancelled dials */
+}

@@ -22,3 +22,5 @@ struct tcp_dial *tcp_dial_start(const struct tcp_dialer *dialer, struct io_socke
 void tcp_dial_ready(struct tcp_dial *self);
 /* `done` is not called. NULL is legal. */
 void tcp_dial_cancel(struct tcp_dial *self);
+/* All dials have ended or are cancelled. Frees the workers, without waiting for a name server. */
+void tcp_dialer_done(struct tcp_dialer *self);

@@ -316,8 +316,7 @@ void tcp_gateway_free(struct tcp_gateway *self)
         pipe_free(LIST_ENTRY(node, struct pipe, node));
     io_loop_timer_stop(self->dialer.loop, &self->retry_timer);
     io_loop_stage_remove(self->dialer.loop, &self->stage);
-    io_workers_free(self->dialer.workers);
-    io_loop_run_tasks(self->dialer.loop); /* cancelled dials */
+    tcp_dialer_done(&self->dialer);
     free(self->states);
     free(self->candidates);
     free(self);

@@ -42,7 +42,7 @@ def isolate(resolve):
             skip("no namespaces can be made")
         os.execvpe("unshare", unshare + [sys.executable] + sys.argv, dict(os.environ, NAME_SERVER_ISOLATED="1"))
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for path, text in (("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:30\n"),
+    for path, text in (("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:4\n"),
                        ("/etc/nsswitch.conf", "hosts: files dns\n")):
         with tempfile.NamedTemporaryFile("w") as own:
             print(text, file=own, flush=True)

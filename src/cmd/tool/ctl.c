@@ -316,8 +316,6 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
 
 void ctl_done(struct ctl *self)
 {
-    if (self->client && client_looking_up(self->client))
-        return;
     unreachable_notice_stop(&self->notice);
     client_free(TAKE(self->client));
     tls_context_free(TAKE(self->tls));

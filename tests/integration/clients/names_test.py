@@ -14,6 +14,7 @@ from harness.cluster import Cluster
 from harness.proxies import Proxy, ctl, put
 from harness.raw import Side
 from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S
 
 from library import Library
 
@@ -21,8 +22,8 @@ SLOW_S = 2.5  # more than the time for dialling
 # The system sorts addresses by how near they are to its own, 127.0.0.1.
 OFF, FROZEN, ALIVE = "127.0.0.2", "127.0.0.4", "127.0.0.200"
 ADDRESSES = {"slow.test": [ALIVE], "quick.test": [ALIVE], "several.test": [OFF, FROZEN, ALIVE],
-             "fleeting.test": ["127.0.0.1"]}
-outage = threading.Event()
+             "fleeting.test": ["127.0.0.1"], "for-gateway.test": [ALIVE]}
+outage, gateway_runs, gateway_asks = threading.Event(), threading.Event(), threading.Event()
 
 
 def resolve(name, kind):
@@ -30,6 +31,9 @@ def resolve(name, kind):
         return name_server.SERVER_FAILURE, []
     if name == "slow.test":
         time.sleep(SLOW_S)
+    if name == "for-gateway.test" and gateway_runs.is_set():
+        gateway_asks.set()
+        threading.Event().wait()
     if name == "unanswered.test":
         threading.Event().wait()
     return 0, [socket.inet_aton(a) for a in ADDRESSES.get(name, []) if kind == name_server.A]
@@ -75,6 +79,22 @@ def a_name_without_answer(etcd, shell, cluster, port):
         ctl(etcd, "--endpoints", endpoints, "--command-timeout=20s", "put", "k", "v", status=0)
 
 
+def nobody_waits_for_that_name_at_the_end(etcd, shell, cluster, port):
+    """The resolver would give up after two minutes, later than the harness."""
+    endpoints = "unanswered.test:%d,quick.test:%d" % (port, port)
+    for _ in range(6):  # the first endpoint is a random one
+        ctl(etcd, "--endpoints", endpoints, "--command-timeout=20s", "endpoint", "status", "--cluster", status=0)
+    with Library(shell, endpoints) as client:
+        client.must("put", "k")
+    with Proxy(cluster, "--endpoints=" + endpoints) as proxy:
+        put(Side(proxy.client), b"k")
+    with Proxy(cluster, "--endpoints=for-gateway.test:%d" % port, kind="gateway") as gateway:
+        gateway_runs.set()
+        host, _, gateway_port = gateway.client.rpartition(":")
+        with socket.create_connection((host, int(gateway_port))):
+            assert gateway_asks.wait(PATIENCE_S)
+
+
 def a_restart_without_name_servers(etcd, shell, *unused):
     """The name server may itself depend on the cluster."""
     with Cluster(etcd) as cluster:
@@ -97,8 +117,8 @@ def main(etcd, shell, *only):
     port = int(member.client.split(":")[1])
     member.flags = ["--listen-client-urls=http://%s,http://%s:%d" % (member.client, ALIVE, port)]
     with cluster:
-        run_cases([slow_dns, dead_addresses, a_name_without_answer, a_restart_without_name_servers],
-                  etcd, shell, cluster, port, only=only, at_once=4)
+        run_cases([slow_dns, dead_addresses, a_name_without_answer, nobody_waits_for_that_name_at_the_end,
+                   a_restart_without_name_servers], etcd, shell, cluster, port, only=only, at_once=4)
 
 
 if __name__ == "__main__":
