@@ -156,8 +156,9 @@ static void range_after_barrier(struct request *request, const struct replica_re
 static void kv_range(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *range = (const void *)message;
-    if (replica_view_awaits_promotion(front_view(request->front)) && !range->serializable) {
-        request_fail(request, ERR_NOT_SUPPORTED_FOR_LEARNER);
+    const struct replica_view *view = front_view(request->front);
+    if (replica_view_awaits_promotion(view) && !range->serializable) {
+        request_fail(request, replica_view_learner_refusal(view));
         return;
     }
     err e = kv_check_range(range);

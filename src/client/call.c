@@ -38,7 +38,8 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
     if (status == GRPC_OK || self->read)
         result->fate = CLIENT_FATE_TOLD;
     if (local && self->declined) {
-        result->detail = BYTES_LIT("declined by a member that has no leader or no working disk");
+        result->detail =
+            BYTES_LIT("declined by a member that lacks a leader, a working disk or its vote");
     } else if (local) {
         const struct endpoint_conn *conn = client_failed_conn(client, self->request.endpoint);
         result->detail = arena_copy(self->request.arena, bytes_str(conn->failure));

@@ -157,7 +157,7 @@ bool request_lacks_leader(const struct request *self, const struct replica_view 
 err request_admissible(struct request *self, const struct replica_view *view)
 {
     if (replica_view_awaits_promotion(view) && !(self->method && self->method->on_learner))
-        return ERR_NOT_SUPPORTED_FOR_LEARNER;
+        return replica_view_learner_refusal(view);
     if (self->call && !utf8_plain(rpc_call_metadata(self->call, RPC_METADATA_CLIENT_API_VERSION)))
         return ERR_INVALID_CLIENT_API_VERSION;
     if (request_lacks_leader(self, view))

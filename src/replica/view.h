@@ -90,6 +90,13 @@ static inline bool replica_view_awaits_promotion(const struct replica_view *self
     return self->is_learner && self->learners.role != LEARNER_REPLICA;
 }
 
+/* Its answer to the other calls. One that promotes itself will serve soon, and may stand where
+ * clients knew a voter. It declines, because etcd's refusal would end their watches for good. */
+static inline err replica_view_learner_refusal(const struct replica_view *self)
+{
+    return self->learners.role == LEARNER_PROMOTE ? ERR_DECLINED : ERR_NOT_SUPPORTED_FOR_LEARNER;
+}
+
 /* A member that could not publish itself counts as ready once a leader has stood for this long. No
  * member publishes while the version of another is unknown (request_form_of). */
 #define REPLICA_READY_LEADER_MS 1000

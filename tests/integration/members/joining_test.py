@@ -13,8 +13,11 @@ from harness.client import wait_same
 from harness.cluster import Cluster
 from harness.load import Load
 from harness.membership import Seeded, add, add_learner, ctl, enable_users, ids, new_member, remove, wait_voter
+from harness.programs import Live
+from harness.raw import Side
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
+from harness.watching import Stream, create
 
 CHEAP_PASSWORDS = ["--bcrypt-cost=4"]
 TRIAL_S = 5
@@ -118,6 +121,20 @@ def users_and_certificates(etcd, etcdutl):
         wait_voter(member.start())
 
 
+def watches_pass_over(learner, voter, login):
+    """Clients may still know the learner's address from the voter that it replaces."""
+    direct = Stream(Side(learner.client))
+    direct.send(create(b"k"))
+    wait_for(lambda: direct.error, "the learner ends the watch")
+    assert direct.error == ("UNAVAILABLE", "there is no connection available"), direct.error
+    direct.close()
+    assert ctl(voter, login, "put", "k", "seen")[0] == 0
+    for _ in range(4):  # the first endpoint is a random one
+        watch = Live(voter.binary + "ctl", learner.client + "," + voter.client, [login, "watch", "k", "--rev=1"])
+        wait_for(lambda w=watch: "seen" in w.text() or w.errors(), "the watch gets the event")
+        assert "seen" in watch.end(signal.SIGTERM)[1], watch.errors()
+
+
 def users_without_certificates(etcd, unused):
     with Cluster(etcd, flags=CHEAP_PASSWORDS) as cluster:
         first = cluster.members[0]
@@ -127,6 +144,7 @@ def users_without_certificates(etcd, unused):
         member.start().wait_for_log("the leader refuses this learner's promotion", "etcdctl member promote")
         assert member.metric("coracle_self_promotion_failures_total") >= 1
         assert member.metric("etcd_server_is_learner")
+        watches_pass_over(member, first, root)
         assert ctl(first, root, "member", "promote", member_id)[0] == 0
         wait_voter(member)
 
