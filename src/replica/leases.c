@@ -541,14 +541,29 @@ static bool fail(struct replica *self, const struct lease_ask *ask, err error)
     return true;
 }
 
+/* A renewal that came in time must not lose its lease while it waits for a quorum. */
+static void spare_lease(struct replica *self, const struct lease_ask *ask)
+{
+    struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
+    if (!lease)
+        return;
+    take_up(self, lease);
+    uint64_t renewed_until_ms = ask->start_ms + (uint64_t)lease->ttl_s * MS_PER_S;
+    if (lease->deadline_ms > self->now_ms && lease->deadline_ms < renewed_until_ms)
+        lease->deadline_ms = renewed_until_ms;
+}
+
 /* Answers as the leader. Returns false if the question must wait. */
 static bool answer_here(struct replica *self, struct lease_ask *ask)
 {
     if (self->now_ms > self->leases.confirmed_ms + election_ms(self) &&
         !BUG(lease_expires_in_pause) && !BUG(lease_kept_unapplied))
         self->leases.unconfirmed = true;
-    if (self->leases.unconfirmed)
+    if (self->leases.unconfirmed) {
+        if (ask->what.kind == LEASE_KEEP_ALIVE)
+            spare_lease(self, ask);
         return false;
+    }
     switch (ask->what.kind) {
     case LEASE_KEEP_ALIVE:
         return answer_keep_alive(self, ask);
