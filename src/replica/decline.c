@@ -12,10 +12,22 @@ bool decline_is_cut_off(const struct replica *self)
            self->decline.silent_ticks >= patience_ticks(self);
 }
 
+static bool catches_up(const struct replica *self)
+{
+    return self->decline.catches_up && barriers_is_behind(self) &&
+           raft_role(self->raft) == RAFT_FOLLOWER && raft_leader(self->raft) != RAFT_NONE;
+}
+
 bool decline_is_due(const struct replica *self)
 {
     return self->stopping || decline_is_cut_off(self) || disk_stands_back(self) ||
-           self->renewal.halted_ms;
+           catches_up(self) || self->renewal.halted_ms;
+}
+
+void decline_until_caught_up(struct replica *self)
+{
+    replica_fell_behind(self);
+    self->decline.catches_up = true;
 }
 
 void decline_heard(struct replica *self, const struct raft_message *message)
@@ -23,9 +35,12 @@ void decline_heard(struct replica *self, const struct raft_message *message)
     bool replicates = message->type == RAFT_MSG_APP || message->type == RAFT_MSG_APP_RESP ||
                       message->type == RAFT_MSG_HEARTBEAT ||
                       message->type == RAFT_MSG_HEARTBEAT_RESP;
-    if (replicates && message->term == raft_term(self->raft) &&
-        raft_leader(self->raft) != RAFT_NONE)
-        self->decline.silent_ticks = 0;
+    if (!replicates || message->term != raft_term(self->raft) ||
+        raft_leader(self->raft) == RAFT_NONE)
+        return;
+    if (decline_is_cut_off(self))
+        decline_until_caught_up(self);
+    self->decline.silent_ticks = 0;
 }
 
 void decline_tick(struct replica *self)
@@ -38,6 +53,7 @@ void decline_tick(struct replica *self)
 
 void decline_run(struct replica *self)
 {
+    self->decline.catches_up &= barriers_is_behind(self);
     if (!decline_is_due(self))
         return;
     proposals_decline_unsent(self);

@@ -12,6 +12,7 @@ struct decline {
     /* Since it last heard a leader or, as the leader, a follower. Ticks and not time, because a
      * process that stood still has yet to read what was sent to it. */
     unsigned silent_ticks;
+    bool catches_up; /* see decline_until_caught_up */
 };
 
 /* True if this member declines writes and linearizable reads. */
@@ -19,6 +20,9 @@ bool decline_is_due(const struct replica *self);
 /* True if it does so for lack of a leader. It then declines questions about leases too, which need
  * the leader but not this member's disk. */
 bool decline_is_cut_off(const struct replica *self);
+/* The reason to decline has gone. Calls that came back at once would wait for all that the member
+ * has missed, or go into a link that works only one way yet. */
+void decline_until_caught_up(struct replica *self);
 /* Call after raft has stepped the message. */
 void decline_heard(struct replica *self, const struct raft_message *message);
 void decline_tick(struct replica *self);

@@ -103,8 +103,7 @@ static bool awaits_store(const struct replica *self)
 
 bool disk_stands_back(const struct replica *self)
 {
-    return follows(self) && (is_left_out(self) || self->disk.stood_back || self->disk.catches_up ||
-                             awaits_store(self));
+    return follows(self) && (is_left_out(self) || self->disk.stood_back || awaits_store(self));
 }
 
 bool disk_declines_read(const struct replica *self, uint64_t index)
@@ -186,18 +185,14 @@ static void tell_raft(struct replica *self)
                                    renewal_must_not_lead(self));
 }
 
-/* Calls that came back at once would wait for all that the member has missed. */
 static void watch_return(struct replica *self)
 {
     if (self->leader == RAFT_NONE)
         return;
     bool is_out = follows(self) && is_left_out(self);
-    if (self->disk.stood_back && !is_out && follows(self) && !disk_is_full(self)) {
-        replica_fell_behind(self);
-        self->disk.catches_up = true;
-    }
+    if (self->disk.stood_back && !is_out && follows(self) && !disk_is_full(self))
+        decline_until_caught_up(self);
     self->disk.stood_back = is_out;
-    self->disk.catches_up &= barriers_is_behind(self);
     if (!barriers_is_behind(self))
         self->disk.snapshot_ms = 0;
 }

@@ -26,7 +26,6 @@ struct disk_health {
     uint64_t may_write_ms; /* when it last had room or led */
     uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
     uint64_t stall_ms;     /* if stalled: when the write was issued that began it */
-    bool catches_up;       /* it stood back, and has not caught up since */
     bool stood_back;       /* for its disk, in the last pass */
     bool told_left_out;    /* the last heartbeat said that it gets no entries */
     bool store_stalled;

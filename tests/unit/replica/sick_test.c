@@ -75,6 +75,26 @@ static void a_hung_log_sends_clients_on_until_its_member_has_caught_up(void **ct
     }
 }
 
+static void a_member_that_was_cut_off_declines_until_it_has_caught_up(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 6, 0), *away = after(leader, 1);
+    away->cut = true;
+    for (unsigned i = 0; i < 40; i++)
+        assert_int_equal(outcome(&w, put_bytes(leader, 1000)), 0);
+    world_run(&w, 4 * ELECTION_MS);
+    uint64_t missed = node_applied(leader);
+    assert_true(view_of(away)->declines);
+    away->cut = false;
+    for (unsigned ms = 0; view_of(away)->declines; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        world_step(&w);
+    }
+    assert_true(node_applied(away) >= missed);
+    assert_int_equal(outcome(&w, node_put(away, "a", "1")), 0);
+    world_end(&w);
+}
+
 /* The others' writes keep its log busy, so a write that waited for the stall's end would fail. */
 static void a_slow_log_serves_a_write_or_declines_it(void **ctx)
 {
@@ -395,6 +415,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hung_log_sends_clients_on_until_its_member_has_caught_up),
+        cmocka_unit_test(a_member_that_was_cut_off_declines_until_it_has_caught_up),
         cmocka_unit_test(a_slow_log_serves_a_write_or_declines_it),
         cmocka_unit_test(a_hung_store_costs_no_call_while_the_tail_fills),
         cmocka_unit_test(a_full_disk_is_not_also_called_stalled),
