@@ -371,6 +371,7 @@ static err write_frame(struct storage_store *self)
 static err write_some(struct storage_store *self)
 {
     size_t written = 0;
+    uint64_t until_ns = store_now_ns(self) + STORE_BEGIN_NS;
     while (store_wants_write(self) && written < STORE_BEGIN_BYTES) {
         if (!self->is_open)
             TRY(store_roll(self, 0, &self->frame));
@@ -384,7 +385,7 @@ static err write_some(struct storage_store *self)
             TRY(write_frame(self));
         if (self->unsynced_bytes >= STORE_UNSYNCED_BYTES)
             store_sync_now(self);
-        if (self->is_unhurried)
+        if (self->is_unhurried || store_now_ns(self) >= until_ns)
             break;
     }
     return OK;

@@ -4,6 +4,7 @@
 
 #include "base/list.h"
 #include "base/prng.h"
+#include "base/units.h"
 #include "io/bulk.h"
 #include "revlog/cleaning.h"
 #include "revlog/segment_format.h"
@@ -15,6 +16,7 @@
 #include <semaphore.h>
 
 #define STORE_BEGIN_BYTES     ((size_t)8 << 20)    /* written by one begin at most */
+#define STORE_BEGIN_NS        (100 * NS_PER_MS)    /* or a slow disk would seem hung */
 #define STORE_UNSYNCED_BYTES  ((uint64_t)16 << 20) /* a start distrusts no more than that */
 #define STORE_SPARES          2
 #define STORE_ROOMS           16 /* unlinked files whose room is given back piece by piece */
