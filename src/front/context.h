@@ -44,7 +44,7 @@ struct admission {
     size_t request_bytes;
     size_t waiting_bytes, resting_bytes;
     size_t resting_reported_bytes; /* to bounds.resting */
-    bool held_back;                /* some connections are not read, because of waiting_bytes */
+    bool held_back;                /* input is held back, because of waiting_bytes */
     bool ready;                    /* replica_view_is_ready has been true */
 };
 
@@ -56,7 +56,7 @@ struct front {
     struct list jobs;
     struct list awaiting_leader; /* held requests (dispatch.c) */
     struct list store_sources;   /* store_source.c */
-    uint64_t leader_due_ms;      /* in a new store: until then calls wait for a leader */
+    uint64_t entered_ms;         /* when it took up a new store */
     struct io_stage input_stage, replies_stage, jobs_stage, output_stage;
     struct io_timer ready_timer;
     uint64_t stage_begin_ns; /* when the running stage began */

@@ -8,12 +8,17 @@
  *     services' states                      closed and opened anew, unless they have hooks for this
  *
  * The next core knows no leader at first. New calls and all questions wait until it does, for an
- * election timeout at most. Otherwise they would fail with "no leader" or "leader changed". */
+ * election timeout at most. Otherwise they would fail with "no leader" or "leader changed".
+ * They also wait until the sockets are read: a call that lay there may have its cancellation behind
+ * it. */
 #include "front/front_internal.h"
 
 #include "base/check.h"
 #include "base/crc.h"
 #include "front/store_source.h"
+
+/* For what a full socket has kept back at the client. */
+#define READ_ON_MS 100
 
 static void for_each_request(struct front *self, void (*what)(struct request *request))
 {
@@ -113,7 +118,7 @@ void front_enter_store(struct front *self, const struct front_store *store)
     io_loop_refresh(self->config.loop);
     self->known_index = 0;
     self->admission.ready = false;
-    self->leader_due_ms = io_loop_now_ms(self->config.loop) + self->config.election_timeout_ms;
+    self->entered_ms = io_loop_now_ms(self->config.loop);
     front_guard_enter(self);
     services_enter_store(self);
     for_each_request(self, request_enter);
@@ -122,6 +127,8 @@ void front_enter_store(struct front *self, const struct front_store *store)
 
 void store_switch_look_for_leader(struct front *self)
 {
-    if (front_view(self)->leader_id || io_loop_now_ms(self->config.loop) >= self->leader_due_ms)
+    uint64_t held_ms = io_loop_now_ms(self->config.loop) - self->entered_ms;
+    bool has_read = held_ms >= READ_ON_MS && list_empty(&self->conns.sockets_ready);
+    if ((has_read && front_view(self)->leader_id) || held_ms >= self->config.election_timeout_ms)
         to_core_let_go(self);
 }

@@ -8,5 +8,6 @@ process_tests += [
   ['lifecycle-install', 'ordinary', lifecycle_install],
   ['lifecycle-install-one-thread', 'ordinary', lifecycle_install + ['--once'], {'fronts': 0}],
   ['lifecycle-install-threads', 'long-threads', lifecycle_install, {'build': 'threads'}],
+  ['lifecycle-given-up', 'long-threads', [files('given_up_test.py'), etcd_exe, disk_fault], {'build': 'plain'}],
   ['lifecycle-forced', 'ordinary', [files('forced_test.py'), etcd_exe, etcdutl_exe]],
 ]
