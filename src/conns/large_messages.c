@@ -14,7 +14,7 @@ static uint64_t now_ms(const struct client_conns *set)
 
 static bool fits(const struct large_messages *self, size_t bytes)
 {
-    return self->bytes == 0 || self->bytes + bytes <= self->max_bytes;
+    return !self->paused && (self->bytes == 0 || self->bytes + bytes <= self->max_bytes);
 }
 
 /* Beyond its first message a connection takes no more than it leaves: whoever comes later finds
@@ -34,7 +34,7 @@ static struct large_message *first_granted(const struct large_messages *self)
 static void arm(struct client_conns *set)
 {
     struct large_messages *self = &set->large;
-    if (list_empty(&self->waiting)) {
+    if (list_empty(&self->waiting) || self->paused) {
         io_loop_timer_stop(set->config.loop, &self->timer);
         return;
     }
@@ -129,6 +129,21 @@ void large_messages_release(struct large_message *message)
     message->bytes = 0;
     message->granted = false;
     give(message->conn->set);
+}
+
+void large_messages_pause(struct client_conns *set)
+{
+    set->large.paused = true;
+    arm(set);
+}
+
+void large_messages_resume(struct client_conns *set)
+{
+    if (!set->large.paused)
+        return;
+    set->large.paused = false;
+    set->large.waiting_since_ms = now_ms(set); /* no sender is to blame for the pause */
+    give(set);
 }
 
 /* The oldest whose connection has stood still, or nearly so. */

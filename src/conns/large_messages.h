@@ -12,6 +12,7 @@ struct large_messages {
     struct list granted; /* messages, oldest first */
     size_t bytes;        /* granted */
     size_t max_bytes;
+    bool paused;
     uint64_t waiting_since_ms;
     struct io_timer timer;
 };
@@ -35,3 +36,6 @@ bool large_messages_reserve(struct large_message *message, struct client_conn *c
                             struct rpc_call *call, size_t bytes);
 /* The message has arrived, or its call has closed. Idempotent. */
 void large_messages_release(struct large_message *message);
+/* In between, no further message is granted. Both are idempotent. */
+void large_messages_pause(struct client_conns *set);
+void large_messages_resume(struct client_conns *set);

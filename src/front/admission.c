@@ -94,7 +94,7 @@ void request_count_as(struct request *self, enum request_credit credit)
     count(self, -1);
     self->credit = credit;
     self->bytes = REQUEST_BYTES + self->arena.used_bytes + self->held.len +
-                  (self->kept ? self->message_bytes : 0);
+                  self->question.entry_bytes + (self->kept ? self->message_bytes : 0);
     count(self, 1);
     (void)share_resting(self->front);
 }

@@ -98,11 +98,17 @@ static void serve_message(struct request *request, struct bytes raw)
 /* Keeps the message until there is credit for it. */
 static void wait_for_credit(struct request *request)
 {
+    struct front *front = request->front;
     request->kept = rpc_call_take_message(request->call, &request->raw);
-    large_messages_release(&request->large);
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
-    list_push(&request->front->admission.waiting, &request->node);
+    /* Idle connections are still read, and each of them could add a large message. */
+    if (front->admission.waiting_bytes >= front->config.bounds->waiting_bytes) {
+        front->admission.held_back = true;
+        large_messages_pause(&front->conns);
+    }
+    large_messages_release(&request->large);
+    list_push(&front->admission.waiting, &request->node);
     rpc_call_pause(request->call);
 }
 
@@ -266,5 +272,6 @@ void calls_admit_waiting(struct front *self)
         self->admission.waiting_bytes > self->config.bounds->waiting_bytes / 2)
         return;
     self->admission.held_back = false;
+    large_messages_resume(&self->conns);
     client_conns_resume(&self->conns);
 }

@@ -48,6 +48,7 @@ struct request_wait {
 struct core_question {
     enum replica_reply_kind kind;
     uint64_t request_id; /* of a proposal */
+    size_t entry_bytes;  /* of a proposal that the core holds; else 0 */
     enum replica_lease_kind lease_kind;
     int64_t lease_id;
 };
@@ -80,7 +81,7 @@ struct request {
     struct buf *audit;    /* a record that waits for the outcome, or NULL */
     uint64_t begin_ns;
     uint64_t range_ns; /* when a range began to read; 0: not yet, or not a range */
-    size_t bytes;      /* counted against the limits: the arena and `kept` */
+    size_t bytes;      /* counted against the limits: the arena, `kept` and its entry */
     size_t message_bytes;
     struct bytes raw;  /* the encoded message */
     void *kept;        /* owns raw if the message had to wait; else NULL */
