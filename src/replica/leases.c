@@ -21,7 +21,9 @@
  *    told. A leader that runs etcd does go on for so long: see leases_leader_refused.
  * 5. An expired lease cannot be kept alive. Such a keepalive waits until the lease is gone.
  * 6. Revokes are paced, but each grant earns one more while leases are due. Otherwise many clients
- *    could grant leases faster than they end. */
+ *    could grant leases faster than they end.
+ * 7. While a keepalive waits for a quorum, and for half as long again, no further lease expires.
+ * Others may wait unread behind it in their stream. */
 #include "base/bug.h"
 #include "base/metrics.h"
 #include "base/units.h"
@@ -194,6 +196,7 @@ static void watch_leadership(struct replica *self)
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
     self->leases.confirmed_ms = 0;
+    self->leases.held_until_ms = 0;
 }
 
 /* A million leases are not taken up in one pass. */
@@ -230,6 +233,23 @@ uint64_t leases_paused_ms(const struct replica *self)
     return is_pause && gap_ms > self->leases.paused_ms ? gap_ms : self->leases.paused_ms;
 }
 
+/* Leases with a deadline up to this time have expired (rule 7). It never goes back, and however
+ * often it is held, it lags by a bounded time. */
+static uint64_t expiry_ms(const struct replica *self)
+{
+    if (self->now_ms >= self->leases.held_until_ms)
+        return self->now_ms;
+    uint64_t lag_max_ms = LEASE_HELD_ELECTIONS * election_ms(self);
+    return self->now_ms - self->leases.held_at_ms < lag_max_ms ? self->leases.held_at_ms
+                                                               : self->now_ms - lag_max_ms;
+}
+
+static void hold_expiry(struct replica *self)
+{
+    self->leases.held_at_ms = expiry_ms(self);
+    self->leases.held_until_ms = UINT64_MAX;
+}
+
 static void ask_quorum(struct replica *self)
 {
     if (!self->leases.unconfirmed || self->leases.confirming || !is_primary(self) || self->stopping)
@@ -247,6 +267,8 @@ void leases_confirmed(struct replica *self, err error)
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
     self->leases.confirmed_ms = self->leases.asked_ms;
+    if (self->leases.held_until_ms == UINT64_MAX)
+        self->leases.held_until_ms = self->now_ms + (self->now_ms - expiry_ms(self)) / 2;
 }
 
 /* --- their end --------------------------------------------------------------------------- */
@@ -338,12 +360,13 @@ uint64_t leases_deadline_ms(const struct replica *self)
 
 static void expire(struct replica *self)
 {
-    while (self->leases.queue_count && self->leases.queue[0]->scheduled_ms <= self->now_ms) {
+    uint64_t due_ms = expiry_ms(self);
+    while (self->leases.queue_count && self->leases.queue[0]->scheduled_ms <= due_ms) {
         struct lease *lease = self->leases.queue[0];
         bool is_paced = pace_allows(self);
         if (!is_paced && !self->leases.earned)
             return;
-        if (lease->deadline_ms > self->now_ms) { /* it was kept alive */
+        if (lease->deadline_ms > due_ms) { /* it was kept alive */
             lease->scheduled_ms = lease->deadline_ms;
             queue_down(self, 0, lease);
             continue;
@@ -478,7 +501,7 @@ static bool answer_keep_alive(struct replica *self, struct lease_ask *ask)
         return false; /* it may just have been granted */
     if (lease) {
         take_up(self, lease);
-        if (lease->deadline_ms <= self->now_ms || !renew(self, ask, lease))
+        if (lease->deadline_ms <= expiry_ms(self) || !renew(self, ask, lease))
             return false;
         answer.ttl_s = lease->ttl_s;
     }
@@ -541,18 +564,6 @@ static bool fail(struct replica *self, const struct lease_ask *ask, err error)
     return true;
 }
 
-/* A renewal that came in time must not lose its lease while it waits for a quorum. */
-static void spare_lease(struct replica *self, const struct lease_ask *ask)
-{
-    struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
-    if (!lease)
-        return;
-    take_up(self, lease);
-    uint64_t renewed_until_ms = ask->start_ms + (uint64_t)lease->ttl_s * MS_PER_S;
-    if (lease->deadline_ms > self->now_ms && lease->deadline_ms < renewed_until_ms)
-        lease->deadline_ms = renewed_until_ms;
-}
-
 /* Answers as the leader. Returns false if the question must wait. */
 static bool answer_here(struct replica *self, struct lease_ask *ask)
 {
@@ -561,7 +572,7 @@ static bool answer_here(struct replica *self, struct lease_ask *ask)
         self->leases.unconfirmed = true;
     if (self->leases.unconfirmed) {
         if (ask->what.kind == LEASE_KEEP_ALIVE)
-            spare_lease(self, ask);
+            hold_expiry(self);
         return false;
     }
     switch (ask->what.kind) {

@@ -23,7 +23,9 @@ struct leases {
     size_t window_used, revoke_window; /* paced revokes that are, and may be, in flight */
     size_t earned;                     /* revokes that grants allow beyond window and pace */
     uint64_t paced_ms;
-    size_t paced, pace; /* revokes proposed, and allowed, in that millisecond */
+    size_t paced, pace;     /* revokes proposed, and allowed, in that millisecond */
+    uint64_t held_at_ms;    /* expiry stands still at this time, */
+    uint64_t held_until_ms; /* until then; UINT64_MAX while a keepalive waits for a quorum */
 
     /* Proof that this member still leads. */
     bool unconfirmed; /* a quorum must confirm it: after a pause, or the last proof is old */

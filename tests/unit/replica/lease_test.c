@@ -160,22 +160,27 @@ static void a_leader_that_is_cut_off_keeps_nothing_alive_for_long(void **ctx)
     world_end(&w);
 }
 
-static void a_renewal_that_waits_for_a_quorum_saves_its_lease(void **ctx)
+static void renewals_that_wait_for_a_quorum_save_their_leases(void **ctx)
 {
     (void)ctx;
     struct world w;
     world_begin(&w, 2, 29);
     world_boot_all(&w);
     struct node *leader = world_lead(&w), *slow = other_than(&w, leader);
+    uint64_t begin_ms = w.now_ms;
     grant_with_key(&w, leader, 5, 2, "k");
-    world_run(&w, 2000 - ELECTION_MS / 4);
+    grant_with_key(&w, leader, 6, 2, "next in the stream");
+    grant_with_key(&w, leader, 7, 2, "left");
+    world_run(&w, begin_ms + 2000 - ELECTION_MS / 4 - w.now_ms);
     slow->frozen = true;
     uint64_t renewal = node_ask(leader, LEASE_KEEP_ALIVE, 5);
-    world_run(&w, ELECTION_MS / 2);
+    world_run(&w, 3 * ELECTION_MS / 4);
     assert_null(world_answer(&w, renewal));
     slow->frozen = false;
     assert_int_equal(world_await(&w, renewal, 500)->lease.ttl_s, 2);
-    assert_in_range(until_gone(&w, leader, "k", 3000), 2000 - SLACK_MS, 2000 + SLACK_MS);
+    assert_int_equal(world_await(&w, node_ask(leader, LEASE_KEEP_ALIVE, 6), 500)->lease.ttl_s, 2);
+    (void)until_gone(&w, leader, "left", ELECTION_MS);
+    assert_true(has(leader, "k") && has(leader, "next in the stream"));
     world_end(&w);
 }
 
@@ -469,7 +474,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_gives_the_full_time_again),
         cmocka_unit_test(a_new_leader_adds_as_much_to_what_it_applies_late),
         cmocka_unit_test(a_leader_that_is_cut_off_keeps_nothing_alive_for_long),
-        cmocka_unit_test(a_renewal_that_waits_for_a_quorum_saves_its_lease),
+        cmocka_unit_test(renewals_that_wait_for_a_quorum_save_their_leases),
         cmocka_unit_test(a_restarted_member_still_knows_its_leases),
         cmocka_unit_test(a_paused_leader_ends_nothing),
         cmocka_unit_test(a_leader_that_is_cut_off_ends_nothing),
