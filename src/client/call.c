@@ -154,6 +154,7 @@ static void judge_attempt(struct client_call *self, enum grpc_status status, str
     if (!unprocessed)
         health_note_end(&client->conns[self->endpoint], status);
     self->declined = health_declined(status, text);
+    client->conns[self->endpoint].declined |= self->declined;
     if (!self->answered && (token_refused || at_learner || unprocessed || self->declined))
         self->result.fate = CLIENT_FATE_NO_EFFECT;
     else if (rpc_client_call_has_server_status(self->rpc) && is_verdict(status, text))
@@ -239,8 +240,6 @@ bool call_serve(struct client_call *self, uint64_t now_ms)
     }
     if (login_holds_back(&self->client->login, self))
         return true;
-    if (self->declined)
-        endpoint_conn_try_next_address(&self->client->conns[self->endpoint], now_ms);
     struct endpoint_conn *conn = client_pick(self->client, self->request.endpoint);
     if (!conn && client_is_refused(self->client, self->request.endpoint)) {
         call_end(self, GRPC_UNAVAILABLE, true, BYTES_LIT("TLS handshake failed"));

@@ -158,6 +158,8 @@ static void service(void *ctx)
     struct client *self = ctx;
     uint64_t now_ms = io_loop_now_ms(self->hub.loop);
     bool any = false;
+    for (unsigned i = 0; i < self->conn_count; i++)
+        endpoint_conn_try_next_address(&self->conns[i], now_ms);
     if (self->login.needed && !self->login.call)
         login_start(self, 0);
     LIST_FOREACH_SAFE (node, after, &self->waiting) {

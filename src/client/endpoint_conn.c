@@ -329,7 +329,9 @@ void endpoint_conn_check_deadline(struct endpoint_conn *self, uint64_t now_ms)
 
 void endpoint_conn_try_next_address(struct endpoint_conn *self, uint64_t now_ms)
 {
-    if (self->state != ENDPOINT_CONN_UP || self->address_count < 2 ||
+    bool declined = self->declined;
+    self->declined = false;
+    if (!declined || self->state != ENDPOINT_CONN_UP || self->address_count < 2 ||
         rpc_client_open_count(self->rpc) > 0 || now_ms < self->up_ms + ADDRESS_MS)
         return;
     address_advance(self);

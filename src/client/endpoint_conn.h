@@ -75,6 +75,7 @@ struct endpoint_conn {
     bool tls_failed; /* `failure` tells of TLS */
     bool heard;      /* the server has sent something on this connection */
     bool was_ever_up;
+    bool declined; /* a call, since the last service; the holder sets it */
     char failure[ENDPOINT_CONN_FAILURE_BYTES_MAX];
 };
 
@@ -88,8 +89,8 @@ void endpoint_conn_inherit_addresses(struct endpoint_conn *self, const struct en
 void endpoint_conn_done(struct endpoint_conn *self);
 /* Goes back to IDLE. Calls and fetches end as with endpoint_conn_done. */
 void endpoint_conn_disconnect(struct endpoint_conn *self);
-/* The member has declined a call. If its name has other addresses and no call is open, disconnects
- * so that the next one is tried. In the service. */
+/* If the member has declined a call, its name has other addresses and no call is open, disconnects
+ * so that the next one is tried. In each service. */
 void endpoint_conn_try_next_address(struct endpoint_conn *self, uint64_t now_ms);
 /* IDLE only. */
 void endpoint_conn_connect(struct endpoint_conn *self);

@@ -18,8 +18,7 @@ struct route {
     struct list node;           /* in relay.routes or relay.retired */
     struct list reads, streams; /* calls that may leave it: unanswered ones, resumable ones */
     unsigned paused_calls, lasting_calls;
-    bool declined; /* a call, since the last service */
-    err reported;  /* OK: reachable; ERR_USAGE: nothing is known yet */
+    err reported; /* OK: reachable; ERR_USAGE: nothing is known yet */
 };
 
 struct relay {
@@ -121,7 +120,7 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
     /* A lasting call that reaches its deadline says nothing about its member. */
     if (!rpc_client_call_unprocessed(rpc) && (status == GRPC_UNAVAILABLE || !self->request.lasting))
         health_note_end(&self->route->conn, status);
-    self->route->declined |= declined;
+    self->route->conn.declined |= declined;
     bool repeat = may_repeat(self, status, declined);
     list_remove(&self->node);
     self->moving = false;
@@ -285,9 +284,7 @@ static void keep_connected(struct relay *self, struct route *route, uint64_t now
         route_move(route, &self->retired);
         return;
     }
-    if (route->declined)
-        endpoint_conn_try_next_address(conn, now_ms);
-    route->declined = false;
+    endpoint_conn_try_next_address(conn, now_ms);
     if (conn->state == ENDPOINT_CONN_IDLE) {
         if (conn->not_before_ms > now_ms + REDIAL_MS_MAX)
             conn->not_before_ms = now_ms + REDIAL_MS_MAX;

@@ -4,17 +4,20 @@
     names_test.py ETCD LIBRARY_SHELL [CASE...]
 """
 import contextlib
+import signal
 import socket
 import sys
 import threading
 import time
 
 from harness import name_server
-from harness.cluster import Cluster
+from harness.client import Client, error_of
+from harness.cluster import Cluster, free_ports
+from harness.programs import Live
 from harness.proxies import Proxy, ctl, put
 from harness.raw import Side
 from harness.verdict import leave, run_cases
-from harness.waiting import PATIENCE_S
+from harness.waiting import PATIENCE_S, wait_for
 
 from library import Library
 
@@ -22,7 +25,7 @@ SLOW_S = 2.5  # more than the time for dialling
 # The system sorts addresses by how near they are to its own, 127.0.0.1.
 OFF, FROZEN, ALIVE = "127.0.0.2", "127.0.0.4", "127.0.0.200"
 ADDRESSES = {"slow.test": [ALIVE], "quick.test": [ALIVE], "several.test": [OFF, FROZEN, ALIVE],
-             "fleeting.test": ["127.0.0.1"], "for-gateway.test": [ALIVE]}
+             "fleeting.test": ["127.0.0.1"], "for-gateway.test": [ALIVE], "two.test": [OFF, ALIVE]}
 outage, gateway_runs, gateway_asks = threading.Event(), threading.Event(), threading.Event()
 
 
@@ -95,6 +98,21 @@ def nobody_waits_for_that_name_at_the_end(etcd, shell, cluster, port):
             assert gateway_asks.wait(PATIENCE_S)
 
 
+def a_stream_leaves_an_address_that_declines(etcd, *unused):
+    """The name's first address is that of a member which has lost the other of its cluster."""
+    port, = free_ports(1)
+    lost, sound = Cluster(etcd, 2, ["--heartbeat-interval=50", "--election-timeout=250"]), Cluster(etcd)
+    for member, address in (lost.members[0], OFF), (sound.members[0], ALIVE):
+        member.flags = ["--listen-client-urls=http://%s,http://%s:%d" % (member.client, address, port)]
+    with lost, sound, Client(lost.members[0]) as alone:
+        lost.members[1].kill()
+        wait_for(lambda: "no connection available" in error_of(alone.get, b"k", timeout=1)[1], "it declines")
+        lease = "%x" % Client(sound.members[0]).grant(600)
+        renewing = Live(etcd + "ctl", "two.test:%d" % port, ["lease", "keep-alive", lease])
+        wait_for(lambda: renewing.text() or renewing.errors(), "a renewal")
+        assert "keepalived" in renewing.end(signal.SIGTERM)[1], renewing.errors()
+
+
 def a_restart_without_name_servers(etcd, shell, *unused):
     """The name server may itself depend on the cluster."""
     with Cluster(etcd) as cluster:
@@ -118,7 +136,8 @@ def main(etcd, shell, *only):
     member.flags = ["--listen-client-urls=http://%s,http://%s:%d" % (member.client, ALIVE, port)]
     with cluster:
         run_cases([slow_dns, dead_addresses, a_name_without_answer, nobody_waits_for_that_name_at_the_end,
-                   a_restart_without_name_servers], etcd, shell, cluster, port, only=only, at_once=4)
+                   a_stream_leaves_an_address_that_declines, a_restart_without_name_servers],
+                  etcd, shell, cluster, port, only=only, at_once=4)
 
 
 if __name__ == "__main__":
