@@ -6,6 +6,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #define THREADS_MAX     64
@@ -122,9 +123,15 @@ void io_workers_free(struct io_workers *self)
     free(self);
 }
 
+/* Of the whole process: a program may open and close clients in a loop while a name server hangs.
+ */
+#define REAPERS_MAX 16
+static atomic_uint reaper_count;
+
 static void *reaper_main(void *ctx)
 {
     io_workers_free(ctx);
+    reaper_count--;
     return NULL;
 }
 
@@ -135,10 +142,13 @@ static bool start_reaper(struct io_workers *self)
     pthread_t reaper;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = pthread_create(&reaper, NULL, reaper_main, self) == 0;
+    bool started =
+        ++reaper_count <= REAPERS_MAX && pthread_create(&reaper, NULL, reaper_main, self) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (started)
         (void)pthread_detach(reaper);
+    else
+        reaper_count--;
     return started;
 }
 

@@ -25,6 +25,7 @@ MUST err io_workers_new_background(unsigned threads, struct io_workers **ret_wor
 /* Finishes what was posted, then joins. The loops of its jobs must still exist. NULL is fine. */
 void io_workers_free(struct io_workers *self);
 /* Frees them without waiting, for jobs that touch nothing but themselves. A job that is not yet
- * posted to its loop is given to `drop` instead, on any thread. NULL is fine. */
+ * posted to its loop is given to `drop` instead, on any thread. If 16 abandoned pools are
+ * still busy in the process, it does wait. NULL is fine. */
 void io_workers_abandon(struct io_workers *self, void (*drop)(struct io_job *job));
 void io_workers_post(struct io_workers *self, struct io_job *job);
