@@ -128,7 +128,7 @@ static void test_bytes_a_key(void **state)
         for (int order = LOAD_SORTED; order <= PUT_ONE_A_BATCH; order++) {
             double bytes = bytes_a_key_alone((enum key_form)form, (enum key_order)order);
             print_message("%-10s %-12s %.1f bytes a key\n", forms[form], orders[order], bytes);
-            assert_true(bytes > KEY_BYTES / 2 && bytes <= BYTES_A_KEY);
+            assert_true(bytes > KEY_BYTES / 2.0 && bytes <= BYTES_A_KEY);
         }
     }
 }

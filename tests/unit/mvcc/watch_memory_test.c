@@ -58,7 +58,7 @@ static void measure(const char *name, enum shape shape)
     rig_publish(&rig);
     struct watch_hub_config config = {.seed = 5, .ops = &ops};
     struct watch_hub *hub = watch_hub_new(&config);
-    struct watch_stream *streams[STREAMS];
+    struct watch_stream *streams[STREAMS] = {0};
     size_t before = heap_bytes(), range_bytes = 0;
     for (unsigned i = 0; i < watcher_count; i++) {
         char key[32], end[40];
