@@ -8,8 +8,21 @@
 
 #include <stdlib.h>
 
+/* A message as small as a read's may pass the bound on bytes, or a few large writes would hold up
+ * all reads. For that, one request is allowed for each SMALL_SHARE_BYTES of the bound. */
+#define SMALL_MESSAGE_BYTES 256
+#define SMALL_SHARE_BYTES   ((size_t)8 << 10)
+
+bool admission_has_room(const struct front *front, size_t message_bytes)
+{
+    const struct admission *self = &front->admission;
+    size_t max_bytes = front->config.bounds->request_bytes;
+    return self->request_bytes < max_bytes || (message_bytes <= SMALL_MESSAGE_BYTES &&
+                                               self->request_count < max_bytes / SMALL_SHARE_BYTES);
+}
+
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
-bool admission_has_credit(struct front *front)
+bool admission_has_credit(struct front *front, size_t message_bytes)
 {
     if (!front->admission.ready && !front->to_core.holds) {
         front_guard_enter(front);
@@ -18,7 +31,15 @@ bool admission_has_credit(struct front *front)
         front_guard_leave(front);
     }
     return front->admission.ready && front->admission.request_count < FRONT_REQUESTS_MAX &&
-           front->admission.request_bytes < front->config.bounds->request_bytes;
+           admission_has_room(front, message_bytes);
+}
+
+bool admission_may_admit_waiting(struct front *front)
+{
+    const struct list *waiting = &front->admission.waiting;
+    return !list_empty(waiting) &&
+           admission_has_credit(front,
+                                LIST_ENTRY(waiting->next, struct request, node)->message_bytes);
 }
 
 bool admission_may_read(struct client_conn *base)

@@ -103,10 +103,8 @@ static void wait_for_credit(struct request *request)
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
     /* Idle connections are still read, and each of them could add a large message. */
-    if (front->admission.waiting_bytes >= front->config.bounds->waiting_bytes) {
-        front->admission.held_back = true;
+    if (front->admission.waiting_bytes >= front->config.bounds->waiting_bytes)
         large_messages_pause(&front->conns);
-    }
     large_messages_release(&request->large);
     list_push(&front->admission.waiting, &request->node);
     rpc_call_pause(request->call);
@@ -123,7 +121,7 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
         request->tab.counts[TOP_CALLS]++;
         top_settle_soon(request);
     }
-    if (request->credit == CREDIT_NONE && !admission_has_credit(request->front)) {
+    if (request->credit == CREDIT_NONE && !admission_has_credit(request->front, raw.len)) {
         wait_for_credit(request);
         if (request->raw.data != raw.data)
             dispatch_wipe_input(request, raw);
@@ -201,7 +199,7 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
     struct front_conn *conn = ctx;
     struct request *request = request_new(conn->front, conn);
     request->exchange = exchange;
-    /* Pages are few and small: they do not wait for the credit of calls. */
+    /* Pages do not wait for the credit of calls. */
     request_set_credit(request, CREDIT_TAKEN);
     http_exchange_set_data(exchange, request);
     pages_serve(request, body);
@@ -258,8 +256,7 @@ const struct rpc_handler calls_handler = {
 void calls_admit_waiting(struct front *self)
 {
     self->stage_begin_ns = clock_mono_ns();
-    while (!list_empty(&self->admission.waiting) && !front_is_late(self) &&
-           admission_has_credit(self)) {
+    while (admission_may_admit_waiting(self) && !front_is_late(self)) {
         struct request *request =
             LIST_ENTRY(list_pop(&self->admission.waiting), struct request, node);
         struct front_conn *conn = request->conn;
@@ -268,10 +265,11 @@ void calls_admit_waiting(struct front *self)
         serve_message(request, request->raw);
         client_conn_has_output(&conn->base);
     }
+    if (self->admission.waiting_bytes < self->config.bounds->waiting_bytes)
+        large_messages_resume(&self->conns);
     if (!self->admission.held_back ||
         self->admission.waiting_bytes > self->config.bounds->waiting_bytes / 2)
         return;
     self->admission.held_back = false;
-    large_messages_resume(&self->conns);
     client_conns_resume(&self->conns);
 }

@@ -44,7 +44,7 @@ struct admission {
     size_t request_bytes;
     size_t waiting_bytes, resting_bytes;
     size_t resting_reported_bytes; /* to bounds.resting */
-    bool held_back;                /* input is held back, because of waiting_bytes */
+    bool held_back;                /* some connections are not read, because of waiting_bytes */
     bool ready;                    /* replica_view_is_ready has been true */
 };
 

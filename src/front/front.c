@@ -53,8 +53,7 @@ static void run_jobs(struct front *self)
 
 static bool has_work(struct front *self)
 {
-    return !list_empty(&self->jobs) ||
-           (!list_empty(&self->admission.waiting) && admission_has_credit(self));
+    return !list_empty(&self->jobs) || admission_may_admit_waiting(self);
 }
 
 static bool run_input(void *ctx)

@@ -32,8 +32,12 @@ void request_note_leader_wish(struct request *self);
 bool request_lacks_leader(const struct request *self, const struct replica_view *view);
 /* What a request costs beside its message. */
 #define REQUEST_BYTES 1024
-/* True if the member is ready and there is credit for another request. */
-bool admission_has_credit(struct front *front);
+/* True if the bound on bytes allows another request with such a message. */
+bool admission_has_room(const struct front *front, size_t message_bytes);
+/* True if also the member is ready, and the number of requests allows it. */
+bool admission_has_credit(struct front *front, size_t message_bytes);
+/* True if there is credit for the request that has waited longest. */
+bool admission_may_admit_waiting(struct front *front);
 /* For client_conns_config.may_read. */
 bool admission_may_read(struct client_conn *base);
 /* Counts the request against another limit. */

@@ -1,37 +1,77 @@
 #!/usr/bin/python3
-"""Many large writes at once fit a small container, on one connection and on many.
+"""Many large writes at once fit a small container, and hold up no read.
 
-    large_writes_test.py ETCD ETCD_BENCH
+    large_writes_test.py ETCD ETCD_BENCH DISK_FAULT
 """
+import contextlib
+import json
+import select
+import socket
 import sys
 
+from harness.client import Client, b64
 from harness.cluster import Cluster, Member
 from harness.control_groups import can_make_up_a_host, made_up_host
+from harness.faults import SYNC, Fault
+from harness.http2 import http1
 from harness.programs import bench
 from harness.verdict import leave, skip
+from harness.waiting import PATIENCE_S, wait_for
 
 MEMORY_KIB = 256 << 10
+VALUE_BYTES = 1400000
+PUTS_BEGUN = 'grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
 
 
-def peak_kib(etcd, generator, connections, streams):
-    cluster = Cluster(etcd, flags=["--client-threads=3", "--unsafe-no-fsync"])
+def contained(etcd, *flags):
+    cluster = Cluster(etcd, flags=flags)
     member = cluster.members[0]
     before = made_up_host(cluster.dir, {"memory.max": MEMORY_KIB << 10})
     member.args = lambda: [*before, *Member.args(member)]
+    return cluster, member
+
+
+def memory_stays_within_the_container(etcd, generator, connections, streams):
+    cluster, member = contained(etcd, "--client-threads=3", "--unsafe-no-fsync")
     with cluster:
         report = bench(generator, [member], "--connections=%d" % connections, "--streams=%d" % streams,
-                       "--total=%d" % (connections * streams), "--value-bytes=1400000", "--key-space=50")
+                       "--total=%d" % (connections * streams), "--value-bytes=%d" % VALUE_BYTES, "--key-space=50")
         assert report["errors"] == 0, report
-        return member.memory_kib("VmHWM") - member.memory_kib("RssFile")
+        peak_kib = member.memory_kib("VmHWM") - member.memory_kib("RssFile")
+        assert peak_kib < MEMORY_KIB, (connections, streams, peak_kib)
 
 
-def main(etcd, generator):
+def writes_before_a_stalled_disk(etcd, library):
+    """Requests in progress get 15.4 MiB. JSON writes beyond that are refused, and a read still passes."""
+    cluster, member = contained(etcd, "--client-threads=0", "--election-timeout=10000")
+    fault = Fault(member, library, "member/wal")
+    host, port = member.client.split(":")
+    body = json.dumps({"key": b64(b"large"), "value": b64(bytes(VALUE_BYTES))}).encode()
+    writers = []
+
+    def answered():
+        return select.select(writers, [], [], 0)[0]
+
+    with cluster, Client(member) as client, contextlib.ExitStack() as stack:
+        client.put(b"k", b"v")
+        fault.set(stall=SYNC)
+        while not answered() and len(writers) < 30:
+            writers.append(stack.enter_context(socket.create_connection((host, int(port)), PATIENCE_S)))
+            writers[-1].sendall(http1("POST", "/v3/kv/put", body=body))
+            wait_for(lambda: answered() or member.metric(PUTS_BEGUN) > len(writers), "the write is read")
+        assert [writer.recv(12) for writer in answered()] == [b"HTTP/1.1 429"]
+        assert client.get(b"k", serializable=True).kvs
+        assert writers[0] not in answered(), "the read has waited for the first write"
+        fault.clear()
+        assert writers[0].recv(12) == b"HTTP/1.1 200"
+
+
+def main(etcd, generator, library):
     if not can_make_up_a_host():
         skip("no control groups, or no namespaces for this user")
-    for connections, streams in (1, 250), (250, 1):
-        peak = peak_kib(etcd, generator, connections, streams)
-        print("%d × %d: %d MiB" % (connections, streams, peak >> 10))
-        assert peak < MEMORY_KIB
+    writes_before_a_stalled_disk(etcd, library)
+    memory_stays_within_the_container(etcd, generator, 1, 250)
+    memory_stays_within_the_container(etcd, generator, 250, 1)
 
 
 if __name__ == "__main__":
