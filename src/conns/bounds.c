@@ -73,6 +73,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .large_bytes = part_of(LARGE_BYTES_FULL, room, front_count),
         .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
         .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
+        .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
         .unsent_bytes = part_of(UNSENT_BYTES_FULL, room, front_count),
         .sort_bytes = part_of(SORT_BYTES_FULL, room, front_count),
         .remembering_walks =

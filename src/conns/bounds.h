@@ -53,6 +53,9 @@ struct bounds {
     struct shared_bound unread;
     /* Small partial messages and headers, and HTTP bodies (rpc/limits.h). */
     struct shared_bound arriving, bodies;
+    /* Large HTTP bodies that are being worked on, in place of waiting_bytes. Above this, new ones
+     * fail. */
+    struct shared_bound posted;
     /* Open calls of Maintenance.Snapshot. */
     atomic_uint snapshot_count;
 };

@@ -12,8 +12,10 @@
  * all reads. For that, one request is allowed for each SMALL_SHARE_BYTES of the bound. */
 #define SMALL_MESSAGE_BYTES 256
 #define SMALL_SHARE_BYTES   ((size_t)8 << 10)
+/* An HTTP body up to this size is never refused. */
+#define SMALL_BODY_BYTES ((size_t)64 << 10)
 
-bool admission_has_room(const struct front *front, size_t message_bytes)
+static bool has_room(const struct front *front, size_t message_bytes)
 {
     const struct admission *self = &front->admission;
     size_t max_bytes = front->config.bounds->request_bytes;
@@ -31,7 +33,7 @@ bool admission_has_credit(struct front *front, size_t message_bytes)
         front_guard_leave(front);
     }
     return front->admission.ready && front->admission.request_count < FRONT_REQUESTS_MAX &&
-           admission_has_room(front, message_bytes);
+           has_room(front, message_bytes);
 }
 
 bool admission_may_admit_waiting(struct front *front)
@@ -102,8 +104,28 @@ static size_t share_resting(struct front *front)
                                                      self->resting_bytes);
 }
 
+/* Not against its connection's limit: that would leave the cancellations behind it unread. */
+void request_count_entry(struct request *self, size_t bytes)
+{
+    self->front->admission.request_bytes += bytes - self->entry_bytes;
+    self->entry_bytes = bytes;
+}
+
+err request_count_body(struct request *self, size_t bytes)
+{
+    struct shared_bound *bound = &self->front->config.bounds->posted;
+    if (bytes <= SMALL_BODY_BYTES)
+        return OK;
+    if (shared_bound_update(bound, &self->body_bytes, bytes) < bound->max_bytes)
+        return OK;
+    (void)shared_bound_update(bound, &self->body_bytes, 0);
+    return ERR_REQUEST_TOO_MANY_REQUESTS;
+}
+
 void request_set_credit(struct request *self, enum request_credit credit)
 {
+    if (self->body_bytes && credit != CREDIT_TAKEN)
+        (void)shared_bound_update(&self->front->config.bounds->posted, &self->body_bytes, 0);
     count(self, -1);
     self->credit = credit;
     count(self, 1);
@@ -115,7 +137,7 @@ void request_count_as(struct request *self, enum request_credit credit)
     count(self, -1);
     self->credit = credit;
     self->bytes = REQUEST_BYTES + self->arena.used_bytes + self->held.len +
-                  self->question.entry_bytes + (self->kept ? self->message_bytes : 0);
+                  (self->kept ? self->message_bytes : 0);
     count(self, 1);
     (void)share_resting(self->front);
 }

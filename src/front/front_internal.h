@@ -32,14 +32,17 @@ void request_note_leader_wish(struct request *self);
 bool request_lacks_leader(const struct request *self, const struct replica_view *view);
 /* What a request costs beside its message. */
 #define REQUEST_BYTES 1024
-/* True if the bound on bytes allows another request with such a message. */
-bool admission_has_room(const struct front *front, size_t message_bytes);
-/* True if also the member is ready, and the number of requests allows it. */
+/* True if the member is ready and there is credit for another request with such a message. */
 bool admission_has_credit(struct front *front, size_t message_bytes);
 /* True if there is credit for the request that has waited longest. */
 bool admission_may_admit_waiting(struct front *front);
 /* For client_conns_config.may_read. */
 bool admission_may_read(struct client_conn *base);
+/* Its proposal takes so much of the front's credit from now on. */
+void request_count_entry(struct request *self, size_t bytes);
+/* For an exchange, which cannot wait for credit. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above
+ * bounds.posted. */
+MUST err request_count_body(struct request *self, size_t bytes);
 /* Counts the request against another limit. */
 void request_set_credit(struct request *self, enum request_credit credit);
 /* The same, after measuring again how much memory the request holds. */

@@ -153,9 +153,6 @@ static void serve_page(struct request *request, struct bytes body)
         request_wipe_input(request, body); /* it may hold a password */
 }
 
-/* An exchange cannot wait for credit. One with a larger body is refused if there is none. */
-#define BODY_LARGE_BYTES ((size_t)64 << 10)
-
 void pages_serve(struct request *request, struct bytes body)
 {
     request->path = http_target_path(http_exchange_target(request->exchange));
@@ -173,9 +170,9 @@ void pages_serve(struct request *request, struct bytes body)
         pages_answer(request, 200, NULL, BYTES_NONE);
         return;
     }
-    if (body.len > BODY_LARGE_BYTES && !admission_has_room(request->front, body.len)) {
-        request_fail_text(request, GRPC_RESOURCE_EXHAUSTED,
-                          bytes_str(err_text(ERR_REQUEST_TOO_MANY_REQUESTS)));
+    err e = request_count_body(request, body.len);
+    if (!err_ok(e)) {
+        request_fail_text(request, GRPC_RESOURCE_EXHAUSTED, bytes_str(err_text(e)));
         return;
     }
     bool metrics_only = request->conn->kind == FRONT_METRICS;

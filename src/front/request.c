@@ -99,6 +99,7 @@ void request_free(struct request *self)
     list_remove(&self->node);
     list_remove(&self->conn_node);
     top_forget(&self->tab);
+    request_count_entry(self, 0);
     request_set_credit(self, CREDIT_NONE);
     if (self->method && self->method->has_password)
         wipe(self);

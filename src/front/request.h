@@ -48,7 +48,6 @@ struct request_wait {
 struct core_question {
     enum replica_reply_kind kind;
     uint64_t request_id; /* of a proposal */
-    size_t entry_bytes;  /* of a proposal that the core holds; else 0 */
     enum replica_lease_kind lease_kind;
     int64_t lease_id;
 };
@@ -80,8 +79,10 @@ struct request {
     bool audited;         /* the audit log has a record of it */
     struct buf *audit;    /* a record that waits for the outcome, or NULL */
     uint64_t begin_ns;
-    uint64_t range_ns; /* when a range began to read; 0: not yet, or not a range */
-    size_t bytes;      /* counted against the limits: the arena, `kept` and its entry */
+    uint64_t range_ns;  /* when a range began to read; 0: not yet, or not a range */
+    size_t bytes;       /* counted against the limits: the arena and `kept` */
+    size_t entry_bytes; /* of its proposal, while the core holds it */
+    size_t body_bytes;  /* counted in bounds.posted */
     size_t message_bytes;
     struct bytes raw;  /* the encoded message */
     void *kept;        /* owns raw if the message had to wait; else NULL */

@@ -159,14 +159,6 @@ void to_core_withdraw(struct request *request)
     request->given_up = true;
 }
 
-static void count_entry(struct request *request, size_t bytes)
-{
-    if (request->question.entry_bytes == bytes)
-        return;
-    request->question.entry_bytes = bytes;
-    request_count_as(request, request->credit);
-}
-
 uint8_t *front_propose(struct front *self, struct request *request, uint64_t request_id, size_t len,
                        request_reply_fn *on_reply)
 {
@@ -179,7 +171,7 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
     request->needs_room = false;
     uint8_t *at = propose(self, &proposal);
     request->question.request_id = request_id;
-    count_entry(request, len);
+    request_count_entry(request, len);
     request->tab.counts[TOP_WRITTEN_BYTES] += len;
     if (request->trace.call)
         call_trace_proposal(request);
@@ -255,7 +247,7 @@ static void deliver(struct request *request, const struct replica_reply *reply)
         request_free(request); /* its client had left */
         return;
     }
-    count_entry(request, 0);
+    request_count_entry(request, 0);
     if (err_is(reply->result.error, ERR_DECLINED)) {
         declined = *reply;
         declined.result.error = refusal_of(request);

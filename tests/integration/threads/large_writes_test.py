@@ -42,8 +42,8 @@ def memory_stays_within_the_container(etcd, generator, connections, streams):
 
 
 def writes_before_a_stalled_disk(etcd, library):
-    """Requests in progress get 15.4 MiB. JSON writes beyond that are refused, and a read still passes."""
-    cluster, member = contained(etcd, "--client-threads=0", "--election-timeout=10000")
+    """Bodies in progress get 15.4 MiB. JSON writes beyond that are refused, and a read still passes."""
+    cluster, member = contained(etcd, "--client-threads=0", "--election-timeout=50000")
     fault = Fault(member, library, "member/wal")
     host, port = member.client.split(":")
     body = json.dumps({"key": b64(b"large"), "value": b64(bytes(VALUE_BYTES))}).encode()
