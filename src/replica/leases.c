@@ -196,7 +196,7 @@ static void watch_leadership(struct replica *self)
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
     self->leases.confirmed_ms = 0;
-    self->leases.held_until_ms = 0;
+    self->leases.waits_since_ms = self->leases.held_until_ms = 0;
 }
 
 /* A million leases are not taken up in one pass. */
@@ -237,7 +237,7 @@ uint64_t leases_paused_ms(const struct replica *self)
  * often it is held, it lags by a bounded time. */
 static uint64_t expiry_ms(const struct replica *self)
 {
-    if (self->now_ms >= self->leases.held_until_ms)
+    if (!self->leases.waits_since_ms && self->now_ms >= self->leases.held_until_ms)
         return self->now_ms;
     uint64_t lag_max_ms = LEASE_HELD_ELECTIONS * election_ms(self);
     return self->now_ms - self->leases.held_at_ms < lag_max_ms ? self->leases.held_at_ms
@@ -247,7 +247,19 @@ static uint64_t expiry_ms(const struct replica *self)
 static void hold_expiry(struct replica *self)
 {
     self->leases.held_at_ms = expiry_ms(self);
-    self->leases.held_until_ms = UINT64_MAX;
+    if (!self->leases.waits_since_ms)
+        self->leases.waits_since_ms = self->now_ms;
+}
+
+/* The grace follows this wait alone. If it followed the lag, short waits could keep that up. */
+static void release_expiry(struct replica *self)
+{
+    if (!self->leases.waits_since_ms)
+        return;
+    uint64_t until_ms = self->now_ms + (self->now_ms - self->leases.waits_since_ms) / 2;
+    if (until_ms > self->leases.held_until_ms)
+        self->leases.held_until_ms = until_ms;
+    self->leases.waits_since_ms = 0;
 }
 
 static void ask_quorum(struct replica *self)
@@ -267,8 +279,7 @@ void leases_confirmed(struct replica *self, err error)
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
     self->leases.confirmed_ms = self->leases.asked_ms;
-    if (self->leases.held_until_ms == UINT64_MAX)
-        self->leases.held_until_ms = self->now_ms + (self->now_ms - expiry_ms(self)) / 2;
+    release_expiry(self);
 }
 
 /* --- their end --------------------------------------------------------------------------- */

@@ -23,9 +23,11 @@ struct leases {
     size_t window_used, revoke_window; /* paced revokes that are, and may be, in flight */
     size_t earned;                     /* revokes that grants allow beyond window and pace */
     uint64_t paced_ms;
-    size_t paced, pace;     /* revokes proposed, and allowed, in that millisecond */
-    uint64_t held_at_ms;    /* expiry stands still at this time, */
-    uint64_t held_until_ms; /* until then; UINT64_MAX while a keepalive waits for a quorum */
+    size_t paced, pace; /* revokes proposed, and allowed, in that millisecond */
+
+    /* Expiry stands still at held_at_ms while a keepalive waits, and then until held_until_ms. */
+    uint64_t waits_since_ms; /* 0: none waits for a quorum */
+    uint64_t held_at_ms, held_until_ms;
 
     /* Proof that this member still leads. */
     bool unconfirmed; /* a quorum must confirm it: after a pause, or the last proof is old */

@@ -184,6 +184,37 @@ static void renewals_that_wait_for_a_quorum_save_their_leases(void **ctx)
     world_end(&w);
 }
 
+static uint64_t renew_until_gone(struct world *w, struct node *n, int64_t id, const char *key)
+{
+    uint64_t begin_ms = w->now_ms;
+    while (has(n, key)) {
+        assert_true(w->now_ms - begin_ms < 4000);
+        w->answer_count = 0;
+        (void)node_ask(n, LEASE_KEEP_ALIVE, id);
+        world_run(w, WORLD_TICK_MS);
+    }
+    return w->now_ms - begin_ms;
+}
+
+static void expiry_is_on_time_again_after_slow_links(void **ctx)
+{
+    (void)ctx;
+    struct world w;
+    world_begin(&w, 3, 30);
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w);
+    grant_with_key(&w, leader, 5, 60, "renewed");
+    grant_with_key(&w, leader, 6, 2, "first");
+    unsigned delay_ms = w.delay_ms;
+    w.delay_ms = 9 * ELECTION_MS / 10;
+    (void)renew_until_gone(&w, leader, 5, "first");
+    w.delay_ms = delay_ms;
+    grant_with_key(&w, leader, 7, 2, "second");
+    assert_in_range(renew_until_gone(&w, leader, 5, "second"), 2000 - 2 * ELECTION_MS,
+                    2000 + SLACK_MS);
+    world_end(&w);
+}
+
 static void a_restarted_member_still_knows_its_leases(void **ctx)
 {
     (void)ctx;
@@ -475,6 +506,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_adds_as_much_to_what_it_applies_late),
         cmocka_unit_test(a_leader_that_is_cut_off_keeps_nothing_alive_for_long),
         cmocka_unit_test(renewals_that_wait_for_a_quorum_save_their_leases),
+        cmocka_unit_test(expiry_is_on_time_again_after_slow_links),
         cmocka_unit_test(a_restarted_member_still_knows_its_leases),
         cmocka_unit_test(a_paused_leader_ends_nothing),
         cmocka_unit_test(a_leader_that_is_cut_off_ends_nothing),
