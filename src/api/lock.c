@@ -8,6 +8,7 @@
 #include "wire/encode.h"
 
 enum { FIELD_DELETE_RANGE = 5 };
+#define TURN_RETRY_MS 25
 
 static void answer_locked(struct request *request, int64_t revision)
 {
@@ -32,11 +33,51 @@ static void looked_once_more(struct request *request, const struct replica_reply
         answer_locked(request, front_view(request->front)->mvcc->revision);
 }
 
+/* A waiter's turn can come while its member still catches up. A declined barrier would end the
+ * call and leave its key in the queue, so the waiter stays until the member serves again. */
+struct turn {
+    struct request *request;
+    struct request_wait wait;
+    struct io_timer timer;
+};
+
+static void turn_cancel(struct request_wait *wait)
+{
+    struct turn *self = LIST_ENTRY(wait, struct turn, wait);
+    io_loop_timer_stop(self->request->front->config.loop, &self->timer);
+}
+
+static void turn_try(void *ctx)
+{
+    struct turn *self = ctx;
+    struct request *request = self->request;
+    struct front *front = request->front;
+    request->wait = NULL;
+    if (request->state != REQUEST_OPEN)
+        return;
+    front_guard_enter(front);
+    if (front_view(front)->declines) {
+        request->wait = &self->wait;
+        io_loop_timer_after(front->config.loop, &self->timer, TURN_RETRY_MS);
+    } else {
+        front_read_barrier(front, request, looked_once_more);
+    }
+    front_guard_leave(front);
+}
+
+static void look_once_more(struct request *request)
+{
+    struct turn *self = ARENA_NEW(&request->arena, struct turn);
+    *self = (struct turn){.request = request, .wait = {.cancel = turn_cancel}};
+    io_timer_init(&self->timer, turn_try, self);
+    turn_try(self);
+}
+
 static void waited(struct request *request)
 {
     struct contender *self = request->data;
     if (self->stood_in_line)
-        front_read_barrier(request->front, request, looked_once_more);
+        look_once_more(request);
     else
         answer_locked(request, self->made_revision);
 }

@@ -14,10 +14,11 @@ import subprocess
 from harness import foreign
 from harness.client import Client, error_of, leader_of, wait_leader
 from harness.cluster import Cluster
+from harness.contend import Contend
 from harness.membership import ctl
 from harness.namespaces import FarMember, Orders, again_inside, net_up
 from harness.verdict import leave, run_cases
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 # What a member says before it moves leadership sooner than etcd would.
 ASKS, SLOW, REFUSES = "asks to lead", "has slow links", "its port refuses connections"
@@ -62,6 +63,25 @@ def one_link_is_cut(args):
         for member in members:
             with Client(member) as client:
                 wait_for(lambda c=client: not error_of(c.put, b"k", timeout=2), member.name + " takes writes")
+
+
+def a_waiter_gets_its_lock_after_a_cut(args):
+    """Its turn comes while its member catches up, and so still declines."""
+    with far_cluster(args, [args.etcd] * args.members) as (members, orders):
+        leader = wait_leader(members)
+        away = next(m for m in members if m is not leader)
+        client, holder, waiter = Client(leader), Contend(leader.client), Contend(away.client)
+        held = holder.call("Lock", name=b"lock", lease=client.grant(600))[0]
+        waiting = waiter.begin("Lock", 3 * PATIENCE_S, name=b"lock", lease=client.grant(600))
+        wait_for(lambda: away.metric("etcd_debugging_mvcc_watcher_total") == 1, "it stands in line")
+        set_links(orders, away, members, cut=1)
+        wait_for(lambda: "no connection" in str(error_of(Client(away).get, b"k", timeout=1)), "the member declines")
+        assert holder.call("Unlock", key=held.key)[0]
+        for _ in range(300):
+            client.put(b"missed", bytes(10000))
+        set_links(orders, away, members)
+        answer, error = waiter.end(waiting)
+        assert answer, error
 
 
 def the_leader_is_far(args):
@@ -120,8 +140,8 @@ def main():
     parser.add_argument("--orders")
     args = parser.parse_args()
     if args.inside:
-        return run_cases([one_link_is_cut, the_leader_is_far, full_load_on_a_starved_machine, jitter_and_loss], args,
-                         only=args.only)
+        return run_cases([one_link_is_cut, a_waiter_gets_its_lock_after_a_cut, the_leader_is_far,
+                          full_load_on_a_starved_machine, jitter_and_loss], args, only=args.only)
     if args.beside:
         foreign.program(args.beside)  # it cannot be fetched from inside
     prefix = "lead%d" % os.getpid()

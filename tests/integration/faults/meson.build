@@ -45,6 +45,7 @@ leader_links = [files('leader_links_test.py'), etcd_exe, fault_switch, bench_exe
 process_tests += [
   ['faults-failover', 'ordinary', failover],
   ['faults-leader-links', 'ordinary', [leader_links, '--only', 'one_link_is_cut']],
+  ['faults-lock-after-cut', 'long-faults', [leader_links, '--only', 'a_waiter_gets_its_lock_after_a_cut']],
   ['faults-leader-stays-loaded', 'long-faults', [leader_links, '--only', 'full_load_on_a_starved_machine', '--seconds',
     '300'], {'build': 'plain', 'alone': true}],
   ['faults-leader-stays-lossy', 'long-faults', [leader_links, '--only', 'jitter_and_loss', '--seconds', '300']],
