@@ -53,8 +53,8 @@ struct bounds {
     struct shared_bound unread;
     /* Small partial messages and headers, and HTTP bodies (rpc/limits.h). */
     struct shared_bound arriving, bodies;
-    /* Large HTTP bodies that are being worked on, in place of waiting_bytes. Above this, new ones
-     * fail. */
+    /* Large HTTP bodies that are being worked on, in place of the two bounds on requests. Above
+     * this, new ones fail. */
     struct shared_bound posted;
     /* Open calls of Maintenance.Snapshot. */
     atomic_uint snapshot_count;

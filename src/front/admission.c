@@ -80,7 +80,8 @@ static void count(struct request *self, int sign)
         return;
     case CREDIT_TAKEN:
         front->admission.request_count += (unsigned)sign;
-        front->admission.request_bytes += bytes;
+        /* Large exchanges never wait, so with the front's credit they would starve all calls. */
+        front->admission.request_bytes += self->body_bytes ? 0 : bytes;
         count_of_conn(self, sign);
         return;
     case CREDIT_RESTS:
@@ -107,8 +108,9 @@ static size_t share_resting(struct front *front)
 /* Not against its connection's limit: that would leave the cancellations behind it unread. */
 void request_count_entry(struct request *self, size_t bytes)
 {
-    self->front->admission.request_bytes += bytes - self->entry_bytes;
-    self->entry_bytes = bytes;
+    size_t counted = self->body_bytes ? 0 : bytes;
+    self->front->admission.request_bytes += counted - self->entry_bytes;
+    self->entry_bytes = counted;
 }
 
 err request_count_body(struct request *self, size_t bytes)
@@ -116,17 +118,19 @@ err request_count_body(struct request *self, size_t bytes)
     struct shared_bound *bound = &self->front->config.bounds->posted;
     if (bytes <= SMALL_BODY_BYTES)
         return OK;
-    if (shared_bound_update(bound, &self->body_bytes, bytes) < bound->max_bytes)
-        return OK;
-    (void)shared_bound_update(bound, &self->body_bytes, 0);
-    return ERR_REQUEST_TOO_MANY_REQUESTS;
+    count(self, -1);
+    bool fits = shared_bound_update(bound, &self->body_bytes, bytes) < bound->max_bytes;
+    if (!fits)
+        (void)shared_bound_update(bound, &self->body_bytes, 0);
+    count(self, 1);
+    return fits ? OK : ERR_REQUEST_TOO_MANY_REQUESTS;
 }
 
 void request_set_credit(struct request *self, enum request_credit credit)
 {
+    count(self, -1);
     if (self->body_bytes && credit != CREDIT_TAKEN)
         (void)shared_bound_update(&self->front->config.bounds->posted, &self->body_bytes, 0);
-    count(self, -1);
     self->credit = credit;
     count(self, 1);
     (void)share_resting(self->front);

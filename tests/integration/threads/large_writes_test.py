@@ -42,7 +42,7 @@ def memory_stays_within_the_container(etcd, generator, connections, streams):
 
 
 def writes_before_a_stalled_disk(etcd, library):
-    """Bodies in progress get 15.4 MiB. JSON writes beyond that are refused, and a read still passes."""
+    """Bodies in progress get 15.4 MiB. JSON writes beyond that are refused, and other calls still pass."""
     cluster, member = contained(etcd, "--client-threads=0", "--election-timeout=50000")
     fault = Fault(member, library, "member/wal")
     host, port = member.client.split(":")
@@ -61,7 +61,8 @@ def writes_before_a_stalled_disk(etcd, library):
             wait_for(lambda: answered() or member.metric(PUTS_BEGUN) > len(writers), "the write is read")
         assert [writer.recv(12) for writer in answered()] == [b"HTTP/1.1 429"]
         assert client.get(b"k", serializable=True).kvs
-        assert writers[0] not in answered(), "the read has waited for the first write"
+        assert not client.get(b"long" * 100, serializable=True).kvs
+        assert writers[0] not in answered(), "a read has waited for the first write"
         fault.clear()
         assert writers[0].recv(12) == b"HTTP/1.1 200"
 
