@@ -267,10 +267,10 @@ void clients_reply(struct clients *self, struct node *member, const struct repli
         changes_answered(sim, (uint64_t)op->lease, e);
     else if (reply->kind != REPLY_MEMBER && !is_open(e))
         sim_fail(sim, "m%u: a read fails with %s", member->at, err_name(e));
-    /* A member that has just received a state starts anew on it; a leader with rotten bytes ends
-     * when it comes across them. */
+    /* A member that has just received a state starts anew on it; a leader with rotten or
+     * forgotten bytes ends when it comes across them, which may be long after the fault. */
     bool led_well =
-        !sim->rotten_ended_us || op->asked_us > sim->rotten_ended_us + sim_slower(sim, ELECTED_US);
+        !sim->disk_ended_us || op->asked_us > sim->disk_ended_us + sim_slower(sim, ELECTED_US);
     if (op->last && !err_ok(e) && !member->life->stopping && led_well)
         sim_fail(sim, "m%u refuses a request when all is well: %s", member->at, err_name(e));
     if (reply->kind == REPLY_RESULT && is_open(e))

@@ -298,7 +298,7 @@ static void ended_common(struct node *self, uint64_t wait_us)
     if (self->state == MEMBER_UP)
         clients_member_ended(sim->clients, self);
     if (self->suspect)
-        sim->rotten_ended_us = sim->now_us;
+        sim->disk_ended_us = sim->now_us;
     self->state = MEMBER_DOWN;
     self->life = NULL;
     self->paused_until_us = 0;

@@ -17,6 +17,8 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
         sim_fail(self->sim, "m%u ends itself: %s %s: %s, but no call was made to fail", self->at,
                  what, file ? file : "", err_text(e));
     sim_say(self->sim, "m%u ends itself: %s: %s", self->at, what, err_text(e));
+    if (disk_has_told(self->disk))
+        self->sim->disk_ended_us = self->sim->now_us;
     member_leave(self, LEAVE_FATAL);
 }
 

@@ -419,7 +419,7 @@ struct sim {
     uint64_t healed_us;
     uint64_t jumped_us;               /* when a clock last did */
     uint64_t small_rejected;          /* appends of leaders that send small messages */
-    uint64_t rotten_ended_us;         /* when a member with rotten bytes last did; 0: none */
+    uint64_t disk_ended_us;           /* when rotten or forgotten bytes last ended a member */
     uint64_t stood_us;                /* sum of all the time for which members stood still */
     struct node *forced;              /* the last member of a lost majority; NULL: none */
     uint64_t forced_index;            /* the entry that has left it alone; 0: none yet */
