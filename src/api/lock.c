@@ -56,7 +56,7 @@ static void turn_try(void *ctx)
     if (request->state != REQUEST_OPEN)
         return;
     front_guard_enter(front);
-    if (front_view(front)->declines) {
+    if (front_view(front)->declines || front_view(front)->is_behind) {
         request->wait = &self->wait;
         io_loop_timer_after(front->config.loop, &self->timer, TURN_RETRY_MS);
     } else {
