@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "base/pause.h"
 #include "io/background.h"
+#include "io/thread.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -135,16 +135,11 @@ static void *reaper_main(void *ctx)
     return NULL;
 }
 
-/* The caller may be a program that uses our library, and its signals are not for our threads. */
 static bool start_reaper(struct io_workers *self)
 {
-    sigset_t all, before;
     pthread_t reaper;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
     bool started =
-        ++reaper_count <= REAPERS_MAX && pthread_create(&reaper, NULL, reaper_main, self) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+        ++reaper_count <= REAPERS_MAX && io_thread_start_masked(reaper_main, self, &reaper);
     if (started)
         (void)pthread_detach(reaper);
     else

@@ -3,9 +3,9 @@
 
 #include "base/check.h"
 #include "io/standard_files.h"
+#include "io/thread.h"
 #include "tls/context.h"
 
-#include <signal.h>
 #include <stdlib.h>
 
 #define REQUEST_TIMEOUT_MS 5000
@@ -161,15 +161,11 @@ static void *run_loop(void *loop)
     return NULL;
 }
 
-/* The thread blocks all signals, so that the program's handlers run on the program's threads. */
 static enum coracle_status start_thread(struct coracle *self)
 {
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failure = pthread_create(&self->thread, NULL, run_loop, self->loop);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return failure ? library_fail(CORACLE_EXHAUSTED, "cannot start a thread") : CORACLE_OK;
+    if (!io_thread_start_masked(run_loop, self->loop, &self->thread))
+        return library_fail(CORACLE_EXHAUSTED, "cannot start a thread");
+    return CORACLE_OK;
 }
 
 static enum coracle_status start(struct coracle *self, const struct coracle_options *given)

@@ -23,7 +23,7 @@
  * 6. Revokes are paced, but each grant earns one more while leases are due. Otherwise many clients
  *    could grant leases faster than they end.
  * 7. While a keepalive waits for a quorum, and for half as long again, no further lease expires.
- * Others may wait unread behind it in their stream. */
+ *    Others may wait unread behind it in their stream. */
 #include "base/bug.h"
 #include "base/metrics.h"
 #include "base/units.h"

@@ -25,7 +25,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
 {
     const struct membership *members = old ? old->members : cluster_members(self);
     const struct member *own = membership_find(members, self->member_id);
-    bool disk_full = self->disk.log_full || self->disk.store_full;
+    bool disk_full = disk_is_full(self);
     return (struct replica_view){
         .mvcc = mvcc,
         .members = members,
