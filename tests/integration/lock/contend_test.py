@@ -42,6 +42,13 @@ def waits(future, client, prefix, count):
     return not future.done()
 
 
+def gives_up(future, client, watchers):
+    """Once it watches the key before its own. Its key shows sooner, while the call still waits for its write, and
+    stays if the call is cancelled then."""
+    wait_for(lambda: client.member.metric("etcd_debugging_mvcc_watcher_total") == watchers, "it stands in line")
+    future.cancel()
+
+
 def locks(c, client, say, ours):
     for lease in (10, 11, 12, -5):
         grant(client, lease)
@@ -55,7 +62,7 @@ def locks(c, client, say, ours):
     say("a third too", waits(third, client, b"l/", 3), keys(client, b"l/"))
     fourth = c.begin("Lock", name=b"l", lease=12)
     say("a fourth", waits(fourth, client, b"l/", 4))
-    fourth.cancel()
+    gives_up(fourth, client, watchers=3)
     wait_for(lambda: len(keys(client, b"l/")) == 3, "who gives up takes its key away")
     a, error = c.call("Unlock", key=b"l/a")
     say("unlock", error, a.header.revision)
@@ -136,7 +143,7 @@ def elections(c, client, say):
     say("proclaim without a key", c.call("Proclaim", leader=c.leader_key(lease=20), value=b"")[1])
     third = c.begin("Campaign", name=b"v", lease=22, value=b"three")
     say("a third waits", waits(third, client, b"v/", 3))
-    third.cancel()
+    gives_up(third, client, watchers=3)  # with the observer
     wait_for(lambda: len(keys(client, b"v/")) == 2, "who gives up takes its key away")
     a, error = c.call("Resign", leader=first)
     say("resign", error, a.header.revision)
