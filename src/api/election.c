@@ -195,6 +195,9 @@ static void election_leader(struct request *request, const ProtobufCMessage *mes
  *      ▲ └─── none ──────> the prefix watched ── put ──> sent, its key watched
  *      └──────────────────────────────────────── deleted, compacted, or the client reads again
  *
+ * Only the first look is linearizable. From then on the stream follows this member's revisions, as
+ * a watch does, and so goes on while the member declines reads.
+ *
  * A client that reads slowly is told the present leader when it reads again, not all there were. */
 
 struct observer {
@@ -306,17 +309,17 @@ static void observe_found(struct request *request, uint64_t seq)
     observe_watch(request);
 }
 
+static void observe_look(struct request *request)
+{
+    lock_queue_find_first(request, observe_found);
+}
+
 static void observe_after_barrier(struct request *request, const struct replica_reply *reply)
 {
     if (reply->result.error.code)
         request_fail(request, reply->result.error);
     else
-        lock_queue_find_first(request, observe_found);
-}
-
-static void observe_look(struct request *request)
-{
-    front_read_barrier(request->front, request, observe_after_barrier);
+        observe_look(request);
 }
 
 static void observe_release(struct request *request)
@@ -337,7 +340,7 @@ static void election_observe(struct request *request, const ProtobufCMessage *me
     if (e.code)
         request_fail(request, e);
     else
-        observe_look(request);
+        front_read_barrier(request->front, request, observe_after_barrier);
 }
 
 /* As in etcd, a malformed request is told so whoever sends it. */

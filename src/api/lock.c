@@ -34,17 +34,24 @@ static void looked_once_more(struct request *request, const struct replica_reply
 }
 
 /* A waiter's turn can come while its member still catches up. A declined barrier would end the
- * call and leave its key in the queue, so the waiter stays until the member serves again. */
+ * call and leave its key in the queue, so the waiter stays until the member serves again, for as
+ * long as etcd would wait for its barrier. */
 struct turn {
     struct request *request;
     struct request_wait wait;
     struct io_timer timer;
+    uint64_t deadline_ms;
 };
 
 static void turn_cancel(struct request_wait *wait)
 {
     struct turn *self = LIST_ENTRY(wait, struct turn, wait);
     io_loop_timer_stop(self->request->front->config.loop, &self->timer);
+}
+
+static bool may_decline(const struct replica_view *view)
+{
+    return view->declines || view->is_behind || view->log_stalled;
 }
 
 static void turn_try(void *ctx)
@@ -56,7 +63,7 @@ static void turn_try(void *ctx)
     if (request->state != REQUEST_OPEN)
         return;
     front_guard_enter(front);
-    if (front_view(front)->declines || front_view(front)->is_behind) {
+    if (may_decline(front_view(front)) && io_loop_now_ms(front->config.loop) < self->deadline_ms) {
         request->wait = &self->wait;
         io_loop_timer_after(front->config.loop, &self->timer, TURN_RETRY_MS);
     } else {
@@ -68,7 +75,11 @@ static void turn_try(void *ctx)
 static void look_once_more(struct request *request)
 {
     struct turn *self = ARENA_NEW(&request->arena, struct turn);
-    *self = (struct turn){.request = request, .wait = {.cancel = turn_cancel}};
+    const struct front_config *config = &request->front->config;
+    *self = (struct turn){.request = request,
+                          .wait = {.cancel = turn_cancel},
+                          .deadline_ms = io_loop_now_ms(config->loop) +
+                                         replica_request_timeout_ms(config->election_timeout_ms)};
     io_timer_init(&self->timer, turn_try, self);
     turn_try(self);
 }

@@ -134,5 +134,5 @@ static inline uint64_t election_ms(const struct replica *self)
 
 static inline uint64_t request_timeout_ms(const struct replica *self)
 {
-    return REQUEST_TIMEOUT_MS + 2 * election_ms(self);
+    return replica_request_timeout_ms(election_ms(self));
 }

@@ -5,7 +5,6 @@
 #include <stdint.h>
 
 enum {
-    REQUEST_TIMEOUT_MS = 5000, /* and two election timeouts */
     READ_RETRY_MS = 500,
     WINDOW_WAIT_MS = 2000, /* leaves most of a client's usual 5 s */
     DECLINE_AFTER_ELECTIONS = 3,

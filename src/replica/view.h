@@ -97,6 +97,12 @@ static inline err replica_view_learner_refusal(const struct replica_view *self)
     return self->learners.role == LEARNER_PROMOTE ? ERR_DECLINED : ERR_NOT_SUPPORTED_FOR_LEARNER;
 }
 
+/* How long a step of a call may wait for the cluster. The formula is etcd's. */
+static inline uint64_t replica_request_timeout_ms(uint64_t election_ms)
+{
+    return 5000 + 2 * election_ms;
+}
+
 /* A member that could not publish itself counts as ready once a leader has stood for this long. No
  * member publishes while the version of another is unknown (request_form_of). */
 #define REPLICA_READY_LEADER_MS 1000

@@ -83,8 +83,8 @@ class Contend:
     def call(self, method, timeout=PATIENCE_S, **fields):
         return self.end(self.begin(method, timeout, **fields))
 
-    def observe(self, name):
-        return self.observe_method(self.classes["LeaderRequest"](name=name))
+    def observe(self, name, timeout=None):
+        return self.observe_method(self.classes["LeaderRequest"](name=name), timeout=timeout)
 
     def leader_key(self, **fields):
         return self.classes["LeaderKey"](**fields)

@@ -66,14 +66,16 @@ def one_link_is_cut(args):
 
 
 def a_waiter_gets_its_lock_after_a_cut(args):
-    """Its turn comes while its member catches up, and so still declines."""
+    """Its turn comes while its member catches up, and so still declines. An observer there hears of the new holder."""
     with far_cluster(args, [args.etcd] * args.members) as (members, orders):
         leader = wait_leader(members)
         away = next(m for m in members if m is not leader)
         client, holder, waiter = Client(leader), Contend(leader.client), Contend(away.client)
         held = holder.call("Lock", name=b"lock", lease=client.grant(600))[0]
+        observed = waiter.observe(b"lock", 3 * PATIENCE_S)
+        assert next(observed).kv.key == held.key
         waiting = waiter.begin("Lock", 3 * PATIENCE_S, name=b"lock", lease=client.grant(600))
-        wait_for(lambda: away.metric("etcd_debugging_mvcc_watcher_total") == 1, "it stands in line")
+        wait_for(lambda: away.metric("etcd_debugging_mvcc_watcher_total") == 2, "it stands in line")
         set_links(orders, away, members, cut=1)
         wait_for(lambda: "no connection" in str(error_of(Client(away).get, b"k", timeout=1)), "the member declines")
         assert holder.call("Unlock", key=held.key)[0]
@@ -82,6 +84,7 @@ def a_waiter_gets_its_lock_after_a_cut(args):
         set_links(orders, away, members)
         answer, error = waiter.end(waiting)
         assert answer, error
+        assert next(observed).kv.key == answer.key
 
 
 def the_leader_is_far(args):

@@ -10,7 +10,7 @@ import sys
 import time
 
 from harness import http2 as hb
-from harness.client import Client, rpc, wait_leader
+from harness.client import Client, error_of, rpc, wait_leader
 from harness.cluster import STEADY_LEADER, Cluster
 from harness.contend import Contend
 from harness.faults import IS_SLOW, SYNC, Fault
@@ -96,6 +96,30 @@ def repeated_lock():
         assert contenders(client, b"lock") == 1
 
 
+def turn_at_a_slow_member():
+    """The member applies the release, but its log is too slow for it ever to catch up. The waiter is answered."""
+    cluster = Cluster(ETCD, 3)
+    faults = {member: Fault(member, LIBRARY, "/wal/") for member in cluster.members}
+    with cluster:
+        leader = wait_leader(cluster.members)
+        slow = next(member for member in cluster.members if member is not leader)
+        client, holder, waiter = Client(leader), Contend(leader.client), Contend(slow.client)
+        held = holder.call("Lock", name=b"lock", lease=client.grant(600))[0]
+        waiting = waiter.begin("Lock", 2 * PATIENCE_S, name=b"lock", lease=client.grant(600))
+        wait_for(lambda: slow.metric("etcd_debugging_mvcc_watcher_total") == 1, "it stands in line")
+        faults[slow].strike("fdatasync", IS_SLOW, 1500, count=1000)
+
+        def while_others_write(condition, what):
+            wait_for(lambda: client.put(b"k", b"", PATIENCE_S) and condition(), what)
+
+        try:
+            while_others_write(lambda: error_of(Client(slow).get, b"k", timeout=1), "the member serves no reads")
+            assert holder.call("Unlock", key=held.key)[0]
+            while_others_write(waiting.done, "the waiter is answered")
+        finally:
+            faults[slow].clear()
+
+
 def lease_beside_frozen_member():
     """A lease is renewed through another member, long before pings would give the frozen one up."""
     with Cluster(ETCD, 3, STEADY_LEADER) as cluster:
@@ -118,7 +142,8 @@ def lease_beside_frozen_member():
 
 
 def main():
-    run_cases([put_after_pause, cancelled_lock, repeated_lock, lease_beside_frozen_member], only=sys.argv[4:])
+    run_cases([put_after_pause, cancelled_lock, repeated_lock, turn_at_a_slow_member, lease_beside_frozen_member],
+              only=sys.argv[4:])
 
 
 if __name__ == "__main__":
