@@ -185,4 +185,5 @@ void requests_done(struct front *front)
     free(front->requests.slots);
     free(front->requests.free_slots);
     free(front->requests.generations);
+    front->requests = (struct request_table){0}; /* late replies find nothing */
 }

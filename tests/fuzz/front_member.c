@@ -289,6 +289,9 @@ void lone_member_skip(struct lone_member *self, uint64_t ms)
 
 void lone_member_free(struct lone_member *self)
 {
+    /* As at a real stop, the core goes on after the front's last pass. */
+    while (run_core(self))
+        ;
     front_close(self->front);
     const struct admission *credit = &self->front->admission;
     CHECK(credit->request_count == 0 && credit->request_bytes == 0);
