@@ -510,7 +510,6 @@ static err conns_open(struct load *self)
             *slot = (struct slot){.conn = conn, .next_free = conn->free_slots};
             conn->free_slots = slot;
         }
-        conn->socket.fd = -1;
         char host[HOST_BYTES_MAX];
         TRY(endpoint_parse(conn->endpoint, host, &address));
         TRY(io_socket_connect(&conn->socket, self->loop, &address, 0, &self->ready));
@@ -535,6 +534,8 @@ static void load_init(struct load *self)
     self->slots = calloc((size_t)config->connections * config->streams, sizeof(*self->slots));
     self->read_buffer = malloc(READ_BYTES);
     CHECK(self->conns && self->slots && self->read_buffer);
+    for (uint32_t i = 0; i < conns_count(self); i++)
+        self->conns[i].socket.fd = -1;
     list_init(&self->ready);
     list_init(&self->output);
     self->input_stage = (struct io_stage){.order = ORDER_INPUT, .run = run_input, .ctx = self};
