@@ -95,6 +95,18 @@ static void serve_message(struct request *request, struct bytes raw)
     dispatch_wipe_input(request, raw);
 }
 
+static bool too_much_waits(const struct front *front)
+{
+    return front->admission.waiting_bytes >= front->config.bounds->waiting_bytes;
+}
+
+/* Flow control holds back large messages, but not those that become large by unpacking. */
+static bool has_swollen(const struct request *request)
+{
+    const size_t gain_bytes_max = 64 << 10;
+    return request->message_bytes > rpc_call_message_wire_bytes(request->call) + gain_bytes_max;
+}
+
 /* Keeps the message until there is credit for it. */
 static void wait_for_credit(struct request *request)
 {
@@ -103,7 +115,7 @@ static void wait_for_credit(struct request *request)
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
     /* Idle connections are still read, and each of them could add a large message. */
-    if (front->admission.waiting_bytes >= front->config.bounds->waiting_bytes)
+    if (too_much_waits(front))
         large_messages_pause(&front->conns);
     large_messages_release(&request->large);
     list_push(&front->admission.waiting, &request->node);
@@ -122,7 +134,10 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
         top_settle_soon(request);
     }
     if (request->credit == CREDIT_NONE && !admission_has_credit(request->front, raw.len)) {
-        wait_for_credit(request);
+        if (too_much_waits(request->front) && has_swollen(request))
+            request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
+        else
+            wait_for_credit(request);
         if (request->raw.data != raw.data)
             dispatch_wipe_input(request, raw);
         return;

@@ -382,6 +382,12 @@ void *rpc_call_take_message(struct rpc_call *self, struct bytes *ret_message)
     return memory;
 }
 
+size_t rpc_call_message_wire_bytes(const struct rpc_call *self)
+{
+    CHECK(self->in_message);
+    return self->stream.inbox.message_wire;
+}
+
 /* ---- the head --------------------------------------------------------------------------- */
 
 static void deliver_cancellation(struct rpc_call *self)

@@ -59,6 +59,8 @@ void rpc_call_grant(struct rpc_call *self);
  * caller frees the returned pointer, and takes over the reservation too. A message that lies in the
  * connection's input is copied first. */
 void *rpc_call_take_message(struct rpc_call *self, struct bytes *ret_message);
+/* Inside call_message only: the message's length as it arrived, which is less if it was packed. */
+size_t rpc_call_message_wire_bytes(const struct rpc_call *self);
 
 /* Sends the response headers now; otherwise they go with the first message. */
 void rpc_call_headers(struct rpc_call *self);

@@ -9,7 +9,7 @@ import select
 import socket
 import sys
 
-from harness.client import Client, b64
+from harness.client import Client, b64, grpc, rpc
 from harness.cluster import Cluster, Member
 from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.faults import SYNC, Fault
@@ -67,10 +67,25 @@ def writes_before_a_stalled_disk(etcd, library):
         assert writers[0].recv(12) == b"HTTP/1.1 200"
 
 
+def packed_writes_before_a_stalled_disk(etcd, library):
+    """Each arrives as a small message on a connection of its own."""
+    cluster, member = contained(etcd, "--client-threads=3", "--election-timeout=50000")
+    fault = Fault(member, library, "member/wal")
+    request = rpc.PutRequest(key=b"large", value=bytes(VALUE_BYTES))
+    with cluster, contextlib.ExitStack() as stack:
+        stubs = [rpc.KVStub(stack.enter_context(Client(member)).channel) for _ in range(100)]
+        fault.set(stall=SYNC)
+        puts = [stub.Put.future(request, timeout=PATIENCE_S, compression=grpc.Compression.Gzip) for stub in stubs]
+        wait_for(lambda: any(put.done() for put in puts), "a write is refused")
+        fault.clear()
+        assert {put.exception() and put.details() for put in puts} == {None, "etcdserver: too many requests"}
+
+
 def main(etcd, generator, library):
     if not can_make_up_a_host():
         skip("no control groups, or no namespaces for this user")
     writes_before_a_stalled_disk(etcd, library)
+    packed_writes_before_a_stalled_disk(etcd, library)
     memory_stays_within_the_container(etcd, generator, 1, 250)
     memory_stays_within_the_container(etcd, generator, 250, 1)
 
