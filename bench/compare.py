@@ -74,7 +74,7 @@ LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches
 # These run only if --groups names them.
 NAMED = LARGE | {*control_plane.GROUPS}
 # These take minutes, or repeat their measurements themselves.
-ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "disk-txn", "keys3m", "held",
+ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held",
                 "held_tls", "replay", "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS,
                 *upkeep.GROUPS, *members.GROUPS, *usage.GROUPS}
 
