@@ -238,14 +238,21 @@ static bool observe_leader(struct request *request, int64_t revision, struct byt
         request_fail(request, e);
         return false;
     }
+    if (kv.mod != self->sent || !bytes_equal(kv.key, buf_bytes(&self->key)))
+        observe_send(request, revision, blob);
     buf_clear(&self->key);
     e = buf_append(&self->key, kv.key);
     CHECK(err_ok(e));
     self->next = revision + 1;
-    if (kv.mod != self->sent)
-        observe_send(request, revision, blob);
     self->sent = kv.mod;
     return true;
+}
+
+static void observe_again(struct request *request)
+{
+    lock_queue_later(request, observe_look);
+    if (!request_writable(request))
+        list_remove(&request->node); /* until it is writable again */
 }
 
 static bool observe_told(struct request *request, const struct watch_event *event, err why)
@@ -253,21 +260,20 @@ static bool observe_told(struct request *request, const struct watch_event *even
     struct observer *self = request->data;
     if (!event) {
         if (err_is(why, ERR_COMPACTED))
-            lock_queue_later(request, observe_look);
+            observe_again(request);
         else
             request_fail(request, why);
         return false;
     }
     if (event->is_delete) {
-        lock_queue_later(request, observe_look);
+        observe_again(request);
         return false;
     }
     bool same = self->key.len != 0;
     if (!observe_leader(request, event->revision, event->kv))
         return false;
     if (!request_writable(request)) {
-        lock_queue_later(request, observe_look);
-        list_remove(&request->node); /* until it is writable again */
+        observe_again(request);
         return false;
     }
     if (!same)
@@ -278,7 +284,8 @@ static bool observe_told(struct request *request, const struct watch_event *even
 static void observe_watch(struct request *request)
 {
     struct observer *self = request->data;
-    struct watch_local_spec spec = {.key = buf_bytes(&self->key), .revision = self->next};
+    struct watch_local_spec spec = {
+        .key = buf_bytes(&self->key), .revision = self->next, .outlasts_stall = true};
     if (self->key.len == 0) {
         spec.key = self->contender.prefix;
         spec.range_end = self->contender.end;
@@ -295,9 +302,10 @@ static void observe_found(struct request *request, uint64_t seq)
     const struct mvcc_view *view = front_view(request->front)->mvcc;
     struct mvcc_record record;
     int64_t revision = self->contender.searched_revision;
-    buf_clear(&self->key);
-    self->next = revision + 1;
-    if (seq) {
+    if (!seq) {
+        buf_clear(&self->key);
+        self->next = revision + 1;
+    } else {
         err e = mvcc_view_read(view, seq, &record, NULL);
         if (e.code) {
             request_fail(request, e);

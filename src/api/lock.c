@@ -10,10 +10,16 @@
 enum { FIELD_DELETE_RANGE = 5 };
 #define TURN_RETRY_MS 25
 
-static void answer_locked(struct request *request, int64_t revision)
+/* No key is older. The contender's own may be gone too, because its lease has ended meanwhile. The
+ * header has a revision at which it holds the lock, so that holders can be ordered by it. */
+static void answer_locked(struct request *request)
 {
     struct contender *self = request->data;
-    struct wire_header header = request_header(request, front_view(request->front), revision);
+    struct mvcc_state own;
+    if (!lock_queue_has_key(request, &own))
+        return;
+    const struct replica_view *view = front_view(request->front);
+    struct wire_header header = request_header(request, view, view->mvcc->revision);
     uint8_t *bytes = arena_alloc_bytes(
         &request->arena, WIRE_HEADER_FIELD_BYTES_MAX + wire_bytes_field_size(2, self->key.len));
     uint8_t *at = wire_put_header_field(bytes, &header);
@@ -23,14 +29,12 @@ static void answer_locked(struct request *request, int64_t revision)
     request_answer(request, &part, 1);
 }
 
-/* The lease may have ended while its key waited for others. */
 static void looked_once_more(struct request *request, const struct replica_reply *reply)
 {
-    struct mvcc_state own;
     if (reply->result.error.code)
         lock_queue_fail(request, reply->result.error);
-    else if (lock_queue_has_key(request, &own))
-        answer_locked(request, front_view(request->front)->mvcc->revision);
+    else
+        answer_locked(request);
 }
 
 /* A waiter's turn can come while its member still catches up. A declined barrier would end the
@@ -90,7 +94,7 @@ static void waited(struct request *request)
     if (self->stood_in_line)
         look_once_more(request);
     else
-        answer_locked(request, self->made_revision);
+        answer_locked(request);
 }
 
 static void key_made(struct request *request)

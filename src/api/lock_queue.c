@@ -442,7 +442,8 @@ static void older_found(struct request *request, uint64_t seq)
     err e = mvcc_view_read(view, seq, &record, NULL);
     if (err_ok(e))
         e = mvcc_kv_decode(record.blob, &kv);
-    struct watch_local_spec spec = {.revision = self->searched_revision + 1, .flags = WATCH_NO_PUT};
+    struct watch_local_spec spec = {
+        .revision = self->searched_revision + 1, .flags = WATCH_NO_PUT, .outlasts_stall = true};
     if (err_ok(e)) {
         spec.key = kv.key;
         self->stood_in_line = true;

@@ -92,16 +92,19 @@ static void replace_hub(struct watch_front *self)
     self->counted.events = 0; /* the gauges are taken back by the next count */
 }
 
+static void lose_stream(struct watch_owner *owner, err why)
+{
+    bool was_behind = watch_stream_is_behind(owner->stream);
+    watch_owner_done(owner, owner->watch);
+    owner->stream = NULL;
+    owner->lost(owner, why, was_behind);
+}
+
 /* The hub cannot read changes any more. Ends all streams, so that their clients start again. */
 static void lose_hub(struct watch_front *self, err why)
 {
-    LIST_FOREACH_SAFE (node, after, &self->owners) {
-        struct watch_owner *owner = LIST_ENTRY(node, struct watch_owner, node);
-        list_remove(node);
-        bool was_behind = watch_stream_is_behind(owner->stream);
-        owner->stream = NULL;
-        owner->lost(owner, why, was_behind);
-    }
+    LIST_FOREACH_SAFE (node, after, &self->owners)
+        lose_stream(LIST_ENTRY(node, struct watch_owner, node), why);
     replace_hub(self);
 }
 
@@ -182,7 +185,11 @@ static uint64_t end_stale(struct watch_front *self, const struct replica_view *v
     if (now_ms < self->stale_since_ms + limit_ms)
         return self->stale_since_ms + limit_ms;
     self->stale_since_ms = 0;
-    lose_hub(self, view->disk_full ? ERR_DISK_FULL : ERR_TIMEOUT);
+    LIST_FOREACH_SAFE (node, after, &self->owners) {
+        struct watch_owner *owner = LIST_ENTRY(node, struct watch_owner, node);
+        if (view->disk_full || !owner->outlasts_stall)
+            lose_stream(owner, view->disk_full ? ERR_DISK_FULL : ERR_TIMEOUT);
+    }
     return WHEEL_NEVER;
 }
 

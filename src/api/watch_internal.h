@@ -18,13 +18,15 @@
 /* The first field of anything that owns a stream of the hub. */
 struct watch_owner {
     const struct watch_ops *ops;
-    /* The hub has failed and is being replaced; this stream is gone. was_behind: it had watchers
-     * that were reading the history. */
+    /* This stream is gone, because the hub has failed or the member gets no entries. was_behind:
+     * it had watchers that were reading the history. */
     void (*lost)(struct watch_owner *self, err why, bool was_behind);
     /* A slice of work, while it is in watch_front.busy. True: done, or waiting for its client. */
     bool (*work)(struct watch_owner *self, unsigned *budget);
     /* Users or roles have changed. May be NULL. */
     void (*auth_changed)(struct watch_owner *self);
+    /* It stays while the disk hangs, because its client would not resume at another member. */
+    bool outlasts_stall;
     struct list busy_node;
     struct watch_front *watch;
     struct watch_stream *stream; /* NULL: lost */

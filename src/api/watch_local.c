@@ -92,6 +92,7 @@ err watch_local_start(struct request *request, const struct watch_local_spec *sp
     self->told = told;
     self->owner.ops = &local_ops;
     self->owner.lost = local_lost;
+    self->owner.outlasts_stall = spec->outlasts_stall;
     watch_owner_init(&self->owner, watch);
     self->wait.cancel = local_cancel;
     request->wait = &self->wait;

@@ -17,6 +17,7 @@ struct watch_local_spec {
     struct bytes key, range_end; /* as in a request */
     int64_t revision;            /* the first that counts; 0: what comes next */
     unsigned flags;              /* WATCH_NO_PUT, WATCH_NO_DELETE, WATCH_PREV_KV */
+    bool outlasts_stall;         /* as in struct watch_owner */
 };
 
 /* event is valid during the call. If it is NULL, the watch has ended with `why` (ERR_COMPACTED,

@@ -161,6 +161,12 @@ def elections(c, client, say):
     ttl, error2 = client.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(
         ID=a.leader.lease))
     say("a lease of the server's", error, ttl.grantedTTL)
+    client.txn(*(rpc.RequestOp(request_put=rpc.PutRequest(key=key)) for key in (b"t/1", b"t/2")))
+    stream = c.observe(b"t", PATIENCE_S)
+    first = next(stream).kv.key
+    client.delete(first)
+    say("two candidates of one transaction", sorted([first, next(stream).kv.key]))
+    stream.cancel()
 
 
 def gateway(client, say):

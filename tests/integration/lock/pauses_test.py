@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What becomes of calls while a member, or its disk, stands still.
+"""What becomes of calls while a member, its disk or a client stands still.
 
     pauses_test.py ETCD FAULT_LIBRARY ETCDCTL [CHECK...]
 """
@@ -19,6 +19,9 @@ from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, LIBRARY, ETCDCTL = map(os.path.abspath, sys.argv[1:4])
+WATCHERS = "etcd_debugging_mvcc_watcher_total"
+OBSERVED = ('grpc_server_msg_sent_total{grpc_method="Observe",grpc_service="v3electionpb.Election",'
+            'grpc_type="server_stream"}')
 
 
 def alone():
@@ -106,7 +109,7 @@ def turn_at_a_slow_member():
         client, holder, waiter = Client(leader), Contend(leader.client), Contend(slow.client)
         held = holder.call("Lock", name=b"lock", lease=client.grant(600))[0]
         waiting = waiter.begin("Lock", 2 * PATIENCE_S, name=b"lock", lease=client.grant(600))
-        wait_for(lambda: slow.metric("etcd_debugging_mvcc_watcher_total") == 1, "it stands in line")
+        wait_for(lambda: slow.metric(WATCHERS) == 1, "it stands in line")
         faults[slow].strike("fdatasync", IS_SLOW, 1500, count=1000)
 
         def while_others_write(condition, what):
@@ -118,6 +121,84 @@ def turn_at_a_slow_member():
             while_others_write(waiting.done, "the waiter is answered")
         finally:
             faults[slow].clear()
+
+
+def waiters_outlast_a_hung_disk():
+    """Watches end there, because their clients resume elsewhere. The clients of these calls would not."""
+    cluster = Cluster(ETCD, 3)
+    faults = {member: Fault(member, LIBRARY, "/wal/") for member in cluster.members}
+    with cluster:
+        leader = wait_leader(cluster.members)
+        hung = next(member for member in cluster.members if member is not leader)
+        client, holder, waiter = Client(leader), Contend(leader.client), Contend(hung.client)
+        held = holder.call("Lock", name=b"lock", lease=client.grant(600))[0]
+        observed = waiter.observe(b"lock", 3 * PATIENCE_S)
+        assert next(observed).kv.key == held.key
+        waiting = waiter.begin("Lock", 3 * PATIENCE_S, name=b"lock", lease=client.grant(600))
+        create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"unchanged"))
+        watch = rpc.WatchStub(waiter.channel).Watch(iter([create]), timeout=3 * PATIENCE_S)
+        assert next(watch).created
+        wait_for(lambda: hung.metric(WATCHERS) == 3, "it stands in line")
+        faults[hung].set(stall=SYNC)
+        client.put(b"k")
+        wait_for(watch.done, "the watch ends")
+        faults[hung].clear()
+        wait_for(lambda: not error_of(Client(hung).get, b"k"), "the member serves again")
+        assert holder.call("Unlock", key=held.key)[0]
+        assert waiting.result().key == next(observed).kv.key
+
+
+def unread_bytes_max(*urls):
+    """Of the sockets from or to these ports."""
+    ports = tuple(":%04X" % int(url.rpartition(":")[2]) for url in urls)
+    with open("/proc/net/tcp") as f:
+        return max(int(row[4].split(":")[1], 16) for row in map(str.split, f)
+                   if row[1].endswith(ports) or row[2].endswith(ports))
+
+
+def lock_at_a_member_that_pauses():
+    """The member forwards the waiter's key, and then applies it together with all that has happened since."""
+    with Cluster(ETCD, 3, STEADY_LEADER) as cluster:
+        leader = wait_leader(cluster.members)
+        paused = next(member for member in cluster.members if member is not leader)
+        client, holder, waiter = Client(leader), Contend(leader.client), Contend(paused.client)
+
+        def wait_behind_holder(name, meanwhile):
+            lease = client.grant(600)
+            held = holder.call("Lock", name=name, lease=client.grant(600))[0]
+            wait_for(lambda: contenders(waiter, name) == 1, "the member has the holder's key")
+            leader.signal(signal.SIGSTOP)
+            waiting = waiter.begin("Lock", name=name, lease=lease)
+            wait_for(lambda: unread_bytes_max(leader.peer_url, paused.peer_url) > len(name), "the key is forwarded")
+            paused.signal(signal.SIGSTOP)
+            leader.signal(signal.SIGCONT)
+            try:
+                wait_for(lambda: contenders(holder, name) == 2, "the key is written")
+            finally:
+                outcome = meanwhile(lease)
+                holder.call("Unlock", key=held.key)
+                paused.signal(signal.SIGCONT)
+            return *waiter.end(waiting), outcome
+
+        _, error, _ = wait_behind_holder(
+            b"ended" * 2000, lambda lease: client.call("LeaseRevoke", rpc.LeaseRevokeRequest(ID=lease)))
+        assert error == ("UNKNOWN", "mutex: session is expired"), error
+        answer, error, written = wait_behind_holder(b"fenced" * 2000, lambda _: client.put(b"under the lock"))
+        assert answer.header.revision > written.header.revision
+
+
+def observer_that_does_not_read():
+    """The member collects no messages for it, although each deletion brings a new leader."""
+    with Cluster(ETCD) as cluster, hb.connect(cluster.members[0].client, PATIENCE_S) as connection:
+        member = cluster.members[0]
+        client = Client(member)
+        for number in range(40):
+            client.put(b"e/%d" % number, bytes(500000))
+        connection.sendall(hb.opening() + hb.grpc_call("/v3electionpb.Election/Observe", hb.field(1, b"e"), 1))
+        wait_for(lambda: member.metric(OBSERVED), "the first leader is sent")
+        for number in range(39):
+            client.delete(b"e/%d" % number)
+        assert member.metric(OBSERVED) < 10, member.metric(OBSERVED)
 
 
 def lease_beside_frozen_member():
@@ -142,8 +223,8 @@ def lease_beside_frozen_member():
 
 
 def main():
-    run_cases([put_after_pause, cancelled_lock, repeated_lock, turn_at_a_slow_member, lease_beside_frozen_member],
-              only=sys.argv[4:])
+    run_cases([put_after_pause, cancelled_lock, repeated_lock, turn_at_a_slow_member, waiters_outlast_a_hung_disk,
+               lock_at_a_member_that_pauses, observer_that_does_not_read, lease_beside_frozen_member], only=sys.argv[4:])
 
 
 if __name__ == "__main__":
