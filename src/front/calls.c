@@ -100,11 +100,13 @@ static bool too_much_waits(const struct front *front)
     return front->admission.waiting_bytes >= front->config.bounds->waiting_bytes;
 }
 
-/* Flow control holds back large messages, but not those that become large by unpacking. */
-static bool has_swollen(const struct request *request)
+/* Flow control holds back large messages and long bursts, but not those that become so by
+ * unpacking. */
+static bool swells_connection(const struct request *request)
 {
-    const size_t gain_bytes_max = 64 << 10;
-    return request->message_bytes > rpc_call_message_wire_bytes(request->call) + gain_bytes_max;
+    const size_t read_bytes_max = 64 << 10;
+    return request->message_bytes > rpc_call_message_wire_bytes(request->call) &&
+           request->conn->request_bytes + request->message_bytes > read_bytes_max;
 }
 
 /* Keeps the message until there is credit for it. */
@@ -134,7 +136,7 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
         top_settle_soon(request);
     }
     if (request->credit == CREDIT_NONE && !admission_has_credit(request->front, raw.len)) {
-        if (too_much_waits(request->front) && has_swollen(request))
+        if (too_much_waits(request->front) && swells_connection(request))
             request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
         else
             wait_for_credit(request);
