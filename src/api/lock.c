@@ -29,72 +29,60 @@ static void answer_locked(struct request *request)
     request_answer(request, &part, 1);
 }
 
-static void looked_once_more(struct request *request, const struct replica_reply *reply)
-{
-    if (reply->result.error.code)
-        lock_queue_fail(request, reply->result.error);
-    else
-        answer_locked(request);
-}
-
-/* A waiter's turn can come while its member still catches up. A declined barrier would end the
- * call and leave its key in the queue, so the waiter stays until the member serves again, for as
- * long as etcd would wait for its barrier. */
-struct turn {
+/* After a wait in line, a barrier shows whether the lease has ended meanwhile. The turn can come
+ * while the member declines barriers. A failure would leave the key in the queue, so the waiter
+ * asks again for as long as etcd would wait for its barrier. */
+struct locker {
+    struct contender contender; /* first: the request's data */
     struct request *request;
     struct request_wait wait;
-    struct io_timer timer;
+    struct io_timer retry;
     uint64_t deadline_ms;
 };
 
-static void turn_cancel(struct request_wait *wait)
+static void barrier_ended(struct request *request, const struct replica_reply *reply)
 {
-    struct turn *self = LIST_ENTRY(wait, struct turn, wait);
-    io_loop_timer_stop(self->request->front->config.loop, &self->timer);
-}
-
-static bool may_decline(const struct replica_view *view)
-{
-    return view->declines || view->is_behind || view->log_stalled;
-}
-
-static void turn_try(void *ctx)
-{
-    struct turn *self = ctx;
-    struct request *request = self->request;
-    struct front *front = request->front;
-    request->wait = NULL;
-    if (request->state != REQUEST_OPEN)
-        return;
-    front_guard_enter(front);
-    if (may_decline(front_view(front)) && io_loop_now_ms(front->config.loop) < self->deadline_ms) {
+    struct locker *self = request->data;
+    struct io_loop *loop = request->front->config.loop;
+    if (err_ok(reply->result.error)) {
+        answer_locked(request);
+    } else if (err_is(reply->result.error, ERR_TIMEOUT) &&
+               io_loop_now_ms(loop) < self->deadline_ms) {
         request->wait = &self->wait;
-        io_loop_timer_after(front->config.loop, &self->timer, TURN_RETRY_MS);
+        io_loop_timer_after(loop, &self->retry, TURN_RETRY_MS);
     } else {
-        front_read_barrier(front, request, looked_once_more);
+        lock_queue_fail(request, reply->result.error);
     }
-    front_guard_leave(front);
 }
 
-static void look_once_more(struct request *request)
+static void retry_barrier(void *ctx)
 {
-    struct turn *self = ARENA_NEW(&request->arena, struct turn);
-    const struct front_config *config = &request->front->config;
-    *self = (struct turn){.request = request,
-                          .wait = {.cancel = turn_cancel},
-                          .deadline_ms = io_loop_now_ms(config->loop) +
-                                         replica_request_timeout_ms(config->election_timeout_ms)};
-    io_timer_init(&self->timer, turn_try, self);
-    turn_try(self);
+    struct request *request = ctx;
+    request->wait = NULL;
+    if (request->state == REQUEST_OPEN)
+        front_read_barrier(request->front, request, barrier_ended);
+}
+
+static void retry_cancel(struct request_wait *wait)
+{
+    struct locker *self = LIST_ENTRY(wait, struct locker, wait);
+    io_loop_timer_stop(self->request->front->config.loop, &self->retry);
 }
 
 static void waited(struct request *request)
 {
-    struct contender *self = request->data;
-    if (self->stood_in_line)
-        look_once_more(request);
-    else
+    struct locker *self = request->data;
+    const struct front_config *config = &request->front->config;
+    if (!self->contender.stood_in_line) {
         answer_locked(request);
+        return;
+    }
+    self->request = request;
+    self->wait.cancel = retry_cancel;
+    io_timer_init(&self->retry, retry_barrier, request);
+    self->deadline_ms =
+        io_loop_now_ms(config->loop) + replica_request_timeout_ms(config->election_timeout_ms);
+    front_read_barrier(request->front, request, barrier_ended);
 }
 
 static void key_made(struct request *request)
@@ -110,7 +98,8 @@ static void lease_made(struct request *request)
 static void lock_lock(struct request *request, const ProtobufCMessage *message)
 {
     const V3lockpb__LockRequest *lock = (const void *)message;
-    lock_queue_new(request, bytes_pb(lock->name), lock->lease);
+    struct locker *self = ARENA_NEW(&request->arena, struct locker);
+    lock_queue_init(&self->contender, request, bytes_pb(lock->name), lock->lease);
     lock_queue_make_lease(request, lease_made);
 }
 

@@ -123,6 +123,26 @@ def turn_at_a_slow_member():
             faults[slow].clear()
 
 
+def stall_during_the_turn():
+    """The member has stored the release, and its log stalls while it confirms that the waiter's lease lives."""
+    cluster = Cluster(ETCD, 3)
+    faults = {member: Fault(member, LIBRARY, "/wal/") for member in cluster.members}
+    with cluster:
+        leader = wait_leader(cluster.members)
+        slow = next(member for member in cluster.members if member is not leader)
+        client, holder, waiter, fault = Client(leader), Contend(leader.client), Contend(slow.client), faults[slow]
+        held = holder.call("Lock", name=b"lock", lease=client.grant(600))[0]
+        waiting = waiter.begin("Lock", name=b"lock", lease=client.grant(600))
+        wait_for(lambda: slow.metric(WATCHERS) == 1, "it stands in line")
+        fault.strike("fdatasync", IS_SLOW, 600)
+        assert holder.call("Unlock", key=held.key)[0]
+        wait_for(lambda: fault.get("blow_struck"), "the release is being stored")
+        fault.strike("fdatasync", IS_SLOW, 2000)
+        client.put(b"after the release")
+        answer, error = waiter.end(waiting)
+        assert answer, error
+
+
 def waiters_outlast_a_hung_disk():
     """Watches end there, because their clients resume elsewhere. The clients of these calls would not."""
     cluster = Cluster(ETCD, 3)
@@ -223,8 +243,9 @@ def lease_beside_frozen_member():
 
 
 def main():
-    run_cases([put_after_pause, cancelled_lock, repeated_lock, turn_at_a_slow_member, waiters_outlast_a_hung_disk,
-               lock_at_a_member_that_pauses, observer_that_does_not_read, lease_beside_frozen_member], only=sys.argv[4:])
+    run_cases([put_after_pause, cancelled_lock, repeated_lock, turn_at_a_slow_member, stall_during_the_turn,
+               waiters_outlast_a_hung_disk, lock_at_a_member_that_pauses, observer_that_does_not_read,
+               lease_beside_frozen_member], only=sys.argv[4:])
 
 
 if __name__ == "__main__":
