@@ -69,8 +69,8 @@ class Bench:
         """A load on the members, which goes on by itself; end() gives its report."""
         options.setdefault("duration", self.seconds)
         options.setdefault("warm_up", 1)
+        options.setdefault("endpoints", ",".join(m.client for m in members))
         command = [self.binary, "--json",
-                   "--endpoints=" + ",".join(m.client for m in members),
                    "--pids=" + ",".join(str(m.process.pid) for m in options.pop("watch", members))]
         for name, value in options.items():
             name = "--" + name.replace("_", "-")
