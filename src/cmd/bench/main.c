@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 struct options {
-    struct strings endpoints, pids;
+    const char *endpoints, *pids; /* not FLAG_STRINGS, because the last of a repeated one counts */
     const char *cacert, *cert, *key, *kind, *duration, *warm_up, *key_prefix, *users;
     int64_t connections, streams, rate, total, key_bytes, value_bytes, key_space, first_key;
     int64_t list_keys, lease_ttl, writes, watchers, watch_connections, watch_streams, seed;
@@ -18,8 +18,7 @@ struct options {
 
 #define O struct options
 static const struct flag flags[] = {
-    {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", offsetof(O, endpoints),
-     "connections take turns"},
+    STRING_FLAG(O, endpoints, "endpoints", "127.0.0.1:2379", "HOST:PORT,…; connections take turns"),
     STRING_FLAG(O, cacert, "cacert", "", "use TLS, and trust the authorities in this file"),
     STRING_FLAG(O, cert, "cert", "", "use TLS, and show the certificate in this file"),
     STRING_FLAG(O, key, "key", "", "the file of the certificate's key"),
@@ -47,8 +46,7 @@ static const struct flag flags[] = {
     INT_FLAG(O, watch_streams, "watch-streams", "1", "streams on each of those connections"),
     STRING_FLAG(O, users, "users", "", "NAME:PASSWORD,…; each connection logs in as the next"),
     INT_FLAG(O, seed, "seed", "1", "chooses keys and values"),
-    {"pids", 0, FLAG_STRINGS, "", offsetof(O, pids),
-     "servers whose processor time and memory to measure"},
+    STRING_FLAG(O, pids, "pids", "", "PID,…; servers whose processor time and memory to measure"),
     INT_FLAG(O, sample_ms, "sample-ms", "50", "between two looks at their memory"),
     BOOL_FLAG(O, json, "json", "one line of JSON"),
     {0},
@@ -90,12 +88,14 @@ static enum work_kind kind_of(const char *text, const char **bad)
     return WORK_PUT;
 }
 
-static struct load_config config_of(const struct options *o, const char **bad)
+static struct load_config config_of(const struct options *o, struct arena *arena, const char **bad)
 {
+    struct strings endpoints = strings_split(o->endpoints, arena);
+    struct strings pids = strings_split(o->pids, arena);
     struct load_config config = {
         .endpoint_count =
-            (unsigned)within(o->endpoints.count, 1, LOAD_ENDPOINTS_MAX, "endpoints", bad),
-        .pid_count = (unsigned)within(o->pids.count, 0, LOAD_PIDS_MAX, "pids", bad),
+            (unsigned)within(endpoints.count, 1, LOAD_ENDPOINTS_MAX, "endpoints", bad),
+        .pid_count = (unsigned)within(pids.count, 0, LOAD_PIDS_MAX, "pids", bad),
         .connections = count_of(o->connections, 1, "connections", bad),
         .streams = count_of(o->streams, 1, "streams", bad),
         .rate = within(o->rate, 0, 10000000, "rate", bad),
@@ -125,10 +125,10 @@ static struct load_config config_of(const struct options *o, const char **bad)
                      .one_key = o->watch_one},
     };
     for (unsigned i = 0; !*bad && i < config.endpoint_count; i++)
-        config.endpoints[i] = o->endpoints.items[i];
+        config.endpoints[i] = endpoints.items[i];
     for (unsigned i = 0; !*bad && i < config.pid_count; i++) {
         int64_t pid;
-        bool is_number = err_ok(number_read_signed(o->pids.items[i], 10, &pid));
+        bool is_number = err_ok(number_read_signed(pids.items[i], 10, &pid));
         config.pids[i] = (pid_t)count_of(is_number ? pid : 0, 1, "pids", bad);
     }
     return config;
@@ -226,7 +226,7 @@ int main(int argc, char **argv)
         usage(stdout, &set);
         return 0;
     }
-    struct load_config config = config_of(&options, &bad);
+    struct load_config config = config_of(&options, &arena, &bad);
     if (why || bad) {
         (void)fprintf(stderr, "etcd-bench: %s%s\n", why ? why : "cannot use --", why ? "" : bad);
         usage(stderr, &set);

@@ -16,5 +16,5 @@ process_tests += [
   ['ctl-v2', 'ordinary', [files('v2_test.py'), etcdctl_exe], {'build': 'plain'}],
   ['ctl-v2-own', 'ordinary', [files('v2_test.py'), etcdctl_exe, '--etcd', etcd_exe], {'fronts': 2}],
   ['ctl-completion', 'ordinary', [files('completion_test.py'), etcdctl_exe, etcdutl_exe]],
-  ['ctl-bench-interrupt', 'ordinary', [files('bench_interrupt_test.py'), etcd_exe, bench_exe], {'fronts': 0}],
+  ['ctl-bench', 'ordinary', [files('bench_test.py'), etcd_exe, bench_exe], {'fronts': 0}],
 ]
