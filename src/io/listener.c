@@ -254,7 +254,8 @@ void io_listener_free(struct io_listener *self)
         return;
     io_loop_stage_remove(self->loop, &self->stage);
     io_loop_timer_stop(self->loop, &self->pause);
-    CHECK(uv_poll_stop(&self->poll) == 0);
+    /* This uses the descriptor once more. The listener is freed in a later pass. */
+    uv_close((uv_handle_t *)&self->poll, on_closed);
     (void)close(self->fd);
     if (self->reserve >= 0)
         (void)close(self->reserve);
@@ -262,7 +263,6 @@ void io_listener_free(struct io_listener *self)
         (void)close(self->waiting);
     if (self->address.storage.ss_family == AF_UNIX)
         unix_remove(&self->address);
-    uv_close((uv_handle_t *)&self->poll, on_closed);
 }
 
 const struct io_address *io_listener_address(const struct io_listener *self)

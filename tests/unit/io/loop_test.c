@@ -14,7 +14,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -24,9 +26,22 @@
 #define DEADLINE_MS           10000u
 
 static struct io_loop *loop;
+static unsigned closed_fd_uses;
+
+/* Takes the C library's place for libuv. In a member, the number of a closed descriptor may
+ * already belong to another thread's file. */
+__attribute__((visibility("default"))) int epoll_ctl(int epfd, int op, int fd,
+                                                     struct epoll_event *event)
+{
+    int result = (int)syscall(SYS_epoll_ctl, epfd, op, fd, event);
+    if (result && errno == EBADF)
+        closed_fd_uses++;
+    return result;
+}
 
 static int setup(void **state)
 {
+    closed_fd_uses = 0;
     assert_ok(io_loop_new(&loop));
     return 0;
 }
@@ -34,6 +49,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     io_loop_free(loop);
+    assert_int_equal(closed_fd_uses, 0);
     return 0;
 }
 
