@@ -50,8 +50,12 @@ def compact(client):
 
 
 def compact_slowly(client):
-    """Members keep the hashes of the last ten compactions only, and the check must find one that all have."""
-    compact(client)
+    """Members keep the hashes of the last ten compactions only, and the check must find one that all have.
+    The alarm that the caller waits for may come before either call, which is then refused."""
+    answer, error = client.call("Put", rpc.PutRequest(key=b"last", value=b"1"))
+    if not error:
+        error = client.call("Compact", rpc.CompactionRequest(revision=answer.header.revision, physical=True))[1]
+    assert not error or error[0] in ("OUT_OF_RANGE", "DATA_LOSS"), error
     time.sleep(1)
 
 
