@@ -2,6 +2,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "mvcc/store.h"
 
 #include <stdlib.h>
@@ -11,8 +12,7 @@
 /* Keys that sending looks at ahead of what it shows. */
 #define RING_FILL_KEYS 256U
 /* The start of a value that is prefetched. The processor detects a longer run by itself. */
-#define PREFETCH_BYTES   2048
-#define CACHE_LINE_BYTES 64
+#define PREFETCH_BYTES 2048
 /* Tag and length of a KeyValue. */
 #define FRAME_BYTES_MAX 16
 
@@ -123,8 +123,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
     } else {
         end = wire_put_prefix(frame, walk->field, blob.len);
         /* Otherwise the kernel's copy waits for memory, one value after the other. */
-        for (size_t at = 0; at < blob.len && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
-            __builtin_prefetch(blob.data + at);
+        prefetch_bytes(blob.data, blob.len < PREFETCH_BYTES ? blob.len : PREFETCH_BYTES);
     }
     runs[0] = bytes_of(frame, (size_t)(end - frame));
     uint64_t took = 0;

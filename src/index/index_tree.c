@@ -1,6 +1,7 @@
 #include "index/index_tree.h"
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "index/index_slab.h"
 #include "index/key_prefix.h"
 
@@ -8,7 +9,6 @@
 
 /* A node's head and the heads of most of its slots. */
 #define TREE_FETCH_BYTES 512
-#define CACHE_LINE_BYTES 64
 
 /* ── Reading a node ─────────────────────────────────────────────────────────────────────────── */
 
@@ -111,12 +111,6 @@ unsigned tree_child_slot(const struct tree_node *node, struct bytes key)
     bool equal;
     unsigned slot = tree_lower(node, 1, key, &equal);
     return equal ? slot : slot - 1;
-}
-
-static void prefetch_bytes(const void *from, size_t bytes)
-{
-    for (size_t i = 0; i < bytes; i += CACHE_LINE_BYTES)
-        __builtin_prefetch((const uint8_t *)from + i);
 }
 
 static const struct tree_node *tree_leaf(const struct tree_node *root, struct bytes key,
