@@ -43,19 +43,17 @@ def corrupt_members(patient):
     return {alarm.memberID for alarm in alarms if alarm.alarm == rpc.CORRUPT}
 
 
-def compact(client):
-    revision = client.must("Put", rpc.PutRequest(key=b"last", value=b"1")).header.revision
-    error = client.call("Compact", rpc.CompactionRequest(revision=revision, physical=True))[1]
-    assert not error or error[0] == "OUT_OF_RANGE", error  # the second is the answer to a repetition
-
-
-def compact_slowly(client):
-    """Members keep the hashes of the last ten compactions only, and the check must find one that all have.
-    The alarm that the caller waits for may come before either call, which is then refused."""
+def compact(client, may_fail_with=()):
     answer, error = client.call("Put", rpc.PutRequest(key=b"last", value=b"1"))
     if not error:
         error = client.call("Compact", rpc.CompactionRequest(revision=answer.header.revision, physical=True))[1]
-    assert not error or error[0] in ("OUT_OF_RANGE", "DATA_LOSS"), error
+        may_fail_with += ("OUT_OF_RANGE",)  # the answer to a repetition
+    assert not error or error[0] in may_fail_with, error
+
+
+def compact_slowly(client, may_fail_with=()):
+    """Members keep the hashes of the last ten compactions only, and the check must find one that all have."""
+    compact(client, may_fail_with)
     time.sleep(1)
 
 
@@ -86,8 +84,8 @@ def compactions_are_compared(ours):
         damage(damaged.member)
         assert corrupt_members(clients[0]) == set()
         # A member that has just started may still be repeating the compaction before, and then
-        # leaves no hash of the next one.
-        wait_for(lambda: corrupt_members(clients[0]) or compact_slowly(clients[0]), "an alarm")
+        # leaves no hash of the next one. The alarm may come before either call of a compaction.
+        wait_for(lambda: corrupt_members(clients[0]) or compact_slowly(clients[0], ("DATA_LOSS",)), "an alarm")
         for client in clients:
             wait_for(lambda: corrupt_members(client) == {damaged.member_id()}, "it is named")
             assert client.call("Put", rpc.PutRequest(key=b"k"))[1][0] == "DATA_LOSS"
