@@ -1,4 +1,5 @@
-/* Loops, workers, lookups and sockets, on loopback. */
+/* Loops, workers, lookups and sockets, on loopback.
+ * One file, because each test ends with the same check of the loop's descriptors. */
 #include "base/clock.h"
 #include "io/lookup.h"
 #include "io/socket.h"
