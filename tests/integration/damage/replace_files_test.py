@@ -53,9 +53,11 @@ def files_of(member, kind):
 
 def write_history(member):
     """Leaves every kind of file, also in a store that came as a snapshot. A segment that is mostly alive gets a file
-    of dead bits when a later one is cleaned."""
+    of dead bits when a later one is cleaned. Wherever segments end, one has mostly large values, so a record that
+    dies goes before each."""
     client = Client(member)
-    for key, value in [(b"twice", b"dead"), (b"twice", b"alive"), *LARGE.items(), *[(b"filler", bytes(1000000))] * 12]:
+    mostly_alive = [item for large in LARGE.items() for item in ((b"overwritten", b""), large)]
+    for key, value in mostly_alive + [(b"filler", bytes(1000000))] * 12:
         put = wait_for(lambda key=key, value=value: attempt(client.put, key, value)[0], "a put")
     attempt(client.compact, put.header.revision, physical=True)
 
