@@ -217,8 +217,6 @@ static err stage_file(const struct import *self, struct bytes bytes, uint64_t in
                       struct snapshot_facts *facts, const struct bolt_file *file, const char *path,
                       const char **ret_reason)
 {
-    if (self->will_serve)
-        TRY(check_namesakes(self, file, ret_reason));
     struct bolt_fault fault = {0};
     AUTO(snap_done) struct snap snap = {.fs = self->build->fs};
     err e = snap_find_newest(self, index, &snap);
@@ -268,10 +266,14 @@ static err try_file(const struct import *self, const char *path, uint64_t at_lea
     if (err_ok(e))
         e = snapshot_facts_read(&file, &facts, &fault);
     uint64_t index = facts.index > at_least ? facts.index : at_least;
+    bool is_needed = index && (!self->has_store || index > self->frame_index) &&
+                     (at_least || index >= self->recovery->snapshot.index);
+    /* A file that is too old for the log still shows whose host this is, if no store does. */
     if (e.code)
         e = refuse(self, e, path, &fault, ret_reason);
-    else if (index && (!self->has_store || index > self->frame_index) &&
-             (at_least || index >= self->recovery->snapshot.index)) {
+    else if (self->will_serve && (is_needed || !self->has_store))
+        e = check_namesakes(self, &file, ret_reason);
+    if (err_ok(e) && is_needed) {
         e = stage_file(self, bytes, index, &facts, &file, path, ret_reason);
         if (err_ok(e))
             *ret_index = index;

@@ -167,10 +167,12 @@ MIX_UPS = {
     "other-log": (None, "other"),
     "other-store": ("other", None),
     "other-both": ("other", "other"),
+    "old-store-other-log": ("old", "other"),
 }
 MISTAKES = [*MIX_UPS, "different-snapshot", "flag-left"]
 SAMPLE = ["start/old-log", "force/flag-left", "move/no-log", "restore/old-log", "restore-folder/different-snapshot",
-          "take-over-3.4/other-store", "restore/kill-tool/renameat/1", "take-over-3.4/kill-start/renameat/1"]
+          "take-over-3.4/other-store", "take-over-3.4/old-store-other-log", "restore/kill-tool/renameat/1",
+          "take-over-3.4/kill-start/renameat/1"]
 
 
 def data_of(member):
