@@ -22,7 +22,7 @@ test_packages="libcmocka-dev clang-14 clang-format-14 clang-tidy-14 libclang-rt-
     openssl python3-cryptography
     nghttp2-client curl jq iproute2 e2fsprogs xfsprogs btrfs-progs procps systemd mandoc rpm"
 test_packages="$test_packages make chromium chromium-driver python3-selenium"
-test_packages="$test_packages libisal-dev" # the tests build earlier releases, which used it
+test_packages="$test_packages libisal-dev libjson-c-dev" # for building earlier releases
 static_packages="ca-certificates rpm cmake make perl"
 arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
