@@ -7,6 +7,9 @@
  * that replaces another one replays that one's time, and etcd 3.4 keeps the members from before a
  * restore.
  *
+ * The list is the store's. Without a store it is that of the founders, from the log's first
+ * entries, so a mix-up with a member that has joined later does not show then.
+ *
  * Thread: the starting one. */
 #pragma once
 

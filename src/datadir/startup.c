@@ -271,6 +271,18 @@ static err check_namesakes(struct boot *self, const struct startup_config *confi
                           &self->arena, ret_reason);
 }
 
+/* Without a store, the member would rebuild one from the log, whoever has written that. */
+static err check_founders(struct boot *self, const struct startup_config *config,
+                          const char **ret_reason)
+{
+    if (self->has_store || self->is_new || config->is_tool)
+        return OK;
+    struct member founders[RAFT_MEMBERS_MAX];
+    size_t count = founding_members_in(self->log, &self->arena, founders);
+    return namesake_check(config->config, self->member_id, founders, count, &self->arena,
+                          ret_reason);
+}
+
 /* Imports the data that etcd has left in the directory. */
 static err take_over(struct boot *self, const struct startup_config *config,
                      const char **ret_reason)
@@ -327,6 +339,7 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     TRY(lineage_check_contents(self, boot, ret_reason));
     TRY(check_namesakes(self, config, ret_reason));
     TRY(take_over(self, config, ret_reason));
+    TRY(check_founders(self, config, ret_reason));
     TRY(boot_choose_store(self, boot, ret_reason));
     TRY(check_learners(self, config->config, ret_reason));
     if (forced && !self->is_new)

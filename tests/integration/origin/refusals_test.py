@@ -72,6 +72,8 @@ def directories_of_others():
         refused(second, "do not belong together", second.dir, first.wal_dir)
         os.unlink(glob.glob(second.dir + "/member/store/*/origin")[0])  # as an earlier release has left it
         refused(second, "another member's", second.dir, "set --data-dir and --wal-dir")
+        shutil.rmtree(second.dir)
+        refused(second, "is another host's", first.wal_dir, "put this host's own directories back")
 
 
 def older_copy():

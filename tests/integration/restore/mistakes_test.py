@@ -168,6 +168,7 @@ MIX_UPS = {
     "other-store": ("other", None),
     "other-both": ("other", "other"),
     "old-store-other-log": ("old", "other"),
+    "no-store-other-log": ("nowhere", "other"),
 }
 MISTAKES = [*MIX_UPS, "different-snapshot", "flag-left"]
 SAMPLE = ["start/old-log", "force/flag-left", "move/no-log", "restore/old-log", "restore-folder/different-snapshot",
