@@ -21,6 +21,8 @@ PROGRAMS = ["src/cmd/etcd", "src/cmd/etcdctl", "src/cmd/etcdutl"]
 TESTS_AT_ONCE = len(os.sched_getaffinity(0)) + 2
 TIMEOUT_FACTOR = 4
 SKIPPED_PART = "SKIPPED PART: "  # begins a line of a test that passes without one of its parts
+FOREIGN_OF_SHARD = {"bugs": "", "faults": "ordinary coracle-8ee299e", "kubernetes": "ordinary kubernetes",
+                    "versions": "all", "clients": "all"}
 
 SANITIZER_OPTIONS = {
     "ASAN_OPTIONS": "halt_on_error=1:abort_on_error=1:detect_leaks=1",
@@ -36,7 +38,7 @@ class Plan:
     packages: str  # the argument of scripts/deps.sh
     tests: dict[str, Choice]  # by kind of build
     gates: list[str] | None = None  # the arguments of scripts/gates.sh
-    foreign: str = ""  # which of others' programs the tests need
+    foreign: str = ""  # the arguments of harness.foreign: which of others' programs the tests need
 
 
 @dataclasses.dataclass
@@ -94,11 +96,9 @@ def plan_of(tier: str, sanitized: bool) -> Plan:
             def is_measured(test: Test) -> bool:
                 return ordinary(test) and not (test.starts_members() and "plain" in test.suites)
             return Plan("--long", {"coverage": is_measured}, foreign="ordinary")
-        case "bugs" | "seeds":
-            return Plan("--test", by_build(in_tiers("long-" + tier), sanitized))
         case _:
-            return Plan("--long", by_build(in_tiers("long-" + tier), sanitized),
-                        foreign="all" if tier in ("versions", "clients") else "ordinary")
+            return Plan("--test" if tier in ("bugs", "seeds") else "--long",
+                        by_build(in_tiers("long-" + tier), sanitized), foreign=FOREIGN_OF_SHARD.get(tier, "ordinary"))
 
 
 def folder_of(kind: str) -> Path:
@@ -124,7 +124,7 @@ def build(plan: Plan, tally: Tally) -> dict[str, list[Test]] | None:
             return None
         chosen[kind] = [test for test in tests_of(folder_of(kind)) if choice(test)]
     if plan.foreign and not tally.step("build: others' members and clients",
-                                       [sys.executable, "-B", "-m", "harness.foreign", plan.foreign]):
+                                       [sys.executable, "-B", "-m", "harness.foreign", *plan.foreign.split()]):
         return None
     return chosen
 
