@@ -54,28 +54,3 @@ err founding_entries(const struct membership *members, struct arena *arena,
     *ret_entries = entries;
     return OK;
 }
-
-static bool founder_of(const struct raft_entry *entry, struct arena *arena,
-                       struct member *ret_member)
-{
-    struct raft_conf_change change;
-    bool promote;
-    return entry->term == 1 && entry->type == RAFT_ENTRY_CONF_CHANGE &&
-           err_ok(raft_conf_change_decode(entry->type, entry->data, &change)) &&
-           err_ok(member_parse_json(change.context, arena, ret_member, &promote));
-}
-
-size_t founding_members_in(struct wal_log *log, struct arena *arena,
-                           struct member ret_members[RAFT_MEMBERS_MAX])
-{
-    struct raft_entry entries[RAFT_MEMBERS_MAX];
-    size_t count, found = 0;
-    uint64_t end = wal_log_last_index(log) + 1;
-    if (end == 1 ||
-        wal_log_entries(log, 1, end, CONTEXT_BYTES_MAX, RAFT_MEMBERS_MAX, entries, &count).code)
-        return 0;
-    while (found < count && founder_of(&entries[found], arena, &ret_members[found]))
-        found++;
-    raft_entries_unref(entries, count);
-    return found;
-}

@@ -7,7 +7,6 @@
 #include "config/cluster_list.h"
 #include "raft/types.h"
 #include "state/members.h"
-#include "wal/log.h"
 
 struct founding {
     uint64_t member_id; /* of --name */
@@ -24,7 +23,3 @@ MUST err founding_of(const struct config *config, struct arena *arena,
  * Fails: ERR_LIMIT if a member's URLs are too long. */
 MUST err founding_entries(const struct membership *members, struct arena *arena,
                           struct raft_entry **ret_entries);
-/* The members that the log's first entries add, as far as it still has them and they can be read.
- * Returns their number. */
-size_t founding_members_in(struct wal_log *log, struct arena *arena,
-                           struct member ret_members[RAFT_MEMBERS_MAX]);

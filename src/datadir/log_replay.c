@@ -19,12 +19,18 @@ struct raft_conf_state conf_state_of_members(const struct membership *members)
     return conf;
 }
 
+static bool changes_one_member(const struct raft_entry *entry, struct raft_conf_change *ret_change)
+{
+    return entry->type == RAFT_ENTRY_CONF_CHANGE &&
+           err_ok(raft_conf_change_decode(entry->type, entry->data, ret_change)) &&
+           ret_change->count == 1;
+}
+
 /* A change that is refused has no effect, here as on a running member. */
 static void apply_conf_change(const struct raft_entry *entry, struct state *state)
 {
     struct raft_conf_change change;
-    if (entry->type != RAFT_ENTRY_CONF_CHANGE ||
-        raft_conf_change_decode(entry->type, entry->data, &change).code || change.count != 1)
+    if (!changes_one_member(entry, &change))
         return;
     const struct raft_conf_single *single = &change.changes[0];
     struct raft_conf_state conf = conf_state_of_members(state_members(state));
@@ -70,4 +76,41 @@ err log_replay_entry(struct wal_log *log, uint64_t index, enum log_replay_scope 
     err e = log_replay_apply(&entry, scope, state);
     raft_entries_unref(&entry, count);
     return e;
+}
+
+static void change_members(const struct raft_entry *entry, struct membership **members)
+{
+    struct raft_conf_change conf;
+    struct member_change change;
+    if (!changes_one_member(entry, &conf))
+        return;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 1024);
+    if (state_conf_change_read((enum state_conf_type)conf.changes[0].type, conf.changes[0].node_id,
+                               conf.context, &arena, &change)
+            .code ||
+        membership_check(*members, &change, MEMBERS_MAX).code)
+        return;
+    struct membership *next = membership_changed(*members, &change);
+    membership_free(*members);
+    *members = next;
+}
+
+err log_replay_members(struct wal_log *log, struct membership **ret_members)
+{
+    struct membership *members = membership_new();
+    uint64_t last = wal_log_first_index(log) == 1 ? wal_log_last_index(log) : 0;
+    for (uint64_t index = 1; index <= last; index++) {
+        struct raft_entry entry;
+        size_t count;
+        err e = wal_log_entries(log, index, index + 1, 0, 1, &entry, &count);
+        if (e.code) {
+            membership_free(members);
+            return e;
+        }
+        change_members(&entry, &members);
+        raft_entries_unref(&entry, count);
+    }
+    *ret_members = members;
+    return OK;
 }

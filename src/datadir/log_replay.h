@@ -1,6 +1,6 @@
 /* Applies entries of the write-ahead log to a state while no replica runs: when a directory of etcd
- * is taken over, and when a directory is exported.
- * Thread: any one, which may block. */
+ * is taken over, and when a directory is exported. A start without a store asks only for the
+ * members. Thread: any one, which may block. */
 #pragma once
 
 #include "state/state.h"
@@ -18,5 +18,8 @@ MUST err log_replay_entry(struct wal_log *log, uint64_t index, enum log_replay_s
 /* The same for an entry that is in no log. Fails: ERR_CORRUPT. */
 MUST err log_replay_apply(const struct raft_entry *entry, enum log_replay_scope scope,
                           struct state *state);
+/* The members after all of the log's changes to them. Only the founders have names, and there are
+ * none unless the log begins at index 1. The caller owns the result. Fails: as wal_log_entries. */
+MUST err log_replay_members(struct wal_log *log, struct membership **ret_members);
 /* Raft's configuration for these members. */
 struct raft_conf_state conf_state_of_members(const struct membership *members);

@@ -11,10 +11,15 @@ static bool shares_a_url(const struct member *listed, const struct url_list *url
     return false;
 }
 
-/* How many of this host's name and peer URL the member has: 0, 1 or 2. */
-static int likeness(const struct member *listed, const struct config *config)
+static bool is_namesake(const struct member *listed, const struct config *config)
 {
-    return (strcmp(listed->name, config->name) == 0) +
+    return (!listed->name[0] || strcmp(listed->name, config->name) == 0) &&
+           shares_a_url(listed, &config->advertise_peer_urls);
+}
+
+static bool may_be_this_host(const struct member *listed, const struct config *config)
+{
+    return strcmp(listed->name, config->name) == 0 ||
            shares_a_url(listed, &config->advertise_peer_urls);
 }
 
@@ -25,17 +30,18 @@ err namesake_check(const struct config *config, uint64_t member_id, const struct
     for (size_t i = 0; i < count; i++)
         if (members[i].id == member_id)
             owner = &members[i];
-        else if (likeness(&members[i], config) == 2)
+        else if (is_namesake(&members[i], config))
             namesake = &members[i];
-    if (config->force_new_cluster || !namesake || !owner || likeness(owner, config) > 0)
+    if (config->force_new_cluster || !namesake || !owner || may_be_this_host(owner, config))
         return OK;
-    *ret_reason = arena_printf(
-        arena,
-        "the write-ahead log in %s is another host's: it belongs to member %" PRIx64
-        ", but %s is member %" PRIx64
-        "; put this host's own directories back, or restore them "
-        "again with --name %s; if the other member has moved here, set --name to its name",
-        config->wal_dir[0] ? config->wal_dir : config->data_dir, member_id, config->name,
-        namesake->id, config->name);
+    *ret_reason =
+        arena_printf(arena,
+                     "the write-ahead log in %s is another host's: it belongs to member %" PRIx64
+                     ", but %s is member %" PRIx64
+                     "; put this host's own directories back, or restore them "
+                     "again with --name %s; a member that was just added starts with empty ones; "
+                     "if the other member has moved here, set --name to its name",
+                     config->wal_dir[0] ? config->wal_dir : config->data_dir, member_id,
+                     config->name, namesake->id, config->name);
     return ERR_MISMATCH;
 }

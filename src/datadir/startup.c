@@ -8,6 +8,7 @@
 #include "datadir/join.h"
 #include "datadir/lineage.h"
 #include "datadir/log_metadata.h"
+#include "datadir/log_replay.h"
 #include "datadir/namesake.h"
 #include "datadir/placeholder.h"
 #include "datadir/remedy.h"
@@ -272,15 +273,19 @@ static err check_namesakes(struct boot *self, const struct startup_config *confi
 }
 
 /* Without a store, the member would rebuild one from the log, whoever has written that. */
-static err check_founders(struct boot *self, const struct startup_config *config,
-                          const char **ret_reason)
+static err check_namesakes_in_log(struct boot *self, const struct startup_config *config,
+                                  const char **ret_reason)
 {
     if (self->has_store || self->is_new || config->is_tool)
         return OK;
-    struct member founders[RAFT_MEMBERS_MAX];
-    size_t count = founding_members_in(self->log, &self->arena, founders);
-    return namesake_check(config->config, self->member_id, founders, count, &self->arena,
-                          ret_reason);
+    struct membership *members;
+    err e = log_replay_members(self->log, &members);
+    if (e.code)
+        return boot_refuse(self, ret_reason, e, "cannot read the members in", self->log_dir);
+    e = namesake_check(config->config, self->member_id, members->members, members->count,
+                       &self->arena, ret_reason);
+    membership_free(members);
+    return e;
 }
 
 /* Imports the data that etcd has left in the directory. */
@@ -339,7 +344,7 @@ static err open_all(struct boot *self, const struct startup_config *config, cons
     TRY(lineage_check_contents(self, boot, ret_reason));
     TRY(check_namesakes(self, config, ret_reason));
     TRY(take_over(self, config, ret_reason));
-    TRY(check_founders(self, config, ret_reason));
+    TRY(check_namesakes_in_log(self, config, ret_reason));
     TRY(boot_choose_store(self, boot, ret_reason));
     TRY(check_learners(self, config->config, ret_reason));
     if (forced && !self->is_new)

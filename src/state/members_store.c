@@ -80,13 +80,13 @@ void state_set_downgrade(struct state *self, bool enabled, const char *target)
     buf_done(&json);
 }
 
-static err read_change(struct state *self, enum state_conf_type type, uint64_t node_id,
-                       struct bytes context, struct member_change *ret_change)
+err state_conf_change_read(enum state_conf_type type, uint64_t node_id, struct bytes context,
+                           struct arena *arena, struct member_change *ret_change)
 {
     struct member_change change = {.kind = MEMBER_REMOVE, .member = {.id = node_id, .name = ""}};
     if (type != STATE_CONF_REMOVE) {
         bool promote = false;
-        TRY(member_parse_json(context, &self->arena, &change.member, &promote));
+        TRY(member_parse_json(context, arena, &change.member, &promote));
         if (change.member.id != node_id)
             return ERR_SYNTAX;
         change.kind = type == STATE_CONF_UPDATE ? MEMBER_UPDATE : MEMBER_ADD;
@@ -103,7 +103,7 @@ err state_apply_conf_change(struct state *self, enum state_conf_type type, uint6
     CHECK(!self->in_progress);
     struct member_change change;
     arena_reset(&self->arena);
-    TRY(read_change(self, type, node_id, context, &change));
+    TRY(state_conf_change_read(type, node_id, context, &self->arena, &change));
     TRY(membership_check(self->members, &change, self->learners_max));
     state_set_members(self, membership_changed(self->members, &change));
     count_v2_change(self);

@@ -155,6 +155,9 @@ enum state_conf_type {
 };
 MUST err state_apply_conf_change(struct state *self, enum state_conf_type type, uint64_t node_id,
                                  struct bytes context);
+/* What such an entry asks for; its texts lie in the arena. Fails: as member_parse_json. */
+MUST err state_conf_change_read(enum state_conf_type type, uint64_t node_id, struct bytes context,
+                                struct arena *arena, struct member_change *ret_change);
 
 /* Makes everything applied so far visible, and returns the store's new view. Not legal while
  * state_is_busy. Swap every pointer to the old view before calling state_retire, which frees what

@@ -8,8 +8,9 @@ import os
 import shutil
 import sys
 
+from harness import membership
 from harness.client import wait_leader, wait_same
-from harness.origins import Stopped, origin_of, refused, shown, write
+from harness.origins import LogApart, Stopped, origin_of, refused, shown, write
 from harness.rot import flip, flipped
 from harness.verdict import leave
 from harness.waiting import wait_for
@@ -76,6 +77,36 @@ def directories_of_others():
         refused(second, "is another host's", first.wal_dir, "put this host's own directories back")
 
 
+def copy_for_an_added_member():
+    """An operator gives the new host a copy of a member's directories, or of its log alone."""
+    with Stopped(ETCD, flags=["--strict-reconfig-check=false"], log_apart=True) as cluster:
+        first, = cluster.start().members
+        added = membership.new_member(cluster, "added", ETCD, LogApart)
+        added.wal_dir, added.flags = added.dir + ".wal", ["--initial-cluster-state=existing"]
+        membership.add(cluster, first, added, "--learner")
+        first.stop()
+        shutil.copytree(first.wal_dir, added.wal_dir)
+        refused(added, "is another host's", added.wal_dir, "starts with empty")
+        shutil.copytree(first.dir, added.dir)
+        refused(added, "is another host's", added.wal_dir, "starts with empty")
+
+
+def moved_to_a_removed_members_host():
+    """The log still names the member that was there, but also its removal."""
+    with Stopped(ETCD, 2, log_apart=True) as cluster:
+        first, second = cluster.start().members
+        revision, moved_id = write(first, 1), membership.id_of(first, first)
+        cluster.halt()
+        second.dir, second.wal_dir, second.flags = first.dir, first.wal_dir, ["--force-new-cluster"]
+        second.start().wait_healthy()
+        assert membership.ctl(second, "member", "update", moved_id, "--peer-urls", second.peer_url)[0] == 0
+        second.stop()
+        shutil.rmtree(second.dir)
+        second.flags = []
+        second.start().wait_healthy()
+        assert shown(second)[0] == revision and membership.id_of(second, second) == moved_id
+
+
 def older_copy():
     with Stopped(ETCD, 3) as cluster:
         leader = wait_leader(cluster.start().members)
@@ -97,5 +128,7 @@ def older_copy():
 
 lost_and_damaged_files()
 directories_of_others()
+copy_for_an_added_member()
+moved_to_a_removed_members_host()
 older_copy()
 leave()
