@@ -27,7 +27,8 @@ build_in() { # folder, options for meson
     (
         flock 9 # two package scripts may need the same build at once
         [ -f "$build/build.ninja" ] || meson setup "$@" -Dtests=false --buildtype=release -Db_pie=true 9<&-
-        ninja -C "$build" 9<&-
+        # dash would replace the subshell by its last command, and so give the lock up with the descriptor.
+        ninja -C "$build" 9<&- || exit
     ) 9<"$build"
 }
 

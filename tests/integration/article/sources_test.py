@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """What the scripts say about a copy of the sources: its version, and what a strange system lacks for a build.
+And how they share a build folder.
 
     sources_test.py
 """
@@ -62,8 +63,18 @@ def a_strange_system_is_told_what_to_install(work):
     assert "libssl 3.0 or later" in said and " openssl-devel" in said and "meson" not in said, said
 
 
+def a_package_script_has_its_build_folder_to_itself(work):
+    """Two runs of Ninja in one folder spoil each other's files."""
+    build = work / "build"
+    build.mkdir()
+    (build / "build.ninja").write_text("rule ask\n command = flock -n . true; echo $$? >$out\nbuild refused: ask\n")
+    run("sh", "-euc", 'cd "$0"; . scripts/package-common.sh; build_in "$1"', ROOT, build)
+    assert (build / "refused").read_text() == "1\n", "another script could have begun to build"
+
+
 if __name__ == "__main__":
     need("git", "dpkg", "rpm")
     with tempfile.TemporaryDirectory(prefix="coracle-sources-") as folder:
         versions_order_packages(Path(folder))
         a_strange_system_is_told_what_to_install(Path(folder))
+        a_package_script_has_its_build_folder_to_itself(Path(folder))
