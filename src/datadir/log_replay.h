@@ -1,6 +1,8 @@
 /* Applies entries of the write-ahead log to a state while no replica runs: when a directory of etcd
  * is taken over, and when a directory is exported. A start without a store asks only for the
- * members. Thread: any one, which may block. */
+ * members.
+ *
+ * Thread: any one, which may block. */
 #pragma once
 
 #include "state/state.h"

@@ -40,7 +40,8 @@ err namesake_check(const struct config *config, uint64_t member_id, const struct
                      ", but %s is member %" PRIx64
                      "; put this host's own directories back, or restore them "
                      "again with --name %s; a member that was just added starts with empty ones; "
-                     "if the other member has moved here, set --name to its name",
+                     "if the other member has moved here, set --name to its name; "
+                     "if --initial-advertise-peer-urls is out of date, correct it",
                      config->wal_dir[0] ? config->wal_dir : config->data_dir, member_id,
                      config->name, namesake->id, config->name);
     return ERR_MISMATCH;
