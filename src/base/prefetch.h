@@ -1,13 +1,23 @@
 /* Asks the processor for memory that is about to be read. */
 #pragma once
 
+#include "base/bytes.h"
+
 #include <stddef.h>
 #include <stdint.h>
 
 #define CACHE_LINE_BYTES 64
+/* The processor detects a longer run by itself. */
+#define PREFETCH_START_BYTES 2048
 
 static inline void prefetch_bytes(const void *from, size_t bytes)
 {
     for (size_t i = 0; i < bytes; i += CACHE_LINE_BYTES)
         __builtin_prefetch((const uint8_t *)from + i);
+}
+
+/* For bytes of any length that will be read from first to last. */
+static inline void prefetch_start(struct bytes run)
+{
+    prefetch_bytes(run.data, run.len < PREFETCH_START_BYTES ? run.len : PREFETCH_START_BYTES);
 }

@@ -11,8 +11,6 @@
 #define RING_ITEMS 64U
 /* Keys that sending looks at ahead of what it shows. */
 #define RING_FILL_KEYS 256U
-/* The start of a value that is prefetched. The processor detects a longer run by itself. */
-#define PREFETCH_BYTES 2048
 /* Tag and length of a KeyValue. */
 #define FRAME_BYTES_MAX 16
 
@@ -123,7 +121,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
     } else {
         end = wire_put_prefix(frame, walk->field, blob.len);
         /* Otherwise the kernel's copy waits for memory, one value after the other. */
-        prefetch_bytes(blob.data, blob.len < PREFETCH_BYTES ? blob.len : PREFETCH_BYTES);
+        prefetch_start(blob);
     }
     runs[0] = bytes_of(frame, (size_t)(end - frame));
     uint64_t took = 0;

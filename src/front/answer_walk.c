@@ -47,7 +47,7 @@ static err item_check(struct answer *self, const struct mvcc_view *view, unsigne
     if (item->blob_bytes <= WHOLE_BYTES && self->check.bytes == 0) {
         self->check.bytes = item->blob_bytes;
         budget_spend(budget, item->blob_bytes / READ_COST_BYTES);
-        return mvcc_view_read(view, item->seq, &record, &self->range.fault);
+        return revlog_check(view->log, item->seq, &self->range.fault);
     }
     while (*budget > 0 && self->check.bytes < item->blob_bytes) {
         size_t before = self->check.bytes;

@@ -173,6 +173,15 @@ err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret
     return record_of(self, seq, segment_record_peek, ret_record, fault);
 }
 
+err revlog_check(const struct revlog *self, uint64_t seq, struct revlog_fault *fault)
+{
+    const struct tail *tail = tail_of(self);
+    if (tail && seq >= tail_first(tail) && seq <= tail_last(tail))
+        return OK;
+    struct mvcc_record record;
+    return revlog_read(self, seq, &record, fault);
+}
+
 static void ahead_move(struct revlog_ahead *self, struct bytes map, struct bytes record)
 {
     uintptr_t from = (uintptr_t)record.data;

@@ -65,7 +65,9 @@ MUST err revlog_read(const struct revlog *self, uint64_t seq, struct mvcc_record
 /* The same without checking the blob. The caller must check it before a client can act on it. */
 MUST err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
                      struct revlog_fault *fault);
-/* The same without the value. Fails: ERR_NOT_FOUND; ERR_CORRUPT. */
+/* Only the checks of revlog_read. A change in the tail needs none, and is not touched. */
+MUST err revlog_check(const struct revlog *self, uint64_t seq, struct revlog_fault *fault);
+/* Like revlog_read, without the value. Fails: ERR_NOT_FOUND; ERR_CORRUPT. */
 MUST err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
                     struct revlog_fault *fault);
 

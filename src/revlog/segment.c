@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/pages.h"
+#include "base/prefetch.h"
 #include "revlog/segment_format.h"
 
 #include <inttypes.h>
@@ -235,6 +236,7 @@ err segment_record_peek(const struct segment *self, uint32_t i, struct mvcc_reco
 err segment_record_read(const struct segment *self, uint32_t i, struct mvcc_record *ret_record)
 {
     struct mvcc_record record;
+    prefetch_start(segment_record_place(self, i)); /* the blob comes while the header is checked */
     TRY(segment_record_peek(self, i, &record));
     if (mvcc_record_crc(&record) != record.crc)
         return ERR_CORRUPT;
