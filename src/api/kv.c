@@ -6,6 +6,7 @@
 #include "api/services.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/prefetch.h"
 #include "conns/bounds.h"
 #include "etcdserverpb_internal.pb-c.h"
 #include "front/answer.h"
@@ -107,6 +108,7 @@ static bool answer_one_key(struct request *request, const struct mvcc_view *view
                   !revlog_is_resident(view->log, state.seq, now_ms) ||
                   !err_ok(mvcc_view_read(view, state.seq, &record, NULL))))
         return false;
+    prefetch_start(record.blob);
     uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX + 1 + VARINT_BYTES_MAX], count[1 + VARINT_BYTES_MAX];
     uint8_t *head_end = wire_put_header_field(head, header);
     if (found)

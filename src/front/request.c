@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/prefetch.h"
 #include "base/sanitizer.h"
 
 #include <stdlib.h>
@@ -59,6 +60,8 @@ struct request *request_new(struct front *front, struct front_conn *conn)
     if (self) {
         front->requests.spare_requests = self->data;
         front->requests.spare_request_count--;
+        if (self->data) /* calls come in runs */
+            prefetch_bytes(self->data, sizeof(*self));
     } else {
         self = calloc(1, sizeof(*self));
         CHECK(self);

@@ -57,6 +57,7 @@ static inline void *block_take(struct rpc_pool *self, size_t n, size_t size, uns
     if (class < POOL_CLASSES && self->free[class]) {
         struct pool_free *taken = self->free[class];
         self->free[class] = taken->next;
+        __builtin_prefetch(taken->next); /* its link is read by the next call; NULL does no harm */
         self->kept_bytes -= size;
         return taken;
     }
