@@ -101,6 +101,7 @@ func (g *gauntlet) leases() {
 	together(20, func(i int) {
 		ctx, cancel := g.untilEnd()
 		defer cancel()
+		last, stoodStill := time.Now(), false
 		lease, err := client.Grant(ctx, 10)
 		g.call(err, false)
 		if err != nil {
@@ -113,18 +114,19 @@ func (g *gauntlet) leases() {
 		}
 		key := fmt.Sprintf("%s/leased/%d", g.name, i)
 		floor := g.put(client, key, value(g.random(800+i), 40), patience, clientv3.WithLease(lease.ID))
-		for last := time.Now(); g.over.Err() == nil; {
+		for g.over.Err() == nil {
 			select {
-			case answer, open := <-alive:
+			case _, open := <-alive:
+				// A program that stood still has lost its lease by itself. It may learn that only
+				// after it has read answers from before the standstill.
+				stoodStill = stoodStill || time.Since(last) >= 9*time.Second
+				last = time.Now()
 				if !open {
-					// A program that stood still has lost its lease by itself.
-					if time.Since(last) < 9*time.Second {
+					if !stoodStill {
 						g.write("bad a lease that was kept alive has ended")
 					}
 					return
 				}
-				last = time.Now()
-				_ = answer
 			case <-g.over.Done():
 			}
 		}
