@@ -105,6 +105,16 @@ def operations(txn):
         yield from operations(op.request_txn)
 
 
+def drop_reversed_ends(message):
+    """Whether etcd permits a range that ends before its key depends on the shape of its tree of permissions."""
+    for field, value in message.ListFields():
+        if field.name == "range_end" and b"\0" < value < message.key:
+            message.ClearField("range_end")
+        elif field.message_type:
+            for inner in value if field.label == field.LABEL_REPEATED else [value]:
+                drop_reversed_ends(inner)
+
+
 class Round:
     def __init__(self, seed, methods, members, peer_url, counts):
         self.methods, self.counts = methods, counts
@@ -118,6 +128,8 @@ class Round:
     def compare(self, name, request, is_last=None, may_spoil=False):
         """Sends it to both; returns their answers, or None if both refuse."""
         method = self.methods[name]
+        if self.user not in ("root", "nobody"):
+            drop_reversed_ends(request)
         is_last = is_last or (lambda answer: name in NEVER_ENDING)
         if method.gateway_paths and self.random.random() < 0.5:
             path, request = self.random.choice(method.gateway_paths), self.requests.as_json(request, may_spoil)
