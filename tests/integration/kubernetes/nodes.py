@@ -39,7 +39,8 @@ def isolate():
         if run("unshare", "-mn", "true", status=None).returncode:
             skip("no network namespaces here")
         os.execvpe("unshare", ["unshare", "-mn", sys.executable, *sys.argv], os.environ | {"CORACLE_ISOLATED": "1"})
-    run("sh", "-ec", "mount -t tmpfs run /run; ip link set lo up; ip link add nodes up type bridge; "
+    run("sh", "-ec", "mount -t tmpfs run /run; ip link set lo up; "
+                     "ip link add nodes address 02:00:00:00:00:01 up type bridge; "  # else a new port changes it
                      "ip address add 10.77.0.254/24 dev nodes")
     for name in list(os.environ):
         if name.lower().endswith("_proxy"):

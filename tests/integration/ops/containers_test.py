@@ -61,7 +61,10 @@ def serve_names(server):
 
 
 def make_network():
-    run("sh", "-ec", f"mount -t tmpfs run /run; ip link set lo up; ip link add pods up type bridge; "
+    # A bridge without its own MAC address takes the lowest of its ports. A new pod could then cut the
+    # others off from the name server, until their ARP entries expire.
+    run("sh", "-ec", f"mount -t tmpfs run /run; ip link set lo up; "
+                     f"ip link add pods address 02:00:00:00:00:01 up type bridge; "
                      f"ip address add {GATEWAY}/24 dev pods")
     server = socket.socket(type=socket.SOCK_DGRAM)
     server.bind((GATEWAY, 53))
