@@ -25,6 +25,7 @@ ETCD, ETCDUTL = sys.argv[1:3]
 SCRUB = ["--scrub-interval=1s"]
 ASKS, REPAIRED, WAITS = "asks the leader for a new one", "replaced the damaged store", "asks for no new store"
 VALUE = b"precious" * 10
+OLDEST_DEAD_BITS = "%016x-*.dead" % 1
 
 
 @contextlib.contextmanager
@@ -161,7 +162,7 @@ def make_every_kind_of_file(members):
         revision = put(members[0], b"~filler", bytes(1000000))
     wait_for(lambda: all(rot.store_files(member, "*.checkpoint") for member in members), "checkpoints")
     Client(members[0]).compact(revision, physical=True)
-    wait_for(lambda: all(rot.store_files(member, "*.dead") for member in members), "dead bits")
+    wait_for(lambda: all(rot.store_files(member, OLDEST_DEAD_BITS) for member in members), "dead bits")
 
 
 def each_kind_of_file(role):
@@ -169,7 +170,7 @@ def each_kind_of_file(role):
         make_every_kind_of_file(cluster.members)
         sick = role(cluster.members)
         # Cleaning may yet replace any segment but the oldest, and a new checkpoint any but the newest.
-        for pattern, place in ("*.dead", 0), ("*.checkpoint", -1):
+        for pattern, place in (OLDEST_DEAD_BITS, 0), ("*.checkpoint", -1):
             for harm in flip, cut, os.unlink:
                 since = sick.log_size()
                 path = wait_for(lambda pattern=pattern: rot.store_files(sick, pattern), pattern)[place]
