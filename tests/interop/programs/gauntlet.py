@@ -141,7 +141,7 @@ class Client:
     def waiters(self):
         """A lock is held; others wait for it with deadlines of their own."""
         client = self.connect(1)
-        lease, _ = self.journal.call(client.lease, PATIENCE_S)
+        lease, _ = self.journal.call(client.lease, int(self.over - time.monotonic()) + PATIENCE_S)
         name = ("%s-lock" % self.name).encode()
         request = bytes([0x0A, len(name)]) + name
         lock = client.channel.unary_unary("/v3lockpb.Lock/Lock")
