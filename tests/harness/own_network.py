@@ -31,4 +31,13 @@ def enter(hosts=""):
 
 def add_default_route(address):
     """Gives this host an IPv4 address, with a default route that leads nowhere."""
-    ip("link add out type bridge", "addr add %s/24 dev out" % address, "link set out up", "route add default dev out")
+    add_bridge("out", address)
+    ip("route add default dev out")
+
+
+def add_bridge(name, address):
+    """Makes a bridge on which this host has an IPv4 address.
+
+    Without its own MAC address, a bridge takes the lowest of its ports. A new port could then cut the
+    others off from this host, until their ARP entries expire."""
+    ip("link add %s address 02:00:00:00:00:01 up type bridge" % name, "addr add %s/24 dev %s" % (address, name))

@@ -16,6 +16,7 @@ import time
 from pathlib import Path
 
 from harness.cluster import Member, http_get
+from harness.own_network import CLONE_NEWNET, add_bridge
 from harness.programs import need, run
 from harness.verdict import skip
 from harness.waiting import wait_for
@@ -27,7 +28,6 @@ except ImportError:
 
 START_S = 300
 ENGINE = "unix:///no-engine.sock"
-CLONE_NEWNET = 0x40000000
 SHARED_KEYS = ("ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt",
                "etcd/ca.key")
 
@@ -39,9 +39,8 @@ def isolate():
         if run("unshare", "-mn", "true", status=None).returncode:
             skip("no network namespaces here")
         os.execvpe("unshare", ["unshare", "-mn", sys.executable, *sys.argv], os.environ | {"CORACLE_ISOLATED": "1"})
-    run("sh", "-ec", "mount -t tmpfs run /run; ip link set lo up; "
-                     "ip link add nodes address 02:00:00:00:00:01 up type bridge; "  # else a new port changes it
-                     "ip address add 10.77.0.254/24 dev nodes")
+    run("sh", "-ec", "mount -t tmpfs run /run; ip link set lo up")
+    add_bridge("nodes", "10.77.0.254")
     for name in list(os.environ):
         if name.lower().endswith("_proxy"):
             del os.environ[name]

@@ -19,6 +19,7 @@ from pathlib import Path
 
 from harness import s3
 from harness.cluster import http_get
+from harness.own_network import add_bridge
 from harness.pki import Cert
 from harness.programs import need
 from harness.verdict import skip
@@ -61,11 +62,8 @@ def serve_names(server):
 
 
 def make_network():
-    # A bridge without its own MAC address takes the lowest of its ports. A new pod could then cut the
-    # others off from the name server, until their ARP entries expire.
-    run("sh", "-ec", f"mount -t tmpfs run /run; ip link set lo up; "
-                     f"ip link add pods address 02:00:00:00:00:01 up type bridge; "
-                     f"ip address add {GATEWAY}/24 dev pods")
+    run("sh", "-ec", "mount -t tmpfs run /run; ip link set lo up")
+    add_bridge("pods", GATEWAY)
     server = socket.socket(type=socket.SOCK_DGRAM)
     server.bind((GATEWAY, 53))
     threading.Thread(target=serve_names, args=(server,), daemon=True).start()
