@@ -161,19 +161,19 @@ class Client:
 
     def leases(self):
         client = self.connect(2)
+        last = time.monotonic()  # a slow answer uses up the lease too
         lease, _ = self.journal.call(client.lease, 15)
         if not lease:
             return
         key = self.name + "/leased"
         floor = self.put(client, key, b"leased", lease=lease)
-        last = time.monotonic()
-        while time.monotonic() < self.over:
+        while (asked := time.monotonic()) < self.over:
             answer, _ = self.journal.call(lease.refresh)
             if answer and not answer[0].TTL:
                 if time.monotonic() - last < 14:
                     self.journal.write("bad", "a lease that was kept alive has ended")
                 return
-            last = time.monotonic()
+            last = asked
             time.sleep(0.5)
         self.get(client, key, floor)
         self.journal.call(lease.revoke)
