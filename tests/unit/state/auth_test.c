@@ -261,6 +261,22 @@ static void test_ranges_join_only_without_a_gap(void **unused)
     }
 }
 
+static void test_a_reversed_range_is_judged_by_its_key(void **unused)
+{
+    const struct auth_caller ann = {BYTES_LIT("ann"), AUTH_REVISION_ANY};
+    struct fixture f_, *f = &f_;
+    begin_with_ann(f);
+    assert_fails(permit(f, "r0", "c", "e", 0), OK);
+    assert_fails(enable(f), OK);
+    const struct auth_view view = state_auth(f->state);
+    assert_fails(auth_decide(&view, &ann, AUTH_RULE_RANGE, &range_of(f, "d", "a", 0)->base), OK);
+    assert_fails(auth_decide(&view, &ann, AUTH_RULE_RANGE, &range_of(f, "f", "d", 0)->base),
+                 ERR_PERMISSION_DENIED);
+    assert_fails(auth_decide(&view, &ann, AUTH_RULE_RANGE, &range_of(f, "b", "a", 0)->base),
+                 ERR_PERMISSION_DENIED);
+    fixture_end(f);
+}
+
 /* Members of etcd propose whatever they are sent, so the front's check alone is not enough. */
 static void test_entries_are_judged_at_apply(void **unused)
 {
@@ -350,6 +366,7 @@ int main(void)
         cmocka_unit_test(test_user_bytes),
         cmocka_unit_test(test_permissions),
         cmocka_unit_test(test_ranges_join_only_without_a_gap),
+        cmocka_unit_test(test_a_reversed_range_is_judged_by_its_key),
         cmocka_unit_test(test_entries_are_judged_at_apply),
         cmocka_unit_test(test_an_author_reveals_missed_users),
         cmocka_unit_test(test_a_token_lives_from_its_last_use),
