@@ -51,6 +51,8 @@ endforeach
 
 fuzz_mutations = 20000
 fuzz_seconds = 60
+# By default libFuzzer reports a failed check with status 77, which Meson counts as skipped.
+fuzz_options = ['-error_exitcode=1', '-max_total_time=@0@'.format(fuzz_seconds), '-rss_limit_mb=2048', '-timeout=10']
 fuzz_driver = files('replay.c')
 foreach name, target : fuzz_targets
   corpus = meson.current_source_dir() / 'corpus' / name
@@ -63,7 +65,7 @@ foreach name, target : fuzz_targets
     dict = meson.current_source_dir() / 'dict' / name
     words = run_command('test', '-f', dict, check: false).returncode() == 0 ? ['-dict=' + dict] : []
     test('fuzz-' + name, exe, suite: ['fuzz', 'ordinary'], timeout: fuzz_seconds + 60,
-      args: words + ['-max_total_time=@0@'.format(fuzz_seconds), '-rss_limit_mb=2048', '-timeout=10', new] + seeds)
+      args: words + fuzz_options + [new] + seeds)
   else
     exe = executable('fuzz_' + name, target[0] + fuzz_driver, dependencies: target[1] + [base_dep])
     test('fuzz-' + name, exe, suite: ['fuzz', 'ordinary'], timeout: 120,
