@@ -248,7 +248,7 @@ struct membership *membership_with_removed(const struct membership *self, uint64
 struct membership *membership_with_member(const struct membership *self,
                                           const struct member *member)
 {
-    return membership_rebuilt(self, member->id, member, 0);
+    return membership_rebuilt(self, member->id, member->id ? member : NULL, 0);
 }
 
 /* --- --initial-cluster ------------------------------------------------------------------- */

@@ -97,7 +97,7 @@ struct membership *membership_versioned(const struct membership *self,
 /* A new membership with this downgrade target; major 0 ends the downgrade. */
 struct membership *membership_downgrading(const struct membership *self,
                                           struct cluster_version target);
-/* For restoring: adds what a bucket held, without any check. */
+/* For restoring: adds what a bucket held, unchecked. ID 0 means nobody, and is left out. */
 struct membership *membership_with_removed(const struct membership *self, uint64_t id);
 struct membership *membership_with_member(const struct membership *self,
                                           const struct member *member);

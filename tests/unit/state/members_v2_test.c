@@ -102,9 +102,12 @@ static void what_names_nobody_is_refused(void **state)
         "{\"Root\":3}",
         "{\"Root\":{\"Children\":null}}",
         "{\"Root\":{\"Children\":{\"0\":{\"Children\":{\"members\":{\"Children\":{}}}}}}}",
-        /* without peer URLs; an id that is none */
+        /* without peer URLs; an id that is no number; id 0 */
         "{\"Root\":{\"Children\":{\"0\":{\"Children\":{\"members\":{\"Children\":{\"1\":{}}}}}}}}",
         ("{\"Root\":{\"Children\":{\"0\":{\"Children\":{\"members\":{\"Children\":{\"x\":{"
+         "\"Children\":{\"raftAttributes\":{\"Value\":\"{\\\"peerURLs\\\":[\\\"u\\\"]}\"}}}}}}}}}"
+         "}"),
+        ("{\"Root\":{\"Children\":{\"0\":{\"Children\":{\"members\":{\"Children\":{\"0\":{"
          "\"Children\":{\"raftAttributes\":{\"Value\":\"{\\\"peerURLs\\\":[\\\"u\\\"]}\"}}}}}}}}}"
          "}"),
     };
