@@ -100,14 +100,18 @@ static void wait_for_turn(struct replica *self, uint64_t first_turn_ms)
         first_turn_ms + campaign_rank(self, campaign->leader, RAFT_NONE) * turn_ms(self);
 }
 
+static bool haste_is_wanted(const struct replica *self)
+{
+    return self->settings.fast_failover && (self->settings.pre_vote || BUG(haste_without_pre_vote));
+}
+
 /* A learner never campaigns, so nothing else would make a read replica forget a lost leader. */
 static bool may_hasten(const struct replica *self)
 {
-    bool is_wanted =
-        self->settings.fast_failover && (self->settings.pre_vote || BUG(haste_without_pre_vote));
     return self->campaign.state == CAMPAIGN_FOLLOWING &&
            self->campaign.leader_term == raft_term(self->raft) &&
-           (is_wanted || !raft_conf_state_is_voter(raft_conf(self->raft), self->member_id));
+           (haste_is_wanted(self) ||
+            !raft_conf_state_is_voter(raft_conf(self->raft), self->member_id));
 }
 
 static void begin_haste(struct replica *self, const char *reason)
@@ -170,6 +174,7 @@ void campaign_heard(struct replica *self, const struct raft_message *message)
     campaign->heard_tick = self->tick_count;
 }
 
+/* A learner begins a haste under any settings, and may be promoted during it. */
 static void take_turn(struct replica *self)
 {
     if (BUG(haste_skips_pre_vote)) {
@@ -178,7 +183,7 @@ static void take_turn(struct replica *self)
                                            .from = self->campaign.leader,
                                            .term = raft_term(self->raft)};
         (void)raft_step(self->raft, &order).code;
-    } else if (campaign_is_fit(self)) {
+    } else if (haste_is_wanted(self) && campaign_is_fit(self)) {
         raft_campaign(self->raft);
     }
     self->campaign.next_ms = self->now_ms + (haste_is_young(self) ? REPEAT_TURNS * turn_ms(self)

@@ -200,6 +200,39 @@ static void without_pre_votes_there_is_no_haste(void **ctx)
     world_end(&w);
 }
 
+/* It forgets the leader as a learner, and hears of its promotion from a pre-vote that cannot win.
+ */
+static void a_promoted_learner_without_pre_votes_waits_for_its_timer(void **ctx)
+{
+    struct world w;
+    world_begin_joining(&w, 4, 1, 1);
+    w.heartbeat_ms = HEARTBEAT_MS;
+    w.lenient = w.nodes[3].without_pre_vote = true;
+    for (unsigned i = 0; i < 3; i++)
+        world_boot(&w, i);
+    struct node *leader = world_lead(&w), *learner = &w.nodes[3];
+    struct node *survivor = &w.nodes[(leader->at + 1) % 3];
+    uint64_t term = status_of(leader).term;
+    assert_int_equal(world_await(&w, node_add_member(leader, 3, true), 500)->result.error.code, 0);
+    world_boot(&w, 3);
+    world_run(&w, ELECTION_MS);
+    world_kill(&w, (leader->at + 2) % 3);
+
+    set_link(leader, survivor, false, 30);
+    (void)node_change(leader,
+                      &(struct member_change){MEMBER_PROMOTE, {.id = learner->id, .name = ""}});
+    world_run(&w, 30);
+    set_link(leader, learner, true, 0);
+    world_run(&w, HEARTBEAT_MS);
+    assert_int_equal(status_of(learner).conf->voters.count, 3);
+
+    end_process(&w, leader);
+    world_run(&w, ELECTION_MS * 2 / 3);
+    assert_int_equal(status_of(learner).conf->voters.count, 4);
+    assert_int_equal(status_of(learner).term, term);
+    world_end(&w);
+}
+
 /* Behind a firewall, etcd renews leases until it steps down, up to two election timeouts later. */
 static void leases_outlast_the_renewals_of_a_refusing_etcd(void **ctx)
 {
@@ -404,6 +437,7 @@ int main(void)
         cmocka_unit_test(a_member_with_a_full_disk_lets_another_lead),
         cmocka_unit_test(one_hasty_survivor_waits_for_the_other),
         cmocka_unit_test(without_pre_votes_there_is_no_haste),
+        cmocka_unit_test(a_promoted_learner_without_pre_votes_waits_for_its_timer),
         cmocka_unit_test(leases_outlast_the_renewals_of_a_refusing_etcd),
         cmocka_unit_test(a_leader_that_has_stopped_does_not_spin),
         cmocka_unit_test(a_refused_minority_deposes_nobody),
