@@ -21,7 +21,7 @@ import (
 )
 
 // What a call may take on a busy machine, where no short deadline is wished for.
-const patience = 60 * time.Second
+var patience = 60 * time.Second
 
 type gauntlet struct {
 	*journal
@@ -63,6 +63,10 @@ func main() {
 	parts := []func(){g.busy, g.briefWatches, g.locks, g.elections, g.leases}
 	if len(os.Args) == 6 {
 		parts = append(parts, g.bursts, g.fragments)
+	} else {
+		// A light client is stopped for most of the run, while its deadlines go on. Its waiters for a
+		// lock may get their turns only afterwards.
+		patience += time.Duration(seconds * float64(time.Second))
 	}
 	for i := range connections {
 		client := g.dial()
