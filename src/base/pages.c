@@ -12,7 +12,9 @@
 #define GROUP_PAGES  32
 #define ALL_RESIDENT UINT32_MAX
 #define MEMO_MS      4000
-#define AHEAD_BYTES  (3 * PAGES_PIECE_BYTES)
+/* Beyond the piece that is being read. A busy disk serves its users by the requests that they have
+ * queued, so a deeper reader starves the store's flushes, and writers then wait for those. */
+#define AHEAD_BYTES PAGES_PIECE_BYTES
 /* One in so many remembered pages is verified. Otherwise a reader that comes back to pages within
  * MEMO_MS would fault on all of them, and no look would ever notice their eviction. */
 #define VERIFY_ONE_IN 256
