@@ -240,26 +240,34 @@ static bool snapshot_finish(struct snapshot_call *self)
     return false;
 }
 
-/* The request's job: sends one chunk. Returns false at the end. */
-static bool snapshot_send(struct request *request)
+/* Returns false if no chunk is ready. Only the file's last chunk may be short. */
+static bool send_chunk(struct snapshot_call *self)
 {
-    struct snapshot_call *self = request->data;
     size_t left = self->pages.len - self->sent;
-    if (self->at_worker || !request_writable(request)) {
-        list_remove(&request->node); /* until it is back, or writable again */
-        return true;
-    }
-    if (left == 0 && self->end)
-        return snapshot_finish(self);
-    if (left < CHUNK_BYTES && !self->end) {
-        snapshot_want(self);
-        return true;
-    }
+    if (left == 0 || (left < CHUNK_BYTES && !self->end))
+        return false;
     size_t chunk = left < CHUNK_BYTES ? left : CHUNK_BYTES;
     CHECK(chunk <= self->remaining);
     self->remaining -= chunk;
     send_message(self, bytes_of(self->pages.data + self->sent, chunk));
     self->sent += chunk;
+    return true;
+}
+
+/* The request's job. It queues all chunks that the call has room for, so that they share a system
+ * call, and the worker makes the next pages meanwhile. Returns false at the end. */
+static bool snapshot_send(struct request *request)
+{
+    struct snapshot_call *self = request->data;
+    while (!self->at_worker && request_writable(request)) {
+        if (send_chunk(self))
+            continue;
+        if (self->end)
+            return snapshot_finish(self);
+        snapshot_want(self);
+        return true;
+    }
+    list_remove(&request->node); /* until it is back, or writable again */
     return true;
 }
 
