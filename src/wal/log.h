@@ -13,8 +13,7 @@
  * with the next batch or at stop. If a crash loses that state, raft learns the commit index again.
  *
  * On the disk (format: wal/format.h), in the log's directory:
- *     %016x-%016x.wal   segments; each holds whole batches; the last is open and locked, the
- *                       others too for as long as we run
+ *     %016x-%016x.wal   segments; each holds whole batches; the newest ones are open and locked
  *     spare.tmp         the spare: zeroed and synced before it gets a segment's name, so that no
  *                       old frame ever lies behind a tail; zeroed anew at each start
  *     *.broken          what a start has cut off, and the last damaged segment; kept for people
@@ -143,7 +142,7 @@ MUST err wal_log_lock(const struct wal_log_config *config, struct wal_log **ret_
 /* Reads a locked log, on any one thread; changes nothing on the disk, so that a refusal
  * (wal/start.h) leaves all evidence. ret_fault is filled on ERR_CORRUPT, and on ERR_IO if the
  * device has not returned some bytes. Entries and terms can be read from now on. After a failure
- * only wal_log_free is legal. Fails: ERR_CORRUPT; ERR_ACCESS; ERR_IO; ERR_DISK_FULL. */
+ * only wal_log_free is legal. Fails: ERR_CORRUPT; the errors of io/file.h. */
 MUST err wal_log_read(struct wal_log *self, struct wal_log_recovery *ret_recovery,
                       struct wal_fault *ret_fault);
 /* wal_log_lock, then wal_log_read. */

@@ -23,6 +23,13 @@ void log_fatal(struct wal_log *self, const char *what, const char *name, err e)
     abort();
 }
 
+static void held_close(struct wal_log *self, struct log_held *held)
+{
+    if (held->file >= 0)
+        io_close(self->config.fs, held->file);
+    held->file = -1;
+}
+
 void log_held_add(struct wal_log *self, struct wal_name name, int file)
 {
     if (self->held_count == self->held_cap) {
@@ -30,6 +37,8 @@ void log_held_add(struct wal_log *self, struct wal_name name, int file)
         self->held = realloc(self->held, self->held_cap * sizeof(*self->held));
         CHECK(self->held);
     }
+    if (self->held_count >= LOG_OPEN_SEGMENTS_MAX)
+        held_close(self, &self->held[self->held_count - LOG_OPEN_SEGMENTS_MAX]);
     self->held[self->held_count++] = (struct log_held){name, file};
 }
 
@@ -310,14 +319,14 @@ static err segment_drop(struct wal_log *self, struct log_held *held, const char 
     err e = held->name.sequence == atomic_load(&self->damaged_sequence)
                 ? io_rename(fs, self->dir, name, self->dir, LOG_MENDED_NAME)
                 : io_unlink(fs, self->dir, name);
-    io_close(fs, held->file);
-    held->file = -1;
+    held_close(self, held);
     return err_is(e, ERR_NOT_FOUND) ? OK : e;
 }
 
 /* Removes a segment. If there is no spare it becomes the spare, because its blocks are already
  * allocated. Otherwise it is unlinked but stays open, so that its room can be given back in
- * pieces. */
+ * pieces. A closed segment is one piece: without its sync, a write could wait for the filesystem to
+ * free gigabytes. */
 static err segment_end(struct wal_log *self, struct log_held *held)
 {
     const struct io_fs *fs = self->config.fs;
@@ -326,10 +335,11 @@ static err segment_end(struct wal_log *self, struct log_held *held)
     if (held->name.sequence < atomic_load(&self->drop_below))
         return segment_drop(self, held, name);
     int none = LOG_SPARE_NONE;
-    if (!atomic_compare_exchange_strong(&self->spare_state, &none, LOG_SPARE_MAKING))
-        return io_unlink(fs, self->dir, name);
-    io_close(fs, held->file);
-    held->file = -1;
+    if (!atomic_compare_exchange_strong(&self->spare_state, &none, LOG_SPARE_MAKING)) {
+        TRY(io_unlink(fs, self->dir, name));
+        return held->file < 0 ? io_sync_dir(fs, self->dir) : OK;
+    }
+    held_close(self, held);
     TRY(io_rename(fs, self->dir, name, self->dir, LOG_SPARE_NAME));
     TRY(io_sync_dir(fs, self->dir));
     log_job_begin(self);

@@ -28,6 +28,9 @@
 #define LOG_MENDED_NAME "mended.broken"
 /* A segment's file is this much longer than where it is cut, so that the last batch fits. */
 #define LOG_SLACK_BYTES(segment_bytes) ((segment_bytes) / 64)
+/* The newest so many segments stay open and locked, which is all of a usual log. A log that is kept
+ * for a joining member can have more segments than the process has descriptors. */
+#define LOG_OPEN_SEGMENTS_MAX 40
 
 enum log_spare_state {
     LOG_SPARE_NONE,
@@ -40,7 +43,7 @@ enum log_spare_state {
 /* A segment as the log's thread holds it. The file stays open to keep its lock. */
 struct log_held {
     struct wal_name name;
-    int file;
+    int file; /* -1: closed */
 };
 
 /* A mapped segment; entries lent from it count as its blob's references. */

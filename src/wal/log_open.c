@@ -211,8 +211,21 @@ bool wal_log_is_unused(const struct wal_log_config *config,
 /* ---- opening
  * -------------------------------------------------------------------------------------- */
 
-/* Opens and locks the last run of consecutive segments. Segments before a gap were being
- * removed. */
+/* If this process has paused since it listed the segments, a running member may have closed all of
+ * them, and their locks prove nothing. */
+static err locks_confirm(struct wal_log *self)
+{
+    struct wal_name *names;
+    size_t count;
+    TRY(segment_names(self->config.fs, self->dir, &names, &count));
+    uint64_t locked = self->held[self->held_count - 1].name.sequence;
+    bool is_overtaken = count && names[count - 1].sequence - locked >= LOG_OPEN_SEGMENTS_MAX;
+    free(names);
+    return is_overtaken ? ERR_LOCKED : OK;
+}
+
+/* Finds the last run of consecutive segments, and locks its newest ones. Segments before a gap were
+ * being removed. */
 static err segments_hold(struct wal_log *self)
 {
     const struct io_fs *fs = self->config.fs;
@@ -222,6 +235,10 @@ static err segments_hold(struct wal_log *self)
     size_t start = wal_names_run(names, count);
     err e = count ? OK : ERR_NOT_FOUND;
     for (size_t i = start; err_ok(e) && i < count; i++) {
+        if (count - i > LOG_OPEN_SEGMENTS_MAX) {
+            log_held_add(self, names[i], -1);
+            continue;
+        }
         char text[WAL_NAME_BYTES];
         int file;
         wal_name_format(names[i], text);
@@ -232,7 +249,8 @@ static err segments_hold(struct wal_log *self)
         }
     }
     free(names);
-    return e;
+    TRY(e);
+    return locks_confirm(self);
 }
 
 /* Reads one run of a file from the device, bypassing the page cache. After a failed sync the cache
@@ -294,11 +312,19 @@ static err closed_replay(struct wal_log *self, const struct log_held *held, uint
     const struct io_fs *fs = self->config.fs;
     struct io_stat stat;
     void *address = NULL;
-    TRY(io_stat(fs, held->file, &stat));
-    size_t len = (size_t)stat.size_bytes;
+    char text[WAL_NAME_BYTES];
+    int file = held->file;
+    wal_name_format(held->name, text);
+    if (held->file < 0)
+        TRY(io_open(fs, self->dir, text, IO_READ | IO_WRITE, 0, &file)); /* as its recycling will */
+    err e = io_stat(fs, file, &stat);
+    size_t len = err_ok(e) ? (size_t)stat.size_bytes : 0;
     if (len)
-        TRY(io_map(fs, held->file, IO_MAP_READ, 0, len, &address));
-    err e = wal_replay_segment(&self->replay, held->name, bytes_of(address, len), false, NULL);
+        e = io_map(fs, file, IO_MAP_READ, 0, len, &address);
+    if (held->file < 0)
+        io_close(fs, file);
+    TRY(e);
+    e = wal_replay_segment(&self->replay, held->name, bytes_of(address, len), false, NULL);
     if (len)
         io_unmap(fs, address, len);
     *ret_len = len;
@@ -565,7 +591,8 @@ void wal_log_free(struct wal_log *self)
     if (atomic_load(&self->spare_state) == LOG_SPARE_READY)
         io_close(self->config.fs, self->spare_file);
     for (size_t i = 0; i < self->held_count; i++)
-        io_close(self->config.fs, self->held[i].file);
+        if (self->held[i].file >= 0)
+            io_close(self->config.fs, self->held[i].file);
     if (self->dir >= 0)
         io_close(self->config.fs, self->dir);
     log_scrub_done(&self->scrub);

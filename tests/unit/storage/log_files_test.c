@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <semaphore.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 static void junk_write(const char *path, size_t len)
@@ -271,6 +272,53 @@ static void evicted_entries_come_back(void **state)
     io_workers_free(TAKE(f->config.workers));
 }
 
+static void segments_add(struct fixture *f, unsigned count)
+{
+    while (count--) {
+        submit_entry(f, wal_log_last_index(f->log) + 1, 1, f->config.segment_bytes);
+        steps_run(f);
+    }
+}
+
+static void a_log_has_more_segments_than_descriptors(void **state)
+{
+    struct fixture *f = *state;
+    struct rlimit usual;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){80, usual.rlim_max}), 0);
+    log_open(f);
+    segments_add(f, 100);
+    assert_int_equal(f->full_replies, 0);
+    assert_true(segments_on_disk(f) >= 100);
+    log_close(f);
+    log_open(f);
+    assert_entry_reads(f, 1, 1, f->config.segment_bytes);
+    wal_log_release(f->log, 100);
+    steps_run(f);
+    assert_true(segments_on_disk(f) <= 2);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+}
+
+static struct fixture *writes_meanwhile;
+
+static err lock_late(void *ctx, int file)
+{
+    if (writes_meanwhile)
+        segments_add(TAKE(writes_meanwhile), 50);
+    return io_fs_real.lock(ctx, file);
+}
+
+static void a_second_process_that_pauses_is_kept_out(void **state)
+{
+    struct fixture *f = *state;
+    struct wal_log *other;
+    struct bytes metadata;
+    log_open(f);
+    f->fs.lock = lock_late;
+    writes_meanwhile = f;
+    assert_err(wal_log_lock(&f->config, &other, &metadata), ERR_LOCKED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,6 +330,8 @@ int main(void)
         T(a_long_life_with_workers),
         T(only_small_writes_get_written_zeros),
         T(evicted_entries_come_back),
+        T(a_log_has_more_segments_than_descriptors),
+        T(a_second_process_that_pauses_is_kept_out),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
