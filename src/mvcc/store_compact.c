@@ -25,6 +25,7 @@
 #include "mvcc/store_internal.h"
 #include "revlog/revision_key.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 /* Reading a tombstone and taking its key out cost about as much as so many rows. */
@@ -316,22 +317,30 @@ static err sweep_trim(struct mvcc_store *self, unsigned *budget)
     return OK;
 }
 
+/* Marks what the small buckets' changes after *seq and up to `end` supersede. Advances *seq. */
+static err mark_buckets(struct mvcc_store *self, uint64_t *seq, uint64_t end, unsigned *budget,
+                        struct revlog_fault *fault)
+{
+    struct revlog_rows rows;
+    revlog_rows_begin(&rows, self->log, *seq + 1, end);
+    for (; *budget && *seq < end; --*budget) {
+        struct revlog_row row;
+        bool found;
+        TRY(revlog_rows_next(&rows, &row, &found, fault));
+        if (found && (row.kind == MVCC_BUCKET_PUT || row.kind == MVCC_BUCKET_DELETE))
+            TRY(mark_superseded(self, &row, fault));
+        *seq = found ? row.seq : end;
+    }
+    return OK;
+}
+
 /* Rule 5. *ret_more false: done, or waits for a sync. */
 static err sweep_buckets(struct mvcc_store *self, unsigned *budget, bool *ret_more,
                          struct revlog_fault *fault)
 {
     struct store_bucket_sweep *sweep = &self->bucket_sweep;
     uint64_t end = sweep->end < self->synced_seq ? sweep->end : self->synced_seq;
-    struct revlog_rows rows;
-    revlog_rows_begin(&rows, self->log, sweep->seq + 1, end);
-    for (; *budget && sweep->seq < end; --*budget) {
-        struct revlog_row row;
-        bool found;
-        TRY(revlog_rows_next(&rows, &row, &found, fault));
-        if (found && (row.kind == MVCC_BUCKET_PUT || row.kind == MVCC_BUCKET_DELETE))
-            TRY(mark_superseded(self, &row, fault));
-        sweep->seq = found ? row.seq : end;
-    }
+    TRY(mark_buckets(self, &sweep->seq, end, budget, fault));
     *ret_more = sweep->seq < end;
     if (sweep->seq >= sweep->end) {
         self->bucket_marked_seq = sweep->seq;
@@ -342,15 +351,9 @@ static err sweep_buckets(struct mvcc_store *self, unsigned *budget, bool *ret_mo
 
 err mvcc_store_import_sweep(struct mvcc_store *self)
 {
-    struct revlog_rows rows;
-    revlog_rows_begin(&rows, self->log, 1, self->seq);
-    for (bool found = true; found;) {
-        struct revlog_row row;
-        TRY(revlog_rows_next(&rows, &row, &found, NULL));
-        if (found && (row.kind == MVCC_BUCKET_PUT || row.kind == MVCC_BUCKET_DELETE))
-            TRY(mark_superseded(self, &row, NULL));
-    }
-    return OK;
+    uint64_t seq = 0;
+    unsigned budget = UINT_MAX;
+    return mark_buckets(self, &seq, self->seq, &budget, NULL);
 }
 
 err mvcc_store_sweep(struct mvcc_store *self, unsigned *budget, bool *ret_more,
