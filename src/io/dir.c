@@ -40,3 +40,12 @@ err io_dir_make(const struct io_fs *fs, const char *path)
     }
     return io_dir_find(fs, path);
 }
+
+err io_dir_free_room(const struct io_fs *fs, const char *path, uint64_t *ret_bytes)
+{
+    int dir;
+    TRY(io_open(fs, IO_CWD, path, IO_READ | IO_DIRECTORY, 0, &dir));
+    err e = io_free_room(fs, dir, ret_bytes);
+    io_close(fs, dir);
+    return e;
+}

@@ -8,3 +8,5 @@ MUST err io_dir_find(const struct io_fs *fs, const char *path);
 /* Creates the directory and its missing parents, for the owner only. Its name is durable on return,
  * also if it existed: an earlier process may have died between mkdir and the sync. */
 MUST err io_dir_make(const struct io_fs *fs, const char *path);
+/* The free space on the directory's disk. */
+MUST err io_dir_free_room(const struct io_fs *fs, const char *path, uint64_t *ret_bytes);

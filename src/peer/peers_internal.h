@@ -145,7 +145,7 @@ struct peer {
     struct cluster_version version;
     struct snapshot_out *snapshot; /* that is sent to it; NULL: none */
     bool takes_stream;             /* by its last SNAPSHOT_HEADER */
-    uint64_t snapshot_after_ms;    /* it was busy with another, and gets none before */
+    uint64_t snapshot_after_ms;    /* it did not take one, and gets none before */
     /* Reports that wait for the input stage. */
     bool report_snapshot_sent;
     bool report_unreachable, report_snapshot_failed, report_active, report_version;

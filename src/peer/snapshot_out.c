@@ -21,7 +21,7 @@
 
 /* After the last byte, the receiver must sync the file before it answers. */
 #define ANSWER_TIMEOUT_MS 30000
-/* Raft tries again at each answer to a heartbeat, but a hung disk may refuse for hours. */
+/* Raft tries again at each answer to a heartbeat, but a hung or full disk may refuse for hours. */
 #define REFUSED_PAUSE_MS  1000
 #define HELD_BYTES        4096 /* enough for an hour */
 #define DRIPS_PER_TIMEOUT 5
@@ -100,6 +100,9 @@ static void end(struct snapshot_out *self, err why, const char *detail)
         peer->report_unreadable = true;
     else
         peer->report_snapshot_failed = true;
+    /* A receiver that refuses in the middle of the body closes, and its answer is often lost. */
+    if (err_is(why, ERR_REFUSED) || err_is(why, ERR_CLOSED))
+        peer->snapshot_after_ms = io_loop_now_ms(peer->peers->loop) + REFUSED_PAUSE_MS;
     peers_reports_later(peer->peers);
     leave(self, err_ok(why));
 }
@@ -307,8 +310,6 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
     uint64_t theirs = 0;
     (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
     peer_refused(peer, "snapshot", status, buf_bytes(&self->answer), theirs);
-    if (status == 503)
-        peer->snapshot_after_ms = io_loop_now_ms(peer->peers->loop) + REFUSED_PAUSE_MS;
     end(self, ERR_REFUSED, NULL);
 }
 

@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "datadir/condemned.h"
 #include "datadir/repair_record.h"
+#include "io/dir.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -64,11 +65,7 @@ bool repair_lacks_room(const struct io_fs *fs, const char *path, int64_t in_use_
                        uint64_t more_bytes)
 {
     uint64_t room_bytes = UINT64_MAX;
-    int dir;
-    if (err_ok(io_open(fs, IO_CWD, path, IO_READ | IO_DIRECTORY, 0, &dir))) {
-        (void)io_free_room(fs, dir, &room_bytes).code;
-        io_close(fs, dir);
-    }
+    (void)io_dir_free_room(fs, path, &room_bytes).code;
     return room_bytes < ROOM_TIMES * (uint64_t)in_use_bytes + more_bytes;
 }
 

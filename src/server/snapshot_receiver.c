@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "io/bulk.h"
+#include "io/dir.h"
 #include "server/heap_policy.h"
 #include "state/snapshot_stream.h"
 
@@ -14,6 +15,10 @@
 
 #define FILE_NAME  "received.tmp"
 #define FULL_BYTES ((size_t)1 << 20)
+/* The pause after a full disk grows with the bytes that were sent in vain. */
+#define WASTED_BYTES_PER_MS 5000
+#define PAUSE_MS_MAX        600000
+#define GAIN_MIB_MIN        16 /* that ends the pause; less is the noise of a shared disk */
 
 static struct metric save_seconds = {.name = "etcd_snap_db_save_total_duration_seconds",
                                      .help = "Time from a received state's begin to its last sync.",
@@ -52,6 +57,8 @@ struct incoming {
     struct buf filling, writing;
     uint64_t written;
     uint64_t begin_ns;
+    int64_t slack_mib; /* free space less the expected size, at the first bytes */
+    int64_t slack_mib_min;
     bool ended;  /* all has come */
     bool staged; /* by the worker */
     struct io_job job;
@@ -67,8 +74,10 @@ struct snapshot_receiver {
     struct snapshot_receiver_wire wire;
     char *parent;
     struct incoming *current;
-    bool taken;  /* a state is being recorded in the log; a restart follows */
-    bool closes; /* the workers take no more jobs */
+    uint64_t pause_until_ms;
+    int64_t full_slack_mib; /* the least since the snapshot that began the pause */
+    bool taken;             /* a state is being recorded in the log; a restart follows */
+    bool closes;            /* the workers take no more jobs */
 };
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */
@@ -156,8 +165,22 @@ static void answer(struct incoming *self, err why)
     (wire ? wire->answer : peers_snapshot_answer)(TAKE(self->from), why);
 }
 
+static void pause_if_full(const struct incoming *self, err why)
+{
+    struct snapshot_receiver *home = self->home;
+    if (!err_is(why, ERR_DISK_FULL))
+        return;
+    bool was_tried = self->slack_mib >= self->slack_mib_min;
+    uint64_t pause_ms = self->written / WASTED_BYTES_PER_MS;
+    if (was_tried)
+        home->pause_until_ms = now_ms(home) + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+    if (was_tried || self->slack_mib < home->full_slack_mib)
+        home->full_slack_mib = self->slack_mib;
+}
+
 static void fail(struct incoming *self, err why)
 {
+    pause_if_full(self, why);
     if (self->from)
         answer(self, why);
     leave(self);
@@ -208,6 +231,7 @@ static void stage_done(struct io_job *job)
     }
     struct replica *replica = home->config.replica;
     replica_set_staging(replica, false);
+    pause_if_full(self, self->error);
     const struct snapshot_receiver_wire *wire = self->config->wire;
     if (self->error.code && wire)
         wire->useless(wire->ctx, self->error, self->reason);
@@ -240,12 +264,25 @@ static err file_make(struct incoming *self)
     return OK;
 }
 
+/* Takes a stream's head off the first piece. */
+static err write_begin(struct incoming *self, struct bytes *piece)
+{
+    bool is_stream = snapshot_stream_begins(*piece, &self->build.expected_bytes);
+    uint64_t free_bytes = 0;
+    (void)io_dir_free_room(self->build.fs, self->build.parent, &free_bytes).code;
+    self->slack_mib = (int64_t)(free_bytes >> 20) - (int64_t)(self->build.expected_bytes >> 20);
+    if (self->slack_mib < self->slack_mib_min)
+        return ERR_DISK_FULL;
+    if (!is_stream)
+        return OK;
+    *piece = bytes_skip(*piece, SNAPSHOT_STREAM_HEAD_BYTES);
+    return storage_build_begin(&self->build, &self->fed);
+}
+
 static err write_piece(struct incoming *self, struct bytes piece)
 {
-    if (self->written == 0 && snapshot_stream_begins(piece, &self->build.expected_bytes)) {
-        TRY(storage_build_begin(&self->build, &self->fed));
-        piece = bytes_skip(piece, SNAPSHOT_STREAM_HEAD_BYTES);
-    }
+    if (self->written == 0)
+        TRY(write_begin(self, &piece));
     if (self->fed)
         return storage_build_feed(self->fed, piece, &self->is_whole);
     TRY(file_make(self));
@@ -356,6 +393,8 @@ void *snapshot_receiver_begin(struct snapshot_receiver *self, const struct raft_
     CHECK(in);
     in->home = self;
     in->begin_ns = clock_mono_ns();
+    in->slack_mib_min =
+        now_ms(self) < self->pause_until_ms ? self->full_slack_mib + GAIN_MIB_MIN : INT64_MIN;
     in->from = from;
     in->config = &self->config;
     in->build = self->config.build;

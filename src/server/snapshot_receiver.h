@@ -9,6 +9,10 @@
  * the snapshot. An aborted or refused transfer leaves no files, and the next start removes those
  * that a crash leaves.
  *
+ * After a snapshot has filled the disk, the next ones fail at their first bytes, or the leader
+ * would read and send its store without end. That lasts until the disk has more space, the snapshot
+ * is smaller, or a pause is over.
+ *
  * Thread: the core's loop, which leaves the disk to workers until the member stops.
  * Owns: the file and the staged store, until raft has taken it. */
 #pragma once

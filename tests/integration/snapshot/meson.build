@@ -10,6 +10,7 @@ process_tests += [
     '1000', '--kills', '200'], {'build': 'plain'}],
   ['snapshot-large', 'long-large', [files('large_test.py'), etcd_exe, etcdctl_exe, bench_exe, '--keys', '1000000'],
     {'build': 'plain', 'alone': true}],
+  ['snapshot-no-room', 'long-large', [files('no_room_test.py'), etcd_exe], {'build': 'plain'}],
   ['snapshot-transfer', 'ordinary', [files('transfer_test.py'), etcd_exe, bench_exe, disk_fault, '--quick']],
   ['snapshot-transfer-kills', 'long-kills', [files('transfer_test.py'), etcd_exe, bench_exe, disk_fault],
     {'build': 'plain'}],
