@@ -119,21 +119,28 @@ static size_t small_room_bytes(const struct flow *self, uint64_t now_ms)
     return flow_window_bytes(&self->window, now_ms) / 2;
 }
 
+static bool hurries(const struct flow *self, const struct flow_write *write, uint64_t now_ms)
+{
+    return write && flow_window_hurries(&self->window, write, now_ms);
+}
+
 static struct flow_write *next_held(struct flow *self, uint64_t now_ms)
 {
-    struct flow_write *small = flow_turns_next(&self->small);
+    bool small_hurry = hurries(self, flow_turns_oldest(&self->small), now_ms);
+    struct flow_write *small = flow_turns_next(&self->small, small_hurry);
     if (small && self->small_flight_bytes < small_room_bytes(self, now_ms))
         return small;
-    struct flow_write *large = flow_turns_next(&self->large);
+    bool large_hurry = hurries(self, flow_turns_oldest(&self->large), now_ms);
+    struct flow_write *large = flow_turns_next(&self->large, large_hurry);
     struct flow_write *write = large ? large : small;
     if (has_room(self, now_ms))
         return write;
     flow_window_held(&self->window, now_ms);
+    if (!small_hurry && !large_hurry && !hurries(self, write, now_ms))
+        return NULL;
     size_t bytes = self->window.flight_bytes;
-    return bytes < self->store_room_bytes &&
-                   bytes < flow_window_bytes_for(&self->window, write, now_ms)
-               ? write
-               : NULL;
+    return bytes < self->store_room_bytes && bytes < flow_window_wide_bytes(&self->window) ? write
+                                                                                           : NULL;
 }
 
 struct flow_write *flow_next(struct flow *self, uint64_t now_ms)

@@ -4,7 +4,8 @@
  *               └── the window is full ──> held ┴──> refused
  *
  * 1. While the window (window.h) has room, writes leave in their order, and nothing is allocated.
- * 2. Held writes leave by turns of their senders (turns.h).
+ * 2. Held writes leave by turns of their senders (turns.h). Those in danger also leave by age:
+ *    among hundreds of senders, an equal share is too little for a large write or a busy sender.
  * 3. Small writes have their own turns, and half a window that large ones cannot fill. So a small
  *    write does not wait here for large ones, even of its own sender.
  * 4. The member's own writes are never held. The cleanup after an abandoned lock must not be

@@ -15,7 +15,9 @@ void flow_turns_init(struct flow_turns *self, size_t turn_bytes)
     CHECK(turn_bytes > 0);
     map_init(&self->lanes);
     list_init(&self->ring);
+    list_init(&self->by_age);
     self->turn_bytes = turn_bytes;
+    self->owed_bytes = 0;
 }
 
 void flow_turns_done(struct flow_turns *self)
@@ -41,15 +43,19 @@ static struct lane *lane_for(struct flow_turns *self, uint64_t sender)
 void flow_turns_push(struct flow_turns *self, struct flow_write *write)
 {
     list_push(&lane_for(self, write->sender)->writes, &write->node);
+    list_push(&self->by_age, &write->by_age);
 }
 
 void flow_turns_push_front(struct flow_turns *self, struct flow_write *write)
 {
     list_push_front(&lane_for(self, write->sender)->writes, &write->node);
+    list_push_front(&self->by_age, &write->by_age);
 }
 
-struct flow_write *flow_turns_next(struct flow_turns *self)
+struct flow_write *flow_turns_next(struct flow_turns *self, bool favours_oldest)
 {
+    if (favours_oldest && self->owed_bytes == 0)
+        return flow_turns_oldest(self);
     while (!flow_turns_is_empty(self)) {
         struct lane *lane = LIST_ENTRY(self->ring.next, struct lane, node);
         struct flow_write *write = flow_write_first(&lane->writes);
@@ -62,11 +68,24 @@ struct flow_write *flow_turns_next(struct flow_turns *self)
     return NULL;
 }
 
+static void charge(struct flow_turns *self, struct lane *lane, size_t bytes)
+{
+    bool is_in_turn = self->ring.next == &lane->node && bytes <= lane->credit_bytes;
+    if (is_in_turn) {
+        lane->credit_bytes -= bytes;
+        self->owed_bytes -= bytes < self->owed_bytes ? bytes : self->owed_bytes;
+    } else {
+        self->owed_bytes += bytes;
+    }
+}
+
 void flow_turns_remove(struct flow_turns *self, struct flow_write *write, bool was_served)
 {
     struct lane *lane = map_get(&self->lanes, write->sender);
-    CHECK(lane && (!was_served || write->bytes <= lane->credit_bytes));
-    lane->credit_bytes -= was_served ? write->bytes : 0;
+    CHECK(lane);
+    if (was_served)
+        charge(self, lane, write->bytes);
+    list_remove(&write->by_age);
     list_remove(&write->node);
     if (!list_empty(&lane->writes))
         return;

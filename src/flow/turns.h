@@ -7,9 +7,11 @@
 #include "flow/write.h"
 
 struct flow_turns {
-    struct map lanes; /* by sender; no lane is empty */
-    struct list ring; /* the lanes; it is the first one's turn */
+    struct map lanes;   /* by sender; no lane is empty */
+    struct list ring;   /* the lanes; it is the first one's turn */
+    struct list by_age; /* the writes, oldest first */
     size_t turn_bytes;
+    size_t owed_bytes; /* to the turns, for a write that was served out of turn */
 };
 
 void flow_turns_init(struct flow_turns *self, size_t turn_bytes);
@@ -18,14 +20,21 @@ void flow_turns_done(struct flow_turns *self);
 /* Behind or before the other writes of its sender. */
 void flow_turns_push(struct flow_turns *self, struct flow_write *write);
 void flow_turns_push_front(struct flow_turns *self, struct flow_write *write);
-/* The write whose turn it is, which stays in the queue. NULL if the queue is empty. */
-struct flow_write *flow_turns_next(struct flow_turns *self);
+/* The write whose turn it is, which stays in the queue. NULL if the queue is empty.
+ * favours_oldest: half of the bytes go to the oldest writes instead. */
+struct flow_write *flow_turns_next(struct flow_turns *self, bool favours_oldest);
 /* Only a write that was served counts against its sender's turn. */
 void flow_turns_remove(struct flow_turns *self, struct flow_write *write, bool was_served);
 
 static inline bool flow_turns_is_empty(const struct flow_turns *self)
 {
     return list_empty(&self->ring);
+}
+
+static inline struct flow_write *flow_turns_oldest(const struct flow_turns *self)
+{
+    return list_empty(&self->by_age) ? NULL
+                                     : LIST_ENTRY(self->by_age.next, struct flow_write, by_age);
 }
 
 static inline bool flow_turns_has(const struct flow_turns *self, uint64_t sender)

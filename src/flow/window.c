@@ -83,16 +83,17 @@ size_t flow_window_bytes(const struct flow_window *self, uint64_t now_ms)
     return FLOW_WINDOW_BYTES_MIN + greater(measured_bytes, assumed_bytes(self));
 }
 
-size_t flow_window_bytes_for(const struct flow_window *self, const struct flow_write *write,
-                             uint64_t now_ms)
+bool flow_window_hurries(const struct flow_window *self, const struct flow_write *write,
+                         uint64_t now_ms)
 {
-    size_t bytes = flow_window_bytes(self, now_ms);
-    bool is_in_danger = flow_write_has_used(write, 1, now_ms + 2 * self->latest_ms);
-    if (!is_in_danger || flow_window_is_overloaded(self, now_ms))
-        return bytes;
-    /* The first answers after a stall show too low a rate. */
-    uint64_t rate = greater(rate_of(self), self->period.first_rate);
-    return greater(bytes, bytes_in(self->wide_ms, rate));
+    return flow_write_has_used(write, 1, now_ms + 2 * self->latest_ms) &&
+           !flow_window_is_overloaded(self, now_ms);
+}
+
+/* The first answers after a stall show too low a rate. */
+size_t flow_window_wide_bytes(const struct flow_window *self)
+{
+    return bytes_in(self->wide_ms, greater(rate_of(self), self->period.first_rate));
 }
 
 /* --- periods ----------------------------------------------------------------------------- */

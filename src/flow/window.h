@@ -5,7 +5,7 @@
  *
  *     measured   the rate of answers, for a few flights and a short queue
  *     assumed    a high rate for one idle flight, until a flight has met a queue
- *     wide       the rate of answers for seconds; only for a write whose deadline is in danger
+ *     wide       the rate of answers for seconds; only while a write's deadline is in danger
  *
  * Delay alone does not tell a full disk from one whose syncs have become slow. The first needs a
  * small window, and the second a large one. To take the second for the first fails writes that
@@ -54,9 +54,10 @@ struct flow_window {
 /* timeout_ms: after which the member fails any write. */
 void flow_window_init(struct flow_window *self, uint64_t timeout_ms);
 size_t flow_window_bytes(const struct flow_window *self, uint64_t now_ms);
-/* The wide size if this held write is in danger, and else the same. */
-size_t flow_window_bytes_for(const struct flow_window *self, const struct flow_write *write,
-                             uint64_t now_ms);
+/* True if this held write is in danger, and no overload is proven. Then the wide size holds too. */
+bool flow_window_hurries(const struct flow_window *self, const struct flow_write *write,
+                         uint64_t now_ms);
+size_t flow_window_wide_bytes(const struct flow_window *self);
 bool flow_window_is_overloaded(const struct flow_window *self, uint64_t now_ms);
 /* What a flight may take without a queue. */
 uint64_t flow_window_pipeline_ms(const struct flow_window *self);

@@ -18,6 +18,7 @@ struct flow_write {
 
     enum flow_place place;
     struct list node;
+    struct list by_age; /* while it is held */
     uint64_t sent_ms;
     size_t ahead_bytes; /* in flight at that time */
     bool was_held;

@@ -100,6 +100,22 @@ static void connections_get_equal_bytes(void **ctx)
     finish_without_failure(&m);
 }
 
+static void many_connections_starve_no_large_write_and_no_busy_connection(void **ctx)
+{
+    const struct client victims[] = {{.bytes = 1000000, .callers = 1},
+                                     {.bytes = 10000, .callers = 100}};
+    for (unsigned i = 0; i < 4; i++) {
+        struct model m;
+        model_init(&m, 1);
+        m.kb_per_s = 20000;
+        m.clients[0] = (struct client){.bytes = 10000, .callers = 500, .spreads = true};
+        m.clients[1] = victims[i % 2];
+        flow_set_store_backlog(&m.flows[0], i < 2 ? 0 : 1 << 20, 1 << 20);
+        model_run(&m, 8000);
+        finish_without_failure(&m);
+    }
+}
+
 static void a_flood_of_small_writes_starves_no_large_one(void **ctx)
 {
     struct model m;
@@ -253,6 +269,7 @@ int main(void)
         cmocka_unit_test(refusals_end_with_the_overload_even_if_syncs_are_slow_by_then),
         cmocka_unit_test(an_overloading_connection_keeps_credit_for_its_small_calls),
         cmocka_unit_test(connections_get_equal_bytes),
+        cmocka_unit_test(many_connections_starve_no_large_write_and_no_busy_connection),
         cmocka_unit_test(a_flood_of_small_writes_starves_no_large_one),
         cmocka_unit_test(syncs_that_suddenly_become_slow_or_uneven_fail_no_write),
         cmocka_unit_test(syncs_that_gradually_become_slow_fail_no_write),

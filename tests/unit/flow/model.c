@@ -53,7 +53,7 @@ static void arrive(struct model *self, struct client *client)
     CHECK(write);
     write->client = client;
     write->flow = (struct flow_write){
-        .sender = 1 + client->connection,
+        .sender = client->spreads ? (uintptr_t)write : 1 + client->connection,
         .bytes = client->bytes,
         .arrived_ms = self->now_ms,
         .due_ms = self->now_ms + (client->timeout_ms ? client->timeout_ms : 5000),

@@ -20,6 +20,7 @@ struct client {
     unsigned burst;      /* writes in the next millisecond */
     unsigned timeout_ms; /* 0: five seconds */
     unsigned crowd;      /* so many open writes crowd its connection; 0: none do */
+    bool spreads;        /* each write comes on a connection of its own */
     unsigned open;
     struct outcome outcome;
 };
