@@ -43,6 +43,7 @@ static struct flow_turns *turns_of(struct flow *self, const struct flow_write *w
 void flow_add(struct flow *self, struct flow_write *write)
 {
     CHECK(write->place == FLOW_OUTSIDE);
+    flow_window_arrived(&self->window, write);
     write->place = FLOW_ARRIVED;
     list_push(&self->arrived, &write->node);
 }

@@ -10,6 +10,7 @@ enum {
     QUEUE_BYTES_MAX = 1 << 20,
     LIGHT_BYTES = 64 << 10,
     BASE_STEP_MS = 10,
+    SHORT_FLIGHT_MS = 25, /* QUEUE_BYTES_MAX alone carries 40 MiB/s */
     LONG_FLIGHT_MS = 100, /* more than large writes take on a busy host with a fast disk */
     ASSUMED_RATE = 256 << 20,
     RATE_MEMORY_MS = 500,
@@ -78,7 +79,9 @@ size_t flow_window_bytes(const struct flow_window *self, uint64_t now_ms)
     uint64_t rate = fair_rate_of(self);
     if (flow_window_is_overloaded(self, now_ms))
         return FLOW_WINDOW_BYTES_MIN + bytes_in(narrow_ms(self), rate);
-    uint64_t measured_bytes = bytes_in(flow_window_pipeline_ms(self), rate) +
+    /* In a busy cluster no write is light, so base_ms may not know that the links are long. */
+    uint64_t link_ms = self->idle_ms > SHORT_FLIGHT_MS ? self->idle_ms : 0;
+    uint64_t measured_bytes = bytes_in(greater(flow_window_pipeline_ms(self), link_ms), rate) +
                               lesser(bytes_in(QUEUE_MS, rate), QUEUE_BYTES_MAX);
     return FLOW_WINDOW_BYTES_MIN + greater(measured_bytes, assumed_bytes(self));
 }
@@ -131,11 +134,33 @@ static void review_base(struct flow_window *self, uint64_t now_ms)
     if (self->slow_periods >= SLOW_PERIODS) {
         self->guessed_base_ms = period->least_ms;
         self->usual_rate = rate;
-        self->overloaded_until_ms = self->late_periods = 0;
+        self->overloaded_until_ms = lesser(self->overloaded_until_ms, now_ms);
+        self->late_periods = 0;
     } else if (!is_slow) {
         self->usual_rate = self->usual_rate ? (3 * self->usual_rate + rate) / 4 : rate;
         if (flow_window_is_overloaded(self, now_ms))
             self->guessed_base_ms = self->guessed_base_ms * 15 / 16;
+    }
+}
+
+/* With slow syncs a narrow window lowers the rate, which narrows the window further. Then even a
+ * light load would keep the overload alive. The sign is less demand than this member has served.
+ * If the disk has lost bandwidth instead, both the guess and that rate fade. */
+static void review_demand(struct flow_window *self, uint64_t now_ms)
+{
+    const struct flow_period *period = &self->period;
+    if (!flow_window_is_overloaded(self, now_ms)) {
+        if (now_ms > self->overloaded_until_ms + OVERLOAD_MEMORY_MS)
+            self->best_rate = self->calm_periods = 0;
+        return;
+    }
+    self->best_rate = greater(self->best_rate, rate_of(self));
+    bool is_calm = period->arrived_bytes < bytes_in(now_ms - period->since_ms, self->best_rate);
+    self->calm_periods = is_calm ? self->calm_periods + 1 : 0;
+    if (self->calm_periods >= SLOW_PERIODS) {
+        self->guessed_base_ms = self->latest_ms;
+        self->best_rate = self->best_rate * 3 / 4;
+        self->calm_periods = 0;
     }
 }
 
@@ -234,6 +259,7 @@ static void count_end(struct flow_window *self, const struct flow_write *write, 
     if (now_ms >= self->period.since_ms + PERIOD_MS) {
         review_base(self, now_ms);
         review_overload(self, now_ms);
+        review_demand(self, now_ms);
         begin_period(self, now_ms);
     }
     if (now_ms > self->counted_ms)
@@ -252,10 +278,18 @@ static bool was_light(const struct flow_window *self, const struct flow_write *w
            others_bytes * flight_ms * 1000 <= LIGHT_BYTES * self->busy_us;
 }
 
+/* A short deadline is missed without a queue too. That must not get others' writes refused. */
+static bool has_queued_long(const struct flow_window *self, const struct flow_write *write,
+                            uint64_t now_ms)
+{
+    return write->crowds || flow_write_has_used(write, 2, write->sent_ms) ||
+           now_ms >= write->arrived_ms + self->wide_ms;
+}
+
 void flow_window_answered(struct flow_window *self, const struct flow_write *write, uint64_t now_ms)
 {
     flow_window_awaits(self, write, now_ms);
-    count_end(self, write, now_ms >= write->due_ms, now_ms);
+    count_end(self, write, now_ms >= write->due_ms && has_queued_long(self, write, now_ms), now_ms);
     uint64_t flight_ms = age_ms(write, now_ms);
     self->answered_bytes += write->bytes;
     self->applied_bytes += write->bytes;

@@ -20,7 +20,7 @@
 struct flow_period {
     uint64_t since_ms;
     uint64_t first_rate;
-    uint64_t ended_bytes, late_bytes;
+    uint64_t arrived_bytes, ended_bytes, late_bytes;
     uint64_t least_ms; /* of its flights */
     size_t peak_bytes; /* in flight */
     bool had_light;
@@ -45,10 +45,11 @@ struct flow_window {
     uint64_t latest_ms;       /* or the age of the oldest, if that is more */
 
     uint64_t usual_rate; /* of all members, under pressure; 0: there is none */
+    uint64_t best_rate;  /* of this member, in this overload */
     uint64_t held_ms;    /* when a write last had to wait */
     uint64_t overloaded_until_ms;
     struct flow_period period;
-    unsigned late_periods, slow_periods; /* in a row */
+    unsigned late_periods, slow_periods, calm_periods; /* in a row */
 };
 
 /* timeout_ms: after which the member fails any write. */
@@ -74,6 +75,11 @@ void flow_window_answered(struct flow_window *self, const struct flow_write *wri
                           uint64_t now_ms);
 void flow_window_missed(struct flow_window *self, const struct flow_write *write, uint64_t now_ms);
 void flow_window_ended(struct flow_window *self, const struct flow_write *write);
+
+static inline void flow_window_arrived(struct flow_window *self, const struct flow_write *write)
+{
+    self->period.arrived_bytes += write->bytes;
+}
 
 /* Another member's write was applied. */
 static inline void flow_window_applied(struct flow_window *self, size_t bytes)

@@ -78,6 +78,39 @@ static void refusals_end_with_the_overload_even_if_syncs_are_slow_by_then(void *
     }
 }
 
+static void refusals_end_after_a_long_overload_on_slow_syncs(void **ctx)
+{
+    for (unsigned i = 0; i < 6; i++) {
+        unsigned members = i % 2 ? MODEL_MEMBERS : 1;
+        struct model m;
+        model_init(&m, i);
+        overload(&m, members);
+        m.sync_ms = 100 + i / 2 * 100;
+        model_run(&m, 60000);
+        offer(&m, members, m.kb_per_s * 2 / 5);
+        model_run(&m, 30000);
+        model_forget_outcomes(&m);
+        model_run(&m, 10000);
+        finish_without_failure(&m);
+    }
+}
+
+static void an_impatient_client_proves_no_overload(void **ctx)
+{
+    struct model m;
+    model_init(&m, 1);
+    m.kb_per_s = 50000;
+    m.sync_ms = 200;
+    m.clients[0] = (struct client){.bytes = 1000, .per_s = 1000};
+    model_run(&m, 5000);
+    m.sync_ms = 500;
+    m.clients[1] =
+        (struct client){.connection = 1, .bytes = 1000000, .callers = 5, .timeout_ms = 500};
+    model_run(&m, 15000);
+    model_finish(&m);
+    assert_int_equal(failures(&m.clients[0]), 0);
+}
+
 static void an_overloading_connection_keeps_credit_for_its_small_calls(void **ctx)
 {
     struct model m;
@@ -226,6 +259,20 @@ static void long_links_add_no_queue(void **ctx)
     finish_without_failure(&m);
 }
 
+static void links_that_become_long_under_load_add_no_queue(void **ctx)
+{
+    struct model m;
+    model_init(&m, 1);
+    offer(&m, 1, 30000);
+    model_run(&m, 3000);
+    m.link_ms = 70;
+    model_run(&m, 5000);
+    model_forget_outcomes(&m);
+    model_run(&m, 5000);
+    assert_in_range(m.clients[0].outcome.longest_ms, 70, 100);
+    finish_without_failure(&m);
+}
+
 static void lost_writes_do_not_keep_the_window_shut(void **ctx)
 {
     struct model m;
@@ -267,6 +314,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(overload_hurts_its_sender_and_wastes_no_work),
         cmocka_unit_test(refusals_end_with_the_overload_even_if_syncs_are_slow_by_then),
+        cmocka_unit_test(refusals_end_after_a_long_overload_on_slow_syncs),
+        cmocka_unit_test(an_impatient_client_proves_no_overload),
         cmocka_unit_test(an_overloading_connection_keeps_credit_for_its_small_calls),
         cmocka_unit_test(connections_get_equal_bytes),
         cmocka_unit_test(many_connections_starve_no_large_write_and_no_busy_connection),
@@ -278,6 +327,7 @@ int main(void)
         cmocka_unit_test(a_burst_after_idleness_is_served),
         cmocka_unit_test(a_burst_that_takes_nearly_its_deadline_is_served),
         cmocka_unit_test(long_links_add_no_queue),
+        cmocka_unit_test(links_that_become_long_under_load_add_no_queue),
         cmocka_unit_test(lost_writes_do_not_keep_the_window_shut),
         cmocka_unit_test(no_write_overtakes_the_members_own_or_one_that_was_put_back),
     };
