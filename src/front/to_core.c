@@ -201,6 +201,7 @@ void front_member_request(struct front *self, struct request *request,
     struct front_batch *batch = batch_get(self);
     struct front_member_request *item = &batch->members[batch->member_count++];
     *item = *what;
+    item->change.deadline_ms = deadline_of(request) == UINT64_MAX ? 0 : deadline_of(request);
     item->token = token_for_question(request, REPLY_MEMBER);
     wait_for_core(request, REPLY_MEMBER, on_reply);
     if (request->given_up)

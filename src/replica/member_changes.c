@@ -113,7 +113,7 @@ struct promotion {
     bool was_away;   /* so a leader may have proposed it */
     bool given_up;   /* by its caller */
     uint64_t number; /* of a forward; 0: not away */
-    uint64_t start_ms;
+    uint64_t start_ms, deadline_ms;
     uint64_t retry_ms;   /* not forwarded before this time */
     uint64_t wait_index; /* decided only once this index is applied */
 };
@@ -151,7 +151,8 @@ static bool judge_here(struct replica *self, const struct promotion *p)
     if (err_ok(e))
         e = may_promote(self, p->id);
     if (err_ok(e)) {
-        const struct member_change change = {MEMBER_PROMOTE, {.id = p->id}};
+        const struct member_change change = {
+            MEMBER_PROMOTE, {.id = p->id}, .deadline_ms = p->deadline_ms};
         proposals_change_members(self, p->token, &change);
         return true;
     }
@@ -264,6 +265,7 @@ void replica_change_members(struct replica *self, uint64_t token,
                                 .id = change->member.id,
                                 .from_member = from_member,
                                 .start_ms = now_ms,
+                                .deadline_ms = change->deadline_ms,
                                 .wait_index = raft_commit(self->raft)};
         CHECK(err_ok(buf_append(&p->auth_token, change->auth_token)));
         list_push(&self->promotions.waiting, &p->node);

@@ -1,5 +1,5 @@
 /* Proposals under way: found by request id when their entry is applied, and by age when it is not.
- * All have the same time to live, so the list by age is the order of arrival.
+ * All have the same time to live, so the list by age is the order of their timeouts.
  *
  *     unsent ──┬─> bound to a term ──┬── its entry is applied ──> answered
  *       ▲      │                     └── an entry of a later term is applied ──┐
@@ -170,6 +170,8 @@ void proposals_change_members(struct replica *self, uint64_t token,
     p->conf_type = learner ? RAFT_ADD_LEARNER : types[change->kind];
     p->node_id = change->member.id;
     p->overlaps = overlaps;
+    if (change->deadline_ms)
+        p->write.due_ms = change->deadline_ms;
     p->is_promotion = change->kind == MEMBER_PROMOTE;
     struct buf AUTO(buf_done) context;
     buf_init(&context, 0);
@@ -390,10 +392,10 @@ bool proposals_requeue_lost(struct replica *self)
 
 /* --- their end --------------------------------------------------------------------------- */
 
-static struct pending *find_unsent_change(struct replica *self, uint64_t token)
+static struct pending *find_change(struct replica *self, uint64_t token)
 {
-    LIST_FOREACH (node, &self->proposals.unsent_changes) {
-        struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
+    LIST_FOREACH (node, &self->proposals.aging) {
+        struct pending *p = LIST_ENTRY(node, struct pending, by_age);
         if (p->token == token)
             return p;
     }
@@ -406,7 +408,7 @@ void replica_withdraw(struct replica *self, struct replica_withdrawal what, uint
     if (!what.request_id)
         members_withdraw(self, what.token);
     struct pending *p = what.request_id ? map_get(&self->proposals.pending, what.request_id)
-                                        : find_unsent_change(self, what.token);
+                                        : find_change(self, what.token);
     if (!p || p->token != what.token || BUG(abandoned_write_sent))
         return;
     if (p->sent_term)
@@ -518,6 +520,19 @@ void replica_told_removed(struct replica *self, uint64_t now_ms)
     }
 }
 
+/* As in etcd, a change of members waits until its caller's deadline. Without a deadline it times
+ * out, because the leader may have dropped it. */
+static void time_out(struct replica *self, struct pending *p)
+{
+    if (p->kind == PENDING_ENTRY || self->now_ms >= p->write.due_ms) {
+        fail(self, p, cause_of(self, p));
+        return;
+    }
+    p->start_ms = self->now_ms;
+    list_remove(&p->by_age);
+    list_push(&self->proposals.aging, &p->by_age);
+}
+
 void proposals_expire(struct replica *self)
 {
     if (BUG(proposal_sent_twice)) {
@@ -538,7 +553,7 @@ void proposals_expire(struct replica *self)
         struct pending *p = LIST_ENTRY(self->proposals.aging.next, struct pending, by_age);
         if (self->now_ms < p->start_ms + request_timeout_ms(self))
             break;
-        fail(self, p, cause_of(self, p));
+        time_out(self, p);
     }
     while (!list_empty(&self->proposals.sweeping)) {
         struct pending *p = LIST_ENTRY(self->proposals.sweeping.next, struct pending, by_age);

@@ -214,7 +214,7 @@ void replica_await_snapshot(struct replica *self, uint64_t now_ms);
  * fail with ERR_LEARNER_NOT_READY, ERR_LEARNER_IS_REPLICA, ERR_NO_LEADER or
  * ERR_TIMEOUT_WAIT_APPLIED_INDEX. A follower hands it out as a promote_forward and retries until
  * its time is up, except if another member sent it (from_member): then it fails with ERR_NOT_LEADER
- * at once. */
+ * at once. Once proposed, a change does not time out before its deadline_ms. */
 void replica_change_members(struct replica *self, uint64_t token,
                             const struct member_change *change, bool from_member, uint64_t now_ms);
 /* A peer reports that this member has been removed. Answers the local requests for that removal,

@@ -57,6 +57,7 @@ struct member_change {
     enum member_change_kind kind;
     struct member member;    /* remove, promote: only id counts */
     struct bytes auth_token; /* promote: the caller's, which the leader checks again */
+    uint64_t deadline_ms;    /* the caller's; 0: none */
 };
 
 /* An entry whose change exceeds these limits is refused, on all members alike. MEMBERS_MAX is as

@@ -1,11 +1,10 @@
 """Findings that we accept. docs/differences.md lists them under "Under trouble", with their reasons."""
 import collections
 
-from story import MEMBER_CHANGES, OUTAGES
+from story import OUTAGES
 
 Finding = collections.namedtuple("Finding", "story client kind measure ours theirs")  # the last two: all rows
 SETTLE_S = 6  # a member counts as healthy again so long after its trouble
-REQUEST_TIMEOUT_S = 7
 ETCD_LINGERS_S = 8
 SESSION_TTL_S = 10
 
@@ -53,14 +52,6 @@ def a_hung_leader_has_handed_over(finding):
     return finding.kind == "move-leader" and hung and our_errors_are(finding, "leader transfer took too long")
 
 
-def a_change_outwaits_the_timeout(finding):
-    """The member that was asked has a disk that hangs for longer."""
-    hung = any(c.kind == finding.kind and t.kind == "hung-disk" and set(c.members) <= set(t.members) and
-               t.at < c.at < t.at + t.seconds - REQUEST_TIMEOUT_S
-               for c in finding.story.commands for t in finding.story.troubles)
-    return finding.kind in MEMBER_CHANGES and hung and our_errors_are(finding, "request timed out")
-
-
 def a_needed_member_stops_at_once(finding):
     story, row = finding.story, finding.client + " " + finding.kind
     needed = any(stop.kind == "stopped" and other.kind in ("dead", "frozen", "cut", "deaf") and
@@ -78,7 +69,7 @@ def no_lease_is_renewed_without_a_quorum(finding):
 
 
 RULES = (its_member_is_removed, a_risky_change_is_refused, both_say_no_leader,
-         another_learner_came_first, a_hung_leader_has_handed_over, a_change_outwaits_the_timeout,
+         another_learner_came_first, a_hung_leader_has_handed_over,
          a_needed_member_stops_at_once, no_lease_is_renewed_without_a_quorum)
 
 

@@ -412,6 +412,28 @@ static void a_leader_that_has_stood_still_takes_a_fresh_change(void **ctx)
     world_end(&w);
 }
 
+static void a_change_waits_as_long_as_its_caller(void **ctx)
+{
+    for (unsigned gives_up = 0; gives_up < 2; gives_up++) {
+        struct world w;
+        struct node *leader = begin_healthy(&w, 3, 0), *slow = other_than(&w, leader);
+        const char *const url = "http://moved:1";
+        const struct member_change update = {MEMBER_UPDATE,
+                                             {.id = leader->id, .name = "", .peer_urls = {&url, 1}},
+                                             .deadline_ms = w.now_ms + 60000};
+        slow->hold_log = true;
+        uint64_t token = node_change(slow, &update);
+        world_run(&w, 12000);
+        assert_null(world_answer(&w, token));
+        if (gives_up)
+            replica_withdraw(slow->replica, (struct replica_withdrawal){.token = token}, w.now_ms);
+        else
+            slow->hold_log = false;
+        assert_int_equal(outcome(&w, token), gives_up ? ERR_TIMEOUT_ : 0);
+        world_end(&w);
+    }
+}
+
 static void simultaneous_removals_keep_the_quorum(void **ctx)
 {
     for (unsigned spread = 0; spread < 2; spread++) {
@@ -506,6 +528,7 @@ int main(void)
         cmocka_unit_test(a_clock_behind_the_views_makes_no_member_ready),
         cmocka_unit_test(simultaneous_additions_keep_the_quorum),
         cmocka_unit_test(a_leader_that_has_stood_still_takes_a_fresh_change),
+        cmocka_unit_test(a_change_waits_as_long_as_its_caller),
         cmocka_unit_test(simultaneous_removals_keep_the_quorum),
         cmocka_unit_test(beside_a_full_member_only_that_one_may_go),
         cmocka_unit_test(a_new_leader_learns_of_a_full_disk_before_it_changes_members),
