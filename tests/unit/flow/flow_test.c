@@ -97,18 +97,19 @@ static void refusals_end_after_a_long_overload_on_slow_syncs(void **ctx)
 
 static void an_impatient_client_proves_no_overload(void **ctx)
 {
-    struct model m;
-    model_init(&m, 1);
-    m.kb_per_s = 50000;
-    m.sync_ms = 200;
-    m.clients[0] = (struct client){.bytes = 1000, .per_s = 1000};
-    model_run(&m, 5000);
-    m.sync_ms = 500;
-    m.clients[1] =
-        (struct client){.connection = 1, .bytes = 1000000, .callers = 5, .timeout_ms = 500};
-    model_run(&m, 15000);
-    model_finish(&m);
-    assert_int_equal(failures(&m.clients[0]), 0);
+    for (unsigned sync_ms = 200; sync_ms <= 500; sync_ms += 100) {
+        struct model m;
+        model_init(&m, 1);
+        m.kb_per_s = 20000;
+        m.clients[0] = (struct client){.bytes = POD_BYTES, .per_s = 60};
+        m.clients[1] = (struct client){
+            .connection = 1, .bytes = POD_BYTES, .callers = 100, .timeout_ms = sync_ms};
+        model_run(&m, 2000);
+        m.sync_ms = sync_ms;
+        model_run(&m, 20000);
+        model_finish(&m);
+        assert_int_equal(failures(&m.clients[0]), 0);
+    }
 }
 
 static void an_overloading_connection_keeps_credit_for_its_small_calls(void **ctx)
