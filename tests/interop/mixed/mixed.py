@@ -7,6 +7,7 @@ from harness.cluster import http_get
 from harness.waiting import PATIENCE_S, wait_for
 
 APPLIED_INDEX = 7  # of StatusResponse; older stubs do not know it
+RAFT_INDEX = 5  # etcd 3.3 has its applied index here
 # What a call through a member may meet while leadership moves: tried again.
 PASSING = ("UNAVAILABLE", "DEADLINE_EXCEEDED")
 
@@ -71,7 +72,8 @@ class Mixed:
     def applied(self):
         """The one applied index of all members; None while they differ."""
         answers = [self.sides[n].call(raw.STATUS, b"", 10.0)[0] for n in range(len(self.members))]
-        indexes = {raw.number_of(a, APPLIED_INDEX) if a else None for a in answers}
+        indexes = {raw.number_of(a, RAFT_INDEX if kind == "3.3" else APPLIED_INDEX) if a else None
+                   for a, kind in zip(answers, self.kinds)}
         return indexes.pop() if len(indexes) == 1 else None
 
     def check_hashes(self, what):
