@@ -43,8 +43,9 @@ def move_by_snapshot(member, binary):
 
 with Stopped(OLD, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"]) as three, three.logs_on_failure():
     first, second, third = members = three.start().members
-    move(first, NEW)
-    move(second, NEW)
+    for early in first, second:
+        early.stop()  # after a kill it could replay the whole log, and would then be right to draw an ID
+        move(early, NEW)
     assert history_of(first) == history_of(second) == 0
     move(third, NEW)
     upgraded = wait_one_history(members)
