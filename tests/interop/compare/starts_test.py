@@ -64,6 +64,9 @@ def is_comparable(spelling):
     # Only Coracle founds a cluster with the default name and other peer URLs.
     if ("name" not in text or "default" in text) and re.search(r"advertise.peer|listen.peer.*0\.0\.0\.0", text):
         return False
+    # Only Coracle sees that 2382 and 002382 are one port. etcd binds it twice, and fails.
+    if re.search(r"//([^/\s]+):(0*)([1-9]\d*)\b[^'=]*//\1:(?!\2\3)0*\3\b", text):
+        return False
     # A member logs nothing of its start at a higher level, and may wait long for its first election.
     # etcd never gets ready if its own first request exceeds a small limit.
     return not (spelling.differences or UNFIT.search(text) or re.search("log.level|election|request.bytes", text))
