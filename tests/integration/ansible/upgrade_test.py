@@ -1,7 +1,9 @@
-"""upgrade from the release before, with its own packaging. etcd3 has dnf in place of apt, and takes RPMs.
+"""upgrade from the release before, with its own packaging, and then the other playbooks on that cluster. etcd3 has dnf in
+place of apt, and takes RPMs.
 
     upgrade_test.py BUILD
 """
+import json
 import shutil
 
 from harness import foreign
@@ -53,11 +55,35 @@ def upgrade(site):
     assert changes_nothing(site.play("upgrade"))
 
 
+def renew_grow_and_replace(site):
+    first_key = site.hosts["etcd2"].read("/etc/etcd/tls/backup.pem")
+    with site.writer():
+        site.play("renew")
+        site.add("etcd4")
+        site.add("etcd5")
+        site.play("deploy")
+        assert len(site.admitting(first_key)) == 5
+        site.lose("etcd2")
+        site.add("etcd2", 22)
+        site.play("replace -e coracle_member=etcd2")
+    assert site.members().keys() == site.hosts.keys() and not site.admitting(first_key)
+
+
+def lose_all_and_restore(site):
+    written, = json.loads(site.ctl("get caller -w json"))["kvs"]
+    site.admin.sh(". %s/env.sh; ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS##*,} etcdctl snapshot save /root/etcd.db" % FOLDER)
+    for name in list(site.hosts):
+        site.lose(name)
+        site.add(name)
+    site.play("restore -e coracle_snapshot=etcd.db -e coracle_confirm=true")
+    assert json.loads(site.ctl("get caller -w json"))["kvs"] == [written] and len(site.members()) == 5
+
+
 def emptied_host(site):
     site.hosts["etcd1"].sh("rm -r /var/lib/etcd/member")
     site.refuses("upgrade", "etcd1 has no data")
 
 
 if __name__ == "__main__":
-    main(hosts, old_release, new_packages, upgrade, emptied_host)
+    main(hosts, old_release, new_packages, upgrade, renew_grow_and_replace, lose_all_and_restore, emptied_host)
     check_all_ran()
