@@ -8,6 +8,7 @@ mirror=/srv/debian # by that word scripts/packages/source-common.sh knows it
 offered="$("$root/scripts/deps.sh" --list 12) ca-certificates rpm ccache busybox curl etcd-server etcd-client apt-utils gnupg prometheus
     prometheus-node-exporter buildah python3-yaml python3-cryptography cmake make perl"
 next_sources="openssl wslay"
+unpacked="node-llhttp busybox-static"
 
 inside() {
     chroot "$debian" sh -ec "mkdir -p $mirror/partial; cd $mirror; $1" >&2
@@ -17,7 +18,7 @@ if [ ! -e "$debian/etc/apt/debian.list" ]; then
     debootstrap --variant=minbase --include=systemd,dbus,iproute2 bookworm "$debian" >&2
     sed 'p; s/^deb /deb-src /' "$debian/etc/apt/sources.list" >"$debian/etc/apt/debian.list"
 fi
-if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered $next_sources" ]; then
+if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered $next_sources $unpacked" ]; then
     apt="apt-get -qq -o Dir::Etc::SourceList=debian.list -o Dir::Cache::Archives=$mirror -o APT::Sandbox::User=root"
     sed 's/^deb /deb-src /; s/bookworm/trixie/' "$debian/etc/apt/debian.list" | sort -u >"$debian/etc/apt/next.list"
     # An installed Debian also reads the security updates, where OpenSSL's newest version lies.
@@ -28,10 +29,10 @@ if [ "$(cat "$debian$mirror/offered" 2>/dev/null)" != "$offered $next_sources" ]
         $apt update
         $apt source --download-only curl
         $apt install --download-only --no-install-recommends $(echo $offered)
-        $apt download node-llhttp"
+        $apt download $unpacked"
     (cd "$debian$mirror" && apt-ftparchive packages . >Packages && apt-ftparchive sources . >Sources)
     echo "deb [trusted=yes] copy:$mirror ./" >"$debian/etc/apt/sources.list"
     inside "apt-get -qq update"
-    echo "$offered $next_sources" >"$debian$mirror/offered"
+    echo "$offered $next_sources $unpacked" >"$debian$mirror/offered"
 fi
 echo "$debian"
