@@ -86,7 +86,7 @@ subdir('third_party/llhttp')
 cmocka_dep = dependency('cmocka', required: false)
 
 # A folder sees only the folders that its dependency names: each has an include
-# path of its own (inc/<folder>/<folder> -> src/<folder>), so an upward include
+# path of its own (inc/<folder>/<folder> -> src/<group>/<folder>), so an upward include
 # does not compile.
 run_command('scripts/building/include-paths.sh', meson.project_build_root(), check: true)
 inc_root = meson.project_build_root() / 'inc'

@@ -12,7 +12,7 @@ trap 'rm -rf "$tree"' EXIT
 
 "$scripts/packages/stage.sh" "$build" "$tree"
 rm -r "${tree:?}/usr/bin"
-if [ -e "$build/src/library/libcoracle.so.1" ]; then # a static build has no library
+if [ -e "$build/src/clients/library/libcoracle.so.1" ]; then # a static build has no library
     "$scripts/package-library.sh" --prefix "$tree/usr" "$build"
     sed -i "s|^prefix=.*|prefix=$prefix|; s|^libdir=.*|libdir=$libdir|; s|^includedir=.*|includedir=$includedir|" \
         "$tree/usr/lib/pkgconfig/coracle.pc"

@@ -28,7 +28,7 @@ to_tidy=$(
 )
 c_files="" # means all, so the list of the quick run always has one file
 [ "${1:-}" != --quick ] ||
-    c_files="src/base/check.h $(echo "$changed" | grep '\.[ch]$' | grep -v '^tests/gates/')"
+    c_files="src/lib/base/check.h $(echo "$changed" | grep '\.[ch]$' | grep -v '^tests/gates/')"
 passed=0
 failed=0
 skipped=0
@@ -74,6 +74,8 @@ refuses "format: a bad sample" clang-format-violations scripts/format.sh --check
 holds "includes: the tree" scripts/gates/includes.sh
 refuses "includes: an upward include" "base may not see raft" scripts/gates/includes.sh tests/gates/upward
 refuses "includes: a way around" "goes around" scripts/gates/includes.sh tests/gates/upward
+refuses "includes: groups in a circle" "apart from its group" scripts/gates/includes.sh tests/gates/upward
+refuses "includes: a program uses another" "another program" scripts/gates/includes.sh tests/gates/upward
 holds "banned calls: the tree" scripts/gates/banned.sh $c_files
 refuses "banned calls: a bad sample" "bad_call.c:8:" scripts/gates/banned.sh tests/gates/bad_call.c
 holds "python types: the tree" scripts/gates/python.sh types
@@ -97,7 +99,7 @@ if [ "${1:-}" != --in ]; then
     refuses "tidy: a bad sample" "after it is freed" scripts/tidy.sh --alone tests/gates/bad_tidy.c
     programs=build-test/src/cmd
     holds "hardening: the programs" scripts/hardening.sh $programs/etcd $programs/etcdctl $programs/etcdutl \
-        $programs/etcd-backup build-test/src/library/libcoracle.so
+        $programs/etcd-backup build-test/src/clients/library/libcoracle.so
     sample=$(mktemp)
     gcc -O2 -no-pie -fno-stack-protector -fcf-protection=none -U_FORTIFY_SOURCE tests/gates/bad_hardening.c -o "$sample"
     refuses "hardening: a bad sample" "no stack protector" scripts/hardening.sh "$sample"
@@ -113,15 +115,15 @@ done
 refuses "symbols: a bad sample" "request_headers is defined in lib" scripts/gates/symbols.sh $samples
 holds "calls: the tree" scripts/gates/calls.sh "$build"
 samples=$(mktemp -d)
-mkdir -p "$samples/up/src/front/lib.p" "$samples/up/src/api/lib.p" "$samples/circle/src/api/lib.p"
-gcc -c tests/gates/calls.c -DSELF=ping -DOTHER=pong -o "$samples/up/src/front/lib.p/ping.o"
-gcc -c tests/gates/calls.c -DSELF=pong -DOTHER=ping -o "$samples/up/src/api/lib.p/pong.o"
-cp "$samples"/up/src/*/lib.p/*.o "$samples/circle/src/api/lib.p"
+mkdir -p "$samples/up/src/serving/front/lib.p" "$samples/up/src/serving/api/lib.p" "$samples/circle/src/serving/api/lib.p"
+gcc -c tests/gates/calls.c -DSELF=ping -DOTHER=pong -o "$samples/up/src/serving/front/lib.p/ping.o"
+gcc -c tests/gates/calls.c -DSELF=pong -DOTHER=ping -o "$samples/up/src/serving/api/lib.p/pong.o"
+cp "$samples"/up/src/*/*/lib.p/*.o "$samples/circle/src/serving/api/lib.p"
 refuses "calls: an upward call" "front/ping calls upwards: pong" scripts/gates/calls.sh "$samples/up"
 refuses "calls: a circle" "in a circle" scripts/gates/calls.sh "$samples/circle"
 rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
-    clang-14 -fsyntax-only "-I$build/inc/base" tests/gates/upward/src/base/up.c
+    clang-14 -fsyntax-only "-I$build/inc/base" tests/gates/upward/src/lib/base/up.c
 holds "tiers: the tree" /usr/bin/python3 -B scripts/testing/tiers.py "$build"
 samples=$(mktemp -d)
 meson setup "$samples" tests/gates/tiers >/dev/null

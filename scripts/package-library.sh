@@ -16,7 +16,7 @@ build=${2:-}
 
 install_shared() { # library folder
     mkdir -p "$1"
-    "${cross}strip" --strip-unneeded -o "$work/shared" "$build/src/library/libcoracle.so.1"
+    "${cross}strip" --strip-unneeded -o "$work/shared" "$build/src/clients/library/libcoracle.so.1"
     install -m 644 "$work/shared" "$1/libcoracle.so.1"
 }
 
@@ -25,9 +25,9 @@ install_shared() { # library folder
 make_static() {
     set -- "$build"/third_party/*/*.a
     [ -e "$1" ] || set -- # the system has llhttp
-    "${cross}ld" -r -o "$work/coracle.o" --whole-archive "$build/src/library/liblibrary.a" \
-        --no-whole-archive --start-group "$build"/src/*/*.a "$build"/proto/*.a "$@" --end-group
-    sed -n 's/^ *\(coracle_.*\);/\1/p' src/library/libcoracle.map >"$work/public"
+    "${cross}ld" -r -o "$work/coracle.o" --whole-archive "$build/src/clients/library/liblibrary.a" \
+        --no-whole-archive --start-group "$build"/src/*/*/*.a "$build"/proto/*.a "$@" --end-group
+    sed -n 's/^ *\(coracle_.*\);/\1/p' src/clients/library/libcoracle.map >"$work/public"
     "${cross}objcopy" --strip-debug -R '.gnu.lto_*' -R '.gnu.debuglto_*' \
         --keep-global-symbols="$work/public" "$work/coracle.o"
     "${cross}ar" rcsD "$work/libcoracle.a" "$work/coracle.o"
@@ -39,7 +39,7 @@ install_development() { # root, prefix, library folder below the prefix
     install -d "$top/$3/pkgconfig" "$top/share/man/man3"
     install -m 644 "$work/libcoracle.a" "$top/$3"
     ln -sf libcoracle.so.1 "$top/$3/libcoracle.so"
-    install -D -m 644 -t "$top/include" src/library/coracle.h
+    install -D -m 644 -t "$top/include" src/clients/library/coracle.h
     install -D -m 644 -t "$top/share/doc/libcoracle-dev/examples" examples/*.[ch] examples/Makefile
     gzip -9n <packaging/man/coracle.3 >"$top/share/man/man3/coracle.3.gz"
     libraries=$(readelf -d "$work/shared" | sed -n '/\[libc\.so/d; s/.*(NEEDED).*\[lib\(.*\)\.so.*/-l\1/p')

@@ -54,7 +54,7 @@ def table(title: str, *columns: str) -> str:
 
 def old_table(flags: dict[str, str]) -> str:
     """`flags` has the flag of each field."""
-    source = (ROOT / "src/config/config_old_table.h").read_text()
+    source = (ROOT / "src/member/config/config_old_table.h").read_text()
     fates = [(name, f"taken as `--{flags[field]}`") for name, field in rows(source, "RENAMED")]
     fates += [(name, f"sets the gate `{gate}`") for name, gate in rows(source, "GATE")]
     fates += [(name, "has no effect") for name, in rows(source, "HARMLESS")]
@@ -67,7 +67,7 @@ def old_table(flags: dict[str, str]) -> str:
 
 def tables() -> str:
     text, inert, flags = "", [], {}
-    groups = re.split(r"\n\n/\* (.*) \*/\n", (ROOT / "src/config/config_table.h").read_text())
+    groups = re.split(r"\n\n/\* (.*) \*/\n", (ROOT / "src/member/config/config_table.h").read_text())
     for title, source in zip(groups[1::2], groups[2::2], strict=True):
         text += table(title.capitalize(), "flag", "default", "meaning", "YAML key, if different")
         for _, field, flag, default, key, standing, meaning in rows(source):
@@ -78,7 +78,7 @@ def tables() -> str:
                 text += line(f"`--{flag}`", default and f"`{default}`", meaning,
                              {"NULL": "", "-": "none"}.get(key, f"`{key}`"))
     text += table("Feature gates", "gate", "stage", "default", "meaning")
-    for name, stage, default, standing in rows((ROOT / "src/config/gates_table.h").read_text()):
+    for name, stage, default, standing in rows((ROOT / "src/member/config/gates_table.h").read_text()):
         if standing == "INERT":
             inert.append(f"the gate `{name}`")
         else:

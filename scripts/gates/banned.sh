@@ -12,8 +12,8 @@ status=0
 for file; do
     # Code that serves clients sees one view, that of its guard (front/context.h).
     case $file in
-    src/front/context.c) calls=$banned ;;
-    src/front/* | src/api/* | src/v2/* | src/status/*) calls="$banned|replica_view_get" ;;
+    src/serving/front/context.c) calls=$banned ;;
+    src/serving/front/* | src/serving/api/* | src/serving/v2/* | src/serving/status/*) calls="$banned|replica_view_get" ;;
     *) calls=$banned ;;
     esac
     # The preprocessor takes comments away and keeps the lines.

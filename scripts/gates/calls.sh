@@ -8,7 +8,7 @@
 set -eu
 root=$(dirname "$0")/../..
 build=${1:-$root/build}
-machines="raft replica"
+machines="consensus/raft consensus/replica"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -16,7 +16,7 @@ trap 'rm -rf "$work"' EXIT
 [ ! -f "$build/build.ninja" ] || ninja -C "$build" -t cleandead >/dev/null
 # Lines of: rank, folder, file, nm's kind (U: used but not defined), symbol.
 rank=0
-for folder in $(sed -n "s/^subdir('\([a-z0-9_]*\)').*/\1/p" "$root/src/meson.build"); do
+for folder in $(sed -n "s/^subdir('\([a-z0-9_/]*\)').*/\1/p" "$root/src/meson.build"); do
     rank=$((rank + 1))
     [ -d "$build/src/$folder" ] || continue
     find "$build/src/$folder" -name '*.o' -exec nm --extern-only --print-file-name {} + |

@@ -25,7 +25,7 @@ base() {
 
 case ${1:-} in
 --uncommitted) git diff --name-only --diff-filter=d HEAD ;;
---added) git diff --name-only --find-renames --diff-filter=A "$(base)" ;;
-*) git diff --name-only --diff-filter=d "$(base)" ;;
+--added) git diff --name-only --find-renames -l0 --diff-filter=A "$(base)" ;;
+*) git diff --name-only --find-renames=100% --diff-filter=dr "$(base)" ;; # a moved file has not changed
 esac
 git ls-files --others --exclude-standard

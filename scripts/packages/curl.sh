@@ -9,7 +9,7 @@ prefix=$deps/curl-$(dpkg-query -W -f '${source:Version}' libcurl4-openssl-dev)-$
 if [ ! -d "$prefix" ]; then
     fetch_lists
     quietly apt source curl
-    # The authorities that the program trusts are chosen when it runs (src/objects/transport.c).
+    # The authorities that the program trusts are chosen when it runs (src/tools/objects/transport.c).
     quietly cmake -S curl-*/ -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
         -DCMAKE_C_FLAGS="$(compiler_flags)" ${openssl:+"-DOPENSSL_ROOT_DIR=$openssl"} \
         -DBUILD_SHARED_LIBS=OFF -DBUILD_CURL_EXE=OFF -DBUILD_TESTING=OFF -DENABLE_MANUAL=OFF -DHTTP_ONLY=ON \

@@ -1,26 +1,4 @@
 # One executable a folder.
-version_src = vcs_tag(input: 'cli/version.c.in', output: 'version.c',
-  command: [meson.project_source_root() / 'scripts/version.sh'])
-
-# No program: how the programs read flags and quote text.
-cli_deps = [base_dep]
-cli_dep = declare_dependency(dependencies: cli_deps, link_with: static_library('cli',
-  files('cli/flags.c', 'cli/flags_print.c', 'cli/text.c'), version_src,
-  dependencies: cli_deps))
-
-# What the tools share: the tree of commands, the flags of a connection, tables and prompts.
-tool_deps = [cli_dep, client_dep, discovery_dep]
-tool_dep = declare_dependency(dependencies: tool_deps, link_with: static_library('tool', files(
-  'tool/command.c',
-  'tool/command_completion.c',
-  'tool/ctl.c',
-  'tool/exec.c',
-  'tool/progress.c',
-  'tool/prompt.c',
-  'tool/srv_endpoints.c',
-  'tool/table.c',
-  'tool/unreachable.c',
-), dependencies: tool_deps))
 
 # etcdctl with ETCDCTL_API=2.
 ctl_v2_deps = [tool_dep, offline_dep]
@@ -39,7 +17,7 @@ ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_lib
 
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')
-etcdctl_deps = [doctor_dep, tool_dep, ctl_v2_dep, offline_dep, m_dep]
+etcdctl_deps = [doctor_dep, tool_dep, ctl_v2_dep, snapshot_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
@@ -69,9 +47,6 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_put.c',
   'etcdctl/cmd_restore.c',
   'etcdctl/cmd_role.c',
-  'etcdctl/cmd_snapshot_restore.c',
-  'etcdctl/cmd_snapshot_save.c',
-  'etcdctl/cmd_snapshot_status.c',
   'etcdctl/cmd_top.c',
   'etcdctl/cmd_txn.c',
   'etcdctl/cmd_undelete.c',
@@ -91,12 +66,9 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/print.c',
   'etcdctl/print_kv.c',
   'etcdctl/print_watch.c',
-  'etcdctl/restoring.c',
   'etcdctl/session.c',
-  'etcdctl/snapshot_digest.c',
   'etcdctl/snapshot_folder.c',
   'etcdctl/snapshot_lineage.c',
-  'etcdctl/snapshot_output.c',
   'etcdctl/txn_text.c',
   'etcdctl/undelete_history.c',
   'etcdctl/undelete_keys.c',
@@ -110,7 +82,7 @@ etcdctl_dep = declare_dependency(link_with: etcdctl_lib, dependencies: etcdctl_d
 etcdctl_exe = executable('etcdctl', files('etcdctl/main.c'), dependencies: [etcdctl_dep],
   install: true)
 
-etcdutl_deps = [etcdctl_dep, offline_dep]
+etcdutl_deps = [snapshot_dep]
 etcdutl_exe = executable('etcdutl', files(
   'etcdutl/cmd_cert.c',
   'etcdutl/cmd_cert_show.c',
@@ -126,7 +98,7 @@ etcdutl_exe = executable('etcdutl', files(
 ), dependencies: etcdutl_deps, include_directories: include_directories('.'), install: true)
 
 backup_moment_src = files('backup/days.c', 'backup/moment.c') # tests link them too
-backup_deps = [etcdctl_dep, archive_dep, conns_dep]
+backup_deps = [archiver_dep, conns_dep]
 backup_exe = executable('etcd-backup', files(
   'backup/cmd_drill.c',
   'backup/cmd_follow.c',
@@ -139,16 +111,6 @@ backup_exe = executable('etcd-backup', files(
   'backup/commands.c',
   'backup/days.c',
   'backup/drill_compare.c',
-  'backup/follow.c',
-  'backup/follow_bases.c',
-  'backup/follow_keep.c',
-  'backup/follow_known.c',
-  'backup/follow_leases.c',
-  'backup/follow_link.c',
-  'backup/follow_metrics.c',
-  'backup/follow_prune.c',
-  'backup/follow_resume.c',
-  'backup/follow_watch.c',
   'backup/main.c',
   'backup/metrics_server.c',
   'backup/moment.c',

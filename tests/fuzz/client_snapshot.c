@@ -7,9 +7,9 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "client_take.h"
-#include "etcdctl/snapshot_digest.h"
 #include "etcdserverpb.pb-c.h"
 #include "rpc/client.h"
+#include "snapshot/snapshot_digest.h"
 #include "wire/decode.h"
 
 #include <stdint.h>

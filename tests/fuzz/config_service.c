@@ -1,7 +1,7 @@
 /* Any text as a unit of systemd, and as a file of variables. */
 #include "base/check.h"
-#include "config/environment_file.h"
-#include "config/service_unit.h"
+#include "systemd/environment_file.h"
+#include "systemd/service_unit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -1,6 +1,6 @@
 /* Any text as a simple token: only the secret that was issued names a user. */
+#include "auth/auth_tokens.h"
 #include "base/check.h"
-#include "state/auth_tokens.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 """Damages the store of a member that does not run: one byte of a value becomes another, with all
 checksums made right again. Nothing but a comparison with other members can find that.
 
-The bytes of a record are described in src/revlog/record.h.
+The bytes of a record are described in src/store/revlog/record.h.
 """
 import glob
 import os

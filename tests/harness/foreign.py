@@ -230,6 +230,7 @@ RECIPES = {
     "coracle-cedb421": our_release("cedb421"),
     "coracle-8ee299e": our_release("8ee299e"),
     "coracle-14e6a3c": our_release("14e6a3c", "etcd-backup"),
+    "coracle-b46ba1e": our_release("b46ba1e", "etcd-backup"),
 }
 
 

@@ -1,6 +1,6 @@
 """Damages the files of a running member as a failing disk does, for the tests of damage/.
 
-The bytes of a store's files are described in src/revlog/segment.h.
+The bytes of a store's files are described in src/store/revlog/segment.h.
 """
 import contextlib
 import glob

@@ -2,8 +2,8 @@
  * Nothing is filtered before it is proposed, so the checks at apply meet every kind of request. */
 #include "client_internal.h"
 
+#include "auth/auth_decide.h"
 #include "model_auth.h"
-#include "state/auth_decide.h"
 
 /* Sets the field to a new, empty message of the given type, and yields it. */
 #define NEW(field, type) \

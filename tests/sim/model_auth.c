@@ -1,8 +1,8 @@
 #include "model_auth.h"
 
+#include "auth/auth_decide.h"
+#include "auth/auth_tokens.h"
 #include "base/array.h"
-#include "state/auth_decide.h"
-#include "state/auth_tokens.h"
 
 #include <inttypes.h>
 

@@ -21,13 +21,13 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "lease/lease.h"
 #include "member_internal.h"
 #include "model_auth.h"
 #include "model_hash.h"
 #include "mvcc/hash.h"
 #include "quorum.h"
 #include "roster.h"
-#include "state/lease.h"
 #include "wal/log.h"
 
 #include <stdlib.h>

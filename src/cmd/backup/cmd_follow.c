@@ -1,10 +1,10 @@
 /* The main thread only checks the settings, serves the metrics and waits for a signal. Failures of
  * the cluster or the target do not end the program: it tries again, and the archive's age tells. */
 #include "archive/root.h"
+#include "archiver/follow.h"
+#include "archiver/follow_metrics.h"
 #include "backup/backup.h"
 #include "backup/days.h"
-#include "backup/follow.h"
-#include "backup/follow_metrics.h"
 #include "backup/metrics_server.h"
 #include "base/check.h"
 #include "base/clock.h"

@@ -7,7 +7,7 @@
 #include "base/time_text.h"
 #include "base/units.h"
 #include "cli/text.h"
-#include "etcdctl/kv.h"
+#include "tool/key_range.h"
 #include "wire/binary.h"
 
 #include <inttypes.h>

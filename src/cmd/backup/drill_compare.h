@@ -4,7 +4,7 @@
  * Thread: the program's. Memory: about 50 bytes for each key, and one page of a range. */
 #pragma once
 
-#include "backup/follow_link.h"
+#include "archiver/follow_link.h"
 #include "base/map.h"
 
 /* Begins as all zero. */

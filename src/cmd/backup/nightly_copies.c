@@ -10,10 +10,10 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/size.h"
-#include "etcdctl/snapshot_digest.h"
-#include "etcdctl/snapshot_output.h"
 #include "objects/objects.h"
 #include "offline/snapshot_file.h"
+#include "snapshot/snapshot_digest.h"
+#include "snapshot/snapshot_output.h"
 
 #include <fnmatch.h>
 #include <inttypes.h>

@@ -3,10 +3,10 @@
 #include "backup/nightly.h"
 
 #include "backup/settings.h"
-#include "etcdctl/snapshot.h"
 #include "etcdserverpb.pb-c.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
+#include "snapshot/snapshot.h"
 
 #include <errno.h>
 #include <fnmatch.h>

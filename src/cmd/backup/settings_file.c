@@ -1,6 +1,6 @@
 #include "backup/settings_file.h"
 
-#include "config/environment_file.h"
+#include "systemd/environment_file.h"
 
 #include <ctype.h>
 

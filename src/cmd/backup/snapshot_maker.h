@@ -3,7 +3,7 @@
 
 #include "archive/image.h"
 #include "backup/snapshot_goal.h"
-#include "etcdctl/snapshot_output.h"
+#include "snapshot/snapshot_output.h"
 
 struct snapshot_maker {
     /* The caller sets these, and leaves the rest zero. */

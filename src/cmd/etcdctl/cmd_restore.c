@@ -7,11 +7,11 @@
 #include "base/check.h"
 #include "config/cluster_list.h"
 #include "config/service_settings.h"
-#include "etcdctl/restoring.h"
-#include "etcdctl/snapshot.h"
+#include "etcdctl/restore.h"
 #include "etcdctl/snapshot_folder.h"
 #include "io/path.h"
 #include "offline/snapshot_file.h"
+#include "snapshot/restoring.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -7,9 +7,10 @@
 #include "etcdctl/kv.h"
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
-#include "etcdctl/snapshot.h"
+#include "etcdctl/restore.h"
 #include "etcdctl/undelete.h"
 #include "etcdctl/usage.h"
+#include "snapshot/snapshot.h"
 
 #include <string.h>
 

@@ -5,6 +5,7 @@
 
 #include "etcdctl/print.h"
 #include "tool/command.h"
+#include "tool/key_range.h"
 
 struct get_options {
     const char *consistency, *order, *sort_by;
@@ -34,10 +35,3 @@ int del_request(struct ctl *ctl, const struct del_options *options, struct strin
 int command_run_get(struct ctl *ctl, const void *options, struct strings args);
 int command_run_put(struct ctl *ctl, const void *options, struct strings args);
 int command_run_del(struct ctl *ctl, const void *options, struct strings args);
-
-/* The first key behind all that begin with prefix; "\0": there is none. */
-ProtobufCBinaryData key_prefix_end(struct ctl *ctl, struct bytes prefix);
-/* Key and range end of --prefix and --from-key, or of a second argument. Returns an exit code. */
-int key_range(struct ctl *ctl, struct strings args, bool prefix, bool from_key,
-              ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end);
-bool key_range_has(struct bytes first, struct bytes range_end, struct bytes key);

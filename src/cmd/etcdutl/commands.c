@@ -1,6 +1,6 @@
 #include "etcdutl/etcdutl.h"
 
-#include "etcdctl/snapshot.h"
+#include "snapshot/snapshot.h"
 
 #define O struct ctl_options
 static const struct flag etcdutl_flags[] = {

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Leaders are killed and frozen, with TLS and a learner. The survivors notice which of the two it was, and writes go
-on. tests/unit/replica/failover_test.c checks the times, and leader_kills_test.py what becomes of calls.
+on. tests/unit/consensus/replica/failover_test.c checks the times, and leader_kills_test.py what becomes of calls.
 
     failover_test.py ETCD ETCDUTL [--members N] [--only CASE]
 """

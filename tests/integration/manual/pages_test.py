@@ -35,13 +35,13 @@ def links():
 
 
 def internals():
-    """These pages have an index of their own, and name source files from src/."""
+    """These pages have an index of their own, and name source files by their folder, as includes do."""
     index = ROOT / "docs/internals/README.md"
     for page in INTERNALS:
         if page != index and "(%s)" % page.relative_to(index.parent) not in prose(index):
             yield "internals/README.md has no link to " + page.name
         for path in re.findall(r"\b(?:\w+/)+\w+\.[ch]\b", page.read_text()):
-            if not (ROOT / "src" / path).exists() and not (ROOT / path).exists():
+            if not any((folder / path).exists() for folder in (ROOT, ROOT / "src", *ROOT.glob("src/*"))):
                 yield "internals/%s: there is no file src/%s" % (page.name, path)
 
 

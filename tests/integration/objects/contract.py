@@ -1,4 +1,4 @@
-"""What src/objects/objects.h promises of every kind of storage. The tests take objects_shell as their argument."""
+"""What src/tools/objects/objects.h promises of every kind of storage. The tests take objects_shell as their argument."""
 import concurrent.futures
 import os
 import random

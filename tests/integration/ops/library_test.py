@@ -137,7 +137,7 @@ def check_watch(env, cluster):
 
 def main():
     need("cc", "make", "pkg-config")
-    if not (BUILD / "src/library/libcoracle.so.1").exists():
+    if not (BUILD / "src/clients/library/libcoracle.so.1").exists():
         skip("a static build has no shared library")
     cluster = Cluster(ETCD, 3, flags=["--bcrypt-cost", "4", "--election-timeout", "2000"])
     prefix, member = Path(cluster.dir, "prefix"), cluster.members[0]

@@ -165,7 +165,7 @@ def check_certificate_shows_no_keys(connect, root_token):
 
 
 def check_matrix(member, tls_url):
-    paths = re.findall(r'^ +X\("(\w+)"', (ROOT / "src/status/status_page.c").read_text(), re.MULTILINE)
+    paths = re.findall(r'^ +X\("(\w+)"', (ROOT / "src/serving/status/status_page.c").read_text(), re.MULTILINE)
     assert set(paths) == {row[0] for row in MATRIX}, "each path needs a row"
 
     tokens = {"anonymous": {}, "invalid": {"Authorization": "x"}} | {name: log_in(member, name) for name in CALLERS[2:]}

@@ -69,7 +69,7 @@ def changed_files_decide_the_order(folder):
     edited = "tests/integration/tls/guide_test.py"
     jobs = [job(folder, "proxy-%d" % n) for n in range(20)]
     jobs += [job(folder, "archive-kills"), job(folder, "tls-guide", str(ROOT / edited))]
-    first, second = ([each.test.name for each in most_concerned_first(jobs, ["src/objects/s3.c", edited], seed)]
+    first, second = ([each.test.name for each in most_concerned_first(jobs, ["src/tools/objects/s3.c", edited], seed)]
                      for seed in "12")
     assert first[:2] == second[:2] == ["tls-guide", "archive-kills"], first
     assert first != second and sorted(first) == sorted(each.test.name for each in jobs)

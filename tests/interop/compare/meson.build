@@ -1,5 +1,5 @@
 # The same calls and files for etcd 3.7 and for Coracle.
-wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [storage_dep])
+wal_tool = executable('wal_tool', 'wal_tool.c', dependencies: [wal_dep])
 canonical_tool = executable('canonical_tool', 'canonical_tool.c', dependencies: [state_dep])
 certificates_tool = executable('certificates_tool', 'certificates_tool.c',
   dependencies: [tls_dep, credentials_dep])

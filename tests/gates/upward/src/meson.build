@@ -1,2 +1,4 @@
-subdir('base')
-subdir('raft')
+subdir('lib/base')
+subdir('consensus/raft')
+subdir('lib/io')
+subdir('cmd')

@@ -1,0 +1,111 @@
+/* One endpoint and at most one connection to it.
+ *
+ *     IDLE ─endpoint_conn_connect─> LOOKUP ─> CONNECTING ─> GREETING ─SETTINGS─> UP ─GOAWAY─>
+ * LEAVING ▲   (a name)                 (each address)  (HTTP/1.1: none)    │              │
+ *       └──────────────── failed, timed out, cut, finished ──────────────┴──────────────┘
+ *
+ * It fails and goes back to IDLE by itself, with a time before which it should be left alone.
+ *
+ * A lookup may take as long as the system lets it. If no name server answers, the addresses of the
+ * last lookup are used. Several addresses are tried in rounds, for half a second each and then ever
+ * longer, so that a dead or frozen host costs little and a slow one is still reached. After a
+ * connection has failed, the next one begins with the following address.
+ * Thread: the loop's.  Owns: socket, rpc client, endpoint. Internal to src/clients/client. */
+#pragma once
+
+#include "client/endpoint.h"
+#include "client/health.h"
+#include "client/hub.h"
+#include "client/tunnel.h"
+#include "io/lookup.h"
+#include "io/socket.h"
+#include "rpc/client.h"
+
+enum endpoint_conn_state {
+    ENDPOINT_CONN_IDLE,
+    ENDPOINT_CONN_LOOKUP,
+    ENDPOINT_CONN_CONNECTING,
+    ENDPOINT_CONN_GREETING,
+    ENDPOINT_CONN_UP,
+    ENDPOINT_CONN_LEAVING
+};
+
+#define ENDPOINT_CONN_FAILURE_BYTES_MAX sizeof(struct tls_reason)
+
+struct endpoint_conn_config {
+    enum rpc_client_protocol protocol;
+    struct bytes user_agent;
+    struct tls_context *tls; /* for endpoints with TLS; NULL: the hub's default */
+    uint32_t window_bytes;   /* as rpc_client_config's */
+    bool use_proxy;
+    uint64_t dial_timeout_ms;
+    uint64_t ping_interval_ms;
+    uint64_t ping_timeout_ms;
+};
+
+/* A lookup under way; it outlives a connection that is done. */
+struct endpoint_conn_lookup {
+    struct io_lookup lookup;
+    struct endpoint_conn *conn; /* NULL: nobody waits */
+};
+
+struct endpoint_conn {
+    struct hub *hub;
+    struct list hub_node;
+    const struct endpoint_conn_config *config; /* the holder's */
+    struct endpoint endpoint;
+    struct tunnel *tunnel; /* NULL: no proxy lies between */
+    bool bad;              /* its endpoint cannot be understood: never connected */
+    enum endpoint_conn_state state;
+    struct io_socket socket;
+    struct rpc_client *rpc; /* from GREETING on */
+    struct endpoint_conn_lookup *lookup;
+    struct io_address addresses[IO_LOOKUP_ADDRESSES_MAX];
+    unsigned address_count;
+    unsigned address_at;     /* the one in use, or the first to try */
+    unsigned addresses_left; /* of this round, after that one */
+    uint64_t patience_ms;    /* with each address of this round */
+    bool cut_short;          /* an address of this round might have answered later */
+    uint64_t dial_deadline_ms;
+    uint64_t up_ms; /* when the connection came up */
+    struct health health;
+    uint64_t not_before_ms; /* IDLE: rather not sooner */
+    uint64_t backoff_ms;
+    err failed;      /* why the last connection or attempt ended */
+    bool tls_failed; /* `failure` tells of TLS */
+    bool heard;      /* the server has sent something on this connection */
+    bool was_ever_up;
+    bool declined; /* a call, since the last service; the holder sets it */
+    char failure[ENDPOINT_CONN_FAILURE_BYTES_MAX];
+};
+
+/* Takes the endpoint over. */
+void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
+                        const struct endpoint_conn_config *config, struct endpoint *endpoint,
+                        bool bad);
+/* For a further connection to the same endpoint, in case no name server answers. */
+void endpoint_conn_inherit_addresses(struct endpoint_conn *self, const struct endpoint_conn *from);
+/* Open calls end Unavailable, fetches with ERR_CLOSED. Not from an event of rpc. */
+void endpoint_conn_done(struct endpoint_conn *self);
+/* Goes back to IDLE. Calls and fetches end as with endpoint_conn_done. */
+void endpoint_conn_disconnect(struct endpoint_conn *self);
+/* If the member has declined a call, its name has other addresses and no call is open, disconnects
+ * so that the next one is tried. In each service. */
+void endpoint_conn_try_next_address(struct endpoint_conn *self, uint64_t now_ms);
+/* IDLE only. */
+void endpoint_conn_connect(struct endpoint_conn *self);
+/* Gives an attempt up whose time is over. In the service. */
+void endpoint_conn_check_deadline(struct endpoint_conn *self, uint64_t now_ms);
+/* The hub's: true: there is more to read. */
+bool endpoint_conn_ready(struct endpoint_conn *self);
+void endpoint_conn_flush(struct endpoint_conn *self);
+
+static inline bool endpoint_conn_dialing(const struct endpoint_conn *self)
+{
+    return self->state >= ENDPOINT_CONN_LOOKUP && self->state <= ENDPOINT_CONN_GREETING;
+}
+
+static inline bool endpoint_conn_usable(const struct endpoint_conn *self)
+{
+    return self->state == ENDPOINT_CONN_UP && rpc_client_usable(self->rpc);
+}

@@ -1,0 +1,12 @@
+/* restore: `snapshot restore` with what the host knows of its member. */
+#pragma once
+
+#include "tool/command.h"
+
+struct restore_command_options {
+    const char *backup_dir, *data_dir, *wal_dir, *name, *initial_cluster, *token,
+        *advertise_peer_urls, *settings;
+    bool skip_hash_check;
+};
+extern const struct flag restore_flags[];
+int command_run_restore(struct ctl *ctl, const void *options, struct strings args);

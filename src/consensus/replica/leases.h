@@ -1,0 +1,86 @@
+/* The leader's deadlines of leases, their expiry, and clients' questions about them.
+ * A part of struct replica; private to this folder. */
+#pragma once
+
+#include "base/list.h"
+#include "lease/lease_queue.h"
+#include "replica/replica.h"
+#include "replica/tuning.h"
+
+struct leases {
+    /* Deadlines. */
+    uint64_t term;   /* in which this member leads and has applied an entry; 0: none */
+    uint64_t led_ms; /* since when, but not before led_ms_min */
+    uint64_t led_ms_min;
+    uint64_t scan_from;
+    bool scanned; /* every lease has a deadline in this term */
+    struct lease_queue queue;
+
+    /* Expiry. */
+    struct list revokes; /* in flight, oldest first */
+    size_t revoke_count;
+    size_t window_used, revoke_window; /* paced revokes that are, and may be, in flight */
+    size_t earned;                     /* revokes that grants allow beyond window and pace */
+    uint64_t paced_ms;
+    size_t paced, pace; /* revokes proposed, and allowed, in that millisecond */
+
+    /* Expiry stands still at held_at_ms while a keepalive waits, and then until held_until_ms. */
+    uint64_t waits_since_ms; /* 0: none waits for a quorum */
+    uint64_t held_at_ms, held_until_ms;
+
+    /* Proof that this member still leads. */
+    bool unconfirmed; /* a quorum must confirm it: after a pause, or the last proof is old */
+    bool confirming;
+    uint64_t asked_round, confirmed_round, wanted_round; /* rounds are numbered from 1 */
+    uint64_t asked_ms;                                   /* when a quorum was last asked */
+    uint64_t confirmed_ms; /* asked_ms of the last successful round; 0: none */
+    uint64_t pass_ms;      /* time of the last pass */
+    uint64_t paused_ms;    /* the longest pause since the last confirmation */
+
+    /* How long keepalives of missing leases have waited in the period up to end_ms. */
+    struct gone_waits {
+        uint64_t end_ms, total_ms;
+        uint64_t counted_ms; /* up to when; waits that overlap count once */
+    } gone_waits;
+
+    /* Questions that could not be answered at once. */
+    struct list waiting;
+    struct list away; /* forwarded to the leader */
+    uint64_t ask_number;
+    struct replica_lease_forward *forwards;
+    size_t forward_count, forward_cap;
+    size_t forward_given; /* lent out by the last pass */
+
+    /* Checkpoints of the remaining time. */
+    uint64_t note_from; /* the next lease to look at */
+    uint64_t note_ms;
+    uint64_t note_index; /* of the last entry with checkpoints in this term */
+
+    uint64_t granted, revoked, renewed, expired; /* for metrics */
+};
+
+void leases_init(struct replica *self);
+void leases_free(struct replica *self);
+void leases_on_removed(void *ctx, struct lease *lease);
+/* An entry of leases was applied. */
+void leases_applied(struct replica *self, const struct state_result *result);
+void leases_confirmed(struct replica *self, err error);
+/* Another member may lead by now. The next question waits for a quorum. */
+void leases_doubt_leadership(struct replica *self);
+void leases_tick(struct replica *self);
+/* The longest time for which this process has stood still since a quorum last confirmed it, or
+ * since the last pass. 0: none. */
+uint64_t leases_paused_ms(const struct replica *self);
+/* True: call again soon. */
+bool leases_run(struct replica *self);
+/* When revoking may continue after this pass used up its pace; UINT64_MAX if it did not. */
+uint64_t leases_deadline_ms(const struct replica *self);
+/* True if this member may propose background work (revokes, checkpoints, compactions): it is the
+ * confirmed leader, and is neither stopping nor stalled. A backlog is no obstacle, because busy
+ * clients can keep one up for ever. */
+bool leases_may_propose(const struct replica *self);
+void leases_fail_all(struct replica *self, err error);
+/* The leader's port has refused, so its successor may be elected at once. */
+void leases_leader_refused(struct replica *self);
+/* Asks forwarded questions again, because the old leader may never answer. */
+void leases_leader_changed(struct replica *self);

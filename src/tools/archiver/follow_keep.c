@@ -1,0 +1,192 @@
+/* The keeper: asks archive/health.h whether the archive restores the present, publishes the answer,
+ * and takes a base if the answer or the base's age calls for one. It never trusts what it has
+ * written: only the next check shows that a base has helped. */
+#include "archive/health.h"
+#include "archiver/follow_bases.h"
+#include "archiver/follow_metrics.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "io/background.h"
+
+#define MINUTE_MS    ((uint64_t)60 * MS_PER_S)
+#define RETRY_MS_MIN 500
+#define RETRY_MS_MAX (5 * MINUTE_MS)
+/* Bases outside the schedule: so many at once, and then one in each period. Otherwise users that
+ * change all the time, or a target that loses every object, would cause one base after another. */
+#define EXTRA_BASES          6
+#define EXTRA_BASE_PERIOD_MS (10 * MINUTE_MS)
+
+struct retry {
+    uint64_t pause_ms; /* 0: the last attempt has succeeded */
+    uint64_t at_ms;
+};
+
+struct keeper {
+    struct follow *follow;
+    struct archive archive;
+    struct follow_complaints complaints;
+    struct archive_health health;
+    struct follow_mark mark; /* at the last check */
+    enum archive_verdict verdict;
+    struct retry check, base;
+    bool is_run_based; /* a base of this run was found or taken */
+    /* By these monotonic times, a period has passed for each extra base. Changes of users have an
+     * allowance of their own, so that they never delay a repair. */
+    uint64_t users_paid_ms, repairs_paid_ms;
+    uint64_t rival_base_id; /* the last one that a note has answered */
+};
+
+static void retry_plan(struct retry *self, err e, uint64_t pause_ms_max)
+{
+    uint64_t pause_ms = self->pause_ms ? 2 * self->pause_ms : RETRY_MS_MIN;
+    self->pause_ms = err_ok(e) ? 0 : pause_ms < pause_ms_max ? pause_ms : pause_ms_max;
+    self->at_ms = clock_mono_ms() + self->pause_ms;
+}
+
+/* ── Checks ─────────────────────────────────────────────────────────────────────────────────── */
+
+/* If another cluster has begun a later timeline, a restore must see that this one has not ended.
+ * An idle cluster writes nothing, so a note answers each of the other's bases. */
+static err answer_rival(struct keeper *self)
+{
+    AUTO(archive_names_done) struct archive_names starts = {0};
+    AUTO(archive_names_done) struct archive_names bases = {0};
+    TRY(archive_timelines(&self->archive, &starts));
+    uint32_t newest = starts.count ? starts.items[starts.count - 1].timeline : 0;
+    if (newest > self->mark.timeline)
+        TRY(archive_list(&self->archive, newest, ARCHIVE_BASE, &bases));
+    const struct archive_name *base = bases.count ? &bases.items[bases.count - 1] : NULL;
+    if (!base || base->id == self->rival_base_id || base->time_ms >= archive_now_ms())
+        return OK;
+    self->rival_base_id = base->id;
+    atomic_store(&self->follow->wants_note, true);
+    LOGW("another follower has begun a later timeline: two clusters may share this archive",
+         LOG_UINT("timeline", newest));
+    return OK;
+}
+
+static err ask_health(struct keeper *self)
+{
+    const struct archive_present present = {self->mark.timeline, self->mark.run_after,
+                                            self->mark.position};
+    enum archive_verdict before = self->verdict;
+    TRY(follow_open_archive(self->follow, &self->archive));
+    TRY(archive_health_check(&self->health, &self->archive, &present, &self->verdict));
+    /* That is no damage, and a base would store every secret in plain text. */
+    if (objects_lacks_keys(self->archive.objects)) {
+        atomic_store(&self->follow->lacks_keys, true);
+        return ERR_ACCESS;
+    }
+    self->is_run_based |= self->verdict != ARCHIVE_BASELESS;
+    if (self->verdict != before && self->verdict == ARCHIVE_OLD_USERS) {
+        LOGI("the archive needs a base", LOG_STR("reason", self->archive.failure));
+    } else if (self->verdict != before && self->verdict != ARCHIVE_HEALTHY) {
+        metric_add(&follow_metrics.faults, 1);
+        LOGE("the archive has a fault, and needs a base", LOG_STR("error", self->archive.failure));
+    }
+    return answer_rival(self);
+}
+
+static void check(struct keeper *self)
+{
+    struct follow *follow = self->follow;
+    uint64_t interval_ms = follow->settings.check_interval_ms, run = self->mark.run;
+    self->mark = follow_stored(follow);
+    if (self->mark.run != run) {
+        self->verdict = ARCHIVE_BASELESS;
+        self->is_run_based = false;
+        self->base = (struct retry){0};
+    }
+    err e = follow_complain_of_archive(&self->complaints, ask_health(self),
+                                       "cannot check the archive", &self->archive);
+    retry_plan(&self->check, e, interval_ms);
+    self->check.at_ms += err_ok(e) ? interval_ms : 0;
+
+    bool has_keys =
+        err_ok(e) && self->verdict != ARCHIVE_BASELESS && self->verdict != ARCHIVE_BROKEN;
+    metric_set(&follow_metrics.base_time, (int64_t)(self->health.base_ms / MS_PER_S));
+    follow_metrics_set_healthy(err_ok(e) && self->verdict == ARCHIVE_HEALTHY, self->check.at_ms);
+    follow_set_based(follow, has_keys ? self->mark.run : 0);
+}
+
+static void check_if_due(void *keeper)
+{
+    struct keeper *self = keeper;
+    const struct follow_mark mark = follow_stored(self->follow);
+    bool has_new_users =
+        self->verdict == ARCHIVE_HEALTHY && mark.position.auth != self->mark.position.auth;
+    if (mark.run &&
+        (mark.run != self->mark.run || has_new_users || clock_mono_ms() >= self->check.at_ms))
+        check(self);
+}
+
+/* ── Bases ──────────────────────────────────────────────────────────────────────────────────── */
+
+/* The allowance that the next base draws on; NULL if that base is no extra one. */
+static uint64_t *allowance_of(struct keeper *self)
+{
+    if (self->verdict == ARCHIVE_HEALTHY || !self->is_run_based)
+        return NULL;
+    return self->verdict == ARCHIVE_OLD_USERS ? &self->users_paid_ms : &self->repairs_paid_ms;
+}
+
+static bool has_allowance(const uint64_t *paid_ms)
+{
+    return paid_ms && *paid_ms <= clock_mono_ms() + (EXTRA_BASES - 1) * EXTRA_BASE_PERIOD_MS;
+}
+
+static bool base_is_due(struct keeper *self)
+{
+    const struct follow_settings *settings = &self->follow->settings;
+    if (!self->mark.run || self->check.pause_ms || clock_mono_ms() < self->base.at_ms)
+        return false;
+    if (settings->is_for_one_base)
+        return !atomic_load(&self->follow->has_taken_base);
+    return !self->is_run_based || has_allowance(allowance_of(self)) ||
+           (self->verdict != ARCHIVE_BASELESS &&
+            archive_now_ms() >= self->health.base_ms + settings->base_interval_ms);
+}
+
+static void take_base(struct keeper *self)
+{
+    uint64_t *paid_ms = allowance_of(self), now_ms = clock_mono_ms();
+    struct follow_base job = {.follow = self->follow,
+                              .archive = &self->archive,
+                              .complaints = &self->complaints,
+                              .mark = self->mark,
+                              .meanwhile = check_if_due,
+                              .ctx = self};
+    bool is_extra = has_allowance(paid_ms);
+    if (is_extra && self->verdict != ARCHIVE_FALLING_TIMES)
+        job.replaced = self->health.base;
+    err e = follow_base_take(&job);
+    retry_plan(&self->base, e, RETRY_MS_MAX);
+    if (err_ok(e)) {
+        if (is_extra)
+            *paid_ms = (*paid_ms > now_ms ? *paid_ms : now_ms) + EXTRA_BASE_PERIOD_MS;
+        self->is_run_based = true;
+        check(self);
+        atomic_store(&self->follow->has_taken_base, true);
+    }
+    /* Also if the base has failed: pruning may free disk space for it. */
+    atomic_store(&self->follow->wants_pruning, true);
+}
+
+void *follow_keeper_main(void *follow)
+{
+    struct keeper self = {.follow = follow};
+    io_background_enter(FOLLOW_YIELDING_NICE);
+    archive_init(&self.archive, self.follow->settings.place,
+                 &(struct objects_settings){.stop = &self.follow->stopping});
+    while (follow_rest(self.follow, FOLLOW_WAIT_MS, &self.follow->stopping)) {
+        /* Another follower may have taken the base since the last check. */
+        if (base_is_due(&self))
+            self.check.at_ms = 0;
+        check_if_due(&self);
+        if (base_is_due(&self))
+            take_base(&self);
+    }
+    archive_health_done(&self.health);
+    archive_done(&self.archive);
+    return NULL;
+}

@@ -1,0 +1,51 @@
+#include "archiver/follow_known.h"
+
+#include "base/crc.h"
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define TEXT_BYTES 32
+
+static bool is_public(const char *name)
+{
+    return true;
+}
+
+static struct bytes id_text(const struct archive_root *root, char text[TEXT_BYTES])
+{
+    (void)snprintf(text, TEXT_BYTES, "%016" PRIx64 "\n", root->identity.id);
+    return bytes_str(text);
+}
+
+err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive)
+{
+    if (!*state_dir || archive->identity.id)
+        return archive_root_open(root, archive);
+    const struct objects_settings settings = {.for_writing = true, .is_public = is_public};
+    const char *place = objects_place(archive->objects);
+    char name[TEXT_BYTES], id[TEXT_BYTES];
+    AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
+    AUTO(buf_done) struct buf known = {.limit = TEXT_BYTES};
+    (void)snprintf(name, sizeof(name), "archive-%08" PRIx32, crc32c(0, bytes_str(place)));
+    err e = objects_open(state);
+    if (err_ok(e))
+        e = objects_get_all(state, name, &known);
+    if (err_ok(e)) {
+        TRY(archive_root_load(root, archive));
+        if (!bytes_equal(buf_bytes(&known), id_text(root, id)))
+            return archive_fail(archive, ERR_UNREACHABLE,
+                                "%s does not hold the archive that this host has written: mount "
+                                "it, or remove %s/%s to use what is there now",
+                                place, objects_place(state), name);
+        archive->identity = root->identity;
+        return OK;
+    }
+    TRY(archive_root_open(root, archive));
+    if (err_is(e, ERR_NOT_FOUND))
+        e = objects_put(state, name, id_text(root, id));
+    if (e.code && !err_is(e, ERR_EXISTS))
+        LOGW("cannot remember the archive's ID", LOG_STR("error", objects_failure(state)));
+    return OK;
+}

@@ -1,0 +1,146 @@
+#include "archiver/follow_link.h"
+
+#include "archive/object.h"
+#include "base/clock.h"
+#include "coraclepb.pb-c.h"
+#include "etcdserverpb.pb-c.h"
+
+#include <stdarg.h>
+
+#define ARENA_BLOCK_BYTES 4096
+
+err link_fail(struct link *self, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    if (!self->failure[0])
+        (void)vsnprintf(self->failure, sizeof(self->failure), format, args);
+    va_end(args);
+    return ERR_UNREACHABLE;
+}
+
+err link_fail_call(struct link *self, const char *what, const struct client_result *result)
+{
+    if (!self->ctl.client) /* link_done is ending the call */
+        return ERR_UNREACHABLE;
+    const char *endpoint = self->endpoint == CLIENT_ANY_ENDPOINT
+                               ? "any member"
+                               : client_endpoint(self->ctl.client, (unsigned)self->endpoint);
+    struct bytes why = result->text.len ? result->text : BYTES_LIT("the member has ended the call");
+    why = result->detail.len ? result->detail : why;
+    return link_fail(self, "cannot %s at %s: %.*s", what, endpoint, (int)why.len,
+                     (const char *)why.data);
+}
+
+struct client_request link_request(struct link *self, const struct client_method *method,
+                                   const ProtobufCMessage *message, struct arena *arena)
+{
+    return (struct client_request){.method = method,
+                                   .message = message,
+                                   .timeout_ms = ctl_timeout_ms(&self->ctl),
+                                   .endpoint = self->endpoint,
+                                   .has_leader = true,
+                                   .arena = arena};
+}
+
+static struct client_result call(struct link *self, const struct client_method *method,
+                                 const ProtobufCMessage *message, struct arena *arena)
+{
+    const struct client_request request = link_request(self, method, message, arena);
+    return client_call_wait(self->ctl.client, &request);
+}
+
+/* etcd and earlier releases lack the call, and a proxy may refuse it with a status of its own. */
+static err ask_history(struct link *self, struct arena *arena, uint64_t *ret_id)
+{
+    Coraclepb__HistoryRequest request = CORACLEPB__HISTORY_REQUEST__INIT;
+    struct client_result result = call(self, &client_inspect_history, &request.base, arena);
+    if (result.status == GRPC_UNAVAILABLE || result.status == GRPC_DEADLINE_EXCEEDED)
+        return link_fail_call(self, "get the history's ID", &result);
+    self->lacks_history = result.status == GRPC_UNIMPLEMENTED;
+    *ret_id =
+        result.status == GRPC_OK ? ((const Coraclepb__HistoryResponse *)result.response)->id : 0;
+    return OK;
+}
+
+err link_probe(struct link *self, struct link_probe *ret_probe)
+{
+    static uint8_t first_key[1];
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    range.key = (ProtobufCBinaryData){.len = sizeof(first_key), .data = first_key};
+    range.count_only = true;
+    uint64_t asked_ms = clock_mono_ms();
+    struct client_result result = call(self, &client_kv_range, &range.base, &arena);
+    if (result.status != GRPC_OK)
+        return link_fail_call(self, "read", &result);
+    self->endpoint = (int)result.endpoint;
+    const Etcdserverpb__ResponseHeader *header =
+        ((const Etcdserverpb__RangeResponse *)result.response)->header;
+    if (!header || header->revision < 1 || header->revision == INT64_MAX)
+        return link_fail(self, "the member's answer has no revision");
+
+    /* After that read, the member's index is at least any that was committed before it. */
+    result = call(self, &client_maintenance_status, &status.base, &arena);
+    if (result.status != GRPC_OK)
+        return link_fail_call(self, "get the status", &result);
+    uint64_t history_id = 0;
+    if (!self->lacks_history)
+        TRY(ask_history(self, &arena, &history_id));
+    *ret_probe = (struct link_probe){
+        .cluster_id = header->cluster_id,
+        .history_id = history_id,
+        .revision = header->revision,
+        .index = ((const Etcdserverpb__StatusResponse *)result.response)->raftindex,
+        .asked_ms = asked_ms};
+    return OK;
+}
+
+err link_auth(struct link *self, uint64_t *ret_auth)
+{
+    Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    struct client_result result = call(self, &client_auth_status, &request.base, &arena);
+    if (result.status != GRPC_OK && result.status != GRPC_UNIMPLEMENTED)
+        return link_fail_call(self, "get the status of authentication", &result);
+    const Etcdserverpb__AuthStatusResponse *status = (const void *)result.response;
+    *ret_auth = status ? archive_auth_of(status->authrevision, status->enabled) : 0;
+    return OK;
+}
+
+bool link_is_coracle(struct link *self)
+{
+    Coraclepb__TopRequest request = CORACLEPB__TOP_REQUEST__INIT;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    request.limit = 1;
+    return call(self, &client_inspect_top, &request.base, &arena).status == GRPC_OK;
+}
+
+err link_open(struct link *self, const struct ctl_options *options, struct link_probe *ret_probe)
+{
+    *self = (struct link){.ctl.options = *options, .endpoint = CLIENT_ANY_ENDPOINT};
+    arena_init(&self->ctl.arena, ARENA_BLOCK_BYTES);
+    if (ctl_connect(&self->ctl, options->endpoints) != CTL_OK)
+        return link_fail(self, "cannot use the endpoints or the certificates");
+    return link_probe(self, ret_probe);
+}
+
+void link_done(struct link *self)
+{
+    client_free(TAKE(self->ctl.client));
+    ctl_done(&self->ctl);
+}
+
+struct wire_kv link_kv(const Mvccpb__KeyValue *kv)
+{
+    return (struct wire_kv){.key = bytes_of(kv->key.data, kv->key.len),
+                            .create_revision = kv->create_revision,
+                            .mod_revision = kv->mod_revision,
+                            .version = kv->version,
+                            .value = bytes_of(kv->value.data, kv->value.len),
+                            .lease = kv->lease};
+}

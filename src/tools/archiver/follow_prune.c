@@ -1,0 +1,147 @@
+/* The pruner: records the timeline's history and retention, and deletes what is older.
+ *
+ * A follower sets the retention only of the timeline that it writes. It prunes that timeline and
+ * the earlier ones of its cluster, but none by less than its recorded retention. So a second
+ * cluster cannot shorten the first one's backups, even if both have one ID. */
+#include "archive/prune.h"
+#include "archive/root.h"
+#include "archiver/follow.h"
+#include "archiver/follow_metrics.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "io/background.h"
+
+#define PERIOD_MS 600000
+#define RETRY_MS  5000
+
+struct pruner {
+    struct follow *follow;
+    struct archive archive;
+    struct archive_root root;
+    struct follow_complaints complaints;
+    struct follow_mark mark;
+    /* Each process records its setting once, or two followers would overrule each other for ever.
+     */
+    uint32_t recorded_timeline;
+};
+
+static uint64_t longer(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+static const struct archive_root_row *own_row(const struct pruner *self)
+{
+    return archive_root_find(&self->root, self->mark.timeline, self->mark.position.cluster_id);
+}
+
+static void log_retention(uint64_t keep_ms, uint64_t before_ms, bool was_asked)
+{
+    if (keep_ms < before_ms)
+        LOGW("shortened the retention", LOG_UINT("seconds", keep_ms / MS_PER_S));
+    else if (keep_ms != ARCHIVE_KEEP_ALL)
+        LOGI("the retention is recorded", LOG_UINT("seconds", keep_ms / MS_PER_S));
+    else if (was_asked)
+        LOGI("the retention is recorded", LOG_STR("keep", "all"));
+    else
+        LOGW("nothing is deleted until --keep sets a retention");
+}
+
+static err record_row(struct pruner *self)
+{
+    const struct archive_root_row *recorded = own_row(self);
+    const struct archive_root_row fresh = {self->mark.timeline, self->mark.position.cluster_id,
+                                           .predecessor = self->recorded_timeline};
+    const struct archive_root_row before = recorded ? *recorded : fresh;
+    struct archive_root_row row = before;
+    uint64_t asked_ms = self->follow->settings.keep_ms;
+    bool is_first = !recorded || self->recorded_timeline != row.timeline;
+    if (is_first && asked_ms)
+        row.keep_ms = asked_ms;
+    if (!row.keep_ms)
+        TRY(archive_root_default_keep(&self->root, &self->archive, row.timeline, &row.keep_ms));
+    if (!row.history_id)
+        row.history_id = self->mark.history_id;
+    if (row.keep_ms != before.keep_ms || row.history_id != before.history_id) {
+        archive_root_set(&self->root, row);
+        TRY(archive_root_store(&self->root, &self->archive));
+    }
+    self->recorded_timeline = row.timeline;
+    if (is_first)
+        log_retention(row.keep_ms, before.keep_ms, asked_ms != 0);
+    return OK;
+}
+
+static bool is_own(const struct pruner *self, const struct archive_root_row *row)
+{
+    return row->cluster_id == self->mark.position.cluster_id &&
+           row->timeline <= self->mark.timeline;
+}
+
+static err complain(struct pruner *self, err e)
+{
+    return follow_complain_of_archive(&self->complaints, e, "cannot prune", &self->archive);
+}
+
+static err prune(struct pruner *self)
+{
+    const struct follow_settings *settings = &self->follow->settings;
+    const struct archive_root_row *rows = self->root.rows, *end = rows + self->root.count;
+    uint64_t keep_ms = longer(own_row(self)->keep_ms, settings->keep_ms), deleted = 0;
+    AUTO(archive_names_done) struct archive_names bases = {0};
+    for (const struct archive_root_row *row = rows; row < end; row++)
+        if (is_own(self, row))
+            TRY(archive_list(&self->archive, row->timeline, ARCHIVE_BASE, &bases));
+    for (const struct archive_root_row *row = rows; row < end; row++) {
+        uint64_t cutoff_ms = archive_prune_cutoff_ms(
+            &bases, archive_now_ms(), longer(keep_ms, row->keep_ms), settings->base_interval_ms);
+        if (is_own(self, row) && cutoff_ms)
+            (void)complain(self, archive_prune(&self->archive, row->timeline, cutoff_ms,
+                                               &self->follow->stopping, &deleted));
+    }
+    if (deleted)
+        LOGI("pruned the archive", LOG_UINT("objects", deleted));
+    metric_add(&follow_metrics.prunings, 1);
+    return OK;
+}
+
+static err run_once(struct pruner *self)
+{
+    TRY(follow_open_archive(self->follow, &self->archive));
+    TRY(archive_root_open(&self->root, &self->archive));
+    err e = record_row(self);
+    if (err_is(e, ERR_EXISTS)) { /* another follower was quicker */
+        atomic_store(&self->follow->wants_pruning, true);
+        return OK;
+    }
+    /* A full target cannot record the shorter retention that would free it. */
+    if (own_row(self) && (err_ok(e) || self->follow->settings.keep_ms))
+        TRY(prune(self));
+    return e;
+}
+
+void *follow_pruner_main(void *follow)
+{
+    struct pruner self = {.follow = follow};
+    uint64_t next_ms = 0;
+    if (self.follow->settings.is_for_one_base)
+        return NULL;
+    io_background_enter(FOLLOW_YIELDING_NICE);
+    archive_init(&self.archive, self.follow->settings.place,
+                 &(struct objects_settings){.stop = &self.follow->stopping});
+    while (follow_rest(self.follow, FOLLOW_WAIT_MS, &self.follow->stopping)) {
+        const struct follow_mark before = self.mark;
+        bool is_wanted = atomic_exchange(&self.follow->wants_pruning, false);
+        /* Not the stored mark: a full target stores nothing until it is pruned. */
+        self.mark = follow_queued(self.follow);
+        is_wanted |=
+            self.mark.timeline != before.timeline || self.mark.history_id != before.history_id;
+        if (!self.mark.run || !(is_wanted || clock_mono_ms() >= next_ms))
+            continue;
+        err e = complain(&self, run_once(&self));
+        next_ms = clock_mono_ms() + (e.code ? RETRY_MS : PERIOD_MS);
+    }
+    archive_root_done(&self.root);
+    archive_done(&self.archive);
+    return NULL;
+}

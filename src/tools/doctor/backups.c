@@ -1,0 +1,97 @@
+#include "doctor/backups.h"
+
+#include "base/duration.h"
+#include "base/number.h"
+#include "base/units.h"
+#include "systemd/environment_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <sys/utsname.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define HOUR_S      INT64_C(3600)
+#define DAY         "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]"
+#define PATIENCE_MS 3000
+
+/* 90s, 30m, 26h, 2d, or seconds. etcd-backup itself refuses anything else. */
+static int64_t age_max_s(const char *text, struct arena *arena)
+{
+    int64_t number, ns;
+    size_t digits = strspn(text, "0123456789");
+    if (err_ok(duration_parse(text, &ns)))
+        return ns / NS_PER_S;
+    if (!err_ok(number_read_signed(arena_copy_str(arena, bytes_of(text, digits)), 10, &number)) ||
+        number > INT32_MAX)
+        return 26 * HOUR_S;
+    return text[digits] == 'd' ? number * 24 * HOUR_S : number;
+}
+
+/* A snapshot from a night with a wrong clock must not hide that backups have ended. */
+static void find_newest(struct host_backups *self, struct arena *arena)
+{
+    struct utsname names;
+    DIR *listing = uname(&names) == 0 ? opendir(self->folder) : NULL;
+    self->is_unreadable = !listing && errno != ENOENT;
+    if (!listing)
+        return;
+    const char *pattern = arena_printf(arena, "etcd-snapshot-" DAY "-%s.db", names.nodename);
+    for (const struct dirent *entry; (entry = readdir(listing));) {
+        struct stat facts;
+        if (fnmatch(pattern, entry->d_name, 0) != 0 ||
+            fstatat(dirfd(listing), entry->d_name, &facts, 0) != 0)
+            continue;
+        int64_t age_s = time(NULL) - facts.st_mtime;
+        if (age_s < -HOUR_S || (self->has_snapshot && age_s >= self->age_s))
+            continue;
+        self->has_snapshot = true;
+        self->age_s = age_s;
+    }
+    (void)closedir(listing);
+}
+
+/* The folder is often on a file server, and a dead one blocks its callers for good. */
+static void find_newest_in_child(struct host_backups *self, struct arena *arena)
+{
+    int ends[2];
+    struct host_backups found = *self;
+    self->is_unreadable = true;
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return;
+    pid_t child = fork();
+    if (child == 0) {
+        find_newest(&found, arena);
+        _exit(write(ends[1], &found, sizeof(found)) < 0);
+    }
+    (void)close(ends[1]);
+    if (child > 0 && poll(&(struct pollfd){ends[0], POLLIN}, 1, PATIENCE_MS) == 1 &&
+        read(ends[0], &found, sizeof(found)) == sizeof(found)) {
+        *self = found;
+        (void)waitpid(child, NULL, 0);
+    } else if (child > 0) {
+        (void)kill(child, SIGKILL);
+    }
+    (void)close(ends[0]);
+}
+
+struct host_backups backups_look(const char *settings_path, struct arena *arena)
+{
+    struct bytes text = BYTES_NONE;
+    err e = environment_file_read(settings_path, arena, &text);
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        return (struct host_backups){.folder = settings_path, .is_unreadable = true};
+    const struct environment_line *variables =
+        environment_file_parse(text, ENVIRONMENT_LENIENT, arena);
+    struct host_backups self = {
+        .folder = environment_file_value(variables, "BACKUP_DIR", "/backups"),
+        .age_max_s = age_max_s(environment_file_value(variables, "BACKUP_MAX_AGE", "26h"), arena)};
+    find_newest_in_child(&self, arena);
+    return self;
+}

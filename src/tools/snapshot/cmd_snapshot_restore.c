@@ -1,0 +1,54 @@
+#include "snapshot/snapshot.h"
+
+#include "snapshot/restoring.h"
+
+#define O struct snapshot_restore_options
+const struct flag snapshot_restore_flags[] = {
+    STRING_FLAG(O, data_dir, "data-dir", "", "data directory to create; empty means NAME.etcd"),
+    STRING_FLAG(O, wal_dir, "wal-dir", "",
+                "directory for the write-ahead log, if outside the data directory"),
+    STRING_FLAG(O, initial_cluster, "initial-cluster", "default=http://localhost:2380",
+                "members of the new cluster: NAME=URL,..."),
+    STRING_FLAG(O, initial_cluster_token, "initial-cluster-token", "etcd-cluster",
+                "token that distinguishes this cluster from others with the same members"),
+    STRING_FLAG(O, advertise_peer_urls, "initial-advertise-peer-urls", "http://localhost:2380",
+                "this member's peer URLs, separated by commas"),
+    STRING_FLAG(O, name, "name", "default", "this member's name"),
+    STRING_FLAG(O, owner, "owner", "", "owner of the restored files: NAME, UID or UID:GID"),
+    BOOL_FLAG(O, skip_hash_check, "skip-hash-check",
+              "do not check the SHA-256; needed for a db file copied from a data directory"),
+    INT_FLAG(O, initial_memory_map_size, "initial-memory-map-size", "10737418240", "has no effect"),
+    INT_FLAG(O, bump_revision, "bump-revision", "0",
+             "add this number to the revision, so that clients never see it go back"),
+    BOOL_FLAG(O, mark_compacted, "mark-compacted",
+              "mark the snapshot's revisions as compacted, so that watchers start afresh"),
+    BOOL_FLAG(O, for_etcd, "for-etcd", "create a data directory for etcd instead of Coracle"),
+    {0},
+};
+#undef O
+
+int command_run_snapshot_restore(struct ctl *ctl, const void *opaque, struct strings args)
+{
+    const struct snapshot_restore_options *options = opaque;
+    if (args.count != 1)
+        return ctl_fail(CTL_BAD_ARGS, "snapshot restore requires exactly one argument");
+    if (options->bump_revision < 0)
+        return ctl_fail(CTL_BAD_ARGS, "--bump-revision is below zero");
+    if ((options->bump_revision > 0) != options->mark_compacted)
+        return ctl_fail(CTL_BAD_ARGS, "--mark-compacted required if --revision-bump > 0");
+    const struct restore_options restore = {
+        .snapshot = args.items[0],
+        .name = options->name,
+        .data_dir = options->data_dir,
+        .wal_dir = options->wal_dir,
+        .initial_cluster = options->initial_cluster,
+        .initial_cluster_token = options->initial_cluster_token,
+        .advertise_peer_urls = options->advertise_peer_urls,
+        .owner = options->owner,
+        .skip_hash_check = options->skip_hash_check,
+        .mark_compacted = options->mark_compacted,
+        .bump_revision = (uint64_t)options->bump_revision,
+        .for_etcd = options->for_etcd,
+    };
+    return restoring_run(&restore, true, &ctl->arena);
+}

@@ -1,0 +1,73 @@
+#include "snapshot/restoring.h"
+
+#include "config/cluster_list.h"
+#include "offline/files.h"
+#include "tool/ctl.h"
+#include "tool/progress.h"
+#include "tool/tool_log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void tell_other_hosts(const struct restore_options *options, struct arena *arena)
+{
+    struct cluster_list list;
+    const char *unused, *others = "";
+    const char *cluster = config_list_text(arena, options->initial_cluster);
+    if (cluster_list_parse(arena, cluster, &list, &unused).code || list.count < 2)
+        return;
+    for (size_t i = 0; i < list.count; i++)
+        if (strcmp(list.members[i].name, options->name) != 0)
+            others =
+                arena_printf(arena, "%s%s%s", others, *others ? ", " : "", list.members[i].name);
+    (void)fprintf(stderr,
+                  "Restore %s from a copy of this very file, not from their own backups, with:\n"
+                  "  --initial-cluster %s --initial-cluster-token %s",
+                  others, cluster, options->initial_cluster_token);
+    if (options->bump_revision)
+        (void)fprintf(stderr, " --bump-revision %" PRIu64 " --mark-compacted",
+                      options->bump_revision);
+    (void)fputc('\n', stderr);
+}
+
+/* A start script runs between the restore and the member. Every spelling of "true" that the member
+ * takes begins with one of these letters, and no spelling of "false". */
+static bool member_wants_placeholder(void)
+{
+    const char *value = getenv("ETCD_SNAP_DB_PLACEHOLDER");
+    return value && strspn(value, "1tT") > 0;
+}
+
+int restoring_run(const struct restore_options *options, bool with_log, struct arena *arena)
+{
+    const char *why = NULL;
+    char text[ORIGIN_TEXT_BYTES];
+    struct origin origin;
+    struct restore_options asking = *options;
+    asking.ret_origin = &origin;
+    asking.placeholder = member_wants_placeholder();
+    if (with_log)
+        tool_log_begin(LOG_CONSOLE);
+    progress_step_polled("Restoring", offline_fs_written_bytes);
+    err e = restore_run(&asking, arena, &why);
+    progress_end();
+    if (with_log)
+        log_done();
+    if (e.code) {
+        int code = ctl_fail(CTL_ERROR, "%s", why);
+        if (err_is(e, ERR_EXISTS))
+            (void)fputs(
+                "A restore deletes nothing. Stop the member, move its old data and its old "
+                "log away, and restore again.\n",
+                stderr);
+        return code;
+    }
+    (void)fprintf(stderr, "%s begins with %s, from %s\n", options->name,
+                  origin_describe(origin, text), options->snapshot);
+    tell_other_hosts(options, arena);
+    if (options->wal_dir[0])
+        (void)fprintf(stderr, "The member must start with --wal-dir %s (ETCD_WAL_DIR)\n",
+                      options->wal_dir);
+    return CTL_OK;
+}

@@ -1,0 +1,2 @@
+one_deps = [base_dep]
+other_deps = [one_dep]

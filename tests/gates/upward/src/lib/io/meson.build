@@ -1,0 +1,1 @@
+io_deps = [base_dep]

@@ -1,3 +1,0 @@
-# unit tests of src/bolt
-test('bolt-file', executable('bolt_file_test', 'file_test.c', dependencies: [bolt_dep, cmocka_dep]),
-  suite: 'unit')

@@ -1,5 +1,0 @@
-# unit tests of src/doctor
-foreach name : ['judge', 'readers']
-  test('doctor-' + name, executable('doctor_' + name + '_test', name + '_test.c',
-    dependencies: [doctor_dep, cmocka_dep]), suite: 'unit')
-endforeach

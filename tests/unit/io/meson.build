@@ -1,7 +1,0 @@
-# unit tests of src/io
-foreach name : ['bulk', 'file', 'loop', 'resources']
-  test('io-' + name, executable('io_@0@_test'.format(name), name + '_test.c',
-    dependencies: [io_dep, cmocka_dep]), suite: 'unit')
-endforeach
-test('io-silence', executable('io_silence_test', 'silence_test.c',
-  dependencies: [io_dep, cmocka_dep]), suite: ['unit', 'long-faults'], timeout: 120)

@@ -1,0 +1,7 @@
+# unit tests of src/lib/credentials
+credentials_test_dep = declare_dependency(dependencies: credentials_dep,
+  include_directories: include_directories('.'))
+foreach name, suite : {'jwt': ['unit'], 'password': ['unit', 'threads']}
+  test('credentials-' + name, executable('credentials_@0@_test'.format(name), name + '_test.c',
+    dependencies: [credentials_test_dep, cmocka_dep]), suite: suite, timeout: 120)
+endforeach

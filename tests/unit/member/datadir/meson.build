@@ -1,0 +1,7 @@
+test('server-boot', executable('server_boot_test', 'boot_test.c',
+  dependencies: [server_dep, doubles_dep, cmocka_dep]), suite: 'unit', timeout: 120,
+  args: [files('../../../fuzz/corpus/bolt_file/etcd34_two')])
+test('server-start-table', executable('start_table_test', 'start_table_test.c',
+  dependencies: [datadir_dep, cmocka_dep]), suite: 'unit', timeout: 120)
+test('server-join', executable('server_join_test', 'join_test.c',
+  dependencies: [server_dep, cmocka_dep]), suite: 'unit')

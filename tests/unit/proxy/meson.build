@@ -1,5 +1,0 @@
-# unit tests of src/proxy
-foreach name : ['tcp_choice']
-  test('proxy-' + name, executable('proxy_' + name + '_test', name + '_test.c',
-    dependencies: [proxy_dep, cmocka_dep]), suite: 'unit')
-endforeach

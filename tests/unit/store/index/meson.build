@@ -1,0 +1,9 @@
+foreach name : [
+  'index_memory_test',
+  'index_slab_test',
+  'index_tree_test',
+]
+  exe = executable('mvcc_' + name, name + '.c', dependencies: [watch_dep, doubles_dep, cmocka_dep],
+    include_directories: include_directories('../mvcc'))
+  test('mvcc_' + name, exe, suite: ['unit'] + (name == 'index_slab_test' ? ['threads'] : []), timeout: 120)
+endforeach

@@ -1,0 +1,17 @@
+# unit tests of src/store/mvcc
+foreach name : [
+  'cost_test',
+  'damage_test',
+  'hash_base_test',
+  'store_mass_test',
+  'store_model_test',
+  'store_space_test',
+  'store_test',
+  'store_threads_test',
+]
+  exe = executable('mvcc_' + name, name + '.c', dependencies: [watch_dep, doubles_dep, cmocka_dep])
+  threaded = name == 'store_threads_test'
+  # Under sanitizers, each of these two takes about a minute of CPU.
+  tier = name in ['hash_base_test', 'store_model_test'] ? 'ordinary' : 'quick'
+  test('mvcc_' + name, exe, suite: ['unit', tier] + (threaded ? ['threads'] : []), timeout: 120)
+endforeach
