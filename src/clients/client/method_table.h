@@ -34,6 +34,7 @@ X(maintenance_downgrade, "/etcdserverpb.Maintenance/Downgrade", etcdserverpb__do
 X(inspect_examine, "/coraclepb.Inspect/Examine", coraclepb__examine_response, true)
 X(inspect_top, "/coraclepb.Inspect/Top", coraclepb__top_response, true)
 X(inspect_disk_usage, "/coraclepb.Inspect/DiskUsage", coraclepb__disk_usage_response, true)
+X(inspect_health, "/coraclepb.Inspect/Health", coraclepb__health_response, true)
 X(inspect_history, "/coraclepb.Inspect/History", coraclepb__history_response, true)
 X(auth_enable, "/etcdserverpb.Auth/AuthEnable", etcdserverpb__auth_enable_response, false)
 X(auth_disable, "/etcdserverpb.Auth/AuthDisable", etcdserverpb__auth_disable_response, false)

@@ -12,6 +12,8 @@ static const struct row {
     const char *condition; /* NULL: it is not reported */
     const char *text;
 } rows[] = {
+    {TROUBLE_SPLIT_BRAIN, ABSENT, NULL, "is on the other side of a split brain"},
+    {TROUBLE_NO_LEADER, ABSENT, NULL, "knows no leader"},
     {TROUBLE_UNREACHABLE, ABSENT, NULL, "is unreachable"},
     {TROUBLE_SILENT, ABSENT, NULL, "does not answer the leader"},
     {TROUBLE_MAY_LEAVE, ABSENT, NULL, "may stop for a repair"},
@@ -23,9 +25,12 @@ static const struct row {
     {TROUBLE_DAMAGED, NOT_HEALTHY, "damaged", "has damaged files"},
     {TROUBLE_HALTED, NOT_HEALTHY | YIELDS | MUST_NOT_CAMPAIGN, "damaged", "waits for a new store"},
     {TROUBLE_AWAITS_REPAIR, NOT_HEALTHY | YIELDS, "damaged", "waits for a repair"},
+    {TROUBLE_CORRUPT, NOT_HEALTHY, "corrupt", "is named by the alarm CORRUPT"},
+    {TROUBLE_LAGS, NOT_HEALTHY, NULL, "is behind by many entries"},
     {TROUBLE_BEHIND, NOT_HEALTHY, "behind", "is behind, or has no leader"},
     {TROUBLE_STOPPING, NO_WRITES | SHOULD_NOT_LEAD | MUST_NOT_CAMPAIGN, "behind", "is stopping"},
     {TROUBLE_UNREPORTED, NOT_HEALTHY, NULL, "has not reported its condition"},
+    {TROUBLE_OVERLOADED, 0, NULL, "is overloaded, and refuses some writes"},
     {TROUBLE_UNREADABLE, YIELDS, NULL, "cannot read its store"},
     {TROUBLE_LOG_SLOW, YIELDS, NULL, "has a slow disk"},
     {TROUBLE_LACKS_USERS, SHOULD_NOT_LEAD, NULL, "lacks users or roles"},

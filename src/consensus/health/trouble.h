@@ -1,4 +1,5 @@
 /* What can be wrong with a member, and what follows from it. The table is in trouble.c.
+ * server/problems.h tells people of them.
  *
  * A set of troubles is an unsigned with these bits. A trouble that nobody has reported is absent.
  * etcd reports none, and exits on a full disk, so its members are healthy while they answer.
@@ -15,22 +16,28 @@ enum trouble {
     TROUBLE_SILENT = 1 << 1,     /* it does not answer the leader */
     TROUBLE_UNREPORTED = 1 << 2, /* it has answered no probe since it connected */
     TROUBLE_MAY_LEAVE = 1 << 3,  /* it may be about to stop for a repair */
-    /* What a member knows itself, and reports. */
-    TROUBLE_DISK_FULL = 1 << 4,
-    TROUBLE_LOG_STALLED = 1 << 5,
-    TROUBLE_STORE_STALLED = 1 << 6,
-    TROUBLE_DAMAGED = 1 << 7,
-    TROUBLE_BEHIND = 1 << 8, /* it has no leader, or catches up */
+    TROUBLE_LAGS = 1 << 4,       /* by more than TROUBLE_LAG_ENTRIES */
+    /* Only for the list of problems. No member acts on these. */
+    TROUBLE_SPLIT_BRAIN = 1 << 5, /* it has another history or origin than the observer */
+    TROUBLE_NO_LEADER = 1 << 6,
+    /* What a member knows itself, and reports to its peers. */
+    TROUBLE_DISK_FULL = 1 << 7,
+    TROUBLE_LOG_STALLED = 1 << 8,
+    TROUBLE_STORE_STALLED = 1 << 9,
+    TROUBLE_DAMAGED = 1 << 10,
+    TROUBLE_CORRUPT = 1 << 11, /* the alarm names it */
+    TROUBLE_BEHIND = 1 << 12,  /* it has no leader, or catches up */
     /* What only the member itself knows. */
-    TROUBLE_LOG_SLOW = 1 << 9,       /* an append has waited for an election timeout */
-    TROUBLE_STORE_HUNG = 1 << 10,    /* writes wait for its stalled store */
-    TROUBLE_UNREADABLE = 1 << 11,    /* it could not read its store for a snapshot */
-    TROUBLE_AWAITS_REPAIR = 1 << 12, /* it is damaged, and --auto-repair is on */
-    TROUBLE_HALTED = 1 << 13,        /* it applies nothing until it has a new store */
-    TROUBLE_LACKS_USERS = 1 << 14,
-    TROUBLE_STOPPING = 1 << 15,
+    TROUBLE_LOG_SLOW = 1 << 13,      /* an append has waited for an election timeout */
+    TROUBLE_STORE_HUNG = 1 << 14,    /* writes wait for its stalled store */
+    TROUBLE_UNREADABLE = 1 << 15,    /* it could not read its store for a snapshot */
+    TROUBLE_AWAITS_REPAIR = 1 << 16, /* it is damaged, and --auto-repair is on */
+    TROUBLE_HALTED = 1 << 17,        /* it applies nothing until it has a new store */
+    TROUBLE_LACKS_USERS = 1 << 18,
+    TROUBLE_STOPPING = 1 << 19,
+    TROUBLE_OVERLOADED = 1 << 20, /* it refuses writes that would wait too long */
 };
-#define TROUBLE_COUNT 16
+#define TROUBLE_COUNT 21
 /* A member that lacks more is behind, as in packaging/monitoring/alerts.yml. */
 #define TROUBLE_LAG_ENTRIES 1000
 

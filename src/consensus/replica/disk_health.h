@@ -26,10 +26,11 @@ struct disk_health {
     uint64_t alarms[MEMBERS_MAX]; /* members whose NOSPACE was raised for a full disk */
     size_t alarm_count;
     bool log_full, store_full;
-    uint64_t may_write_ms; /* when it last had room or led */
-    uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
-    bool stood_back;       /* for its disk, in the last pass */
-    bool told_left_out;    /* the last heartbeat said that it gets no entries */
+    uint64_t may_write_ms;   /* when it last had room or led */
+    uint64_t snapshot_ms;    /* when the first began to arrive; 0: it has caught up since */
+    bool stood_back;         /* for its disk, in the last pass */
+    uint64_t heartbeat_term; /* of the last heartbeat */
+    bool told_left_out;      /* the last heartbeat said that it gets no entries */
     bool store_stalled;
     bool unreadable; /* the store could not be read for a follower's snapshot */
 };

@@ -8,7 +8,9 @@
 #include <cmocka.h>
 
 /* Stated here again, so that a wrong row of the table fails. */
-#define NO_VOTE  (TROUBLE_UNREACHABLE | TROUBLE_SILENT | TROUBLE_MAY_LEAVE)
+#define NO_VOTE                                                                       \
+    (TROUBLE_UNREACHABLE | TROUBLE_SILENT | TROUBLE_MAY_LEAVE | TROUBLE_SPLIT_BRAIN | \
+     TROUBLE_NO_LEADER)
 #define NO_WRITE (NO_VOTE | TROUBLE_DISK_FULL | TROUBLE_LOG_STALLED | TROUBLE_STOPPING)
 
 /* With one learner. A member's ID is its position plus one. */
