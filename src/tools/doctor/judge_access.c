@@ -50,45 +50,46 @@ static const Doctorpb__Chart *find_strictest(const struct charts *charts, enum s
     return best;
 }
 
-static void judge_side(const struct judge *self, const Doctorpb__Chart *chart,
+static void judge_side(const struct review *self, const Doctorpb__Chart *chart,
                        const Doctorpb__Chart *strictest, enum side side)
 {
     const char *url = open_url(chart, side), *callers = words[side].callers;
     if (url) /* with users, such a client still needs a password */
-        judge_say(self, side == CLIENTS && chart->has_users ? FINDING_WARN : FINDING_FAIL,
-                  "open-port", chart->name,
-                  TEXT(self, "admits %s without a certificate at %s, though other ports demand one",
-                       callers, url),
-                  TEXT(self, "Use only https or loopback in %s, and give %s.",
-                       words[side].listen_flag, words[side].ca_flag));
+        review_say(self, side == CLIENTS && chart->has_users ? FINDING_WARN : FINDING_FAIL,
+                   "open-port", chart->name,
+                   TEXT(self,
+                        "admits %s without a certificate at %s, though other ports demand one",
+                        callers, url),
+                   TEXT(self, "Use only https or loopback in %s, and give %s.",
+                        words[side].listen_flag, words[side].ca_flag));
     if (!demands_certificate(chart, side))
         return;
     const Doctorpb__Access *own = access_of(chart, side), *model = access_of(strictest, side);
     if (own->revoked != model->revoked)
-        judge_say(self, FINDING_FAIL, "revoked", chart->name,
-                  TEXT(self,
-                       "admits %s whose certificates %s has revoked: its list has %" PRIu32
-                       " entries, and the other %" PRIu32,
-                       callers, strictest->name, own->revoked_count, model->revoked_count),
-                  TEXT(self, "Give all members the newest %s.", words[side].crl_flag));
+        review_say(self, FINDING_FAIL, "revoked", chart->name,
+                   TEXT(self,
+                        "admits %s whose certificates %s has revoked: its list has %" PRIu32
+                        " entries, and the other %" PRIu32,
+                        callers, strictest->name, own->revoked_count, model->revoked_count),
+                   TEXT(self, "Give all members the newest %s.", words[side].crl_flag));
     if (!own->authorities)
-        judge_say(self, FINDING_WARN, "trust", chart->name,
-                  TEXT(self, "admits %s of every authority that the system trusts", callers),
-                  TEXT(self, "Give %s.", words[side].ca_flag));
+        review_say(self, FINDING_WARN, "trust", chart->name,
+                   TEXT(self, "admits %s of every authority that the system trusts", callers),
+                   TEXT(self, "Give %s.", words[side].ca_flag));
     else if (own->authorities != model->authorities || own->allowed_names != model->allowed_names)
-        judge_say(self, FINDING_WARN, "trust", chart->name,
-                  TEXT(self, "admits %s of other %s than %s does", callers,
-                       own->authorities != model->authorities ? "authorities" : "names",
-                       strictest->name),
-                  "Make that the same on all members.");
+        review_say(self, FINDING_WARN, "trust", chart->name,
+                   TEXT(self, "admits %s of other %s than %s does", callers,
+                        own->authorities != model->authorities ? "authorities" : "names",
+                        strictest->name),
+                   "Make that the same on all members.");
 }
 
 /* The peer port knows no users. These are warnings, because a firewall may guard it. */
-static void judge_peer_port(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_peer_port(const struct review *self, const Doctorpb__Chart *chart)
 {
     const char *url = open_url(chart, PEERS);
     if (url && (chart->has_users || demands_certificate(chart, CLIENTS)))
-        judge_say(
+        review_say(
             self, FINDING_WARN, "open-peer-port", chart->name,
             TEXT(self,
                  "checks its clients, but anybody who reaches %s can change all keys and users",
@@ -98,14 +99,14 @@ static void judge_peer_port(const struct judge *self, const Doctorpb__Chart *cha
         demands_certificate(chart, PEERS) &&
         chart->peer_access->authorities == chart->client_access->authorities &&
         !chart->peer_access->allowed_names)
-        judge_say(
+        review_say(
             self, FINDING_WARN, "open-peer-port", chart->name,
             "has users, but a client's certificate also opens the peer port, which knows none",
             "Give the members an authority of their own, or set --peer-cert-allowed-cn.");
 }
 
 /* etcd and our earlier releases do not say whom they admit. For this host the settings do. */
-static struct charts with_own_settings(const struct judge *self)
+static struct charts with_own_settings(const struct review *self)
 {
     const struct host_facts *host = self->host;
     struct charts charts = *self->charts;
@@ -120,22 +121,22 @@ static struct charts with_own_settings(const struct judge *self)
     return charts;
 }
 
-void judge_opening(const struct judge *self)
+void judge_opening(const struct review *self)
 {
     const struct host_facts *host = self->host;
     for (enum side side = 0; host->running && side < SIDES; side++) {
         const char *url = open_url(host->planned, side);
         if (url && demands_certificate(host->running, side) && !open_url(host->running, side))
-            judge_say(self, FINDING_FAIL, "open-port", host->name,
-                      TEXT(self,
-                           "demands a certificate of %s, and after its next start would not at %s",
-                           words[side].callers, url),
-                      TEXT(self, "Check %s and %s. If that is intended, restart the member.",
-                           words[side].listen_flag, words[side].ca_flag));
+            review_say(self, FINDING_FAIL, "open-port", host->name,
+                       TEXT(self,
+                            "demands a certificate of %s, and after its next start would not at %s",
+                            words[side].callers, url),
+                       TEXT(self, "Check %s and %s. If that is intended, restart the member.",
+                            words[side].listen_flag, words[side].ca_flag));
     }
 }
 
-void judge_access(const struct judge *self)
+void judge_access(const struct review *self)
 {
     const struct charts charts = with_own_settings(self);
     const Doctorpb__Chart *strictest[SIDES] = {find_strictest(&charts, CLIENTS),
@@ -149,9 +150,9 @@ void judge_access(const struct judge *self)
         bool is_told = self->host && self->host->planned && self->host->planned->idle_guards &&
                        strcmp(chart->name, self->host->name) == 0;
         if (chart->idle_guards && !is_told)
-            judge_say(self, FINDING_FAIL, "guard", chart->name,
-                      TEXT(self, "has %s without effect",
-                           judge_count(self, chart->idle_guards, "security setting")),
-                      "Its log names each, and so does `etcd doctor` there.");
+            review_say(self, FINDING_FAIL, "guard", chart->name,
+                       TEXT(self, "has %s without effect",
+                            judge_count(self, chart->idle_guards, "security setting")),
+                       "Its log names each, and so does `etcd doctor` there.");
     }
 }

@@ -24,10 +24,10 @@ static const struct {
 };
 
 /* NULL: the chart does not say. */
-typedef const char *value_fn(const struct judge *self, const Doctorpb__Chart *chart,
+typedef const char *value_fn(const struct review *self, const Doctorpb__Chart *chart,
                              const char *flag);
 
-static const char *setting_of(const struct judge *self, const Doctorpb__Chart *chart,
+static const char *setting_of(const struct review *self, const Doctorpb__Chart *chart,
                               const char *flag)
 {
     if (strcmp(flag, "quota-backend-bytes") == 0) /* etcd tells this one too */
@@ -36,7 +36,7 @@ static const char *setting_of(const struct judge *self, const Doctorpb__Chart *c
 }
 
 /* Major and minor. */
-static const char *version_of(const struct judge *self, const Doctorpb__Chart *chart,
+static const char *version_of(const struct review *self, const Doctorpb__Chart *chart,
                               const char *unused)
 {
     const char *dot = strchr(chart->version, '.');
@@ -45,7 +45,7 @@ static const char *version_of(const struct judge *self, const Doctorpb__Chart *c
                : NULL;
 }
 
-static const char *release_of(const struct judge *self, const Doctorpb__Chart *chart,
+static const char *release_of(const struct review *self, const Doctorpb__Chart *chart,
                               const char *unused)
 {
     if (chart->kind != DOCTORPB__KIND__MEMBER)
@@ -54,7 +54,7 @@ static const char *release_of(const struct judge *self, const Doctorpb__Chart *c
 }
 
 /* "1000 on etcd1, etcd2; 5000 on etcd3", or NULL if all that say have the same value. */
-static const char *difference(const struct judge *self, value_fn *value_of, const char *flag)
+static const char *difference(const struct review *self, value_fn *value_of, const char *flag)
 {
     const char *values[CHARTS_MAX], *owners[CHARTS_MAX], *text = "";
     size_t count = 0;
@@ -75,7 +75,7 @@ static const char *difference(const struct judge *self, value_fn *value_of, cons
     return count > 1 ? text : NULL;
 }
 
-static void judge_setting(const struct judge *self, const char *flag)
+static void judge_setting(const struct review *self, const char *flag)
 {
     const char *text = difference(self, setting_of, flag);
     enum finding_level level = FINDING_WARN;
@@ -87,8 +87,8 @@ static void judge_setting(const struct judge *self, const char *flag)
             text = TEXT(self, "%s, so %s", text, harms[i].harm);
         }
     }
-    judge_say(self, level, "differs", TEXT(self, "--%s", flag), text,
-              "Set the same value on all members.");
+    review_say(self, level, "differs", TEXT(self, "--%s", flag), text,
+               "Set the same value on all members.");
 }
 
 /* ── One cluster ────────────────────────────────────────────────────────────────────────────── */
@@ -123,7 +123,7 @@ static bool differ(const char *a, const char *b)
     return a[0] && b[0] && strcmp(a, b) != 0;
 }
 
-static void judge_other_cluster(const struct judge *self, const Doctorpb__Chart *chart,
+static void judge_other_cluster(const struct review *self, const Doctorpb__Chart *chart,
                                 const Doctorpb__Chart *most)
 {
     const char *cause = chart->has_data ? "its data directory comes from another first start"
@@ -144,14 +144,14 @@ static void judge_other_cluster(const struct judge *self, const Doctorpb__Chart 
                       "%s If %s holds no data that you need, stop it, move its data directory "
                       "away, and start it.",
                       remedy, chart->name);
-    judge_say(self, FINDING_FAIL, "cluster-id", chart->name,
-              TEXT(self, "%s another cluster than %s: %s",
-                   chart->has_data ? "belongs to" : "would found", most->name, cause),
-              remedy);
+    review_say(self, FINDING_FAIL, "cluster-id", chart->name,
+               TEXT(self, "%s another cluster than %s: %s",
+                    chart->has_data ? "belongs to" : "would found", most->name, cause),
+               remedy);
 }
 
 /* One finding for all, which blames no member: the majority may be the side that has lost data. */
-static void judge_histories(const struct judge *self)
+static void judge_histories(const struct review *self)
 {
     const struct charts *charts = self->charts;
     const char *names = NULL, *held = NULL;
@@ -173,11 +173,11 @@ static void judge_histories(const struct judge *self)
                           TEXT(self, "%s has %s", chart->name, history_describe(&ours, text)));
     }
     if (names)
-        judge_say(self, FINDING_FAIL, "history", names,
-                  TEXT(self, "have committed different entries: %s", held), HISTORY_REMEDY);
+        review_say(self, FINDING_FAIL, "history", names,
+                   TEXT(self, "have committed different entries: %s", held), HISTORY_REMEDY);
 }
 
-static void judge_cluster(const struct judge *self, const Doctorpb__Chart *chart,
+static void judge_cluster(const struct review *self, const Doctorpb__Chart *chart,
                           const Doctorpb__Chart *most)
 {
     struct origin ours = origin_parse(bytes_str(chart->origin));
@@ -186,16 +186,16 @@ static void judge_cluster(const struct judge *self, const Doctorpb__Chart *chart
     if (chart->cluster_id && chart->cluster_id != most->cluster_id)
         judge_other_cluster(self, chart, most);
     else if (origins_differ(ours, theirs))
-        judge_say(self, FINDING_FAIL, "origin", chart->name,
-                  TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
-                       origin_describe(theirs, b)),
-                  "Restore all members from one file, or replace this member. Save a snapshot of "
-                  "it first: it may have the newest data.");
+        review_say(self, FINDING_FAIL, "origin", chart->name,
+                   TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
+                        origin_describe(theirs, b)),
+                   "Restore all members from one file, or replace this member. Save a snapshot of "
+                   "it first: it may have the newest data.");
 }
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
 
-static void judge_gaps(const struct judge *self)
+static void judge_gaps(const struct review *self)
 {
     const char *others = NULL, *secrets = NULL, *absent = NULL;
     const Doctorpb__Chart *list = charts_authority(self->charts);
@@ -218,19 +218,19 @@ static void judge_gaps(const struct judge *self)
             absent = judge_list(self, absent, link.name);
     }
     if (absent)
-        judge_say(self, FINDING_UNKNOWN, "unheard", absent,
-                  "no answer, so settings, clock and disk are not checked", NULL);
+        review_say(self, FINDING_UNKNOWN, "unheard", absent,
+                   "no answer, so settings, clock and disk are not checked", NULL);
     if (others)
-        judge_say(self, FINDING_UNKNOWN, "etcd", others,
-                  "etcd and older releases do not tell their settings, disks and certificates",
-                  "Compare the settings by hand.");
+        review_say(self, FINDING_UNKNOWN, "etcd", others,
+                   "etcd and older releases do not tell their settings, disks and certificates",
+                   "Compare the settings by hand.");
     if (secret_count > 1)
-        judge_say(self, FINDING_UNKNOWN, "shared-secret", secrets,
-                  "the tokens' shared secret is never sent, so it is not compared",
-                  "Compare the key files by hand.");
+        review_say(self, FINDING_UNKNOWN, "shared-secret", secrets,
+                   "the tokens' shared secret is never sent, so it is not compared",
+                   "Compare the key files by hand.");
 }
 
-const char *judge_agreement(const struct judge *self)
+const char *judge_agreement(const struct review *self)
 {
     const Doctorpb__Chart *most = main_chart(self->charts), *fullest = NULL;
     size_t member_count = 0;
@@ -247,11 +247,11 @@ const char *judge_agreement(const struct judge *self)
         judge_setting(self, fullest->settings[i]->flag);
     const char *versions = difference(self, version_of, NULL);
     if (versions)
-        judge_say(self, FINDING_WARN, "version", "versions", versions,
-                  "Finish the upgrade; until then the cluster works as the oldest version does.");
+        review_say(self, FINDING_WARN, "version", "versions", versions,
+                   "Finish the upgrade; until then the cluster works as the oldest version does.");
     const char *releases = difference(self, release_of, NULL);
     if (releases)
-        judge_say(self, FINDING_WARN, "version", "Coracle", releases, "Finish the upgrade.");
+        review_say(self, FINDING_WARN, "version", "Coracle", releases, "Finish the upgrade.");
     judge_histories(self);
     judge_gaps(self);
     return member_count > 1 ? TEXT(self, "%zu members have the same settings", member_count)

@@ -47,7 +47,7 @@ static size_t quarrel_count(const struct charts *charts, const Doctorpb__Chart *
 }
 
 /* Of two clocks that are apart, the line names the one that is apart from more others. */
-static void judge_offset(const struct judge *self, const size_t *quarrels, size_t at)
+static void judge_offset(const struct review *self, const size_t *quarrels, size_t at)
 {
     const Doctorpb__Chart *chart = self->charts->items[at];
     const char *others[2] = {NULL, NULL}; /* that it is behind, and ahead of */
@@ -64,14 +64,14 @@ static void judge_offset(const struct judge *self, const size_t *quarrels, size_
     }
     for (size_t is_ahead = 0; is_ahead < 2; is_ahead++)
         if (others[is_ahead])
-            judge_say(self, FINDING_WARN, "clock-offset", chart->name,
-                      TEXT(self, "its clock is %.1f s %s %s", (double)most_ns[is_ahead] / NS_PER_S,
-                           is_ahead ? "ahead of" : "behind", others[is_ahead]),
-                      "Run chrony or systemd-timesyncd on all hosts, with the same time servers.");
+            review_say(self, FINDING_WARN, "clock-offset", chart->name,
+                       TEXT(self, "its clock is %.1f s %s %s", (double)most_ns[is_ahead] / NS_PER_S,
+                            is_ahead ? "ahead of" : "behind", others[is_ahead]),
+                       "Run chrony or systemd-timesyncd on all hosts, with the same time servers.");
 }
 
 /* Returns how many clocks the chart has measured. */
-static size_t judge_round_trips(const struct judge *self, const Doctorpb__Chart *chart)
+static size_t judge_round_trips(const struct review *self, const Doctorpb__Chart *chart)
 {
     const char *setting = chart_setting(chart, "election-timeout");
     uint64_t timeout_ms = UINT64_MAX;
@@ -85,16 +85,16 @@ static size_t judge_round_trips(const struct judge *self, const Doctorpb__Chart 
             continue;
         count++;
         if (took_ms * ROUND_TRIPS_MIN > timeout_ms)
-            judge_say(self, FINDING_WARN, "slow-link",
-                      TEXT(self, "%s → %s", chart->name, link->name),
-                      TEXT(self, "an answer took %" PRIu64 " ms, and --election-timeout is %s",
-                           took_ms, setting),
-                      "If that is usual, raise the timeout to ten round trips on all members.");
+            review_say(self, FINDING_WARN, "slow-link",
+                       TEXT(self, "%s → %s", chart->name, link->name),
+                       TEXT(self, "an answer took %" PRIu64 " ms, and --election-timeout is %s",
+                            took_ms, setting),
+                       "If that is usual, raise the timeout to ten round trips on all members.");
     }
     return count;
 }
 
-const char *judge_clocks(const struct judge *self)
+const char *judge_clocks(const struct review *self)
 {
     const struct host_facts *host = self->host;
     size_t quarrels[CHARTS_MAX], measured = 0, member_count = 0;
@@ -107,12 +107,12 @@ const char *judge_clocks(const struct judge *self)
             member_count = self->charts->items[i]->n_members;
     }
     if (host && host->clock == HOST_CLOCK_ADRIFT)
-        judge_say(self, FINDING_WARN, "clock-sync", host->name,
-                  "the kernel says that nothing synchronises its clock",
-                  "Start chrony or systemd-timesyncd.");
+        review_say(self, FINDING_WARN, "clock-sync", host->name,
+                   "the kernel says that nothing synchronises its clock",
+                   "Start chrony or systemd-timesyncd.");
     if (host && host->clock == HOST_CLOCK_UNKNOWN)
-        judge_say(self, FINDING_UNKNOWN, "clock-sync", host->name,
-                  "the kernel does not say whether its clock is synchronised", NULL);
+        review_say(self, FINDING_UNKNOWN, "clock-sync", host->name,
+                   "the kernel does not say whether its clock is synchronised", NULL);
     if (measured)
         return "less than 1 s apart";
     return host ? "this host's is synchronised" : member_count == 1 ? "there is one member" : NULL;

@@ -25,54 +25,54 @@ static const struct {
     {0xfe534d42, "SMB", REMOTE},
 };
 
-static const char *size_of(const struct judge *self, uint64_t bytes)
+static const char *size_of(const struct review *self, uint64_t bytes)
 {
     char text[SIZE_TEXT_MAX];
     size_text(bytes, text);
     return TEXT(self, "%s", text);
 }
 
-static void judge_file_system(const struct judge *self, const Doctorpb__Chart *chart,
+static void judge_file_system(const struct review *self, const Doctorpb__Chart *chart,
                               const Doctorpb__Disk *disk)
 {
     for (size_t i = 0; i < sizeof(unfit) / sizeof(unfit[0]); i++)
         if (disk->type == unfit[i].type)
-            judge_say(self, FINDING_WARN, "file-system", chart->name,
-                      TEXT(self, "--%s is on %s, %s", disk->flag, unfit[i].name, unfit[i].harm),
-                      "Move it to a local disk.");
+            review_say(self, FINDING_WARN, "file-system", chart->name,
+                       TEXT(self, "--%s is on %s, %s", disk->flag, unfit[i].name, unfit[i].harm),
+                       "Move it to a local disk.");
     bool may_grow = strcmp(disk->flag, "data-dir") == 0 && chart->used_bytes >= 0 &&
                     chart->quota_bytes > chart->used_bytes;
     uint64_t growth = may_grow ? (uint64_t)(chart->quota_bytes - chart->used_bytes) : 0;
     const char *has =
         TEXT(self, "the disk of --%s has %s free", disk->flag, size_of(self, disk->free_bytes));
     if (disk->free_bytes < FREE_BYTES_MIN)
-        judge_say(self, FINDING_FAIL, "disk-room", chart->name, has, "Free some space.");
+        review_say(self, FINDING_FAIL, "disk-room", chart->name, has, "Free some space.");
     else if (disk->free_bytes < growth)
-        judge_say(self, FINDING_WARN, "disk-room", chart->name,
-                  TEXT(self, "%s, and the quota allows %s more", has, size_of(self, growth)),
-                  "Enlarge the disk, or lower --quota-backend-bytes.");
+        review_say(self, FINDING_WARN, "disk-room", chart->name,
+                   TEXT(self, "%s, and the quota allows %s more", has, size_of(self, growth)),
+                   "Enlarge the disk, or lower --quota-backend-bytes.");
 }
 
-static void judge_syncs(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_syncs(const struct review *self, const Doctorpb__Chart *chart)
 {
     const Doctorpb__Syncs *syncs = chart->syncs;
     if (syncs->slow_count >= SLOW_SYNCS_MIN && syncs->slow_count > syncs->count / 100)
-        judge_say(self, FINDING_WARN, "slow-disk", chart->name,
-                  TEXT(self, "%" PRIu64 " of %" PRIu64 " syncs took over %" PRIu32 " ms%s",
-                       syncs->slow_count, syncs->count, syncs->slow_ms,
-                       chart_runs(chart) ? " since it started" : ""),
-                  "Give the log an SSD that nothing else keeps busy.");
+        review_say(self, FINDING_WARN, "slow-disk", chart->name,
+                   TEXT(self, "%" PRIu64 " of %" PRIu64 " syncs took over %" PRIu32 " ms%s",
+                        syncs->slow_count, syncs->count, syncs->slow_ms,
+                        chart_runs(chart) ? " since it started" : ""),
+                   "Give the log an SSD that nothing else keeps busy.");
 }
 
-const char *judge_disk(const struct judge *self)
+const char *judge_disk(const struct review *self)
 {
     const struct host_facts *host = self->host;
     const char *names = NULL, *unknown = NULL;
     if (host)
         judge_owner(self);
     if (host && !host->blocked_path && host->untried_disk)
-        judge_say(self, FINDING_UNKNOWN, "slow-disk", host->name,
-                  TEXT(self, "syncs are not timed: %s", host->untried_disk), NULL);
+        review_say(self, FINDING_UNKNOWN, "slow-disk", host->name,
+                   TEXT(self, "syncs are not timed: %s", host->untried_disk), NULL);
     for (size_t i = 0; i < self->charts->count; i++) {
         const Doctorpb__Chart *chart = self->charts->items[i];
         for (size_t d = 0; d < chart->n_disks; d++)
@@ -85,7 +85,7 @@ const char *judge_disk(const struct judge *self)
             unknown = judge_list(self, unknown, chart->name);
     }
     if (unknown)
-        judge_say(self, FINDING_UNKNOWN, "disk-room", unknown, "no report on the disk",
-                  "Run `etcd doctor` there.");
+        review_say(self, FINDING_UNKNOWN, "disk-room", unknown, "no report on the disk",
+                   "Run `etcd doctor` there.");
     return names ? TEXT(self, "fast, and with room for the quota, on %s", names) : NULL;
 }

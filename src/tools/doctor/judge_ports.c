@@ -21,7 +21,7 @@ struct fault {
     bool way_back_works;
 };
 
-static bool parse(const struct judge *self, const char *text, struct url *ret_url)
+static bool parse(const struct review *self, const char *text, struct url *ret_url)
 {
     const char *unused;
     return err_ok(url_parse(self->arena, bytes_str(text), ret_url, &unused));
@@ -48,7 +48,7 @@ static bool reaches_peer_port(const Doctorpb__Chart *from, const Doctorpb__Chart
 
 /* A member need not reach itself at its public address, as behind NAT. So its own link counts only
  * if nobody else has tried. */
-static bool counts(const struct judge *self, const Doctorpb__Chart *from,
+static bool counts(const struct review *self, const Doctorpb__Chart *from,
                    const Doctorpb__Link *link)
 {
     if (!chart_is_target(from, link))
@@ -60,7 +60,7 @@ static bool counts(const struct judge *self, const Doctorpb__Chart *from,
 }
 
 /* False if an earlier chart has the same fault, and has told it. */
-static bool gather(const struct judge *self, struct fault *fault)
+static bool gather(const struct review *self, struct fault *fault)
 {
     const Doctorpb__Link *first = fault->link;
     fault->way_back_works = fault->target && first->is_peer;
@@ -81,7 +81,7 @@ static bool gather(const struct judge *self, struct fault *fault)
     return true;
 }
 
-static bool has_never_started(const struct judge *self, const Doctorpb__Link *link)
+static bool has_never_started(const struct review *self, const Doctorpb__Link *link)
 {
     const Doctorpb__Chart *cluster = charts_authority(self->charts);
     for (size_t i = 0; cluster && i < cluster->n_members; i++)
@@ -91,7 +91,7 @@ static bool has_never_started(const struct judge *self, const Doctorpb__Link *li
 }
 
 /* Before the first start, and without --wait, nothing is expected to listen. */
-static bool is_too_early(const struct judge *self, const struct fault *fault)
+static bool is_too_early(const struct review *self, const struct fault *fault)
 {
     const struct host_facts *host = self->host;
     return fault->link->outcome == DOCTORPB__OUTCOME__REFUSED && !fault->target && host &&
@@ -99,7 +99,7 @@ static bool is_too_early(const struct judge *self, const struct fault *fault)
            !charts_authority(self->charts);
 }
 
-static const char *firewall_remedy(const struct judge *self, const struct fault *fault)
+static const char *firewall_remedy(const struct review *self, const struct fault *fault)
 {
     if (fault->reached_by)
         return TEXT(self, "Let %s through the firewalls to port %s of %s.", fault->sources,
@@ -110,7 +110,7 @@ static const char *firewall_remedy(const struct judge *self, const struct fault 
                 fault->host, fault->port);
 }
 
-static const char *refusal_remedy(const struct judge *self, const struct fault *fault)
+static const char *refusal_remedy(const struct review *self, const struct fault *fault)
 {
     if (fault->reached_by)
         return firewall_remedy(self, fault);
@@ -125,7 +125,7 @@ static const char *refusal_remedy(const struct judge *self, const struct fault *
     return TEXT(self, "Start the member on %s, or run `etcd doctor` there.", fault->host);
 }
 
-static const char *tls_remedy(const struct judge *self, const struct fault *fault)
+static const char *tls_remedy(const struct review *self, const struct fault *fault)
 {
     const char *detail = fault->link->detail;
     if (strstr(detail, "is valid for") || strstr(detail, "IP SANs") || strstr(detail, "any names"))
@@ -139,7 +139,7 @@ static const char *tls_remedy(const struct judge *self, const struct fault *faul
     return "Compare the TLS settings of both ends: see docs/security.md.";
 }
 
-static const char *closed_remedy(const struct judge *self, const struct fault *fault)
+static const char *closed_remedy(const struct review *self, const struct fault *fault)
 {
     if (bytes_has_prefix(bytes_str(fault->link->url), BYTES_LIT("https")))
         return TEXT(self,
@@ -149,7 +149,7 @@ static const char *closed_remedy(const struct judge *self, const struct fault *f
     return TEXT(self, "If %s listens on https, put https into this URL.", fault->host);
 }
 
-static struct finding describe(const struct judge *self, const struct fault *fault)
+static struct finding describe(const struct review *self, const struct fault *fault)
 {
     const Doctorpb__Link *link = fault->link;
     const char *host = fault->host;
@@ -208,7 +208,7 @@ static struct finding describe(const struct judge *self, const struct fault *fau
 }
 
 /* Members need each other's peer ports. A client port matters once nobody reaches it. */
-static enum finding_level level_of(const struct judge *self, const struct fault *fault)
+static enum finding_level level_of(const struct review *self, const struct fault *fault)
 {
     const Doctorpb__Link *link = fault->link;
     if (link->outcome >= DOCTORPB__OUTCOME__UNTRIED)
@@ -242,7 +242,7 @@ static bool repeats_peer_fault(const struct fault *fault)
 }
 
 /* The others find this host's ports closed while its member does not run, which is no news. */
-static bool is_own_absence(const struct judge *self, const struct fault *fault)
+static bool is_own_absence(const struct review *self, const struct fault *fault)
 {
     const struct host_facts *host = self->host;
     return fault->link->outcome == DOCTORPB__OUTCOME__REFUSED && host && !host->has_waited &&
@@ -250,7 +250,7 @@ static bool is_own_absence(const struct judge *self, const struct fault *fault)
            strcmp(fault->target->name, host->name) == 0;
 }
 
-static void judge_failed_link(const struct judge *self, const Doctorpb__Chart *from,
+static void judge_failed_link(const struct review *self, const Doctorpb__Chart *from,
                               const Doctorpb__Link *link)
 {
     struct fault fault = {.link = link, .from = from, .target = charts_target(self->charts, link)};
@@ -290,7 +290,7 @@ static bool is_other_address(const struct url *listen, const struct url *adverti
 
 /* Why no listener takes what is sent to the URL; NULL if one does. Of several reasons, that of the
  * listener that comes nearest. */
-static const char *listener_fault(const struct judge *self, const struct url *advertised,
+static const char *listener_fault(const struct review *self, const struct url *advertised,
                                   char *const *listen_urls, size_t count)
 {
     const char *const faults[] = {
@@ -315,8 +315,8 @@ static const char *listener_fault(const struct judge *self, const struct url *ad
 
 /* A relay or a container's port may stand between the two URLs. So a difference is a fault only
  * while nobody gets through. */
-static void judge_listener(const struct judge *self, const Doctorpb__Chart *chart, const char *text,
-                           bool is_peer)
+static void judge_listener(const struct review *self, const Doctorpb__Chart *chart,
+                           const char *text, bool is_peer)
 {
     struct url url;
     if (!parse(self, text, &url) || !url.port)
@@ -338,39 +338,39 @@ static void judge_listener(const struct judge *self, const Doctorpb__Chart *char
         has_failed |= link->outcome != OPEN;
     }
     if (fault)
-        judge_say(self, has_failed ? FINDING_FAIL : FINDING_WARN, "listener", chart->name,
-                  TEXT(self, "advertises %s, and %s", text, fault),
-                  TEXT(self, "Put this URL into --listen-%s-urls.", is_peer ? "peer" : "client"));
+        review_say(self, has_failed ? FINDING_FAIL : FINDING_WARN, "listener", chart->name,
+                   TEXT(self, "advertises %s, and %s", text, fault),
+                   TEXT(self, "Put this URL into --listen-%s-urls.", is_peer ? "peer" : "client"));
 }
 
 /* ── Addresses ──────────────────────────────────────────────────────────────────────────────── */
 
 /* --initial-advertise-peer-urls does not change the member list after the first start. */
-static void judge_moved(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_moved(const struct review *self, const Doctorpb__Chart *chart)
 {
     if (chart->kind != DOCTORPB__KIND__MEMBER || chart_find_listed(chart, chart))
         return;
     for (size_t i = 0; i < chart->n_links && chart->n_peer_urls; i++) {
         const Doctorpb__Link *link = chart->links[i];
         if (link->is_peer && link->member_id == chart->member_id && link->outcome != OPEN)
-            judge_say(self, FINDING_FAIL, "moved", chart->name,
-                      TEXT(self, "advertises %s, and the member list has %s", chart->peer_urls[0],
-                           link->url),
-                      TEXT(self, "Run `etcdctl member update %" PRIx64 " --peer-urls URL`.",
-                           chart->member_id));
+            review_say(self, FINDING_FAIL, "moved", chart->name,
+                       TEXT(self, "advertises %s, and the member list has %s", chart->peer_urls[0],
+                            link->url),
+                       TEXT(self, "Run `etcdctl member update %" PRIx64 " --peer-urls URL`.",
+                            chart->member_id));
     }
 }
 
-static size_t judge_links(const struct judge *self, const Doctorpb__Chart *chart)
+static size_t judge_links(const struct review *self, const Doctorpb__Chart *chart)
 {
     size_t open_count = 0;
     for (size_t i = 0; i < chart->n_links; i++) {
         const Doctorpb__Link *link = chart->links[i];
         if (link->usurper[0])
-            judge_say(self, FINDING_FAIL, "wrong-member", link->url,
-                      TEXT(self, "should be %s, and another member answers, named %s", link->name,
-                           link->usurper),
-                      "Give that host its own --name, address and data directory.");
+            review_say(self, FINDING_FAIL, "wrong-member", link->url,
+                       TEXT(self, "should be %s, and another member answers, named %s", link->name,
+                            link->usurper),
+                       "Give that host its own --name, address and data directory.");
         if (!counts(self, chart, link))
             continue;
         if (link->outcome == OPEN)
@@ -381,20 +381,20 @@ static size_t judge_links(const struct judge *self, const Doctorpb__Chart *chart
     return open_count;
 }
 
-static void judge_own_ports(const struct judge *self, const struct host_facts *host)
+static void judge_own_ports(const struct review *self, const struct host_facts *host)
 {
     /* The settings come first, so a failure so far may be one of the start. */
     bool should_start = !findings_have_failure(self->out) && !host->blocked_path;
     judge_busy_port(self);
     if (!host->busy_port && host->planned && host->planned->has_data && !host->running &&
         !host->is_log_locked)
-        judge_say(self, host->has_waited ? FINDING_WARN : FINDING_FAIL, "stopped", host->name,
-                  "has data, and does not run",
-                  should_start ? "Start it. If it ends again, `journalctl -u etcd` says why."
-                               : "Correct the other failures before you start it.");
+        review_say(self, host->has_waited ? FINDING_WARN : FINDING_FAIL, "stopped", host->name,
+                   "has data, and does not run",
+                   should_start ? "Start it. If it ends again, `journalctl -u etcd` says why."
+                                : "Correct the other failures before you start it.");
 }
 
-const char *judge_ports(const struct judge *self)
+const char *judge_ports(const struct review *self)
 {
     size_t open_count = 0;
     const char *unexamined = NULL;
@@ -415,7 +415,7 @@ const char *judge_ports(const struct judge *self)
             unexamined = judge_list(self, unexamined, chart->name);
     }
     if (unexamined)
-        judge_say(self, FINDING_UNKNOWN, "untried", TEXT(self, "%s → others", unexamined),
-                  "no report on these links", "Run `etcd doctor` there.");
+        review_say(self, FINDING_UNKNOWN, "untried", TEXT(self, "%s → others", unexamined),
+                   "no report on these links", "Run `etcd doctor` there.");
     return open_count ? TEXT(self, "%s open", judge_count(self, open_count, "link")) : NULL;
 }

@@ -5,29 +5,29 @@
 
 /* ── This host ──────────────────────────────────────────────────────────────────────────────── */
 
-static void judge_host(const struct judge *self, const struct host_facts *host)
+static void judge_host(const struct review *self, const struct host_facts *host)
 {
     judge_start(self);
     if (host->uninvited)
-        judge_say(self, FINDING_WARN, "uninvited", host->name,
-                  TEXT(self, "%s takes it for a member, and is not in its list", host->uninvited),
-                  "Set the same --initial-cluster on all members.");
+        review_say(self, FINDING_WARN, "uninvited", host->name,
+                   TEXT(self, "%s takes it for a member, and is not in its list", host->uninvited),
+                   "Set the same --initial-cluster on all members.");
     if (host->uncertified_url)
-        judge_say(self, FINDING_WARN, "certificate-name", host->name,
-                  TEXT(self, "--cert-file is not valid for the host of %s", host->uncertified_url),
-                  "Make a certificate that names this host, or advertise a name that it has.");
+        review_say(self, FINDING_WARN, "certificate-name", host->name,
+                   TEXT(self, "--cert-file is not valid for the host of %s", host->uncertified_url),
+                   "Make a certificate that names this host, or advertise a name that it has.");
 }
 
-static void judge_restart(const struct judge *self, const struct host_facts *host)
+static void judge_restart(const struct review *self, const struct host_facts *host)
 {
     for (size_t i = 0; i < host->planned->n_settings; i++) {
         const Doctorpb__Setting *planned = host->planned->settings[i];
         const char *value = chart_setting(host->running, planned->flag);
         if (value && strcmp(value, planned->value) != 0)
-            judge_say(self, FINDING_WARN, "restart", host->name,
-                      TEXT(self, "runs with --%s %s, and the settings say %s", planned->flag, value,
-                           planned->value),
-                      "Restart the member.");
+            review_say(self, FINDING_WARN, "restart", host->name,
+                       TEXT(self, "runs with --%s %s, and the settings say %s", planned->flag,
+                            value, planned->value),
+                       "Restart the member.");
     }
 }
 
@@ -41,37 +41,37 @@ static bool has_far_member(const Doctorpb__Chart *chart)
     return false;
 }
 
-static void judge_advertised(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_advertised(const struct review *self, const Doctorpb__Chart *chart)
 {
     if (!has_far_member(chart) || !chart->n_peer_urls || !chart->n_client_urls)
         return;
     if (!chart_urls_leave_host(chart->peer_urls, chart->n_peer_urls))
-        judge_say(self, FINDING_FAIL, "advertised", chart->name,
-                  TEXT(self, "tells members to dial %s, which leads each to its own host",
-                       chart->peer_urls[0]),
-                  "Put this host's address into --initial-advertise-peer-urls.");
+        review_say(self, FINDING_FAIL, "advertised", chart->name,
+                   TEXT(self, "tells members to dial %s, which leads each to its own host",
+                        chart->peer_urls[0]),
+                   "Put this host's address into --initial-advertise-peer-urls.");
     if (!chart_urls_leave_host(chart->client_urls, chart->n_client_urls))
-        judge_say(self, FINDING_WARN, "advertised", chart->name,
-                  TEXT(self, "tells clients to dial %s, which leads each to its own host",
-                       chart->client_urls[0]),
-                  "Put this host's address into --advertise-client-urls.");
+        review_say(self, FINDING_WARN, "advertised", chart->name,
+                   TEXT(self, "tells clients to dial %s, which leads each to its own host",
+                        chart->client_urls[0]),
+                   "Put this host's address into --advertise-client-urls.");
 }
 
-static void judge_risks(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_risks(const struct review *self, const Doctorpb__Chart *chart)
 {
     if (chart->skips_syncs)
-        judge_say(self, FINDING_WARN, "no-fsync", chart->name,
-                  "--unsafe-no-fsync is set, so a crash of the host can lose acknowledged writes",
-                  "Remove the setting.");
+        review_say(self, FINDING_WARN, "no-fsync", chart->name,
+                   "--unsafe-no-fsync is set, so a crash of the host can lose acknowledged writes",
+                   "Remove the setting.");
     if (chart->forces_new_cluster && chart_runs(chart))
-        judge_say(self, FINDING_WARN, "force-new-cluster", chart->name,
-                  "was started with --force-new-cluster",
-                  "Remove the setting, and restart the member before you add others.");
+        review_say(self, FINDING_WARN, "force-new-cluster", chart->name,
+                   "was started with --force-new-cluster",
+                   "Remove the setting, and restart the member before you add others.");
 }
 
 /* ── The member list ────────────────────────────────────────────────────────────────────────── */
 
-static void judge_members(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_members(const struct review *self, const Doctorpb__Chart *chart)
 {
     size_t voters = 0;
     for (size_t i = 0; i < chart->n_members; i++) {
@@ -79,18 +79,18 @@ static void judge_members(const struct judge *self, const Doctorpb__Chart *chart
         voters += !member->is_learner;
         for (size_t j = 0; j < i; j++)
             if (member->name[0] && strcmp(member->name, chart->members[j]->name) == 0)
-                judge_say(self, FINDING_WARN, "same-name", member->name,
-                          TEXT(self, "is the name of both %" PRIx64 " and %" PRIx64,
-                               chart->members[j]->id, member->id),
-                          "Give each member its own --name.");
+                review_say(self, FINDING_WARN, "same-name", member->name,
+                           TEXT(self, "is the name of both %" PRIx64 " and %" PRIx64,
+                                chart->members[j]->id, member->id),
+                           "Give each member its own --name.");
     }
     if (voters > 0 && voters % 2 == 0)
-        judge_say(self, FINDING_WARN, "even-voters", "cluster",
-                  TEXT(self, "%zu voters survive no more failures than %zu", voters, voters - 1),
-                  "Add a member, or remove one.");
+        review_say(self, FINDING_WARN, "even-voters", "cluster",
+                   TEXT(self, "%zu voters survive no more failures than %zu", voters, voters - 1),
+                   "Add a member, or remove one.");
 }
 
-const char *judge_settings(const struct judge *self)
+const char *judge_settings(const struct review *self)
 {
     const struct host_facts *host = self->host;
     const Doctorpb__Chart *list = charts_authority(self->charts);

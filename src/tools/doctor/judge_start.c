@@ -2,7 +2,7 @@
 #include "doctor/judge_internal.h"
 
 /* The start itself asks nobody, because the flag means that the others are lost. */
-static void judge_force(const struct judge *self, const struct host_facts *host)
+static void judge_force(const struct review *self, const struct host_facts *host)
 {
     const Doctorpb__Chart *list = charts_authority(self->charts);
     const char *others = NULL;
@@ -19,15 +19,15 @@ static void judge_force(const struct judge *self, const struct host_facts *host)
             others = judge_list(self, others, chart->name);
     }
     if (others && running > voters / 2)
-        judge_say(self, FINDING_FAIL, "force-new-cluster", host->name,
-                  TEXT(self,
-                       "--force-new-cluster is set, and the majority is not lost: the next start "
-                       "would split this member from %s",
-                       others),
-                  "Remove the setting.");
+        review_say(self, FINDING_FAIL, "force-new-cluster", host->name,
+                   TEXT(self,
+                        "--force-new-cluster is set, and the majority is not lost: the next start "
+                        "would split this member from %s",
+                        others),
+                   "Remove the setting.");
 }
 
-void judge_start(const struct judge *self)
+void judge_start(const struct review *self)
 {
     const struct host_facts *host = self->host;
     for (size_t i = 0; i < host->start.count; i++) {
@@ -42,30 +42,30 @@ void judge_start(const struct judge *self)
     if (host->planned->has_data && host->planned->forces_new_cluster)
         judge_force(self, host);
     if (!host->planned->has_data && host->running)
-        judge_say(self, FINDING_FAIL, "lost-data", host->name,
-                  "runs, and the settings name an empty data directory",
-                  "Correct --data-dir or --wal-dir before the next start.");
+        review_say(self, FINDING_FAIL, "lost-data", host->name,
+                   "runs, and the settings name an empty data directory",
+                   "Correct --data-dir or --wal-dir before the next start.");
 }
 
-void judge_busy_port(const struct judge *self)
+void judge_busy_port(const struct review *self)
 {
     if (self->host->busy_port)
-        judge_say(self, FINDING_FAIL, "port-in-use", self->host->name,
-                  TEXT(self, "%s, and this member does not answer", self->host->busy_port),
-                  "Find the process with `ss -tlnp`.");
+        review_say(self, FINDING_FAIL, "port-in-use", self->host->name,
+                   TEXT(self, "%s, and this member does not answer", self->host->busy_port),
+                   "Find the process with `ss -tlnp`.");
 }
 
-void judge_owner(const struct judge *self)
+void judge_owner(const struct review *self)
 {
     const struct host_facts *host = self->host;
     if (host->blocked_path)
-        judge_say(self, FINDING_FAIL, "owner", host->name,
-                  TEXT(self, "the user %s cannot write %s", host->user, host->blocked_path),
-                  "Give the data directory and all in it to that user, on a writable disk.");
+        review_say(self, FINDING_FAIL, "owner", host->name,
+                   TEXT(self, "the user %s cannot write %s", host->user, host->blocked_path),
+                   "Give the data directory and all in it to that user, on a writable disk.");
 }
 
 /* Old connections outlive a certificate, and etcd 3.3 accepts certificates that we refuse. */
-void judge_handshakes(const struct judge *self)
+void judge_handshakes(const struct review *self)
 {
     const Doctorpb__Chart *planned = self->host->planned;
     const Doctorpb__Link *refused = NULL;
@@ -79,8 +79,8 @@ void judge_handshakes(const struct judge *self)
             refused = link;
     }
     if (refused)
-        judge_say(self, reaches_one ? FINDING_WARN : FINDING_FAIL, "tls", self->host->name,
-                  TEXT(self, "could not connect to %s after its next start: %s", refused->name,
-                       refused->detail),
-                  "Replace the certificate first; `etcd doctor` says which.");
+        review_say(self, reaches_one ? FINDING_WARN : FINDING_FAIL, "tls", self->host->name,
+                   TEXT(self, "could not connect to %s after its next start: %s", refused->name,
+                        refused->detail),
+                   "Replace the certificate first; `etcd doctor` says which.");
 }

@@ -10,14 +10,14 @@
 #define PINNED_PERCENT_MAX 10
 #define HOUR_S             3600
 
-static void judge_alarm(const struct judge *self, const char *alarm)
+static void judge_alarm(const struct review *self, const char *alarm)
 {
     const char *remedy =
         strcmp(alarm, "NOSPACE") == 0
             ? "Delete keys, compact and defragment, then run `etcdctl alarm disarm`."
             : "See \"Corruption checks\" in docs/upkeep.md.";
-    judge_say(self, FINDING_FAIL, "alarm", "cluster", TEXT(self, "the alarm %s is raised", alarm),
-              remedy);
+    review_say(self, FINDING_FAIL, "alarm", "cluster", TEXT(self, "the alarm %s is raised", alarm),
+               remedy);
 }
 
 static bool is_seen_lagging(const struct charts *charts, uint64_t id)
@@ -32,7 +32,7 @@ static bool is_seen_lagging(const struct charts *charts, uint64_t id)
 }
 
 /* Other rules report a member that is not reached or has no leader. */
-static unsigned troubles_of(const struct judge *self, const Doctorpb__Chart *chart)
+static unsigned troubles_of(const struct review *self, const Doctorpb__Chart *chart)
 {
     unsigned troubles = troubles_of_condition(bytes_str(chart->condition));
     if (is_seen_lagging(self->charts, chart->member_id))
@@ -41,18 +41,18 @@ static unsigned troubles_of(const struct judge *self, const Doctorpb__Chart *cha
 }
 
 /* A stall or a lag may pass by itself. */
-static void judge_condition(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_condition(const struct review *self, const Doctorpb__Chart *chart)
 {
     unsigned troubles = troubles_of(self, chart);
     bool lasts = troubles & (TROUBLE_DISK_FULL | TROUBLE_DAMAGED);
     if (troubles)
-        judge_say(self, lasts ? FINDING_FAIL : FINDING_WARN, "health", chart->name,
-                  troubles_text(troubles),
-                  "Read its log. Ask `etcdctl member can-stop` before you stop any member.");
+        review_say(self, lasts ? FINDING_FAIL : FINDING_WARN, "health", chart->name,
+                   troubles_text(troubles),
+                   "Read its log. Ask `etcdctl member can-stop` before you stop any member.");
 }
 
 /* The doctor may fail to reach a member that works, so the word of its peer decides. */
-static unsigned troubles_of_voter(const struct judge *self, const Doctorpb__Chart *authority,
+static unsigned troubles_of_voter(const struct review *self, const Doctorpb__Chart *authority,
                                   const Doctorpb__Member *member)
 {
     const Doctorpb__Link link = chart_link_to(member, self->arena);
@@ -63,7 +63,7 @@ static unsigned troubles_of_voter(const struct judge *self, const Doctorpb__Char
     return chart ? troubles_of(self, chart) : 0;
 }
 
-static void judge_tolerance(const struct judge *self)
+static void judge_tolerance(const struct review *self)
 {
     const Doctorpb__Chart *authority = charts_authority(self->charts);
     struct health_cluster cluster = {0};
@@ -76,29 +76,29 @@ static void judge_tolerance(const struct judge *self)
                                        .troubles = troubles_of_voter(self, authority, member)};
     }
     if (cluster.count && health_margin(&cluster, NOT_HEALTHY, 0) < 0)
-        judge_say(self, FINDING_FAIL, "tolerance", "cluster", "the healthy voters are no majority",
-                  "Take a snapshot at a healthy member, and stop none.");
+        review_say(self, FINDING_FAIL, "tolerance", "cluster", "the healthy voters are no majority",
+                   "Take a snapshot at a healthy member, and stop none.");
 }
 
-static void judge_quota(const struct judge *self, const Doctorpb__Chart *chart)
+static void judge_quota(const struct review *self, const Doctorpb__Chart *chart)
 {
     double percent = 100.0 * (double)chart->used_bytes / (double)chart->quota_bytes;
     double pinned_percent = 100.0 * (double)chart->pinned_bytes / (double)chart->quota_bytes;
     bool is_history = chart->live_bytes > 0 && chart->live_bytes < chart->used_bytes / 2;
     if (percent > QUOTA_PERCENT_MAX)
-        judge_say(self, FINDING_WARN, "quota", chart->name,
-                  TEXT(self, "has used %.0f %% of its quota", percent),
-                  is_history
-                      ? "Most of that is history: compact, or keep less of it."
-                      : "Delete keys and compact, or raise --quota-backend-bytes on all members.");
+        review_say(self, FINDING_WARN, "quota", chart->name,
+                   TEXT(self, "has used %.0f %% of its quota", percent),
+                   is_history
+                       ? "Most of that is history: compact, or keep less of it."
+                       : "Delete keys and compact, or raise --quota-backend-bytes on all members.");
     if (pinned_percent > PINNED_PERCENT_MAX)
-        judge_say(self, FINDING_WARN, "quota", chart->name,
-                  TEXT(self, "keeps compacted data of %.0f %% of its quota for slow readers",
-                       pinned_percent),
-                  "`etcdctl du` at this member names them.");
+        review_say(self, FINDING_WARN, "quota", chart->name,
+                   TEXT(self, "keeps compacted data of %.0f %% of its quota for slow readers",
+                        pinned_percent),
+                   "`etcdctl du` at this member names them.");
 }
 
-static void judge_certificate(const struct judge *self, const Doctorpb__Chart *chart,
+static void judge_certificate(const struct review *self, const Doctorpb__Chart *chart,
                               const Doctorpb__Certificate *certificate)
 {
     int64_t left_s = certificate->seconds_left;
@@ -109,30 +109,30 @@ static void judge_certificate(const struct judge *self, const Doctorpb__Chart *c
         : left_s < TLS_DAY_S
             ? "expires within a day"
             : TEXT(self, "expires in %s", judge_count(self, (size_t)(left_s / TLS_DAY_S), "day"));
-    judge_say(self, left_s > 0 ? FINDING_WARN : FINDING_FAIL, "certificate", chart->name,
-              TEXT(self, "a certificate in --%s %s", certificate->flag, when),
-              "Replace the file; the member needs no restart.");
+    review_say(self, left_s > 0 ? FINDING_WARN : FINDING_FAIL, "certificate", chart->name,
+               TEXT(self, "a certificate in --%s %s", certificate->flag, when),
+               "Replace the file; the member needs no restart.");
 }
 
 /* Another host may make the backups, so to have none is no fault. */
-static void judge_backups(const struct judge *self, const struct host_facts *host)
+static void judge_backups(const struct review *self, const struct host_facts *host)
 {
     const struct host_backups *backups = &host->backups;
     if (backups->is_unreadable)
-        judge_say(self, FINDING_UNKNOWN, "backup", host->name,
-                  TEXT(self, "cannot read %s", backups->folder), "Run the doctor as root.");
+        review_say(self, FINDING_UNKNOWN, "backup", host->name,
+                   TEXT(self, "cannot read %s", backups->folder), "Run the doctor as root.");
     else if (!backups->has_snapshot)
-        judge_say(self, FINDING_UNKNOWN, "backup", host->name,
-                  TEXT(self, "no snapshot of this host in %s", backups->folder),
-                  "Unless backups go elsewhere, run `systemctl enable --now etcd-backup.timer`.");
+        review_say(self, FINDING_UNKNOWN, "backup", host->name,
+                   TEXT(self, "no snapshot of this host in %s", backups->folder),
+                   "Unless backups go elsewhere, run `systemctl enable --now etcd-backup.timer`.");
     else if (backups->age_s > backups->age_max_s)
-        judge_say(self, FINDING_WARN, "backup", host->name,
-                  TEXT(self, "the newest snapshot in %s is %s old", backups->folder,
-                       judge_count(self, (size_t)(backups->age_s / HOUR_S), "hour")),
-                  "Read `journalctl -u etcd-backup`.");
+        review_say(self, FINDING_WARN, "backup", host->name,
+                   TEXT(self, "the newest snapshot in %s is %s old", backups->folder,
+                        judge_count(self, (size_t)(backups->age_s / HOUR_S), "hour")),
+                   "Read `journalctl -u etcd-backup`.");
 }
 
-const char *judge_upkeep(const struct judge *self)
+const char *judge_upkeep(const struct review *self)
 {
     const char *leaderless = NULL;
     size_t told = 0, never_compacted = 0, running = 0;
@@ -153,12 +153,12 @@ const char *judge_upkeep(const struct judge *self)
     }
     judge_tolerance(self);
     if (leaderless)
-        judge_say(self, FINDING_FAIL, "no-leader", leaderless, "no leader",
-                  "A majority of the voters must run and reach each other.");
+        review_say(self, FINDING_FAIL, "no-leader", leaderless, "no leader",
+                   "A majority of the voters must run and reach each other.");
     if (told && never_compacted == told)
-        judge_say(self, FINDING_WARN, "compaction", "cluster",
-                  "nothing compacts the history, so it will fill the quota",
-                  "Set --auto-compaction-retention to 1h, unless Kubernetes will compact.");
+        review_say(self, FINDING_WARN, "compaction", "cluster",
+                   "nothing compacts the history, so it will fill the quota",
+                   "Set --auto-compaction-retention to 1h, unless Kubernetes will compact.");
     if (self->host && self->host->backups.folder)
         judge_backups(self, self->host);
     if (!told)
