@@ -17,6 +17,7 @@ GATES = {
     "LeaseCheckpoint": "keeps the remaining time of [leases](leases.md) over a change of leader",
     "LeaseCheckpointPersist": "also stores that time below cluster version 3.6; needs `LeaseCheckpoint`",
     "SetMemberLocalAddr": "dials other members from the advertised peer address",
+    "FastLeaseKeepAlive": "renews a lease without waiting until the leader has applied all committed writes",
     "PriorityRequest": "gives revocations of leases priority under overload",
 }
 OLD = {

@@ -29,11 +29,15 @@
  *    round when a connection ends, or when a quorum misses a few heartbeats.
  * 9. A stream's keepalives come one by one, so live leases could expire behind many that are gone.
  *    Those wait for the rounds of rule 8 for about one heartbeat in each election timeout. After
- *    that they rely on the last round, like other keepalives. */
+ *    that they rely on the last round, like other keepalives.
+ * 10. Followers can apply and confirm a revoke before the leader's own disk has it. So a keepalive
+ *    waits for a committed revoke of its lease. It does not wait for other entries, because then
+ *    a slow disk at the leader would end all sessions. */
 #include "base/bug.h"
 #include "base/metrics.h"
 #include "base/units.h"
 #include "replica/replica_internal.h"
+#include "state/request.h"
 
 #include <stdlib.h>
 
@@ -453,6 +457,27 @@ static void note_remaining(struct replica *self)
 
 /* --- questions --------------------------------------------------------------------------- */
 
+static uint64_t *revoke_index_of(struct replica *self, int64_t id)
+{
+    return &self->leases.revoke_indexes[(uint64_t)id % LEASE_REVOKE_SLOTS];
+}
+
+void leases_appended(struct replica *self, const struct raft_entry *entries, size_t count)
+{
+    for (size_t i = 0; self->leading && i < count; i++) {
+        if (request_is_lease_revoke(entries[i].data))
+            *revoke_index_of(self, request_revoked_lease(entries[i].data)) = entries[i].index;
+    }
+}
+
+/* Rule 10. */
+static bool renewal_awaits_apply(struct replica *self, const struct lease_ask *ask)
+{
+    return self->published.index < ask->wait_index &&
+           (self->settings.renewals_await_apply ||
+            self->published.index < *revoke_index_of(self, ask->what.lease_id));
+}
+
 /* Returns false if the lease has a checkpoint, because the next leader would give it only that
  * remaining time. The client gets its answer once an entry has cleared the checkpoint. */
 static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lease)
@@ -461,7 +486,7 @@ static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lea
     if (has_lost_much(self, lease, &remaining_s)) /* its checkpoint may be on its way */
         ask->note_index = self->leases.note_index;
     lease->deadline_ms = self->now_ms + (uint64_t)lease->ttl_s * MS_PER_S;
-    if (self->applied_index < ask->note_index)
+    if (self->applied_index < ask->note_index || renewal_awaits_apply(self, ask))
         return false;
     if (lease->remaining_s <= 0 || auth_peers_standing(self).with_etcd_3_3) {
         self->leases.renewed++;

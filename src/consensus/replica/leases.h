@@ -7,6 +7,8 @@
 #include "replica/replica.h"
 #include "replica/tuning.h"
 
+enum { LEASE_REVOKE_SLOTS = 1021 }; /* a prime, so that all bits of an ID count */
+
 struct leases {
     /* Deadlines. */
     uint64_t term;   /* in which this member leads and has applied an entry; 0: none */
@@ -51,6 +53,9 @@ struct leases {
     size_t forward_count, forward_cap;
     size_t forward_given; /* lent out by the last pass */
 
+    /* The newest entry that revokes a lease, by ID. Sharing a slot only makes a keepalive wait. */
+    uint64_t revoke_indexes[LEASE_REVOKE_SLOTS];
+
     /* Checkpoints of the remaining time. */
     uint64_t note_from; /* the next lease to look at */
     uint64_t note_ms;
@@ -62,6 +67,8 @@ struct leases {
 void leases_init(struct replica *self);
 void leases_free(struct replica *self);
 void leases_on_removed(void *ctx, struct lease *lease);
+/* These entries are handed to the log. */
+void leases_appended(struct replica *self, const struct raft_entry *entries, size_t count);
 /* An entry of leases was applied. */
 void leases_applied(struct replica *self, const struct state_result *result);
 void leases_confirmed(struct replica *self, err error);

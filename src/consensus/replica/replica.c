@@ -114,6 +114,7 @@ static void take_config(struct replica *self, const struct replica_config *confi
     self->settings.kept_bytes_max =
         config->kept_bytes_max ? config->kept_bytes_max : KEPT_BYTES_MAX;
     self->settings.lease_checkpoints = config->lease_checkpoints;
+    self->settings.renewals_await_apply = config->renewals_await_apply;
     self->settings.compaction = config->compaction;
     self->settings.clock_ns = config->clock_ns;
     self->settings.apply_reader = config->apply_reader;
@@ -434,6 +435,7 @@ static void pass_ready(struct replica *self)
     for (size_t i = 0; i < ready.message_count; i++) {
         const struct raft_message *m = &ready.messages[i];
         if (m->type == RAFT_MSG_STORAGE_APPEND) {
+            leases_appended(self, m->entries, m->entry_count);
             appends_issue(self, m, ready.must_sync || sync);
             sync = false;
         } else if (m->type == RAFT_MSG_SNAP)

@@ -111,6 +111,7 @@ struct replica_config {
     size_t flush_bytes;         /* a flush is asked for at this much; 0: 1 MiB */
     unsigned flush_ms;          /* or this long after the first change; 0: 100 */
     bool lease_checkpoints;     /* the leader notes what remains of long leases, for the next */
+    bool renewals_await_apply;  /* of all committed entries, not only of their lease's revoke */
     struct replica_compaction compaction; /* automatic; of zeros: none */
     uint64_t (*clock_ns)(void); /* for histograms of what applying takes, nothing else; NULL: none
                                  * are kept */

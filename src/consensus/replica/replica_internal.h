@@ -66,6 +66,7 @@ struct replica_settings {
     uint64_t (*clock_ns)(void); /* NULL: nothing is timed */
     struct revlog_reader *apply_reader, *sweep_reader;
     bool lease_checkpoints;
+    bool renewals_await_apply;
     struct replica_compaction compaction;
 };
 

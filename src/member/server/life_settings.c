@@ -60,6 +60,7 @@ static struct replica_config replica_of(const struct config *config, struct aren
         .kept_entries = (unsigned)config->snapshot_catchup_entries,
         .release_log = true,
         .lease_checkpoints = config->feature_gates.on[GATE_LeaseCheckpoint],
+        .renewals_await_apply = !config->feature_gates.on[GATE_FastLeaseKeepAlive],
         .revoke_has_priority = config->feature_gates.on[GATE_PriorityRequest]};
 }
 

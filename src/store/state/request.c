@@ -24,6 +24,7 @@ enum {
     HEADER_USERNAME = 2,
     HEADER_AUTH_REVISION = 3,
     WRITE_KEY = 1, /* of PutRequest and DeleteRangeRequest */
+    REVOKE_ID = 1,
     TXN_COMPARE = 1,
     COMPARE_KEY = 3,
 };
@@ -184,6 +185,15 @@ static struct bytes first_field(struct bytes message, uint32_t number)
             return field.bytes;
     }
     return BYTES_NONE;
+}
+
+int64_t request_revoked_lease(struct bytes data)
+{
+    struct wire_field_iter iter = wire_field_iter_of(first_field(data, FIELD_LEASE_REVOKE));
+    struct wire_field id;
+    if (!wire_field_iter_next(&iter, &id) || id.number != REVOKE_ID || id.type != WIRE_VARINT)
+        return 0;
+    return (int64_t)id.value;
 }
 
 struct bytes request_first_key(struct bytes data)

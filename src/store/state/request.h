@@ -58,8 +58,10 @@ struct lease_note {
 struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
                                       const struct lease_note *notes, size_t count);
 
-/* For entry data that this member has encoded. */
+/* For entry data with its fields in ascending order, as members encode it. */
 bool request_is_lease_revoke(struct bytes data);
+/* The ID in such a revoke; 0 if it has none. */
+int64_t request_revoked_lease(struct bytes data);
 
 /* The key of a Put or a DeleteRange, or of a transaction's first comparison, lent out of the
  * entry's data; empty for anything else. It is only a hint: the data are not validated. */
