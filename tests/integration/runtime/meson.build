@@ -7,6 +7,8 @@ process_tests += [
   ['runtime-descriptors', 'ordinary', [files('descriptors_test.py'), etcd_exe], {'fronts': 2}],
   ['runtime-old-kernel', 'ordinary', [files('old_kernel_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe],
     {'build': 'plain'}],
+  ['runtime-old-systemd', 'ordinary', [files('old_kernel_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--unit',
+    files('../../../packaging/systemd/etcd.service')], {'build': 'plain'}],
   ['runtime-idle', 'ordinary', [files('idle_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['runtime-disk', 'long-faults', [files('disk_test.py'), etcd_exe, disk_fault]],
   ['runtime-logs', 'long-faults', [files('logs_test.py'), etcd_exe, disk_fault], {'fronts': 2}],

@@ -2,7 +2,9 @@
 """Members and tools on the system calls of Linux 3.10 (2013): whatever is newer answers ENOSYS, as it
 would there, by a filter that this test and all that it starts are under.
 
-    old_kernel_test.py ETCD ETCDCTL ETCDUTL [--root DIR]
+    old_kernel_test.py ETCD ETCDCTL ETCDUTL [--root DIR] [--unit FILE]
+
+With --unit the newer calls fail with that unit's SystemCallErrorNumber, as under a systemd whose lists lack them.
 
 With --root the programs see DIR as their root directory, where there is nothing but themselves and
 what this test puts there: no library, no locale, no passwd, no resolver's settings.
@@ -13,6 +15,7 @@ import errno
 import fcntl
 import os
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -30,10 +33,10 @@ NEWER_LOCKS = (36, 37, 38)                # fcntl's F_OFD_...: 3.15
 NEWER_ADVICE = (8, 18, 19, 20, 21, 22, 23)  # madvise's MADV_FREE and later: 4.5
 
 
-def filter_of(machine):
+def filter_of(machine, error):
     audit, newer, fcntl_call, madvise_call, _ = MACHINES[machine]
     lines = [(LOAD, 0, 0, MACHINE_AT), (EQUAL, 1, 0, audit), (RETURN, 0, 0, KILL),
-             (LOAD, 0, 0, CALL_AT), (AT_LEAST, 0, 1, newer), (RETURN, 0, 0, ERROR | errno.ENOSYS)]
+             (LOAD, 0, 0, CALL_AT), (AT_LEAST, 0, 1, newer), (RETURN, 0, 0, ERROR | error)]
     refused = [(fcntl_call, SECOND_AT, n) for n in NEWER_LOCKS]
     refused += [(madvise_call, THIRD_AT, n) for n in NEWER_ADVICE]
     for call, argument, value in refused:
@@ -44,18 +47,18 @@ def filter_of(machine):
     return lines
 
 
-def become_old():
+def become_old(error):
     """From here on this process and its children are on 3.10."""
     machine = platform.machine()
     if machine not in MACHINES:
         skip("no list of calls for " + machine)
     libc = ctypes.CDLL(None, use_errno=True)
-    if not install(filter_of(machine)):
+    if not install(filter_of(machine, error)):
         skip("no filters of system calls here: " + os.strerror(ctypes.get_errno()))
     # The filter is there, or nothing is tested.
     number = MACHINES[machine][4]
     assert libc.syscall(number, ctypes.create_string_buffer(8), ctypes.c_size_t(8), 0) == -1 and \
-        ctypes.get_errno() == errno.ENOSYS
+        ctypes.get_errno() == error
     with open(os.devnull) as file:
         try:
             fcntl.fcntl(file, NEWER_LOCKS[0], b"\0" * 32)
@@ -128,8 +131,10 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("programs", nargs=3)
     parser.add_argument("--root")
+    parser.add_argument("--unit", type=argparse.FileType())
     options = parser.parse_args()
-    become_old()
+    error = re.search(r"^SystemCallErrorNumber=(\w+)", options.unit.read(), re.M)[1] if options.unit else "ENOSYS"
+    become_old(getattr(errno, error))
     root = options.root or ""
     before = [shutil.which("chroot"), root] if root else []
     etcd, ctl, utl = options.programs
