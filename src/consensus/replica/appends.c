@@ -10,6 +10,11 @@ bool appends_are_many(const struct replica *self)
     return self->appends.bytes > APPEND_BYTES_MAX || self->appends.count > APPENDS_MAX;
 }
 
+bool appends_change_is_unsynced(const struct replica *self)
+{
+    return self->appends.first && self->appends.first->out.batch < self->appends.after_change_batch;
+}
+
 void appends_send(struct replica *self, const struct raft_message *message)
 {
     self->sends.items = array_grow(self->sends.items, self->sends.count, &self->sends.cap,

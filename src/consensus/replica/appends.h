@@ -20,6 +20,7 @@ struct appends {
     struct append *first; /* the batches that are not durable yet, oldest first */
     struct append **end;
     uint64_t next_batch;
+    uint64_t after_change_batch; /* the first one after the commit of a change of members */
     size_t bytes;
     unsigned count;
     uint64_t snapshot_recorded; /* index of the newest snapshot record given to the log */
@@ -42,6 +43,8 @@ struct sends {
 
 /* True if so much waits for the log that it should be given no more. */
 bool appends_are_many(const struct replica *self);
+/* True while a power cut could take back the commit of a change of members. */
+bool appends_change_is_unsynced(const struct replica *self);
 void appends_issue(struct replica *self, const struct raft_message *storage_append, bool must_sync);
 /* Makes the hard state that was issued last durable. */
 void appends_sync_state(struct replica *self);

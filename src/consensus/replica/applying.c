@@ -278,11 +278,20 @@ static bool waits_for_store(const struct replica *self)
     return tail_is_full(self->tail) && !(self->published.stale && state_is_busy(self->state));
 }
 
+/* An operator may switch a member off as soon as its removal is answered. If it was one of two
+ * voters, the other can elect itself only if it still knows of the commit after a power cut. */
+static bool waits_for_log(const struct replica *self)
+{
+    return self->applying.committed[self->applying.committed_at].type != RAFT_ENTRY_NORMAL &&
+           raft_conf(self->raft)->voters.count == 2 && appends_change_is_unsynced(self);
+}
+
 static bool may_apply(const struct replica *self)
 {
     return err_ok(self->failure) && !self->renewal.halted_ms &&
            self->applying.committed_at < self->applying.committed_count && !waits_for_store(self) &&
-           !self->sweep.owed_slices && !revlog_reader_is_waiting(self->settings.apply_reader) &&
+           !waits_for_log(self) && !self->sweep.owed_slices &&
+           !revlog_reader_is_waiting(self->settings.apply_reader) &&
            !(self->applying.entry_begun && state_waits_for_hash(self->state));
 }
 

@@ -431,7 +431,7 @@ static void pass_ready(struct replica *self)
     }
     if (ready.has_soft_state)
         pass_leadership(self, &ready.soft_state);
-    bool sync = commits_change(&ready);
+    bool has_change = commits_change(&ready), sync = has_change;
     for (size_t i = 0; i < ready.message_count; i++) {
         const struct raft_message *m = &ready.messages[i];
         if (m->type == RAFT_MSG_STORAGE_APPEND) {
@@ -445,6 +445,8 @@ static void pass_ready(struct replica *self)
     }
     if (sync)
         appends_sync_state(self);
+    if (has_change)
+        self->appends.after_change_batch = self->appends.next_batch;
     applying_queue(self, ready.committed, ready.committed_count);
     for (size_t i = 0; i < ready.read_state_count; i++)
         barriers_confirmed(self, ready.read_states[i].context, ready.read_states[i].index);
