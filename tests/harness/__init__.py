@@ -8,6 +8,7 @@
     load          writers that remember what was acknowledged
     history       writers whose every change is compared with members and backups
     faults        disks that stall, fail or fill up; wrong clocks
+    power         power cuts under real filesystems
     certificates  TLS for a cluster
     pki           certificates of every kind, good and bad
     hosts         hosts made of namespaces, with systemd

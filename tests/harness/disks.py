@@ -32,7 +32,26 @@ def hide_mounts():
     return ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and run("mount", "--make-rprivate", "/").returncode == 0
 
 
-class Disk:
+class Volume:
+    """A filesystem that is mounted at `self.at`."""
+
+    def room_mib(self):
+        there = os.statvfs(self.at)
+        return there.f_bavail * there.f_frsize // MIB
+
+    def fill(self, leave_mib):
+        with open(os.path.join(self.at, "filler"), "wb") as filler:
+            try:
+                for at in range(0, self.room_mib() - leave_mib):
+                    os.posix_fallocate(filler.fileno(), at * MIB, MIB)
+            except OSError as e:  # the member has taken room meanwhile, or btrfs had promised too much
+                assert e.errno == errno.ENOSPC, e
+
+    def empty(self):
+        os.unlink(os.path.join(self.at, "filler"))
+
+
+class Disk(Volume):
     """A filesystem in a file, which lies in memory that can run out: then the device fails. Needs root."""
 
     def __init__(self, kind, folder, at):
@@ -49,21 +68,6 @@ class Disk:
             f.truncate(DISK_MIB * MIB)
         must(*MKFS[kind], self.image)
         self.permitted = run("mount", "-o", "loop", self.image, at).returncode == 0
-
-    def room_mib(self):
-        there = os.statvfs(self.at)
-        return there.f_bavail * there.f_frsize // MIB
-
-    def fill(self, leave_mib):
-        with open(os.path.join(self.at, "filler"), "wb") as filler:
-            try:
-                for at in range(0, self.room_mib() - leave_mib):
-                    os.posix_fallocate(filler.fileno(), at * MIB, MIB)
-            except OSError as e:  # the member has taken room meanwhile, or btrfs had promised too much
-                assert e.errno == errno.ENOSPC, e
-
-    def empty(self):
-        os.unlink(os.path.join(self.at, "filler"))
 
     def hangs(self):
         """Writes wait until thaws()."""

@@ -13,3 +13,4 @@ sound_host = shared_module('sound_host', 'sound_host.c', kwargs: preloaded,
 fault_switch = executable('fault_switch', 'fault_switch.c', c_args: '-Wno-missing-prototypes',
   override_options: ['b_sanitize=none'])
 slow_sync = executable('slow_sync', 'slow_sync.c', override_options: ['b_sanitize=none'])
+power_disk = executable('power_disk', 'power_disk.c', override_options: ['b_sanitize=none'])

@@ -61,3 +61,11 @@ foreach other : ['etcd-3.7', 'coracle-8ee299e']
   process_tests += [['faults-leader-links-beside-' + other, 'long-versions', [leader_links, '--only', 'one_link_is_cut',
     '--beside', other]]]
 endforeach
+
+power = [files('power_test.py'), etcd_exe, power_disk]
+process_tests += [['faults-power', 'ordinary', [power, 'control', 'writes', 'cleaning', 'bootstrap', 'restore', 'nightly',
+  'last_removal', 'forcing', '--rounds', '2']]]
+foreach filesystem, seed : {'ext4': '10', 'ext4-writeback': '20', 'xfs': '30', 'btrfs': '40'}
+  process_tests += [['faults-power-' + filesystem, 'long-crashes', [power, 'all', '--filesystem', filesystem, '--seed',
+    seed, '--rounds', '2']]]
+endforeach
