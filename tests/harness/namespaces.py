@@ -45,7 +45,7 @@ class Orders:
                     self.set(a, b, **orders)
 
 
-def net_up(switch, prefix, members):
+def net_up(switch, prefix, members, mtu=1500):
     """A namespace for each member and one for clients, joined by the switch. Returns the path of
     its orders."""
     if os.geteuid() != 0 or not shutil.which("ip") or not os.path.exists("/dev/net/tun"):
@@ -65,7 +65,7 @@ def net_up(switch, prefix, members):
     for i, space in enumerate(spaces):
         must("ip", "-n", space, "link", "set", "lo", "up")
         must("ip", "-n", space, "addr", "add", NET % (i + 1) + "/24", "dev", "link")
-        must("ip", "-n", space, "link", "set", "dev", "link", "txqueuelen", "5000", "up")
+        must("ip", "-n", space, "link", "set", "dev", "link", "txqueuelen", "5000", "mtu", str(mtu), "up")
     return path
 
 

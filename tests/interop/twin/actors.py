@@ -1,7 +1,8 @@
 """The processes that make a story's calls.
 
-Each connects, says "ready", and begins when it reads a line. It begins calls for the story's seconds, and waits at
-most GRACE_S longer for their answers. Then it prints lines whose fields are separated by tabs:
+Each connects, says "ready", and makes calls from the first line that it reads to the second. Go's says "recovered"
+once no call has failed or been slow for CALM_S after the last event. Each waits at most GRACE_S for its last answers,
+and then prints lines whose fields are separated by tabs:
 
     call      ROW  BEGAN  ENDED  ERROR    The error is empty after a success, and begins "wrong:" after a false answer.
     requests  ROW  COUNT                  What went over the wire; only Go's client tells.
@@ -9,9 +10,12 @@ most GRACE_S longer for their answers. Then it prints lines whose fields are sep
 A row is a client's name, a blank, and a kind of call.
 """
 import json
+import select
 import subprocess
 import sys
 from dataclasses import asdict
+
+from story import CALM_S, SLOW_S
 
 from harness import foreign
 from harness.waiting import PATIENCE_S
@@ -30,8 +34,11 @@ class Actor:
         self.process = subprocess.Popen(list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout.readline() == "ready\n", "%s does not start" % command[0]
 
-    def begin(self):
+    def cue(self):
         print(file=self.process.stdin, flush=True)
+
+    def has_recovered(self):
+        return bool(select.select([self.process.stdout], [], [], 0)[0])
 
     def journal(self):
         text = self.process.communicate(timeout=GRACE_S + PATIENCE_S)[0]
@@ -39,13 +46,14 @@ class Actor:
         return text
 
 
-def go_actor(stage, seed, clients, commands=()):
+def go_actor(stage, seed, clients, operators=()):
     return Actor(foreign.program("go-actors"), json.dumps({
-        "seed": seed, "seconds": stage.story.seconds, "grace": GRACE_S, "certificates": stage.cluster.tls,
+        "seed": seed, "lastEvent": stage.story.last_event, "slow": SLOW_S, "calm": CALM_S, "grace": GRACE_S,
+        "certificates": stage.cluster.tls,
         "endpoints": [m.url for m in stage.members], "ids": [m.id for m in stage.members],
         "probes": ["http://%s/readyz" % m.client for m in stage.members],
         "clients": [asdict(client) for client in clients],
-        "commands": [asdict(command) | {"peerURL": stage.new_peer_url(command)} for command in commands]}))
+        "commands": [asdict(c) | {"name": name, "peerURL": stage.new_peer_url(c)} for name, c in operators]}))
 
 
 def guest_actor(stage, client):
@@ -54,7 +62,7 @@ def guest_actor(stage, client):
     else:
         command = [sys.executable, SOURCES / "actor.py", client.library]
     endpoints = ",".join(stage.members[number].url for number in client.members)
-    return Actor(*command, client.name, endpoints, client.deadline, stage.story.seconds, GRACE_S)
+    return Actor(*command, client.name, endpoints, client.deadline, GRACE_S)
 
 
 def cast(stage, seed):
@@ -67,4 +75,4 @@ def cast(stage, seed):
             actors[client.name] = go_actor(stage, seed, [client])
         else:
             together.append(client)
-    return actors | {"go": go_actor(stage, seed, together, stage.story.commands)}
+    return actors | {"go": go_actor(stage, seed, together, stage.story.operators.items())}

@@ -1,65 +1,111 @@
-"""Compares the journals of one story, and finds the rows in which Coracle is worse than etcd."""
+"""Compares the rounds of one story by their sums, and finds the rows in which Coracle is worse than etcd.
+
+A sum can be worse by luck, as when an election picks the member that the next trouble strikes. So a permutation test
+asks how often the same figures, dealt to the two servers at random, give Coracle as large a sum.
+"""
 import collections
-import itertools
+import functools
+import math
 from dataclasses import dataclass, field
 
-# etcd's own elections vary by a second, and a client writes twice a second.
-PAUSE_SLACK_S = 1.5
+from known import Row, excused_times, is_excused
+from story import SLOW_S
+
+PAUSE_SLACK_S = 1.5  # etcd's own elections vary by a second, and a client writes twice a second
+FAILURES_FACTOR = 1.25
 REQUESTS_FACTOR = 10
+RECOVERED_S = 20  # after the last event
+CHANCE_MAX = 0.001  # reached in 7 rounds by a fault that always strikes, and in about 18 by one that does in half
+HALVING_ROUNDS = 5  # a suspicion is dropped unless its chance halves so often
+ROUNDS_MAX = 32
+LEVELS = 20  # to which the permutation test rounds the figures
 
 
 @dataclass
-class Row:
-    successes: list = field(default_factory=list)  # when each ended
+class Comparison:
+    """One measure of one row, with a figure for each round."""
+    name: str
+    ours: list = field(default_factory=list)
+    theirs: list = field(default_factory=list)
+    allowed: float = 0  # for our sum
     errors: collections.Counter = field(default_factory=collections.Counter)
-    requests: int = 0
 
-    def pause_s(self, seconds):
-        """The longest time without a success, within the story."""
-        moments = sorted([0, seconds] + [min(ended, seconds) for ended in self.successes])
-        return max(later - earlier for earlier, later in itertools.pairwise(moments))
+    @property
+    def is_worse(self):
+        return sum(self.ours) > self.allowed
+
+    @functools.cached_property
+    def chance(self):
+        figures, count = self.ours + self.theirs, len(self.ours)
+        levels = [round(LEVELS * figure / (max(figures) or 1)) for figure in figures]
+        ways = [collections.Counter() for _ in range(count + 1)]  # [n][sum]: to choose n figures with that sum
+        ways[0][0] = 1
+        for level in levels:
+            for n in reversed(range(count)):
+                ways[n + 1].update({total + level: number for total, number in ways[n].items()})
+        ours = sum(levels[:count])
+        return sum(number for total, number in ways[count].items() if total >= ours) / math.comb(2 * count, count)
 
     def __str__(self):
+        ours, theirs = (" ".join("%g" % round(figure, 1) for figure in side) for side in (self.ours, self.theirs))
         errors = "".join("; %d × %s" % (count, text[-90:]) for text, count in self.errors.most_common(3))
-        return "%d of %d fail%s" % (self.errors.total(), self.errors.total() + len(self.successes), errors)
+        return "%s: %s (etcd: %s), chance %.2g%s" % (self.name, ours, theirs, self.chance, errors)
 
 
-def rows_of(journal):
-    rows = collections.defaultdict(Row)
-    for line in journal.splitlines():
-        match line.split("\t"):
-            case "call", name, _, ended, "":
-                rows[name].successes.append(float(ended))
-            case "call", name, _, _, error:
-                rows[name].errors[error] += 1
-            case "requests", name, count:
-                rows[name].requests += int(count)
-    assert rows, "a journal without calls"
-    return rows
+def pause_s(row):
+    """The longest time without a success."""
+    end = row.journal.seconds
+    longest = reached = 0
+    for first, last in sorted([(c.ended, c.ended) for c in row.calls if not c.error] + excused_times(row) + [(end, end)]):
+        longest, reached = max(longest, min(first, end) - reached), max(reached, last)
+    return longest
 
 
-def wrong_answers(rows):
-    return ["%s: %s" % (name, error) for name, row in rows.items() for error in row.errors if error.startswith("wrong:")]
+def errors_of(row):
+    return [call.error for call in row.calls if call.error and not is_excused(row, call)]
 
 
-def fails_more(ours, theirs):
-    """If calls fail with etcd too, chance decides about those at both ends of the trouble."""
-    failed = theirs.errors.total()
-    return ours.errors.total() > (failed * 1.25 + 2 if failed else 0)
+def unrecovered(row):
+    """Counted apart, because etcd's many failures during a trouble would hide these."""
+    return sum(not is_excused(row, call) for call in row.calls
+               if call.began >= row.story.last_event + RECOVERED_S and (call.error or call.ended - call.began > SLOW_S))
 
 
-def worse_rows(story, our_rows, their_rows):
-    """{(row, measure): both servers' figures}"""
-    found = {}
-    for name, ours in our_rows.items():
-        theirs = their_rows.get(name, Row())
-        # A probe that waits for the end of a trouble is no better than one that fails meanwhile.
-        if fails_more(ours, theirs) and not name.endswith(" readyz"):
-            found[name, "failures"] = "%s (etcd: %s)" % (ours, theirs)
-        pauses = ours.pause_s(story.seconds), theirs.pause_s(story.seconds)
-        if name.endswith((" put", " readyz")) and pauses[0] > pauses[1] + PAUSE_SLACK_S:
-            found[name, "pause"] = "%.1f s (etcd: %.1f s)" % pauses
-        # One request a second is the client's own pace. It sends fewer while etcd lets its calls fail or wait.
-        if ours.requests >= REQUESTS_FACTOR * max(theirs.requests, story.seconds):
-            found[name, "requests"] = "%d (etcd: %d)" % (ours.requests, theirs.requests)
+def measures(row):
+    """{measure: (its figure, what Coracle may have if that figure is etcd's)}"""
+    def with_slack(failed):
+        # If calls fail with etcd too, chance decides about those at both ends of the trouble.
+        return failed, failed * FAILURES_FACTOR + max(2, getattr(row.caller, "rate", 1)) if failed else 0
+
+    # A client sends fewer requests than its own pace while etcd lets its calls fail or wait.
+    pace = row.journal.requests[row.name] / row.journal.seconds
+    found = {"requests a second": (pace, REQUESTS_FACTOR * max(pace, 1)), "unrecovered": with_slack(unrecovered(row))}
+    if row.kind != "readyz":  # a probe that waits for the end of a trouble is no better than one that fails meanwhile
+        found["failures"] = with_slack(len(errors_of(row)))
+    if row.kind in ("put", "pod", "readyz"):
+        pause = pause_s(row)
+        found["pause"] = pause, pause + PAUSE_SLACK_S
     return found
+
+
+def compare(story, rounds):
+    """A round is a pair of journals, ours first."""
+    found = {}
+    for name in sorted({name for ours, _ in rounds for name in [*ours.calls, *ours.requests]}):
+        for ours, theirs in rounds:
+            our_row, their_measures = Row(story, name, ours, theirs), measures(Row(story, name, theirs, ours))
+            for measure, (our_figure, _) in measures(our_row).items():
+                their_figure, allowed = their_measures[measure]
+                comparison = found.setdefault((name, measure), Comparison(name + ", " + measure))
+                comparison.ours.append(our_figure)
+                comparison.theirs.append(their_figure)
+                comparison.allowed += allowed
+                comparison.errors.update(errors_of(our_row))
+    return list(found.values())
+
+
+def suspects(comparisons):
+    """Those that are worse beyond chance, and those that further rounds may show to be."""
+    worse = [c for c in comparisons if c.is_worse]
+    return ([c for c in worse if c.chance <= CHANCE_MAX],
+            [c for c in worse if len(c.ours) < ROUNDS_MAX and c.chance <= 0.5 ** ((len(c.ours) - 1) / HALVING_ROUNDS)])

@@ -1,78 +1,103 @@
-"""Findings that we accept. docs/differences.md lists them under "Under trouble", with their reasons."""
-import collections
+"""Differences that we accept. docs/differences.md lists them under "Under trouble", with their reasons.
 
-from story import OUTAGES
+A rule names single calls, or a span of time, and never a whole row. The rules apply to both servers, so that etcd's
+share of these failures does not make room for others of ours.
+"""
+import itertools
+import math
 
-Finding = collections.namedtuple("Finding", "story client kind measure ours theirs")  # the last two: all rows
+from story import OUTAGES, STOP_S
+
 SETTLE_S = 6  # a member counts as healthy again so long after its trouble
-ETCD_LINGERS_S = 8
 SESSION_TTL_S = 10
+TRIES_S = 3  # Go's client needs about so long for its 100 tries
+SICKNESSES = (*OUTAGES, "deaf", "cut-link", "hung-disk", "full-disk")
 
 
-def our_errors_are(finding, *texts):
-    return all(any(text in error for text in texts) for error in finding.ours[finding.client + " " + finding.kind].errors)
+class Row:
+    """One kind of call of one client in one play. `twin` is the other server's journal."""
+
+    def __init__(self, story, name, journal, twin):
+        self.story, self.name, self.journal, self.twin = story, name, journal, twin
+        caller, self.kind = name.split()
+        self.caller = ({client.name: client for client in story.clients} | story.operators)[caller]
+        self.calls = journal.calls[name]
+
+    def other_commands(self, *kinds):
+        """Each with its call."""
+        return [(command, call) for name, command in self.story.operators.items()
+                if command.kind in kinds and command is not self.caller
+                for call in self.journal.calls[name + " " + command.kind]]
 
 
-def endpoints_of(finding):
-    return {member for client in finding.story.clients if client.name == finding.client for member in client.members}
+def its_member_is_removed(row):
+    """As the operator has ordered. The other server may have dropped, refused or delayed that command."""
+    return [(call.began, math.inf) for command, call in row.other_commands("remove")
+            if row.caller.members == (command.target,) and not call.error]
 
 
-def its_member_is_removed(finding):
-    """As the operator has ordered. etcd may have dropped, refused or delayed that command."""
-    targets = [{c.target} for c in finding.story.commands if c.kind == "remove"]
-    return endpoints_of(finding) in targets and finding.ours["operator remove"].successes
+def a_needed_member_stops_at_once(row):
+    """etcd's member votes until it is killed."""
+    return [(stop.at, stop.at + STOP_S) for stop, other in itertools.permutations(row.story.troubles, 2)
+            if stop.kind == "stopped" and other.kind in (*OUTAGES, "deaf") and other.at < stop.at < other.end and
+            len(other.members) <= row.story.size // 2 < len({*stop.members, *other.members})]
 
 
-def a_risky_change_is_refused(finding):
-    if finding.kind not in ("add-voter", "remove") or finding.measure != "failures":
+def is_refusal(call):
+    return "unhealthy cluster" in call.error or "not enough started members" in call.error
+
+
+def leaves_no_quorum(size, sick, changes):
+    """An added voter is never started."""
+    staying = set(range(size)) - {c.target for c in changes if c.kind == "remove"}
+    return len(staying - sick) <= (len(staying) + sum(c.kind == "add-voter" for c in changes)) // 2
+
+
+def a_risky_change_is_refused(row, call):
+    """Too few healthy voters would remain after it, alone or after some of the changes that were sent with it."""
+    if row.kind not in ("add-voter", "remove") or not is_refusal(call):
         return False
-    commands = finding.story.commands
-    sick = any(t.at <= commands[0].at <= t.at + t.seconds + SETTLE_S for t in finding.story.troubles
-               if t.kind not in ("stalled-client", "long-links", "slow-disk"))
-    overlap = sum(c.kind in ("add-voter", "add-learner", "grow", "remove") for c in commands) > 1
-    return (sick or overlap) and our_errors_are(finding, "unhealthy cluster", "not enough started members")
+    sick = {member for t in row.story.troubles for member in t.members
+            if t.kind in SICKNESSES and t.at <= call.ended and call.began <= t.end + SETTLE_S}
+    others = [command for command, other in row.other_commands("add-voter", "remove") if not is_refusal(other)]
+    return any(leaves_no_quorum(row.story.size, sick, (row.caller, *earlier))
+               for count in range(len(others) + 1) for earlier in itertools.combinations(others, count))
 
 
-def both_say_no_leader(finding):
+def both_say_no_leader(row, call):
     """The client gives up after 100 tries, which last longer with the slower server."""
-    return (finding.kind == "leader-get" and finding.measure == "failures" and our_errors_are(finding, "no leader") and
-            any("no leader" in error for error in finding.theirs[finding.client + " leader-get"].errors))
+    return row.kind == "leader-get" and "no leader" in call.error and any(
+        "no leader" in other.error and other.began - TRIES_S <= call.began <= other.ended + TRIES_S
+        for other in row.twin.calls[row.name])
 
 
-def another_learner_came_first(finding):
-    rivals = [c for c in finding.story.commands if c.kind in ("add-learner", "grow")]
-    return (finding.kind in ("add-learner", "grow") and finding.measure == "failures" and len(rivals) > 1 and
-            our_errors_are(finding, "too many learner"))
+def another_learner_came_first(row, call):
+    return row.kind in ("add-learner", "grow") and "too many learner" in call.error and any(
+        "too many learner" not in other.error for _, other in row.other_commands("add-learner", "grow"))
 
 
-def a_hung_leader_has_handed_over(finding):
+def a_hung_leader_has_handed_over(row, call):
     """With etcd it still leads, so that a move to it has nothing to do."""
-    hung = any(c.kind == "move-leader" and t.kind == "hung-disk" and c.target in t.members and
-               t.at < c.at < t.at + t.seconds for c in finding.story.commands for t in finding.story.troubles)
-    return finding.kind == "move-leader" and hung and our_errors_are(finding, "leader transfer took too long")
+    return row.kind == "move-leader" and "leader transfer took too long" in call.error and any(
+        t.kind == "hung-disk" and row.caller.target in t.members and t.at < call.began < t.end for t in row.story.troubles)
 
 
-def a_needed_member_stops_at_once(finding):
-    story, row = finding.story, finding.client + " " + finding.kind
-    needed = any(stop.kind == "stopped" and other.kind in ("dead", "frozen", "cut", "deaf") and
-                 other.at < stop.at < other.at + other.seconds and len({*stop.members, *other.members}) > story.size // 2
-                 for stop in story.troubles for other in story.troubles)
-    return (needed and finding.measure == "pause" and
-            finding.ours[row].pause_s(story.seconds) < finding.theirs[row].pause_s(story.seconds) + ETCD_LINGERS_S)
-
-
-def no_lease_is_renewed_without_a_quorum(finding):
+def no_lease_is_renewed_without_a_quorum(row, call):
     """A session renews after each third of its TTL, so one last renewal decides about an outage of this length."""
-    return finding.kind == "session" and finding.measure == "failures" and any(
-        t.kind in OUTAGES and len(t.members) > finding.story.size // 2 and SESSION_TTL_S * 2 / 3 < t.seconds < SESSION_TTL_S
-        for t in finding.story.troubles)
+    return row.kind == "session" and any(
+        t.kind in OUTAGES and len(t.members) > row.story.size // 2 and SESSION_TTL_S * 2 / 3 < t.seconds < SESSION_TTL_S and
+        t.at < call.began < t.end + SETTLE_S for t in row.story.troubles)
 
 
-RULES = (its_member_is_removed, a_risky_change_is_refused, both_say_no_leader,
-         another_learner_came_first, a_hung_leader_has_handed_over,
-         a_needed_member_stops_at_once, no_lease_is_renewed_without_a_quorum)
+CALL_RULES = (a_risky_change_is_refused, both_say_no_leader, another_learner_came_first, a_hung_leader_has_handed_over,
+              no_lease_is_renewed_without_a_quorum)
 
 
-def reason_for(finding):
-    """None if the finding is not accepted."""
-    return next((rule.__name__.replace("_", " ") for rule in RULES if rule(finding)), None)
+def excused_times(row):
+    """[(from, until)], in which the row's client need not be served."""
+    return its_member_is_removed(row) + a_needed_member_stops_at_once(row)
+
+
+def is_excused(row, call):
+    return (any(first <= call.ended and call.began <= last for first, last in excused_times(row)) or
+            any(rule(row, call) for rule in CALL_RULES))

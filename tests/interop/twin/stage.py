@@ -1,6 +1,6 @@
 """Plays one story on one server, and leaves the actors' journal and the members' logs in a folder.
 
-    stage.py STORY ROUND SERVER SWITCH SLOW_SYNC FOLDER
+    stage.py STORY ROUND SERVER SWITCH SLOW_SYNC FOLDER [FLAG...]
 
 twin_test.py runs it as the first process of new namespaces, so no process, mount or link outlives it. Members have
 default timers, keep their data in memory, and are restarted when they exit, as under a service manager.
@@ -19,7 +19,7 @@ import urllib.request
 from pathlib import Path
 
 from actors import cast
-from story import story_of
+from story import RECOVERY_S_MAX, STOP_S, story_of
 
 from harness import disks
 from harness.cluster import Cluster
@@ -29,13 +29,11 @@ from harness.waiting import PATIENCE_S, wait_for
 
 STEP_S = 0.1
 RESTART_S = 3
-# From SIGTERM to SIGKILL. etcd would wait 8 s for its clients' streams and vote meanwhile, so that the two servers
-# would not suffer the same outage.
-STOP_S = 1
 SETTLE_S = 5  # etcd refuses changes of members until all have been connected for so long
 DISK_BYTES = 8 << 30
 HUNG_MS = 1 << 30
 PREFIX = "twin"
+MTU = 9000  # each packet costs the switch two system calls
 
 
 def post(member, path, **body):
@@ -116,24 +114,26 @@ def largest(troubles, kind):
     return max((t.amount for t in troubles if t.kind == kind), default=0)
 
 
-def link_orders(troubles, sender, receiver):
+def link_orders(story, troubles, sender, receiver):
     """Clients reach every member, whatever happens between the members."""
     near = [t for t in troubles if sender in t.members or receiver in t.members]
     cut = any(t.kind == "cut" or (t.kind == "deaf" and receiver in t.members) or
               (t.kind == "cut-link" and {sender, receiver} == set(t.members)) for t in near)
-    return {"cut": cut, "delay_ms": largest(near, "long-links"), "kbit": 1000 * largest(near, "narrow-links")}
+    return {"cut": cut, "delay_ms": story.delay_ms + largest(near, "long-links"), "jitter_ms": largest(near, "jitter"),
+            "lost_permille": 10 * largest(near, "packet-loss"), "kbit": 1000 * largest(near, "narrow-links")}
 
 
 class Stage:
-    def __init__(self, story, server, switch, slow_sync, folder):
+    def __init__(self, story, server, switch, slow_sync, folder, flags):
         self.story = story
         self.growth = next((c for c in story.commands if c.kind == "grow"), None)
         count = story.size + bool(self.growth)
-        self.links = Orders(net_up(switch, PREFIX, count))
+        self.links = Orders(net_up(switch, PREFIX, count, MTU))
+        self.links.set_all(count, delay_ms=story.delay_ms)
         with open("/run/netns/%shub" % PREFIX) as hub:
             assert ctypes.CDLL(None).setns(hub.fileno(), CLONE_NEWNET) == 0
         tls = make_certificates([NET % (n + 1) for n in range(count)]) if story.secure else None
-        self.cluster = Cluster(server, 0, flags=["--bcrypt-cost=4"], tls=tls)
+        self.cluster = Cluster(server, 0, flags=["--bcrypt-cost=4", *flags], tls=tls)
         hosts = [Host(self.cluster, number, server, slow_sync, folder) for number in range(count)]
         self.members = self.cluster.members = hosts[:story.size]
         self.newcomers = hosts[story.size:]
@@ -171,7 +171,7 @@ class Stage:
 
     def inflict(self, troubles):
         for (a, sender), (b, receiver) in itertools.permutations(enumerate(self.members + self.newcomers), 2):
-            self.links.set(sender.number, receiver.number, **link_orders(troubles, a, b))
+            self.links.set(sender.number, receiver.number, **link_orders(self.story, troubles, a, b))
         for number, member in enumerate(self.members):
             member.suffer([t for t in troubles if number in t.members])
         if "stalled" in self.actors:
@@ -181,9 +181,9 @@ class Stage:
     def play(self):
         head = "began\t%s\t%s\n" % (time.strftime("%T", time.gmtime()), " ".join(m.name for m in self.members))
         for actor in self.actors.values():
-            actor.begin()
+            actor.cue()
         began, present, late_s = time.monotonic(), [], 0
-        for step in range(round(self.story.seconds / STEP_S)):
+        for step in range(round((self.story.last_event + RECOVERY_S_MAX) / STEP_S)):
             now = step * STEP_S
             time.sleep(max(0, began + now - time.monotonic()))
             late_s = max(late_s, time.monotonic() - began - now)
@@ -193,7 +193,12 @@ class Stage:
                 present = due
             for host in self.members + self.newcomers:
                 host.supervise(now)
-        return head + "late\t%.3f\n" % late_s + "".join(actor.journal() for actor in self.actors.values())
+            if self.actors["go"].has_recovered():
+                break
+        for actor in self.actors.values():
+            actor.cue()
+        head += "late\t%.3f\nended\t%.3f\n" % (late_s, now)
+        return head + "".join(actor.journal() for actor in self.actors.values())
 
     def close(self):
         for host in self.members + self.newcomers:
@@ -201,13 +206,13 @@ class Stage:
                 host.kill()
 
 
-def main(name, turn, server, switch, slow_sync, folder):
+def main(name, turn, server, switch, slow_sync, folder, *flags):
     assert os.getpid() == 1, "its mounts need namespaces of their own"
     os.setsid()  # Linux shares the processors among sessions, so one play does not starve another
     must("mount", "-t", "tmpfs", "tmpfs", "/run")
     tempfile.tempdir = os.environ["TMPDIR"] = "/run"
     os.environ["GOMAXPROCS"] = "1"  # at these rates, more threads only spin
-    with contextlib.closing(Stage(story_of(name), server, switch, slow_sync, folder)) as stage:
+    with contextlib.closing(Stage(story_of(name), server, switch, slow_sync, folder, flags)) as stage:
         stage.prepare(int(turn) + 1)
         Path(folder, "journal").write_text(stage.play())
 

@@ -6,7 +6,13 @@ import random
 from dataclasses import dataclass, replace
 
 FIRST_TROUBLE_S = 2
-RECOVERY_S = 5  # calls go on for so long after the last event
+# After the last event a story goes on until no call has failed or been slow for CALM_S, or for RECOVERY_S_MAX.
+SLOW_S = 2
+CALM_S = 4
+RECOVERY_S_MAX = 60
+# From SIGTERM to SIGKILL. etcd would wait 8 s for its clients' streams and vote meanwhile, so that the two servers
+# would not suffer the same outage.
+STOP_S = 1
 PROBE_TIMEOUT_S = 5  # as in our manifests for Kubernetes
 # ../programs/client37/actors has the calls and commands, and stage.py the troubles.
 CALLS = ("get", "local-get", "leader-get", "txn", "grant", "renew", "ttl", "session", "lock", "watch", "follow")
@@ -22,7 +28,11 @@ class Trouble:
     members: tuple
     at: float
     seconds: float
-    amount: int = 0  # milliseconds of a sync or of one way; Mbit/s of a narrow link
+    amount: int = 0  # milliseconds of a sync, of one way or of jitter; Mbit/s of a narrow link; percent of lost packets
+
+    @property
+    def end(self):
+        return self.at + self.seconds
 
 
 @dataclass(frozen=True)
@@ -40,7 +50,9 @@ class Client:
     name: str
     members: tuple  # its endpoints
     deadline: float  # 0: none
-    kinds: tuple  # each is called once a second
+    kinds: tuple
+    rate: int = 1  # calls of each kind a second
+    pod_bytes: int = 0
     library: str = "go"
 
 
@@ -51,14 +63,25 @@ class Story:
     clients: tuple
     commands: tuple = ()
     secure: bool = False  # TLS everywhere, and users with passwords
+    delay_ms: int = 0  # of one way between members, from before their start
 
     @property
-    def seconds(self):
-        return round(max([t.at + t.seconds for t in self.troubles] + [c.at for c in self.commands])) + RECOVERY_S
+    def last_event(self):
+        return max([t.end for t in self.troubles] + [c.at for c in self.commands])
+
+    @property
+    def operators(self):
+        """Each command, by the name of the client that sends it."""
+        return {"operator%d" % number: command for number, command in enumerate(self.commands)}
 
     def __str__(self):
-        head = "%d members%s, %d s" % (self.size, ", TLS and users" * self.secure, self.seconds)
+        head = "%d members %d ms apart%s" % (self.size, self.delay_ms, ", TLS and users" * self.secure)
         return "\n    ".join(map(str, (head, *self.troubles, *self.commands, *self.clients)))
+
+
+def load(members, pod_bytes=10_000):
+    """Steady writes with etcdctl's deadline. Larger Pods cost the test less CPU than more Pods."""
+    return Client("load", members, 5, ("pod",), 15, pod_bytes)
 
 
 def draw_trouble(rng, size, at):
@@ -66,13 +89,15 @@ def draw_trouble(rng, size, at):
         return tuple(sorted(rng.sample(range(size), count)))
 
     kind = rng.choice(OUTAGES + ("cut-link", "deaf", "slow-disk", "slow-disk", "hung-disk", "full-disk", "long-links",
-                                 "stalled-client") + ("lost-quorum",) * 3)
+                                 "narrow-links", "jitter", "packet-loss", "stalled-client") + ("lost-quorum",) * 3)
     seconds = rng.randint(3, 15)
     if kind == "lost-quorum":
         return Trouble(rng.choice(OUTAGES), some(size // 2 + 1), at, round(5 * 12 ** rng.random()))  # 5 to 60 s
     count = rng.choice({"cut-link": [2], "slow-disk": [1, 2, size], "full-disk": [1, 1, 2],
-                        "long-links": [1, size]}.get(kind, [1]))
-    amount = rng.choice({"slow-disk": [50, 350, 600, 1500], "long-links": [15, 70, 200]}.get(kind, [0]))
+                        "long-links": [1, size], "narrow-links": [1, size], "jitter": [1, size],
+                        "packet-loss": [1, size]}.get(kind, [1]))
+    amount = rng.choice({"slow-disk": [50, 350, 600, 1500], "long-links": [15, 70, 200], "narrow-links": [1, 2, 8],
+                         "jitter": [20, 100, 400], "packet-loss": [1, 5, 20]}.get(kind, [0]))
     return Trouble(kind, some(count), at, seconds, amount)
 
 
@@ -99,11 +124,13 @@ def generate(seed):
     clients = [Client(name, members, rng.choice([1, 5, 60, 0]), ("put", "put", *rng.sample(CALLS, 3)))
                for name, members in (("all", tuple(range(size))), ("at%d" % first, (first,)), ("at%d" % second, (second,)))]
     clients.append(Client("probe", troubles[0].members[-1:], PROBE_TIMEOUT_S, ("readyz",)))
+    clients.append(load(draw_endpoints(rng, size), rng.choice([10_000, 10_000, 50_000])))
     stalls = [t for t in troubles if t.kind == "stalled-client"]
     if stalls:
         clients += [Client("stalled", stalls[0].members, 0, ("follow", "bulk-get", "txn")),
                     Client("bulk", tuple(range(size)), 60, ("bulk-put",) * 2)]
-    return Story(size, tuple(troubles), tuple(clients), draw_commands(rng, size, troubles[0]), rng.random() < 0.25)
+    return Story(size, tuple(troubles), tuple(clients), draw_commands(rng, size, troubles[0]), rng.random() < 0.25,
+                 rng.choice([0, 0, 0, 35]))
 
 
 def with_guest(story, library):
@@ -116,21 +143,27 @@ def with_guest(story, library):
 
 ALL = (0, 1, 2)
 PATIENT = (Client("all", ALL, 60, ("put", "put", "get", "renew", "lock")),
-           Client("at2", (2,), 60, ("put", "put", "get", "renew", "watch")))
+           Client("at2", (2,), 60, ("put", "put", "get", "renew", "watch")), load((2,)))
 BURST = (Command("burst", ALL, 2, count=1500, deadline=60),)
 NAMED = {
     "dead-leader": Story(3, (Trouble("dead", (0,), 1, 2),), PATIENT, secure=True),
+    "frozen-leader": Story(3, (Trouble("frozen", (0,), 1, 9),), PATIENT),
     "lost-quorum": Story(3, (Trouble("dead", (0, 1), 1, 10),), PATIENT),
     "slow-follower": Story(3, (Trouble("slow-disk", (2,), 1, 10, 600),), PATIENT),
     "thawed-follower": Story(3, (Trouble("frozen", (2,), 1, 8),), PATIENT),
     "removed-and-cut": Story(3, (Trouble("cut", (1,), 3, 12),), PATIENT, (Command("remove", (0,), 1, target=1),)),
+    "bad-links": Story(3, (Trouble("jitter", ALL, 2, 10, 100), Trouble("packet-loss", ALL, 2, 10, 5)), PATIENT),
+    # For a while the links carry a third of the load. The follower has never seen a write without others in flight.
+    "congestion": Story(3, (Trouble("narrow-links", ALL, 5, 12, 2),),
+                        (load((2,), 50_000), Client("all", ALL, 60, ("put", "get"))), delay_ms=100),
     # 15 MB at once, for which either server needs seconds.
     "burst-slow-disks": Story(3, (Trouble("slow-disk", ALL, 1, 8, 300),), PATIENT, BURST),
     "burst-narrow-links": Story(3, (Trouble("narrow-links", ALL, 1, 8, 40),), PATIENT, BURST),
     # TCP with BBR goes by the former round trip for 10 s, and carries next to nothing meanwhile.
     "burst-long-links": Story(3, (Trouble("long-links", ALL, 1, 20, 70),), PATIENT, (replace(BURST[0], at=14),)),
-    # One member gets it all, before it knows that syncs are slow. The deadline is etcdctl's.
-    "burst-short-deadline": Story(3, (Trouble("slow-disk", ALL, 2, 5, 300),), (Client("all", ALL, 60, ("get",)),),
+    # One member gets it all, before a write of its own has met the slow syncs. The deadline is etcdctl's.
+    "burst-short-deadline": Story(3, (Trouble("slow-disk", ALL, 2, 5, 300),),
+                                  (Client("all", ALL, 60, ("get",)), load((1,))),
                                   (Command("burst", (2,), 3, count=1500, deadline=5),)),
 }
 

@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """Plays the same stories of trouble on etcd 3.7 and on Coracle, and fails where clients fare worse with Coracle.
 
-Chance decides much in one round, so a row counts only if it is worse in every round. A false answer or a crash
-counts at once. Needs root, namespaces and /dev/net/tun.
+Chance decides much in one round, so a story is played again while its sums are worse, until findings.py can tell
+whether that is chance. A false answer or a crash counts at once. Needs root, namespaces and /dev/net/tun.
 """
 import argparse
 import concurrent.futures
 import hashlib
+import random
 import re
 import shutil
 import sys
@@ -14,8 +15,8 @@ import tempfile
 from pathlib import Path
 
 from actors import programs_of
-from findings import rows_of, worse_rows, wrong_answers
-from known import Finding, reason_for
+from findings import compare, suspects
+from journal import Journal
 from story import GUESTS, NAMED, story_of
 
 from harness import foreign
@@ -25,7 +26,8 @@ from harness.verdict import SKIP, fail, skip, skip_part
 UNSHARE = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
 PLAY_TIMEOUT_S = 600
 LATE_S_MAX = 0.5
-ATTEMPTS = 3
+ATTEMPTS = 5
+PLAYED_SHARE_MIN = 0.75
 
 
 class Broken(Exception):
@@ -41,77 +43,86 @@ def say(text):
     print(text + "\n", end="", flush=True)
 
 
-def perform(args, name, server, turn, folder):
+def perform(args, name, server, turn, folder, flags):
     """On a busy machine an election can disturb the preparation, or events come late. Such a play is made again."""
     came_late = False
     for _ in range(ATTEMPTS):
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir(parents=True)
         done = run(*UNSHARE, sys.executable, Path(__file__).with_name("stage.py"), name, turn, server, args.switch,
-                   args.slow_sync, folder, status=None, timeout_s=PLAY_TIMEOUT_S)
+                   args.slow_sync, folder, *flags, status=None, timeout_s=PLAY_TIMEOUT_S)
         broken = Broken("%s:\n%s" % (folder.name, done.stderr[-8000:]))
         if done.returncode == SKIP:
             skip(done.stdout.strip().removeprefix("SKIP: "))
         if server == args.etcd and "FAULT: " in done.stderr:  # a crash, or a sanitizer's report
             raise broken
         if done.returncode == 0:
-            came_late = float(re.search(r"\nlate\t(.*)", (folder / "journal").read_text())[1]) > LATE_S_MAX
+            came_late = Journal((folder / "journal").read_text()).late_s > LATE_S_MAX
             if not came_late:
                 return
     raise Starved if came_late else broken
 
 
 def play(args, name, server, turn):
-    """The rows of one play. It is not repeated if the folder has it, for the same story and program."""
-    key = hashlib.sha256(repr((story_of(name), server, Path(server).stat().st_mtime)).encode()).hexdigest()[:8]
+    """The journal of one play. It is not repeated if the folder has it, for the same story and programs."""
+    flags = [args.plant] if args.plant and server == args.etcd and is_planted_in(turn) else []
+    inputs = story_of(name), server, Path(server).stat().st_mtime, flags, Path(foreign.program("go-actors")).parent.name
+    key = hashlib.sha256(repr(inputs).encode()).hexdigest()[:8]
     folder = args.keep / name / ("%s-%s-%d" % ("coracle" if server == args.etcd else "etcd", key, turn))
     if not (folder / "complete").exists():
-        perform(args, name, server, turn, folder)
+        perform(args, name, server, turn, folder, flags)
         (folder / "complete").touch()
-    return rows_of((folder / "journal").read_text())
+    return Journal((folder / "journal").read_text())
 
 
-def unaccepted_findings(name, ours, theirs):
-    story, found = story_of(name), {}
-    for (row, measure), text in worse_rows(story, ours, theirs).items():
-        reason = reason_for(Finding(story, *row.split(), measure, ours, theirs))
-        if reason:
-            say("known in story %s, %s, %s: %s" % (name, row, measure, reason))
-        else:
-            found[row, measure] = text
-    return found
+def is_planted_in(turn):
+    return random.Random(turn).random() < 0.5
 
 
-def lasting_findings(args, name):
-    lasting = None
-    for turn in range(args.rounds):
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            ours, theirs = pool.map(lambda server: play(args, name, server, turn), (args.etcd, foreign.etcd("3.7")))
-        if args.verbose:
-            say("\n".join("%s, %s: %s (etcd: %s)" % (name, row, ours[row], theirs[row]) for row in sorted(ours)))
-        for answer in wrong_answers(ours):
-            fail("story %s, %s" % (name, answer))
-        found = unaccepted_findings(name, ours, theirs)
-        lasting = {key: text for key, text in found.items() if lasting is None or key in lasting}
-        if not lasting:
+def play_round(args, name, turn):
+    """Both servers play at the same time, so that a busy machine hinders both."""
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        ours, theirs = pool.map(lambda server: play(args, name, server, turn), (args.etcd, foreign.etcd("3.7")))
+    if args.verbose:
+        say("%s, round %d: %.1f s (etcd: %.1f s)" % (name, turn, ours.seconds, theirs.seconds))
+    for answer in ours.wrong_answers():
+        fail("story %s, round %d, %s" % (name, turn, answer))
+    return ours, theirs
+
+
+def certain_findings(args, name, stages):
+    rounds = []
+    while True:
+        rounds += stages.map(lambda turn: play_round(args, name, turn), range(len(rounds), len(rounds) + args.rounds))
+        comparisons = compare(story_of(name), rounds)
+        certain, undecided = suspects(comparisons)
+        if certain or not undecided:
             break
-    return lasting
+        say("%s is played again for %s" % (name, undecided[0]))
+    for comparison in comparisons:
+        if args.verbose or (comparison.is_worse and not certain):
+            say("%s, %s" % (name, comparison))
+    return certain
 
 
-def judge(args, name):
+def judge(args, name, stages):
+    """False if the story could not be played."""
     try:
-        findings = lasting_findings(args, name)
+        findings = certain_findings(args, name, stages)
     except Starved:
         skip_part("the machine is too busy for story " + name)
-        return
+        return False
     except Broken as error:
         fail("story %s broke off on %s" % (name, error))
-        return
-    if findings:
-        lines = ["  %s, %s: %s" % (*key, text) for key, text in sorted(findings.items())]
-        fail("story %s is worse than with etcd: %s\n%s" % (name, story_of(name), "\n".join(lines)))
+        return True
+    lines = "".join("\n  %s" % finding for finding in findings)
+    if args.plant and not findings:
+        fail("story %s does not show %s" % (name, args.plant))
+    elif findings and not args.plant:
+        fail("story %s is worse than with etcd: %s%s" % (name, story_of(name), lines))
     else:
-        say("ok " + name)
+        say("ok " + name + lines)
+    return True
 
 
 def names_in(word):
@@ -125,8 +136,9 @@ def main(scratch):
         parser.add_argument(program)
     parser.add_argument("stories", nargs="+", help="a seed, FIRST-LAST, or one of %s; each may end in +%s" % (
         ", ".join(NAMED), " or +".join(GUESTS)))
-    parser.add_argument("--at-once", type=int, default=4, help="stories; each takes about 1 GB of memory")
-    parser.add_argument("--rounds", type=int, default=5, help="at most so many for a story")
+    parser.add_argument("--at-once", type=int, default=4, help="rounds; each takes about 1 GB of memory")
+    parser.add_argument("--rounds", type=int, default=4, help="of a story before each comparison")
+    parser.add_argument("--plant", metavar="FLAG", help="a harmful flag for Coracle in half of the rounds; it must be found")
     parser.add_argument("--keep", type=Path, default=scratch, help="a folder for journals and logs; later runs reuse it")
     parser.add_argument("--verbose", action="store_true", help="print every row")
     args = parser.parse_args()
@@ -136,8 +148,11 @@ def main(scratch):
         skip("no namespaces can be made here")
     for program in {"etcd-3.7"}.union(*(programs_of(story_of(name)) for name in names)):
         foreign.program(program)
-    with concurrent.futures.ThreadPoolExecutor(args.at_once) as pool:
-        list(pool.map(lambda name: judge(args, name), names))
+    with (concurrent.futures.ThreadPoolExecutor(args.at_once) as stages,
+          concurrent.futures.ThreadPoolExecutor(args.at_once) as judges):
+        played = sum(judges.map(lambda name: judge(args, name, stages), names))
+    if played < PLAYED_SHARE_MIN * len(names):
+        skip_part("only %d of %d stories were played" % (played, len(names)))  # a strict run does not expect this
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 /**
  * jetcd with its default settings in a twin story; tests/interop/twin/actors.py describes the output.
  *
- *     java Actor.java NAME ENDPOINT,… DEADLINE SECONDS GRACE
+ *     java Actor.java NAME ENDPOINT,… DEADLINE GRACE
  */
 public final class Actor {
     private static final long PERIOD_MS = 250;
@@ -22,8 +22,7 @@ public final class Actor {
 
     public static void main(String[] args) throws Exception {
         long deadlineMs = 1000 * Long.parseLong(args[2]);
-        long lengthMs = 1000 * Long.parseLong(args[3]);
-        long endMs = lengthMs + 1000 * Long.parseLong(args[4]);
+        long graceMs = 1000 * Long.parseLong(args[3]);
         ByteSequence key = ByteSequence.from("/java", StandardCharsets.UTF_8);
         KV kv = Client.builder().endpoints(args[1].split(",")).build().getKVClient();
         kv.put(key, key).get();
@@ -32,17 +31,20 @@ public final class Actor {
         System.in.read();
 
         long startMs = nowMs();
+        List<CompletableFuture<?>> calls = new ArrayList<>();
         List<CompletableFuture<String>> lines = new ArrayList<>();
-        for (long dueMs = 0; dueMs < lengthMs; dueMs += PERIOD_MS) {
+        for (long dueMs = 0; System.in.available() == 0; dueMs += PERIOD_MS) {
             Thread.sleep(Math.max(0, startMs + dueMs - nowMs()));
             boolean writes = lines.size() % 2 == 0;
             long beganMs = nowMs() - startMs;
             CompletableFuture<?> call = writes ? kv.put(key, key) : kv.get(key);
-            lines.add(call.orTimeout(Math.min(deadlineMs, endMs - beganMs), TimeUnit.MILLISECONDS).handle(
+            calls.add(call);
+            lines.add(call.orTimeout(deadlineMs, TimeUnit.MILLISECONDS).handle(
                 (answer, error) -> String.format(Locale.ROOT, "call\t%s %s\t%.3f\t%.3f\t%s", args[0],
                     writes ? "put" : "get", beganMs / 1e3, (nowMs() - startMs) / 1e3,
                     error == null ? "" : error.toString().replaceAll("\\s+", " "))));
         }
+        calls.forEach(call -> call.orTimeout(graceMs, TimeUnit.MILLISECONDS));
         lines.forEach(line -> System.out.println(line.join()));
         System.exit(0);
     }

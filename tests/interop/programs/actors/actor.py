@@ -1,11 +1,12 @@
 """python3-etcd3, or kube-apiserver with a user, in a twin story; tests/interop/twin/actors.py describes the output.
 
-    actor.py python|kubernetes NAME ENDPOINT DEADLINE SECONDS GRACE
+    actor.py python|kubernetes NAME ENDPOINT DEADLINE GRACE
 """
 import atexit
 import contextlib
 import itertools
 import json
+import select
 import ssl
 import subprocess
 import sys
@@ -79,18 +80,20 @@ class Call(threading.Thread):
 
 
 def main(library, name, endpoint, *times):
-    deadline_s, seconds, grace_s = map(float, times)
+    deadline_s, grace_s = map(float, times)
     functions = {"python": python_calls, "kubernetes": kubernetes_calls}[library](endpoint, deadline_s)
     wait_for(lambda: succeeds(functions["put"]), "a first write", 3 * PATIENCE_S)
     print("ready", flush=True)
     input()
 
     start, calls = time.monotonic(), []
-    for turn, kind in zip(range(round(seconds / PERIOD_S)), itertools.cycle(functions)):
-        time.sleep(max(0, start + turn * PERIOD_S - time.monotonic()))
+    for turn, kind in enumerate(itertools.cycle(functions)):
+        if select.select([sys.stdin], [], [], max(0, start + turn * PERIOD_S - time.monotonic()))[0]:
+            break
         calls.append(Call(name + " " + kind, functions[kind]))
+    end = time.monotonic() + grace_s
     for call in calls:
-        call.join(start + seconds + grace_s - time.monotonic())
+        call.join(end - time.monotonic())
         print("call\t%s\t%.3f\t%.3f\t%s" % (call.row, call.began - start, call.ended - start, call.error))
 
 

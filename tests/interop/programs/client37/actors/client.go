@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -19,25 +20,27 @@ const (
 	sessionTTL = 10
 	longTTL    = 3600
 	bulkBytes  = 200_000
+	lockHeld   = 50 * time.Millisecond
 )
 
-// A client begins each of its kinds of call once a second, whatever has become of earlier calls.
+// A client begins each of its kinds of call Rate times a second, whatever has become of earlier calls.
 type client struct {
 	Name     string
 	Members  []int
 	Deadline float64
 	Kinds    []string
+	Rate     int
+	PodBytes int `json:"pod_bytes"`
 
 	etcd    *clientv3.Client
 	lease   clientv3.LeaseID
-	holder  *concurrency.Session // of locks; it outlasts every trouble
+	rivals  []*concurrency.Session // for locks; they outlast every trouble
 	session atomic.Pointer[concurrency.Session]
 	events  clientv3.WatchChan
 	serial  atomic.Int64
 }
 
 var kinds = map[string]func(*client, context.Context) error{
-	"put":     (*client).put,
 	"txn":     (*client).txn,
 	"grant":   (*client).grant,
 	"session": (*client).checkSession,
@@ -45,14 +48,20 @@ var kinds = map[string]func(*client, context.Context) error{
 	"watch":   (*client).watch,
 	"follow":  (*client).follow,
 	"readyz":  (*client).readyz,
+	"put": func(c *client, ctx context.Context) error {
+		return c.put(ctx, 0)
+	},
+	"pod": func(c *client, ctx context.Context) error {
+		return c.put(ctx, c.PodBytes)
+	},
 	"get": func(c *client, ctx context.Context) error {
-		return errorOf(c.etcd.Get(ctx, "/key"))
+		return c.get(ctx)
 	},
 	"local-get": func(c *client, ctx context.Context) error {
-		return errorOf(c.etcd.Get(ctx, "/key", clientv3.WithSerializable()))
+		return c.get(ctx, clientv3.WithSerializable())
 	},
 	"leader-get": func(c *client, ctx context.Context) error {
-		return errorOf(c.etcd.Get(clientv3.WithRequireLeader(ctx), "/key"))
+		return c.get(clientv3.WithRequireLeader(ctx))
 	},
 	"renew": func(c *client, ctx context.Context) error {
 		return errorOf(c.etcd.KeepAliveOnce(ctx, c.lease))
@@ -76,7 +85,9 @@ func (c *client) prepare() {
 	c.etcd = connect(c.Name, "app", c.Members)
 	c.lease = must(c.etcd.Grant(story, longTTL)).ID
 	if slices.Contains(c.Kinds, "lock") {
-		c.holder = must(concurrency.NewSession(c.etcd, concurrency.WithLease(c.lease)))
+		for range 2 {
+			c.rivals = append(c.rivals, must(concurrency.NewSession(c.etcd, concurrency.WithTTL(longTTL))))
+		}
 	}
 	if slices.Contains(c.Kinds, "session") {
 		c.session.Store(must(concurrency.NewSession(c.etcd, concurrency.WithTTL(sessionTTL))))
@@ -89,9 +100,12 @@ func (c *client) prepare() {
 // The order of the kinds varies, or else the round robin could bring a kind to one member only.
 func (c *client) play() {
 	random := rand.New(rand.NewSource(plan.Seed))
-	for second := 0.0; second < plan.Seconds; second++ {
+	for turn := 0.0; ; turn++ {
 		for place, i := range random.Perm(len(c.Kinds)) {
-			sleepUntil(second + (float64(place)+0.5)/float64(len(c.Kinds)))
+			sleepUntil((turn + (float64(place)+random.Float64())/float64(len(c.Kinds))) / float64(c.Rate))
+			if stopped.Load() {
+				return
+			}
 			kind := c.Kinds[i]
 			begin(c.Name+" "+kind, c.Deadline, func(ctx context.Context) error { return kinds[kind](c, ctx) })
 		}
@@ -102,12 +116,48 @@ func (c *client) newKey() string { return fmt.Sprintf("/%s/%d", c.Name, c.serial
 
 var errTwice = errors.New("wrong: a write took effect twice")
 
-func (c *client) put(ctx context.Context) error {
-	answer, err := c.etcd.Put(ctx, c.newKey(), "value", clientv3.WithPrevKV())
-	if err == nil && answer.PrevKv != nil {
+// A write that was acknowledged. No key is written twice.
+type write struct {
+	key, value string
+	revision   int64
+}
+
+var latest atomic.Pointer[write] // of all clients
+
+func (c *client) put(ctx context.Context, padding int) error {
+	key := c.newKey()
+	value := key + strings.Repeat("v", padding)
+	answer, err := c.etcd.Put(ctx, key, value, clientv3.WithPrevKV())
+	if err != nil {
+		return err
+	}
+	if answer.PrevKv != nil {
 		return errTwice
 	}
-	return err
+	latest.Store(&write{key, value, answer.Header.Revision})
+	return nil
+}
+
+// get must see the latest write. A serializable read may miss it, if its revision says so.
+func (c *client) get(ctx context.Context, options ...clientv3.OpOption) error {
+	want := latest.Load()
+	if want == nil {
+		return errorOf(c.etcd.Get(ctx, "/key", options...))
+	}
+	answer, err := c.etcd.Get(ctx, want.key, options...)
+	switch {
+	case err != nil:
+		return err
+	case answer.Header.Revision < want.revision:
+		if !clientv3.OpGet(want.key, options...).IsSerializable() {
+			return errors.New("wrong: a linearizable read is stale")
+		}
+	case len(answer.Kvs) != 1:
+		return errors.New("wrong: an acknowledged write is missing")
+	case string(answer.Kvs[0].Value) != want.value || answer.Kvs[0].ModRevision != want.revision:
+		return errors.New("wrong: a read differs from the write")
+	}
+	return nil
 }
 
 func (c *client) txn(ctx context.Context) error {
@@ -142,12 +192,33 @@ func (c *client) checkSession(context.Context) error {
 	return errors.New("the session is lost")
 }
 
-// Each call has its own lock, so that one failed unlock does not fail all later calls.
+// lock lets the rivals contend. Each call has its own lock, so that one failed unlock does not fail
+// all later calls.
 func (c *client) lock(ctx context.Context) error {
-	mutex := concurrency.NewMutex(c.holder, c.newKey())
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var held atomic.Bool
+	name, outcomes := c.newKey(), make(chan error, len(c.rivals))
+	for _, rival := range c.rivals {
+		go func() { outcomes <- hold(ctx, concurrency.NewMutex(rival, name), &held) }()
+	}
+	for range c.rivals {
+		if err := <-outcomes; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func hold(ctx context.Context, mutex *concurrency.Mutex, held *atomic.Bool) error {
 	if err := mutex.Lock(ctx); err != nil {
 		return err
 	}
+	if held.Swap(true) {
+		return errors.New("wrong: a lock has two holders")
+	}
+	time.Sleep(lockHeld)
+	held.Store(false)
 	return mutex.Unlock(ctx)
 }
 
@@ -163,6 +234,9 @@ func (c *client) watch(ctx context.Context) error {
 	answer, open := <-c.etcd.Watch(ctx, key, clientv3.WithRev(written.Header.Revision))
 	if !open {
 		return errors.New("no event has come")
+	}
+	if len(answer.Events) > 0 && answer.Events[0].Kv.ModRevision != written.Header.Revision {
+		return errors.New("wrong: an event differs from the write")
 	}
 	return answer.Err()
 }

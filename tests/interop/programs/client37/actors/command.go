@@ -15,7 +15,7 @@ const podBytes = 10_000
 
 // A command is sent Count times at once, on its own connections.
 type command struct {
-	Kind         string
+	Name, Kind   string
 	At, Deadline float64
 	Members      []int
 	Target       int
@@ -29,7 +29,7 @@ type command struct {
 func (c *command) play() {
 	sleepUntil(c.At)
 	for range c.Count {
-		begin("operator "+c.Kind, c.Deadline, c.run)
+		begin(c.Name+" "+c.Kind, c.Deadline, c.run)
 	}
 }
 

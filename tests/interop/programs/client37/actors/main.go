@@ -15,6 +15,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/client/v3"
@@ -24,25 +25,27 @@ import (
 )
 
 var plan struct {
-	Seed           int64
-	Seconds, Grace float64
-	Endpoints      []string
-	Probes         []string
-	IDs            []uint64
-	Certificates   string
-	Clients        []*client
-	Commands       []*command
+	Seed                         int64
+	LastEvent, Slow, Calm, Grace float64
+	Endpoints                    []string
+	Probes                       []string
+	IDs                          []uint64
+	Certificates                 string
+	Clients                      []*client
+	Commands                     []*command
 }
 
 var (
 	start   time.Time
 	running sync.WaitGroup
+	stopped atomic.Bool // no further call begins
 	// story ends the calls that are still unanswered after the grace period.
 	story, endStory = context.WithCancel(context.Background())
 
 	journalLock sync.Mutex
 	journal     strings.Builder
 	requests    = map[string]int{}
+	lastBad     float64 // when the latest call began that has failed or was slow
 )
 
 type rowKey struct{}
@@ -97,6 +100,25 @@ func connect(name, user string, members []int) *clientv3.Client {
 	return must(clientv3.New(config))
 }
 
+func noteBad(began float64) {
+	journalLock.Lock()
+	defer journalLock.Unlock()
+	lastBad = max(lastBad, began)
+}
+
+func calmAt() float64 {
+	journalLock.Lock()
+	defer journalLock.Unlock()
+	return max(lastBad, plan.LastEvent) + plan.Calm
+}
+
+func reportRecovery() {
+	for time.Since(start).Seconds() < calmAt() {
+		sleepUntil(calmAt())
+	}
+	fmt.Println("recovered")
+}
+
 // begin makes one call in the background, and records its outcome. A deadline of 0 is none.
 func begin(row string, deadline float64, call func(context.Context) error) {
 	running.Go(func() {
@@ -107,12 +129,14 @@ func begin(row string, deadline float64, call func(context.Context) error) {
 			defer cancel()
 		}
 		began := time.Since(start).Seconds()
+		defer time.AfterFunc(duration(plan.Slow), func() { noteBad(began) }).Stop()
 		outcome := make(chan error, 1)
 		go func() { outcome <- call(ctx) }() // a lock that gives up may outlive its context
 		failure := ""
 		select {
 		case err := <-outcome:
 			if err != nil {
+				noteBad(began)
 				failure = strings.Join(strings.Fields(err.Error()), " ")
 			}
 		case <-story.Done():
@@ -132,19 +156,23 @@ func main() {
 		c.prepare()
 	}
 	for _, c := range plan.Commands {
-		c.etcd = connect("operator", "root", c.Members)
+		c.etcd = connect(c.Name, "root", c.Members)
 	}
 	fmt.Println("ready")
-	must(bufio.NewReader(os.Stdin).ReadString('\n'))
+	input := bufio.NewReader(os.Stdin)
+	must(input.ReadString('\n'))
 
 	start = time.Now()
-	time.AfterFunc(duration(plan.Seconds+plan.Grace), endStory)
 	for _, c := range plan.Clients {
 		running.Go(c.play)
 	}
 	for _, c := range plan.Commands {
 		running.Go(c.play)
 	}
+	go reportRecovery()
+	must(input.ReadString('\n'))
+	stopped.Store(true)
+	time.AfterFunc(duration(plan.Grace), endStory)
 	running.Wait()
 
 	journalLock.Lock()

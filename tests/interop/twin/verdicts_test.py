@@ -1,0 +1,83 @@
+#!/usr/bin/python3
+"""The twin test's verdicts on made-up plays: it finds faults, bears with luck, and excuses only what known.py names."""
+import random
+
+from findings import Comparison, compare, suspects
+from journal import Journal
+from story import ALL, Client, Command, Story, Trouble
+
+from harness.verdict import run_cases
+
+WRITER = (Client("at2", (2,), 5, ("put",)),)
+SECONDS = 60
+RUNS = 100
+
+
+def failed_runs(our_risk, their_risk):
+    """With these risks, a server has a bad round."""
+    def fails(rng):
+        ours, theirs, undecided, certain = [], [], True, False
+        while undecided and not certain:
+            ours += [rng.random() < our_risk for _ in range(4)]
+            theirs += [rng.random() < their_risk for _ in range(4)]
+            certain, undecided = suspects([Comparison("", ours, theirs, sum(theirs))])
+        return bool(certain)
+
+    return sum(fails(random.Random(seed)) for seed in range(RUNS))
+
+
+def faults_are_found_and_luck_is_not():
+    assert failed_runs(1, 0) == RUNS
+    assert failed_runs(0.5, 0) >= 0.85 * RUNS
+    assert failed_runs(0.5, 0.5) == failed_runs(0.1, 0.1) == 0
+
+
+def journal(story, failing=(), answers=()):
+    """The writer fails in these seconds, and the commands get these errors."""
+    calls = [("at2 put", second, "timeout" * (second in failing)) for second in range(SECONDS)]
+    calls += [(name + " " + c.kind, c.at, error) for (name, c), error in zip(story.operators.items(), answers, strict=True)]
+    return Journal("ended\t%d\n" % SECONDS + "".join("call\t%s\t%f\t%f\t%s\n" % (row, at, at, error)
+                                                     for row, at, error in calls))
+
+
+def worse(story, ours, theirs):
+    return {c.name.split(", ")[1] for c in compare(story, [(ours, theirs)]) if c.is_worse}
+
+
+def a_bad_trouble_hides_no_later_failure():
+    story = Story(3, (Trouble("dead", (0, 1), 0, 20),), WRITER)
+    assert worse(story, journal(story, [45]), journal(story, range(20))) == {"unrecovered"}
+
+
+def a_removal_excuses_only_the_time_after_it():
+    story = Story(3, (), WRITER, (Command("remove", ALL, 10, target=2), Command("remove", ALL, 10, target=1)))
+    after, served = range(10, SECONDS), journal(story, [], ["timeout", "timeout"])
+    assert not worse(story, journal(story, after, ["", ""]), served)
+    assert worse(story, journal(story, after, ["timeout", ""]), served)
+    assert worse(story, journal(story, range(5, SECONDS), ["", ""]), journal(story, after, ["", ""])) == {"failures", "pause"}
+
+
+def a_stop_excuses_one_second():
+    story = Story(3, (Trouble("dead", (0,), 1, 20), Trouble("stopped", (1,), 5, 10)), WRITER)
+    theirs = journal(story, range(7, 15))
+    assert not worse(story, journal(story, range(5, 15)), theirs)
+    assert worse(story, journal(story, range(5, 18)), theirs) == {"pause"}
+
+
+def only_a_risk_excuses_a_refusal():
+    def is_excused(size, frozen, *changes):
+        story = Story(size, (Trouble("frozen", frozen, 1, 5),), WRITER,
+                      tuple(Command(kind, ALL, 2, target) for kind, target in changes))
+        done = [""] * len(changes)
+        return not worse(story, journal(story, [], ["unhealthy cluster", *done[1:]]), journal(story, [], done))
+
+    add = "add-voter", 0
+    assert is_excused(3, (1,), add) and not is_excused(5, (1,), add)
+    assert is_excused(3, (1,), ("remove", 0)) and not is_excused(3, (1,), ("remove", 1))
+    assert is_excused(3, (), add, add, add) and not is_excused(3, (), add, add)
+    assert not is_excused(3, (), add, ("add-learner", 0))
+
+
+if __name__ == "__main__":
+    run_cases([faults_are_found_and_luck_is_not, a_bad_trouble_hides_no_later_failure,
+               a_removal_excuses_only_the_time_after_it, a_stop_excuses_one_second, only_a_risk_excuses_a_refusal])
