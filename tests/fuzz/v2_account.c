@@ -1,6 +1,6 @@
 /* Any text is a user or a role of the v2 API, or an error. What is written reads back the same. */
+#include "state/v2_account.h"
 #include "base/check.h"
-#include "v2/account.h"
 
 static void try_as(enum v2_account_kind kind, struct bytes json)
 {

@@ -284,7 +284,8 @@ static void compare_read(const struct model_users *state, const struct node *mem
     char key[8], end[8];
     model_key_name(from, key);
     model_key_name(to, end);
-    const struct auth_caller caller = {bytes_str(model_user_names[user]), state->revision};
+    const struct auth_caller caller = {.name = bytes_str(model_user_names[user]),
+                                       .revision = state->revision};
     const struct mvcc_span span = mvcc_span_of(bytes_str(key), bytes_str(end));
     err e = auth_decide_read(&view->auth, &caller, &span);
     if (err_ok(e) != may(state, user, READ, from, to))

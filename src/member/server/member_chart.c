@@ -10,6 +10,7 @@
 #include "config/cluster_list.h"
 #include "health/trouble.h"
 #include "mvcc/view.h"
+#include "state/v2_account.h"
 #include "tls/expiry.h"
 #include "tls/summary.h"
 
@@ -204,6 +205,7 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
     self->cluster_id = view->cluster_id;
     self->has_data = true;
     self->has_users = view->auth.enabled;
+    self->has_v2_users = v2_auth_enabled(view->mvcc);
     self->is_leaderless = view->leader_id == 0;
     self->condition = chart_text(arena, troubles_condition(view->troubles));
     self->used_bytes = view->size_in_use_bytes;

@@ -6,7 +6,7 @@
 static const struct method methods[] = {
     {.name = "AuthEnable",
      METHOD_TYPES(etcdserverpb__auth_enable_request, etcdserverpb__auth_enable_response,
-                  AUTH_RULE_ROOT),
+                  AUTH_RULE_WHOLE_STORE),
      .run = auth_enable,
      .gateway = "/v3/auth/enable",
      .duration_label = "AuthEnable"},

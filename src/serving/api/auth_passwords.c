@@ -41,6 +41,7 @@ struct password_call {
     char **plain, **hashed;
     /* Logging in. */
     uint64_t password_index; /* of the password that was checked */
+    struct bytes v2_hash;    /* the same for the v2 root */
     char secret[AUTH_TOKEN_SECRET_BYTES + 1];
     struct signing *signing;
 };
@@ -273,19 +274,43 @@ static err find_user(const struct replica_view *view, struct bytes name,
     return OK;
 }
 
+/* Clients with any other password go on without a token, as they do in etcd. */
+static void v2_password_checked(struct password_wait *wait, err result,
+                                const struct password_hash *hash)
+{
+    struct request *request = wait->request;
+    const struct password_call *self = request->data;
+    if (result.code)
+        request_fail(request, err_is(result, ERR_AUTH_FAILED) ? ERR_AUTH_NOT_ENABLED : result);
+    else
+        answer_token(request, v2_fence_root_token(self->v2_hash, &request->arena));
+}
+
+static bool is_v2_root_login(struct request *request)
+{
+    struct password_call *self = request->data;
+    if (bytes_equal(request->access.caller.name, BYTES_LIT(AUTH_ROOT)))
+        self->v2_hash = v2_fence_root_hash(front_view(request->front), &request->arena);
+    return self->v2_hash.len > 0;
+}
+
 static void check_password(struct request *request)
 {
     const Etcdserverpb__AuthenticateRequest *login = (const void *)request->message;
     struct password_call *self = request->data;
     const struct auth_user *user;
     err e = find_user(front_view(request->front), request->access.caller.name, &user);
+    struct bytes password = wire_string_bytes(&request->arena, login->password);
+    if (err_is(e, ERR_AUTH_NOT_ENABLED) && is_v2_root_login(request)) {
+        password_wait_check(&self->wait, request, password, self->v2_hash, v2_password_checked);
+        return;
+    }
     if (e.code) {
         request_fail(request, e);
         return;
     }
     self->password_index = user->password_index;
-    password_wait_check(&self->wait, request, wire_string_bytes(&request->arena, login->password),
-                        user->password_hash, password_checked);
+    password_wait_check(&self->wait, request, password, user->password_hash, password_checked);
 }
 
 static void login_after_barrier(struct request *request, const struct replica_reply *reply)

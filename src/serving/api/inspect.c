@@ -4,6 +4,7 @@
 #include "api/examine.h"
 #include "api/services.h"
 #include "coraclepb.pb-c.h"
+#include "state/v2_tree.h"
 
 static void inspect_history(struct request *request, const ProtobufCMessage *message)
 {
@@ -13,6 +14,8 @@ static void inspect_history(struct request *request, const ProtobufCMessage *mes
     request_set_header(request, &header, view->mvcc->revision);
     response.header = &header;
     response.id = view->history_id;
+    response.hides_v2_keys = request->access.caller.is_fenced;
+    response.has_v2_store = v2_tree_has_nodes(view->mvcc);
     request_answer_message(request, &response.base);
 }
 
@@ -23,7 +26,8 @@ static const struct method methods[] = {
      .gateway = "/v3/coracle/top",
      .on_learner = true},
     {.name = "DiskUsage",
-     METHOD_TYPES(coraclepb__disk_usage_request, coraclepb__disk_usage_response, AUTH_RULE_ROOT),
+     METHOD_TYPES(coraclepb__disk_usage_request, coraclepb__disk_usage_response,
+                  AUTH_RULE_WHOLE_STORE),
      .run = inspect_disk_usage,
      .gateway = "/v3/coracle/du",
      .on_learner = true},

@@ -7,6 +7,7 @@
 #include "api/kv.h"
 #include "api/propose.h"
 #include "api/quota.h"
+#include "auth/v2_keys.h"
 #include "base/budget.h"
 #include "base/check.h"
 #include "front/answer.h"
@@ -332,6 +333,18 @@ static void put_status(struct buf *out, int64_t id)
     out->len = (size_t)(at - out->data);
 }
 
+/* False: the request has failed. */
+static bool list_lease(struct request *request, const struct replica_view *view, int64_t id)
+{
+    struct lease_list *self = request->data;
+    if (request->access.caller.is_fenced && v2_keys_own_lease(view->lease_keys, id))
+        return true;
+    if (!may_list(request, view, id))
+        return false;
+    put_status(&self->body, id);
+    return true;
+}
+
 static bool leases_job(struct request *request)
 {
     struct lease_list *self = request->data;
@@ -344,9 +357,8 @@ static bool leases_job(struct request *request)
     for (; budget && mvcc_bucket_cursor_valid(&at); mvcc_bucket_cursor_next(&at), budget--) {
         mvcc_bucket_cursor_key(&at, key);
         int64_t id = (int64_t)bytes_get_be64(key);
-        if (!may_list(request, view, id))
+        if (!list_lease(request, view, id))
             return false;
-        put_status(&self->body, id);
         self->next_id = bytes_get_be64(key) + 1;
     }
     if (budget == 0 && self->next_id != 0)
@@ -358,12 +370,11 @@ static bool leases_job(struct request *request)
 /* Lists leases by expiry if the core knows that order, and otherwise by id. */
 static void leases_done(struct request *request, const struct replica_reply *reply)
 {
-    struct lease_list *self = list_new(request, 0);
+    (void)list_new(request, 0);
     if (!reply->result.error.code) {
         for (size_t i = 0; i < reply->lease.id_count; i++) {
-            if (!may_list(request, front_view(request->front), reply->lease.ids[i]))
+            if (!list_lease(request, front_view(request->front), reply->lease.ids[i]))
                 return;
-            put_status(&self->body, reply->lease.ids[i]);
         }
         list_send(request);
     } else if (leases_job(request)) {

@@ -14,6 +14,7 @@
 #include "api/kv.h"
 #include "api/services.h"
 #include "api/tracing.h"
+#include "auth/v2_keys.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "wire/encode.h"
@@ -116,6 +117,10 @@ static err judge_again(const struct watch_client *self, const struct mvcc_span *
     const struct replica_view *view = front_view(self->request->front);
     if (view->auth_standing.serves_nobody)
         return ERR_AUTH_STATE_INCOMPLETE;
+    /* The stream ends, and the watchers that its client resumes are narrowed or refused. */
+    if (v2_fence_skips_keys(self->request, view) ||
+        (v2_keys_overlap(span) && access_waiting_caller(self->request, view).is_fenced))
+        return ERR_USER_EMPTY;
     if (auth_view_stamp(&view->auth) == self->first_stamp)
         return OK;
     struct auth_caller caller = access_waiting_caller(self->request, view);

@@ -41,7 +41,8 @@ void access_set_caller(struct request *request, struct auth_caller caller)
     }
     if (caller.name.len)
         memcpy(name, caller.name.data, caller.name.len);
-    self->caller = (struct auth_caller){bytes_of(name, caller.name.len), caller.revision};
+    self->caller =
+        (struct auth_caller){.name = bytes_of(name, caller.name.len), .revision = caller.revision};
 }
 
 /* A browser shows its certificate for any site that makes it send a request. Over HTTP a
@@ -100,6 +101,7 @@ err access_check(struct request *request, const struct replica_view *view, enum 
     if (view->auth_standing.serves_nobody)
         return ERR_AUTH_STATE_INCOMPLETE;
     TRY(identify(request, view));
+    request->access.caller.is_fenced = v2_fence_applies(request, view);
     TRY(auth_decide(&view->auth, caller, rule, message));
     /* The caller's JWT knows of a change that this view lacks, which may have been a revocation. */
     if (view->auth.enabled && caller->revision > view->auth.revision &&
@@ -119,18 +121,23 @@ struct auth_caller access_waiting_caller(struct request *request, const struct r
     bool replaced =
         user && user->added_index > request->access.first_index && !request->access.by_certificate;
     return (struct auth_caller){replaced ? BYTES_NONE : caller->name,
-                                caller->revision ? AUTH_REVISION_ANY : 0};
+                                caller->revision ? AUTH_REVISION_ANY : 0,
+                                v2_fence_applies(request, view)};
 }
 
 bool access_login_may_help(const struct request *request, err refused)
 {
-    return refused.code && request->access.began_open && request->access.by_certificate;
+    return refused.code && request->access.began_open && request->access.by_certificate &&
+           front_view(request->front)->auth.enabled;
 }
 
 err access_recheck(struct request *request, const struct replica_view *view)
 {
     enum auth_rule rule = request->method->rule;
-    if (request->access.stamp == auth_view_stamp(&view->auth))
+    if (v2_fence_skips_keys(request, view))
+        return ERR_PERMISSION_DENIED;
+    if (request->access.stamp == auth_view_stamp(&view->auth) &&
+        request->access.caller.is_fenced == v2_fence_applies(request, view))
         return OK;
     if (request->credit != CREDIT_RESTS)
         return access_check(request, view, rule, request->message);
@@ -144,6 +151,12 @@ void access_refuse(struct request *request, const ProtobufCMessage *message, err
     audit_refusal(request, message, why);
     if (request->method->refuse)
         request->method->refuse(request, message, why);
+    else if (request->method->rule == AUTH_RULE_WHOLE_STORE && err_is(why, ERR_PERMISSION_DENIED) &&
+             !front_view(request->front)
+                  ->auth.enabled) /* our client logs in again at this ending */
+        request_fail_text(request, GRPC_PERMISSION_DENIED,
+                          BYTES_LIT("v2 authentication is on, so this call needs --user root with "
+                                    "the v2 password: etcdserver: permission denied"));
     else
         request_fail(request, why);
 }

@@ -22,7 +22,8 @@ struct request_access {
     uint64_t stamp;            /* auth_view_stamp of the view that last permitted the request */
     uint64_t first_index;      /* applied when the caller was first identified */
     bool by_certificate;
-    bool began_open; /* authentication was disabled when the caller was first identified */
+    bool began_open;  /* authentication was disabled when the caller was first identified */
+    bool is_narrowed; /* see v2_fence.h */
     bool token_is_forged;
     bool token_has_ended;   /* it was a simple token of a store that a snapshot has replaced */
     bool is_settled;        /* it has been judged by a view that was not in doubt (dispatch.c) */

@@ -7,6 +7,7 @@
 #include "front/front.h"
 #include "front/to_core.h"
 #include "front/top.h"
+#include "front/v2_fence.h"
 #include "health/retries.h"
 #include "mvcc/range.h"
 #include "mvcc/view.h"
@@ -69,6 +70,7 @@ struct front {
     const struct replica_view *guard_view; /* NULL: the guard has not needed it yet */
     uint64_t known_index;                  /* no view of this front may have applied less */
     struct identity identity;
+    struct v2_fence v2_fence;
     struct top *top;
     unsigned leader_wishes; /* requests with wants_leader */
     struct mvcc_range_room sort_room;

@@ -176,6 +176,8 @@ void dispatch_message(struct request *request, const ProtobufCMessage *message, 
         return;
     const struct replica_view *view = front_view(request->front);
     err e = access_check(request, view, request->method->rule, message);
+    if (e.code && v2_fence_narrow(request, view, (ProtobufCMessage *)(uintptr_t)message))
+        e = access_check(request, view, request->method->rule, message);
     if (should_catch_up(request, view, message, e))
         dispatch_hold(request, input, again);
     else if (e.code)

@@ -81,7 +81,7 @@ err identity_of_token(struct identity *self, const struct auth_view *view, struc
         return OK;
     case TOKEN_KIND_JWT:
         TRY(jwt_verify(self->verifier, token, time(NULL), &claims));
-        *ret_caller = (struct auth_caller){claims.username, claims.revision};
+        *ret_caller = (struct auth_caller){.name = claims.username, .revision = claims.revision};
         return OK;
     case TOKEN_KIND_NONE:
         break;

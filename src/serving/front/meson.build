@@ -28,6 +28,7 @@ front_src = files(
   'to_core.c',
   'top.c',
   'top_table.c',
+  'v2_fence.c',
 )
 front_lib = static_library('front', front_src, dependencies: front_deps + [front_inc])
 front_dep = declare_dependency(link_with: front_lib, dependencies: front_deps + [front_inc])

@@ -3,7 +3,7 @@
  * Thread: any, under the guard of the view. Owns: nothing; results lie in the arena. */
 #pragma once
 
-#include "v2/account.h"
+#include "state/v2_account.h"
 #include "v2/v2_internal.h"
 
 struct v2_account_plan {

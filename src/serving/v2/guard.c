@@ -1,8 +1,8 @@
 #include "v2/guard.h"
 
 #include "api/password_wait.h"
+#include "state/v2_account.h"
 #include "state/v2_legacy.h"
-#include "v2/account.h"
 #include "v2/v2_internal.h"
 #include "wire/base64.h"
 

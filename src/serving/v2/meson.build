@@ -1,7 +1,6 @@
 v2_inc = declare_dependency(compile_args: '-I' + inc_root / 'v2')
 v2_deps = [api_dep]
 v2_src = files(
-  'account.c',
   'account_plan.c',
   'auth.c',
   'guard.c',

@@ -3,8 +3,8 @@
 #include "base/crc.h"
 #include "base/units.h"
 #include "mvcc/range.h"
+#include "state/v2_account.h"
 #include "state/v2_tree.h"
-#include "v2/account.h"
 #include "v2/txn.h"
 #include "wire/encode.h"
 

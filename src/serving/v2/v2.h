@@ -6,7 +6,7 @@
  *     \0v2/                  the last change, as its watchers are told of it: its history is the
  *                            history of the API
  *     \0v2/a\0b\0c           the node /a/b/c: NUL for /, so that a directory's nodes follow it
- *     \0v2/\0...             users and roles (account.h)
+ *     \0v2/\0...             users and roles (state/v2_account.h)
  *
  *     pages ─> v2_params ─┬─ GET ──────────> v2_read     node or listing, slice by slice
  *                         ├─ GET wait ─────> v2_watch    the history of `\0v2/` and deletions

@@ -8,7 +8,7 @@
 #include "api/watch_local.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "v2/account.h"
+#include "state/v2_account.h"
 #include "v2/parking.h"
 #include "v2/tree.h"
 

@@ -4,14 +4,17 @@
  *           │                                        └─ yes ─> give the lease back ─> answer
  *           ├─ a lease is needed ─> grant ─> plan
  *           ├─ leftovers ─> clean ─> plan
- *           └─ transaction ─┬─ held ─> answer
+ *           └─ transaction ─┬─ held ─> revoke the lease that it has replaced ─> answer
  *                           └─ did not hold ─> barrier ─> plan
  *
  * In etcd's tree a write is one entry, which is judged when it is applied. */
 #include "api/kv.h"
 #include "api/quota.h"
+#include "auth/v2_keys.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/crc.h"
+#include "lease/lease.h"
 #include "state/request.h"
 #include "v2/parking.h"
 #include "v2/plan.h"
@@ -29,6 +32,8 @@ enum { FIELD_TXN = 6, FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 /* A transaction holds up to three values: the node's, and in the event that and the one before. It
  * stays below the largest entry that the log takes. */
 #define VALUE_BYTES_MAX ((uint64_t)20 << 20)
+/* A replaced lease that ends sooner than this is not worth another entry. */
+#define LEFT_TO_EXPIRE_S 60
 
 struct v2_write {
     struct request *request;
@@ -39,6 +44,7 @@ struct v2_write {
     bool failed;        /* with error, once the lease is given back; else with plan.refusal */
     err error;
     unsigned tries;
+    int64_t index; /* of the write, once it has succeeded */
 };
 
 static void attempt(struct v2_write *self);
@@ -82,19 +88,21 @@ static void revoked(struct request *request, const struct replica_reply *reply)
     say_end(request->data);
 }
 
+static void revoke_lease(struct v2_write *self, int64_t lease, request_reply_fn *on_reply)
+{
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    revoke.id = lease;
+    propose(self->request, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena),
+            on_reply);
+}
+
 /* A lease that no node got would only run out. */
 static void end(struct v2_write *self)
 {
-    if (!self->input.lease) {
+    if (self->input.lease)
+        revoke_lease(self, self->input.lease, revoked);
+    else
         say_end(self);
-        return;
-    }
-    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    revoke.id = self->input.lease;
-    struct arena arena;
-    arena_init(&arena, 64);
-    propose(self->request, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &arena), revoked);
-    arena_done(&arena);
 }
 
 static void fail(struct v2_write *self, err e)
@@ -121,6 +129,24 @@ static void answer(struct v2_write *self, int64_t index)
     else
         v2_answer(self->request, created ? 201 : 200, index, &out);
     buf_done(&out);
+}
+
+static void replaced_revoked(struct request *request, const struct replica_reply *reply)
+{
+    struct v2_write *self = request->data;
+    answer(self, self->index);
+}
+
+/* Each write with a time to live takes a new lease, so the old ones would pile up. */
+static void finish(struct v2_write *self)
+{
+    const struct v2_event *event = &self->plan.event;
+    int64_t replaced = event->has_before ? event->before.lease : 0;
+    if (replaced && event->before.expiration_ns > v2_expiration_ns(LEFT_TO_EXPIRE_S) &&
+        lease_keys_count(front_view(self->request->front)->lease_keys, replaced) == 0)
+        revoke_lease(self, replaced, replaced_revoked);
+    else
+        answer(self, self->index);
 }
 
 /* ── Steps ──────────────────────────────────────────────────────────────────────────────────── */
@@ -150,7 +176,8 @@ static void written(struct request *request, const struct replica_reply *reply)
         if (is_full)
             v2_upkeep_written(front, true);
     } else if (result->op.succeeded && self->plan.step == V2_STEP_WRITE) {
-        answer(self, self->plan.base + result->revision);
+        self->index = self->plan.base + result->revision;
+        finish(self);
         v2_upkeep_written(front, false);
     } else {
         self->input.cleaned = self->input.cleaned || result->op.succeeded;
@@ -163,6 +190,10 @@ static void granted(struct request *request, const struct replica_reply *reply)
 {
     struct v2_write *self = request->data;
     const struct state_result *result = &reply->result;
+    if (err_is(result->error, ERR_LEASE_EXIST)) {
+        attempt(self);
+        return;
+    }
     if (result->error.code) {
         fail(self, result->error);
         return;
@@ -177,9 +208,8 @@ static void grant(struct v2_write *self)
     uint64_t ttl_s = self->input.params->ttl_s;
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     grant.ttl = ttl_s == 0 ? 1 : ttl_s < TTL_MAX_S ? (int64_t)ttl_s : (int64_t)TTL_MAX_S;
-    do
-        grant.id = (int64_t)(front_next_id(self->request->front) & INT64_MAX);
-    while (grant.id == 0);
+    uint64_t unique = front_next_id(self->request->front);
+    grant.id = V2_LEASE_TAG << 32 | crc32c(0, bytes_of(&unique, sizeof(unique)));
     propose(self->request, FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena),
             granted);
 }

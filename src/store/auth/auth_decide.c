@@ -2,6 +2,7 @@
 
 #include "auth/auth_role.h"
 #include "auth/shared_table.h"
+#include "auth/v2_keys.h"
 #include "base/check.h"
 #include "etcdserverpb.pb-c.h"
 #include "lease/lease.h"
@@ -29,11 +30,13 @@ static struct decision decision_of(const struct auth_view *view, const struct au
 
 static err need_identity(const struct decision *self)
 {
-    return self->caller->revision ? OK : ERR_USER_EMPTY;
+    return self->caller->revision || !self->view->enabled ? OK : ERR_USER_EMPTY;
 }
 
 static err need_root(const struct decision *self)
 {
+    if (!self->view->enabled)
+        return OK;
     if (self->caller->name.len == 0)
         return ERR_USER_EMPTY;
     if (!self->user)
@@ -43,6 +46,8 @@ static err need_root(const struct decision *self)
 
 static err need_current_user(const struct decision *self)
 {
+    if (!self->view->enabled)
+        return OK;
     TRY(need_identity(self));
     if (self->caller->revision < self->view->revision)
         return ERR_AUTH_OLD_REVISION;
@@ -72,7 +77,9 @@ static bool reaches_end(const struct auth_range *range, const struct mvcc_span *
 static err need_span(const struct decision *self, enum auth_access access, struct mvcc_span span)
 {
     TRY(need_current_user(self));
-    if (self->user->is_root)
+    if (self->caller->is_fenced && v2_keys_overlap(&span))
+        return ERR_PERMISSION_DENIED;
+    if (!self->view->enabled || self->user->is_root)
         return OK;
     const struct auth_range *range = range_at(self, access, span.key);
     while (range && !reaches_end(range, &span))
@@ -95,6 +102,8 @@ static err need_key(const struct decision *self, enum auth_access access, Protob
  * one permitted prefix costs two searches. */
 static err need_lease_keys(const struct decision *self, enum auth_access access, int64_t lease_id)
 {
+    if (self->caller->is_fenced && v2_keys_own_lease(self->view->lease_keys, lease_id))
+        return ERR_PERMISSION_DENIED;
     if (err_ok(need_root(self)))
         return OK;
     AUTO(buf_done) struct buf key = {0};
@@ -252,7 +261,7 @@ static const void *checked(const ProtobufCMessage *message, const char *type_nam
 err auth_decide(const struct auth_view *view, const struct auth_caller *caller, enum auth_rule rule,
                 const ProtobufCMessage *message)
 {
-    if (!view->enabled)
+    if (!view->enabled && !caller->is_fenced)
         return OK;
     struct decision self = decision_of(view, caller);
     switch (rule) {
@@ -262,9 +271,12 @@ err auth_decide(const struct auth_view *view, const struct auth_caller *caller, 
     case AUTH_RULE_IDENTIFIED:
         return need_identity(&self);
     case AUTH_RULE_USER:
-        return self.user ? need_identity(&self) : ERR_USER_EMPTY;
+        return self.user || !view->enabled ? need_identity(&self) : ERR_USER_EMPTY;
     case AUTH_RULE_ROOT:
         return need_root(&self);
+    case AUTH_RULE_WHOLE_STORE:
+        TRY(need_root(&self));
+        return caller->is_fenced ? ERR_PERMISSION_DENIED : OK;
     case AUTH_RULE_RANGE:
         return decide_range(&self, MESSAGE(Etcdserverpb__RangeRequest));
     case AUTH_RULE_PUT:
@@ -310,7 +322,7 @@ err auth_decide(const struct auth_view *view, const struct auth_caller *caller, 
 err auth_decide_read(const struct auth_view *view, const struct auth_caller *caller,
                      const struct mvcc_span *span)
 {
-    if (!view->enabled)
+    if (!view->enabled && !caller->is_fenced)
         return OK;
     struct decision self = decision_of(view, caller);
     return need_span(&self, AUTH_READ, *span);
@@ -319,7 +331,7 @@ err auth_decide_read(const struct auth_view *view, const struct auth_caller *cal
 err auth_decide_read_lease(const struct auth_view *view, const struct auth_caller *caller,
                            int64_t lease_id)
 {
-    if (!view->enabled)
+    if (!view->enabled && !caller->is_fenced)
         return OK;
     struct decision self = decision_of(view, caller);
     return need_lease_keys(&self, AUTH_READ, lease_id);
@@ -337,12 +349,11 @@ static const struct auth_range *next_readable(const struct decision *self, struc
     return first;
 }
 
-err auth_decide_next_readable(const struct auth_view *view, const struct auth_caller *caller,
-                              struct bytes from, struct mvcc_span *ret_span)
+static err next_permitted(const struct auth_view *view, const struct auth_caller *caller,
+                          struct bytes from, struct mvcc_span *ret_span)
 {
     struct decision self = decision_of(view, caller);
-    if (view->enabled)
-        TRY(need_current_user(&self));
+    TRY(need_current_user(&self));
     if (!view->enabled || self.user->is_root) {
         *ret_span = (struct mvcc_span){.key = from, .kind = MVCC_SPAN_FROM};
         return OK;
@@ -354,5 +365,19 @@ err auth_decide_next_readable(const struct auth_view *view, const struct auth_ca
         (struct mvcc_span){.key = bytes_compare(range->begin, from) > 0 ? range->begin : from,
                            .end = range->end,
                            .kind = range->end.len ? MVCC_SPAN_RANGE : MVCC_SPAN_FROM};
+    return OK;
+}
+
+err auth_decide_next_readable(const struct auth_view *view, const struct auth_caller *caller,
+                              struct bytes from, struct mvcc_span *ret_span)
+{
+    struct mvcc_span span;
+    TRY(next_permitted(view, caller, from, &span));
+    if (caller->is_fenced && v2_keys_overlap(&span)) {
+        if (bytes_compare(span.key, V2_KEYS_BEGIN) >= 0)
+            return next_permitted(view, caller, V2_KEYS_END, ret_span);
+        span = mvcc_span_of(span.key, V2_KEYS_BEGIN);
+    }
+    *ret_span = span;
     return OK;
 }

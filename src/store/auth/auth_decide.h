@@ -15,12 +15,14 @@ struct auth_caller {
     /* The revision of users and roles at which the caller was identified; 0 if nobody was. A
      * request for keys fails if it is old, because the identity may have been withdrawn since. */
     uint64_t revision;
+    bool is_fenced; /* off the keys of the v2 API (front/v2_fence.h); never at apply */
 };
 
 /* A revision that is never old. */
 #define AUTH_REVISION_ANY UINT64_MAX
 /* The caller of what a member proposes for itself, such as the end of a lease. */
-#define AUTH_CALLER_SERVER ((struct auth_caller){BYTES_LIT(AUTH_ROOT), AUTH_REVISION_ANY})
+#define AUTH_CALLER_SERVER \
+    ((struct auth_caller){.name = BYTES_LIT(AUTH_ROOT), .revision = AUTH_REVISION_ANY})
 
 /* A rule that is named after a request takes that request as its message. */
 enum auth_rule {
@@ -30,6 +32,7 @@ enum auth_rule {
     AUTH_RULE_IDENTIFIED,   /* any valid token or certificate */
     AUTH_RULE_USER,         /* a token or certificate of a user that exists; not a rule of etcd */
     AUTH_RULE_ROOT,         /* holders of the role root */
+    AUTH_RULE_WHOLE_STORE,  /* root, and not fenced: the call leads to the v2 keys too */
     AUTH_RULE_RANGE,        /* read the range */
     AUTH_RULE_PUT,          /* write the key and the keys of its lease; read it for prev_kv */
     AUTH_RULE_DELETE,       /* write the range; read it for prev_kv */
@@ -50,7 +53,7 @@ enum auth_rule {
     AUTH_RULE_LEADER,       /* read NAME/ */
 };
 
-/* OK for everybody while authentication is disabled.
+/* While authentication is disabled, only a fenced caller is ever refused.
  * Fails: ERR_USER_EMPTY (nobody is identified), ERR_AUTH_OLD_REVISION, ERR_PERMISSION_DENIED,
  * ERR_USER_NOT_FOUND (only where root is needed). */
 MUST err auth_decide(const struct auth_view *view, const struct auth_caller *caller,

@@ -6,6 +6,7 @@ auth_src = files(
   'auth_role.c',
   'auth_tokens.c',
   'shared_table.c',
+  'v2_keys.c',
 )
 auth_lib = static_library('auth', auth_src, dependencies: auth_deps + [auth_inc])
 auth_dep = declare_dependency(link_with: auth_lib, dependencies: auth_deps + [auth_inc])

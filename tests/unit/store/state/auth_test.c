@@ -234,7 +234,7 @@ static struct piece_range random_range(struct prng *prng)
 
 static void test_ranges_join_only_without_a_gap(void **unused)
 {
-    const struct auth_caller ann = {BYTES_LIT("ann"), AUTH_REVISION_ANY};
+    const struct auth_caller ann = {.name = BYTES_LIT("ann"), .revision = AUTH_REVISION_ANY};
     struct prng prng;
     prng_init(&prng, 1);
     for (unsigned round = 0; round < 300; round++) {
@@ -263,7 +263,7 @@ static void test_ranges_join_only_without_a_gap(void **unused)
 
 static void test_a_reversed_range_is_judged_by_its_key(void **unused)
 {
-    const struct auth_caller ann = {BYTES_LIT("ann"), AUTH_REVISION_ANY};
+    const struct auth_caller ann = {.name = BYTES_LIT("ann"), .revision = AUTH_REVISION_ANY};
     struct fixture f_, *f = &f_;
     begin_with_ann(f);
     assert_fails(permit(f, "r0", "c", "e", 0), OK);

@@ -1,4 +1,4 @@
-#include "v2/account.h"
+#include "state/v2_account.h"
 
 #include "base/check.h"
 #include "wire/json.h"

@@ -7,7 +7,7 @@
  *     \0v2/\0users/NAME     {"user":NAME,"password":BCRYPT,"roles":[NAME]}
  *     \0v2/\0roles/NAME     {"role":NAME,"permissions":{"kv":{"read":[PATH],"write":[PATH]}}}
  *
- * Until they have been moved (home.h) they are read from that store.
+ * Until they have been moved (v2/home.h) they are read from that store.
  *
  * Thread: any, under the guard of the view. Owns: nothing; results lie in the arena. */
 #pragma once
