@@ -93,5 +93,8 @@ struct host_backups backups_look(const char *settings_path, struct arena *arena)
         .folder = environment_file_value(variables, "BACKUP_DIR", "/backups"),
         .age_max_s = age_max_s(environment_file_value(variables, "BACKUP_MAX_AGE", "26h"), arena)};
     find_newest_in_child(&self, arena);
+    bool is_used = (self.has_snapshot && self.age_s <= self.age_max_s) ||
+                   *environment_file_value(variables, "BACKUP_ARCHIVE", "");
+    self.lack_user = is_used && !*environment_file_value(variables, "ETCDCTL_USER", "");
     return self;
 }

@@ -11,6 +11,7 @@ struct host_backups {
     const char *folder; /* NULL: nobody has looked */
     bool is_unreadable;
     bool has_snapshot;
+    bool lack_user;           /* etcd-backup is in use, and does not log in */
     int64_t age_s, age_max_s; /* of the newest one */
 };
 

@@ -105,6 +105,23 @@ static void judge_peer_port(const struct review *self, const Doctorpb__Chart *ch
             "Give the members an authority of their own, or set --peer-cert-allowed-cn.");
 }
 
+/* At etcd a stranger can make itself the v3 root. Earlier releases show it the v2 keys. */
+static void judge_v2_users(const struct review *self)
+{
+    bool has_only_v2_users = false;
+    for (size_t i = 0; i < self->charts->count; i++)
+        has_only_v2_users |=
+            self->charts->items[i]->has_v2_users && !self->charts->items[i]->has_users;
+    for (size_t i = 0; has_only_v2_users && i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        bool runs = chart->kind == DOCTORPB__KIND__MEMBER || chart->kind == DOCTORPB__KIND__OTHER;
+        if (runs && !chart->has_v2_users)
+            review_say(self, FINDING_FAIL, "v2-users", chart->name,
+                       "lets v3 clients get around v2 authentication",
+                       "Move it to this release, or enable v3 authentication.");
+    }
+}
+
 /* etcd and our earlier releases do not say whom they admit. For this host the settings do. */
 static struct charts with_own_settings(const struct review *self)
 {
@@ -141,6 +158,7 @@ void judge_access(const struct review *self)
     const struct charts charts = with_own_settings(self);
     const Doctorpb__Chart *strictest[SIDES] = {find_strictest(&charts, CLIENTS),
                                                find_strictest(&charts, PEERS)};
+    judge_v2_users(self);
     for (size_t i = 0; i < charts.count; i++) {
         const Doctorpb__Chart *chart = charts.items[i];
         for (enum side side = 0; side < SIDES; side++)

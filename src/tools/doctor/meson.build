@@ -21,6 +21,7 @@ doctor_src = files(
   'preview.c',
   'stand_in.c',
   'v2_store.c',
+  'v2_users.c',
 )
 doctor_lib = static_library('doctor', doctor_src, dependencies: doctor_deps + [doctor_inc])
 doctor_dep = declare_dependency(link_with: doctor_lib, dependencies: doctor_deps + [doctor_inc])

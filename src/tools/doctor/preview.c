@@ -4,6 +4,7 @@
 #include "bolt/reader.h"
 #include "datadir/observation.h"
 #include "doctor/v2_store.h"
+#include "doctor/v2_users.h"
 #include "io/read_only.h"
 
 #include <inttypes.h>
@@ -77,6 +78,8 @@ static const char *report(struct host *host, const struct observation *seen)
     switch (seen->decision.action) {
     case START_RUN:
     case START_INSTALL:
+        if (seen->boot->store.state)
+            v2_users_check(host, mvcc_store_view(seen->boot->store.mvcc));
         return TEXT("would run with the data in %s", dir);
     case START_TAKE_OVER:
         host->takes_over = true;

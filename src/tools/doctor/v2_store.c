@@ -1,6 +1,7 @@
 #include "doctor/v2_store.h"
 
 #include "datadir/log_replay.h"
+#include "doctor/v2_users.h"
 #include "mvcc/store_import.h"
 #include "state/members_v2.h"
 #include "state/v2_tree.h"
@@ -141,6 +142,10 @@ uint64_t v2_store_check(struct host *host, const struct import *import)
     } else if (v2_tree_has_nodes(view)) {
         check_quota(host, view, import->path);
         check_size(host, view, state_members(scratch.state));
+        v2_users_check(host, view);
+        host_say(host, FINDING_WARN, "v2-backup", "has v2 keys, which a snapshot from etcd lacks",
+                 "Before the first member moves, copy the directory of a stopped member: see "
+                 "docs/mixed-clusters.md.");
     }
     return tail_appended_bytes(scratch.tail);
 }
