@@ -59,6 +59,8 @@ bool io_bulk_give_back_some(const struct io_fs *fs, struct io_bulk_freeing *self
     struct io_stat stat;
     if (io_stat(fs, file, &stat).code || stat.names || stat.size_bytes <= IO_BULK_ROOM_BYTES)
         return false;
+    if (err_is(io_lock(fs, file), ERR_LOCKED)) /* a tool reads it (read_only.h) */
+        return false;
     uint64_t piece = IO_BULK_ROOM_BYTES << self->doublings;
     uint64_t left = stat.size_bytes > piece ? stat.size_bytes - piece : 0;
     uint64_t from_ns = fs->clock_ns ? fs->clock_ns() : 0;

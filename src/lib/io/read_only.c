@@ -1,11 +1,27 @@
 #include "io/read_only.h"
 
+#include <fcntl.h>
+#include <string.h>
+
+/* A member truncates the files that it has unlinked, unless they are locked (bulk.c). This lock
+ * lasts as long as the descriptor or a mapping. On the log it would keep the member from starting.
+ */
+static void keep_whole(int file, const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+    struct flock shared = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+    if (suffix && strcmp(suffix, ".wal") != 0)
+        (void)fcntl(file, F_OFD_SETLK, &shared);
+}
+
 static err open_to_read(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,
                         int *ret_file)
 {
     if (!(flags & IO_READ) || (flags & (IO_CREATE | IO_TRUNCATE)))
         return ERR_READ_ONLY;
-    return io_fs_real.open(ctx, dir, name, flags & ~(unsigned)IO_WRITE, mode, ret_file);
+    TRY(io_fs_real.open(ctx, dir, name, flags & ~(unsigned)IO_WRITE, mode, ret_file));
+    keep_whole(*ret_file, name);
+    return OK;
 }
 
 static err refuse_rename(void *ctx, int from_dir, const char *from, int to_dir, const char *to)

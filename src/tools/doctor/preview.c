@@ -150,6 +150,7 @@ void preview_start(struct host *host, struct peer_fetch_config fetch)
         .now_s = clock_wall_ns() / NS_PER_S};
     struct boot *boot = ARENA_NEW(&host->arena, struct boot);
     bool is_final = false;
+    const char *last_reason = "";
     for (unsigned tries = 1; !is_final; tries++) {
         struct observation seen;
         epoch_init(&epoch);
@@ -158,10 +159,19 @@ void preview_start(struct host *host, struct peer_fetch_config fetch)
         is_final = seen.decision.action == START_RUN || seen.decision.action == START_TAKE_OVER ||
                    seen.facts.log == PART_ABSENT || !member_runs(host) ||
                    tries == TRIES_BESIDE_MEMBER;
-        if (is_final) {
+        /* Damage stays where it is. */
+        bool seems_damaged = seen.facts.log != PART_INTACT || seen.facts.store != PART_INTACT;
+        const char *reason = TEXT("%s", seen.cause.reason ?: "");
+        if (tries == TRIES_BESIDE_MEMBER && seems_damaged && *reason &&
+            strcmp(reason, last_reason) != 0)
+            host_say(host, FINDING_UNKNOWN, "start",
+                     "the running member changes its files faster than they can be read",
+                     "Try again at a quieter time.");
+        else if (is_final)
             host->facts.plan = report(host, &seen);
+        if (is_final)
             take_identity(host, &seen);
-        }
+        last_reason = reason;
         observation_done(&seen);
         boot_done(boot);
         epoch_done(&epoch);

@@ -23,7 +23,7 @@
 #define FIRST_CLUSTER_FIELD    1300 /* of InternalRaftRequest: version, attributes, downgrade */
 #define LEASE_CHECKPOINT_FIELD 11
 /* A running member may remove or extend a file while it is read. */
-#define READ_TRIES 3
+#define READ_TRIES 20
 
 struct exporting {
     const struct export_options *options;
@@ -202,11 +202,8 @@ static err read_running(struct boot *boot, const struct startup_config *config,
     AUTO(observation_done) struct observation seen;
     boot_init(boot, &config->boot);
     observation_make(&seen, boot, config, 0);
-    if (seen.decision.action != START_RUN) {
-        *ret_reason =
-            "the running member's files cannot be read as a whole; use etcdctl snapshot save";
+    if (seen.decision.action != START_RUN)
         return ERR_LOCKED;
-    }
     /* The store may have passed the end of the log since that was read. */
     const struct mvcc_frame *frame = &boot->store.recovery.frame;
     boot->start.applied_index = frame->index;
@@ -357,14 +354,21 @@ static struct exporting *exporting_new(const struct export_options *options, str
 static err write_backup(struct exporting *self, const char *file)
 {
     err e = open_member(self);
+    bool is_unread = e.code;
     if (err_ok(e)) {
         e = write_db(self, IO_CWD, file);
+        is_unread = err_is(e, ERR_CORRUPT);
         if (e.code)
             (void)refuse(self, e, arena_printf(self->arena, "cannot write %s", file));
     }
     close_member(self);
     config_done(&self->config);
-    return e;
+    if (!self->is_running || !is_unread)
+        return e;
+    /* Only the member itself can tell damage from a file that has changed meanwhile. */
+    *self->ret_reason =
+        "the running member's files cannot be read as a whole; use etcdctl snapshot save";
+    return ERR_LOCKED;
 }
 
 err export_db(const struct export_options *options, const char *file, struct arena *arena,

@@ -276,6 +276,23 @@ static err copy_v2_backup(struct restoring *self)
     return offline_remove_tree(IO_CWD, copy, MEMBER_DEPTH);
 }
 
+/* The copy of a running member's folder may be torn, which says nothing about that member. */
+static err blame_running(struct restoring *self, err e)
+{
+    const struct wal_log_config config = {
+        .fs = &io_fs_real,
+        .dir = arena_printf(self->arena, "%s/member/wal", self->options->snapshot),
+        .fatal = offline_disk_failed};
+    struct wal_log *log = NULL;
+    struct bytes unused;
+    if (e.code && err_is(wal_log_lock(&config, &log, &unused), ERR_LOCKED))
+        *self->ret_reason = arena_printf(
+            self->arena, "a member runs in %s; stop it first, or use etcdctl snapshot save",
+            self->options->snapshot);
+    wal_log_free(log);
+    return e;
+}
+
 /* ── Store and log ──────────────────────────────────────────────────────────────────────────── */
 
 static err make_store(struct restoring *self)
@@ -330,7 +347,7 @@ static err make_all(struct restoring *self)
     if (self->options->member)
         TRY(copy_member(self, self->options->member));
     else if (!self->file.map)
-        TRY(copy_v2_backup(self));
+        TRY(blame_running(self, copy_v2_backup(self)));
     TRY(prepare_wal(self));
     TRY(make_store(self));
     TRY(make_log(self));

@@ -6,7 +6,9 @@
 #include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
 
+#include <errno.h>
 #include <openssl/evp.h>
+#include <sys/file.h>
 
 /* A store is pages of at least this; so a digest shows in the size. */
 #define SIZE_STEP 512
@@ -53,6 +55,17 @@ err snapshot_file_glance(struct snapshot_file *self, const char *path, struct ar
     return OK;
 }
 
+/* etcd locks its file, and rewrites the pages in place. */
+static bool is_in_use(const char *path)
+{
+    int file;
+    if (io_open(&io_fs_real, IO_CWD, path, IO_READ | IO_FOLLOW, 0, &file).code)
+        return false;
+    bool is_locked = flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    io_close(&io_fs_real, file);
+    return is_locked;
+}
+
 err snapshot_file_open(struct snapshot_file *self, const char *path, struct arena *arena,
                        const char **ret_reason)
 {
@@ -60,8 +73,11 @@ err snapshot_file_open(struct snapshot_file *self, const char *path, struct aren
     TRY(snapshot_file_glance(self, path, arena, ret_reason));
     err e = bolt_file_check(&self->bolt, &fault);
     if (e.code) {
-        *ret_reason = arena_printf(arena, "snapshot file integrity check failed: page %llu: %s",
-                                   (unsigned long long)fault.page, fault.what);
+        *ret_reason =
+            is_in_use(path)
+                ? "a running etcd is changing the file; use etcdctl snapshot save"
+                : arena_printf(arena, "snapshot file integrity check failed: page %llu: %s",
+                               (unsigned long long)fault.page, fault.what);
         snapshot_file_close(self);
         return ERR_CORRUPT;
     }
