@@ -214,6 +214,21 @@ static int run_with_endpoints(struct v2 *self, const struct v2_options *options,
     return run_with_tls(self, options, by_dns && !insecure ? domain : NULL, args);
 }
 
+bool v2_is_health_check(struct arena *arena, struct strings args)
+{
+    struct v2_options options;
+    struct flag_set set;
+    struct strings rest = {0};
+    const char *why = NULL;
+    bool wants_help = false;
+    flag_set_init(&set, flags, &options, arena);
+    if (flags_parse_go(&set, args, arena, &rest, &wants_help, &why).code || rest.count == 0 ||
+        strcmp(rest.items[0], "cluster-health") != 0)
+        return false;
+    return *options.ca_file || *options.cert_file || *options.key_file || *options.peers ||
+           *options.endpoint || *options.username || options.no_sync;
+}
+
 int v2_main(struct arena *arena, struct strings args)
 {
     struct v2_options options;

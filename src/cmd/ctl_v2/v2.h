@@ -95,3 +95,7 @@ const struct json *v2_json_read(struct bytes text, struct arena *arena);
 /* "" where it is no string. */
 const char *v2_json_string(const struct json *object, const char *name, struct arena *arena);
 struct strings v2_json_strings(const struct json *object, const char *name, struct arena *arena);
+
+/* Whether this is `cluster-health` with a flag that only the v2 tool has. Guides for etcd 3.3 type
+ * it without ETCDCTL_API. */
+bool v2_is_health_check(struct arena *arena, struct strings args);

@@ -26,8 +26,8 @@ int main(int argc, char **argv)
     const char *api = getenv("ETCDCTL_API");
     (void)signal(SIGPIPE, SIG_DFL);
     arena_init(&ctl.arena, ARENA_BLOCK_BYTES);
-    int code = api && strcmp(api, "2") == 0 ? v2_main(&ctl.arena, args)
-                                            : command_main(&ctl, &root_command, args);
+    bool is_v2 = (api && strcmp(api, "2") == 0) || v2_is_health_check(&ctl.arena, args);
+    int code = is_v2 ? v2_main(&ctl.arena, args) : command_main(&ctl, &root_command, args);
     code = output_close(code);
     ctl_done(&ctl);
     return code;
