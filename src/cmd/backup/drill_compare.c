@@ -83,6 +83,8 @@ static err read_once(struct drill_reference *self, struct link *link,
 {
     drill_reference_done(self);
     TRY(link_open(link, connection, &self->probe));
+    if (link->lacks_v2)
+        return link_fail(link, LINK_LACKS_V2);
     TRY(link_auth(link, &self->auth));
     return read_keys(self, link);
 }

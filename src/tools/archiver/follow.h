@@ -49,6 +49,7 @@ struct follow {
     atomic_bool wants_note;     /* the keeper asks the watcher */
     atomic_bool wants_pruning;  /* the keeper asks the pruner */
     atomic_bool has_taken_base; /* in this process, and a check has followed */
+    atomic_bool lacks_v2;       /* as the watcher's link says; a base does not help */
     atomic_bool lacks_keys;     /* the keeper has found that another follower encrypts */
 
     pthread_mutex_t lock; /* of all below */

@@ -105,7 +105,9 @@ static void check(struct keeper *self)
     bool has_keys =
         err_ok(e) && self->verdict != ARCHIVE_BASELESS && self->verdict != ARCHIVE_BROKEN;
     metric_set(&follow_metrics.base_time, (int64_t)(self->health.base_ms / MS_PER_S));
-    follow_metrics_set_healthy(err_ok(e) && self->verdict == ARCHIVE_HEALTHY, self->check.at_ms);
+    follow_metrics_set_healthy(err_ok(e) && self->verdict == ARCHIVE_HEALTHY &&
+                                   !atomic_load(&follow->lacks_v2),
+                               self->check.at_ms);
     follow_set_based(follow, has_keys ? self->mark.run : 0);
 }
 

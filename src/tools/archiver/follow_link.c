@@ -58,8 +58,15 @@ static err ask_history(struct link *self, struct arena *arena, uint64_t *ret_id)
     if (result.status == GRPC_UNAVAILABLE || result.status == GRPC_DEADLINE_EXCEEDED)
         return link_fail_call(self, "get the history's ID", &result);
     self->lacks_history = result.status == GRPC_UNIMPLEMENTED;
-    *ret_id =
-        result.status == GRPC_OK ? ((const Coraclepb__HistoryResponse *)result.response)->id : 0;
+    const Coraclepb__HistoryResponse *history =
+        result.status == GRPC_OK ? (const void *)result.response : NULL;
+    self->lacks_v2 = history && (history->hides_v2_keys || history->has_v2_store);
+    /* Such a watch would skip revisions. With a password the archive goes on without a gap. */
+    if (history && history->hides_v2_keys)
+        return link_fail(self,
+                         "v2 authentication is on, and only root may read the v2 keys; set "
+                         "ETCDCTL_USER='root:PASSWORD'");
+    *ret_id = history ? history->id : 0;
     return OK;
 }
 

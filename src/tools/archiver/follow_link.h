@@ -9,10 +9,15 @@
 #include "tool/ctl.h"
 #include "wire/splice.h"
 
+#define LINK_LACKS_V2                                                                              \
+    "changes of v2 keys are not archived while the cluster version is below 3.6; finish the move " \
+    "from etcd and remove --cluster-version-max, or rely on snapshots"
+
 struct link {
     struct ctl ctl;
     int endpoint;
     bool lacks_history; /* the member does not serve that call */
+    bool lacks_v2;      /* by the last probe, a watch would miss changes of v2 keys */
     char failure[512];
 };
 

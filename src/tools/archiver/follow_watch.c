@@ -303,6 +303,13 @@ static err check_progress(struct watch *self)
     return OK;
 }
 
+static void note_v2(struct watch *self)
+{
+    bool lacks = self->link.lacks_v2;
+    if (!atomic_exchange(&self->watcher->follow->lacks_v2, lacks) && lacks)
+        LOGE("the archive lacks data", LOG_STR("error", LINK_LACKS_V2));
+}
+
 static err tick(struct watch *self, bool asks_auth)
 {
     const struct follow_mark before = *self->mark;
@@ -312,6 +319,7 @@ static err tick(struct watch *self, bool asks_auth)
     if (asks_auth)
         TRY(link_auth(&self->link, &auth));
     TRY(link_probe(&self->link, &probe));
+    note_v2(self);
     const char *doubt = follow_resume_doubt(&before, &probe);
     if (doubt) { /* a proxy can carry a watch from one cluster over to the next */
         self->is_verified = false;
@@ -363,6 +371,7 @@ static err watch_run(struct watch *self)
     if (watcher->delivery == DELIVERY_WHOLE && !connection.receive_bytes_max)
         connection.receive_bytes_max = WHOLE_BYTES_MAX;
     TRY(link_open(&self->link, &connection, &self->newest));
+    note_v2(self);
     self->is_coracle = link_is_coracle(&self->link);
     TRY(follow_resume_settle(&watcher->resume, &self->link, &self->newest));
     self->first = self->awaited = self->newest;
@@ -402,6 +411,8 @@ static bool watch_once(struct watcher *watcher, struct follow_complaints *compla
     else if (e.code)
         follow_complain(complaints, &follow_metrics.target_errors, "cannot use the archive",
                         watcher->resume.archive.failure);
+    if (self.link.lacks_v2) /* also if the probe has failed for that reason */
+        atomic_store(&watcher->follow->lacks_v2, true);
     link_done(&self.link);
     arena_done(&self.arena);
     return self.mark->current_ms > begin_ms + RETRY_MS_MAX;
