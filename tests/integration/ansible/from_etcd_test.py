@@ -8,6 +8,7 @@ from rig import THREE, changes_nothing, main
 from rpms import install_spec, offer_rpms, take_rpms
 
 SETTINGS = """ETCD_NAME=old-{name}
+ETCD_ENABLE_V2=true
 ETCD_DATA_DIR=/var/lib/etcd/default
 ETCD_LISTEN_CLIENT_URLS=http://{ip}:2379
 ETCD_ADVERTISE_CLIENT_URLS=http://{ip}:2379
@@ -59,6 +60,7 @@ def cluster_of_etcd(site):
     for host in hosts.values():
         host.sh("systemctl start etcd")
     site.admin.sh("etcdctl --endpoints %s:2379 put kept 'by etcd'" % host.address)
+    site.admin.sh("ETCDCTL_API=2 etcdctl --endpoints http://%s:2379 set /kept only-in-v2" % host.address)
     site.offer()
     offer_rpms(site)
 
@@ -81,6 +83,8 @@ def upgrade(site):
     for host in site.hosts.values():
         assert "Coracle" in host.sh("/proc/%d/exe --version" % host.main_pid())
         assert host.sh("etcdctl --endpoints %s:2379 get kept" % host.address) == "kept\nby etcd\n"
+    copies = [host.sh("grep -rls only-in-v2 /var/backups/etcd-before-upgrade-*/member || true") for host in site.hosts.values()]
+    assert sum(map(bool, copies)) == 1, copies
     assert "Coracle" not in site.hosts["etcd3"].sh("/usr/local/bin/etcd~ --version")
     site.hosts["etcd2"].sh("systemctl is-enabled etcd")
     assert changes_nothing(site.play("upgrade"))

@@ -1,5 +1,21 @@
 ---
 # Upgrades the host `item`.
+- name: Back up etcd's v2 keys before the first member moves
+  when: item == coracle_upgrade.due[0] and 'v2' in hostvars[item].coracle_checked
+  block:
+    - name: Wait until the copy may stop {{ item }}
+      coracle.etcd.cluster:
+        step: wait_until_spare
+        host: "{{ item }}"
+
+    - name: Copy the data to /var/backups on {{ item }}
+      coracle.etcd.data:
+        state: copied
+        data_dir: "{{ hostvars[item].coracle_checked.v2.data }}"
+        wal_dir: "{{ hostvars[item].coracle_checked.v2.wal }}"
+        label: "{{ coracle_plan.label }}"
+      delegate_to: "{{ item }}"
+
 - name: Wait until the cluster can spare {{ item }}
   coracle.etcd.cluster:
     step: wait_until_spare

@@ -97,13 +97,15 @@ class Host:
     def yum(self, *words: object) -> None:
         self.change("dnf" if self.has("dnf") else "yum", "-y", *words)
 
-    def preflight(self, program: Path, *flags: object) -> None:
-        """Fails if the program would not start. Releases before 0.3.0 cannot tell."""
+    def preflight(self, program: Path, *flags: object) -> str:
+        """Returns the findings, and fails if the program would not start. Releases before 0.3.0 cannot tell."""
         if "--preflight" not in "".join(self.attempt(program, "doctor", "--help")[1:]):
-            return
-        for line in self.run(program, "doctor", "--preflight", *flags).splitlines():
+            return ""
+        findings = self.run(program, "doctor", "--preflight", *flags)
+        for line in findings.splitlines():
             if line.startswith("warn"):
                 self.module.warn(line)
+        return findings
 
 
 def has_data(data_dir: Path) -> bool:

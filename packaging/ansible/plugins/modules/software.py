@@ -8,7 +8,9 @@ options:
   path: {description: The deb or RPM on the host., type: path, required: true}
   takeover: {description: Our empty RPM that replaces the distribution's package etcd., type: str}
   state:
-    description: C(checked) runs the package's preflight, and returns whether an installation is C(due).
+    description:
+      - C(checked) runs the package's preflight, and returns whether an installation is C(due).
+      - If etcd has v2 keys, it also returns the member's directories as C(v2).
     choices: [checked, installed]
     required: true
 """
@@ -60,8 +62,11 @@ def check(host: Host, package: Path) -> Result:
         unpack(host, package, folder)
         keeps_unit = not host.installed_version()
         flags = [] if keeps_unit else ["--unit", next(folder.glob("**/system/etcd.service"))]
-        host.preflight(folder / "usr/bin/etcd", *flags)
-    return {"due": True}
+        program = folder / "usr/bin/etcd"
+        if "has v2 keys" not in host.preflight(program, *flags):
+            return {"due": True}
+        return {"due": True, "v2": {name: host.run(program, "doctor", "--show", name + "-dir").rstrip("\n")
+                                    for name in ("data", "wal")}}
 
 
 def redirect(program: Path) -> None:
