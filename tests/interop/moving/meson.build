@@ -39,3 +39,7 @@ foreach version, tier : etcd_tiers + {'3.5.1': 'long-versions', '3.5.19': 'long-
       [files('live_test.py'), moving_programs, version]],
   ]
 endforeach
+process_tests += [
+  ['moving-v2-users', 'ordinary', [files('v2_users_test.py'), moving_programs, '3.4', 'strangers', 'archive'], {'fronts': 3}],
+  ['moving-v2-users-all', 'long-versions', [files('v2_users_test.py'), moving_programs, '3.3']],
+]

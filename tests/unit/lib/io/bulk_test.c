@@ -1,5 +1,6 @@
 /* What the disk is asked for while much is written or much room is given back. */
 #include "io/bulk.h"
+#include "io/read_only.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -188,6 +189,20 @@ static void the_room_of_an_unlinked_file_goes_in_pieces(void **state)
     io_close(&fs, keep);
 }
 
+static void a_file_that_a_tool_reads_stays_whole(void **state)
+{
+    const struct io_fs tool = io_fs_read_only();
+    int file = file_make("a.seg"), reader;
+    struct io_stat stat;
+    assert_ok(io_truncate(&io_fs_real, file, 3 * ROOM));
+    assert_ok(io_open(&tool, dir, "a.seg", IO_READ, 0, &reader));
+    assert_ok(io_unlink(&fs, dir, "a.seg"));
+    io_bulk_give_back(&fs, file);
+    assert_ok(io_stat(&tool, reader, &stat));
+    assert_int_equal(stat.size_bytes, 3 * ROOM);
+    io_close(&tool, reader);
+}
+
 static void give_back_a_gib(uint64_t a_sync_ns, uint64_t a_mib_ns)
 {
     int file = file_make("a");
@@ -234,6 +249,7 @@ int main(void)
         T(extra_pieces_are_in_flight_only_while_asked_for),
         T(a_lost_piece_is_told),
         T(the_room_of_an_unlinked_file_goes_in_pieces),
+        T(a_file_that_a_tool_reads_stays_whole),
         T(slow_syncs_are_few),
         T(slow_discards_stay_small),
         T(a_file_with_another_name_stays_whole),
