@@ -5,8 +5,10 @@
 static const struct {
     unsigned first, longest;
 } lengths[HANDOVER_REASON_COUNT] = {
-    [HANDOVER_LINKS] = {30, 960},  [HANDOVER_RESYNC] = {10, 10}, [HANDOVER_USERS] = {5, 5},
-    [HANDOVER_TROUBLE] = {10, 10}, [HANDOVER_REMOVAL] = {4, 4},
+    [HANDOVER_LINKS] = {30, 960},
+    [HANDOVER_RESYNC] = {10, 10},
+    [HANDOVER_TROUBLE] = {10, 10},
+    [HANDOVER_REMOVAL] = {4, 4},
 };
 
 bool arbiter_allows(const struct arbiter *self, enum handover_reason reason, bool is_under_way,

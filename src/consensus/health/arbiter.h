@@ -15,7 +15,6 @@
 enum handover_reason {
     HANDOVER_LINKS,   /* the leader's links are cut or slow */
     HANDOVER_RESYNC,  /* the leader cannot send a store to a member that wants one */
-    HANDOVER_USERS,   /* the leader lacks users or roles */
     HANDOVER_TROUBLE, /* HANDS_OVER in trouble.h */
     HANDOVER_REMOVAL,
     HANDOVER_OPERATOR,

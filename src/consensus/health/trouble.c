@@ -5,7 +5,7 @@
 #define YIELDS    (SHOULD_NOT_LEAD | HANDS_OVER)
 #define SOUND     "sound"
 
-/* The gravest first. A member that lacks users or stops hands over too, but by rules of its own. */
+/* The gravest first. A member that stops hands over too, but by rules of its own. */
 static const struct row {
     enum trouble trouble;
     unsigned consequences;

@@ -25,31 +25,30 @@ static void forget_removed(struct auth_peers *self, const struct membership *mem
     self->count = kept;
 }
 
-static void compare(struct auth_standing *standing, struct auth_peer *peer,
-                    const struct replica_view *own)
+/* A report from further on in the log proves nothing, so the last finding stands. */
+static void compare(struct auth_peer *peer, const struct replica_view *own)
 {
     const struct auth_report *report = &peer->report;
     if (report->kind != AUTH_PEER_REPORTING) {
         peer->agrees = report->kind == AUTH_PEER_ETCD;
+        peer->is_ahead = false;
         return;
     }
-    peer->agrees = !report->incomplete && (peer->agrees || report->revision == own->auth.revision);
-    if (report->applied_index > own->applied_index)
-        return;
+    bool is_equal = report->revision == own->auth.revision;
     /* Enabling leaves the revision as it is, but disabling raises it. */
-    bool missed_enabling =
-        report->enabled && !own->auth.enabled && report->revision >= own->auth.revision;
-    standing->serves_nobody |= missed_enabling;
-    standing->incomplete |= missed_enabling || report->revision > own->auth.revision;
+    if (report->applied_index <= own->applied_index)
+        peer->is_ahead = report->revision > own->auth.revision ||
+                         (is_equal && report->enabled && !own->auth.enabled);
+    peer->agrees = !report->incomplete && !peer->is_ahead && (peer->agrees || is_equal);
 }
 
 static void update_standing(struct replica *self)
 {
     const struct replica_view *own = replica_view_get(self);
     struct auth_standing *standing = &self->auth_peers.standing;
-    standing->may_enable = true;
-    standing->with_etcd_3_3 = standing->with_etcd_3_4 = standing->with_etcd_3_6 = false;
-    standing->with_etcd = false;
+    size_t voters_ahead = 0;
+    bool missed_enabling = false;
+    *standing = (struct auth_standing){.may_enable = true};
     for (size_t i = 0; i < own->members->count; i++) {
         const struct member *member = &own->members->members[i];
         struct auth_peer *peer = peer_find(&self->auth_peers, member->id);
@@ -57,13 +56,19 @@ static void update_standing(struct replica *self)
             standing->may_enable &= member->id == own->member_id || !member->name[0];
             continue;
         }
-        compare(standing, peer, own);
+        compare(peer, own);
+        standing->differs |= peer->is_ahead;
+        voters_ahead += peer->is_ahead && !member->learner;
+        missed_enabling |= peer->is_ahead && peer->report.enabled && !own->auth.enabled;
         standing->may_enable &= peer->agrees;
         note_version(standing, peer->report.version);
         standing->with_etcd |= peer->report.kind == AUTH_PEER_ETCD;
         standing->with_etcd_3_6 |=
             peer->report.kind == AUTH_PEER_ETCD && peer->report.version.minor >= 6;
     }
+    standing->incomplete = voters_ahead > membership_voter_count(own->members) / 2 ||
+                           (missed_enabling && !auth_user_find(&own->auth, BYTES_LIT(AUTH_ROOT)));
+    standing->serves_nobody = standing->incomplete && missed_enabling;
 }
 
 void replica_auth_report(struct replica *self, uint64_t id, const struct auth_report *report)
@@ -86,41 +91,12 @@ struct auth_standing auth_peers_standing(const struct replica *self)
 {
     struct auth_standing standing = self->auth_peers.standing;
     if (state_has_missed_users(self->state))
-        standing.incomplete = standing.serves_nobody = true;
+        standing.differs = standing.incomplete = standing.serves_nobody = true;
     note_version(&standing, state_members(self->state)->version);
     return standing;
 }
 
-/* A member of etcd would not send a store that is not asked for, so only ours can repair. */
-static void hand_over(struct replica *self, const struct auth_peer *peer,
-                      const struct replica_view *own)
-{
-    if (!peer->report.incomplete && peer->report.revision >= own->auth.revision &&
-        judge_connected_since(&self->judge, peer->id, self->now_ms))
-        judge_hand_over(&self->judge, HANDOVER_USERS, peer->id);
-}
-
-static void repair(struct replica *self, struct auth_peer *peer, const struct replica_view *own)
-{
-    if (!peer->report.incomplete || peer->report.applied_index < peer->renewed_index)
-        return;
-    /* This member may be just as incomplete, and not have heard of it yet. */
-    if (peer->report.revision >= own->auth.revision && peer->report.enabled == own->auth.enabled)
-        return;
-    if (err_ok(raft_renew_peer(self->raft, peer->id)))
-        peer->renewed_index = raft_last_index(self->raft);
-}
-
 void auth_peers_tick(struct replica *self)
 {
-    const struct replica_view *own = replica_view_get(self);
     update_standing(self);
-    if (raft_role(self->raft) != RAFT_LEADER)
-        return;
-    for (size_t i = 0; i < self->auth_peers.count; i++) {
-        if (auth_peers_standing(self).incomplete)
-            hand_over(self, &self->auth_peers.items[i], own);
-        else
-            repair(self, &self->auth_peers.items[i], own);
-    }
 }

@@ -1,14 +1,18 @@
-/* Whether all members hold the same users and roles, and the repair of a member that does not.
+/* Whether all members hold the same users and roles. A difference is reported, and never repaired:
+ * a revision of users does not show who is right. A low one may come from skipped entries, and a
+ * high one from entries that etcd 3.3 has applied twice.
  *
  * The first release of Coracle skipped the entries of the Auth service, and serves every client.
  * Its version number does not tell it apart, so members report on themselves when they are probed:
  *
  *  1. Authentication is enabled only if every started member is etcd, or has reported the same
  *     revision of users and roles as this member.
- *  2. A member that has applied as much as another, and has a lower revision, has skipped entries.
- *     It reports itself as incomplete, and hands leadership to a complete member.
- *  3. A complete leader sends an incomplete member its store, one member at a time.
- *  4. An incomplete member serves nobody if it has missed that authentication was enabled.
+ *  2. A member is behind another if it has applied as much, and has a lower revision or has not
+ *     enabled authentication. It tells the operator.
+ *  3. A member is incomplete if it is behind a majority of the voters. It then refuses calls about
+ *     users. Leaders of releases up to 0.3.0 replace the store of a member that reports this.
+ *  4. A member that has missed the enabling is incomplete and serves nobody. That takes the word of
+ *     a majority too, unless the member lacks even the user root.
  *
  * Thread: the core's. */
 #pragma once
@@ -34,7 +38,8 @@ struct auth_report {
 /* What a view says about all this. */
 struct auth_standing {
     bool may_enable;    /* rule 1 */
-    bool incomplete;    /* rule 2 */
+    bool differs;       /* rule 2 */
+    bool incomplete;    /* rule 3 */
     bool serves_nobody; /* rule 4 */
     bool with_etcd_3_4; /* members of etcd 3.4 or older are in the cluster, or may still join it */
     bool with_etcd_3_3; /* likewise */
@@ -50,8 +55,8 @@ struct auth_peers {
     struct auth_peer {
         uint64_t id;
         struct auth_report report;
-        bool agrees;            /* rule 1 */
-        uint64_t renewed_index; /* a report from before this index does not reflect the repair */
+        bool agrees;   /* rule 1 */
+        bool is_ahead; /* rule 2 */
     } items[MEMBERS_MAX];
     size_t count;
     struct auth_standing standing;

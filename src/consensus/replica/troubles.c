@@ -21,7 +21,7 @@ unsigned troubles_own(const struct replica *self)
            when(is_damaged && repairs, TROUBLE_AWAITS_REPAIR) |
            when(self->renewal.halted_ms != 0, TROUBLE_HALTED) |
            when(self->leader == RAFT_NONE || barriers_is_behind(self), TROUBLE_BEHIND) |
-           when(auth_peers_standing(self).incomplete, TROUBLE_LACKS_USERS) |
+           when(auth_peers_standing(self).differs, TROUBLE_LACKS_USERS) |
            when(self->stop.resigned, TROUBLE_STOPPING);
 }
 

@@ -44,11 +44,11 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
 {
     if (view->auth.enabled != self->said_enabled)
         LOGI(view->auth.enabled ? "enabled authentication" : "disabled authentication");
-    if (view->auth_standing.incomplete && !self->said_incomplete)
+    if (view->auth_standing.differs && !self->said_differs)
         LOGW(
-            "this member's store lacks changes of users and roles; a leader that runs Coracle will "
-            "send it a new one. If the cluster has no such member, or only two voters, remove this "
-            "member and add it again",
+            "another member has applied more changes of users and roles than this one, so they may "
+            "disagree about writes: see docs/mixed-authentication.md",
+            LOG_UINT("auth-revision", view->auth.revision),
             LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody));
     if (view->auth.disputed_index && !self->said_disputed)
         LOGW(
@@ -57,5 +57,5 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
             LOG_UINT("entry-index", view->auth.disputed_index));
     self->said_disputed = view->auth.disputed_index != 0;
     self->said_enabled = view->auth.enabled;
-    self->said_incomplete = view->auth_standing.incomplete;
+    self->said_differs = view->auth_standing.differs;
 }

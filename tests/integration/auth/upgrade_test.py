@@ -1,4 +1,4 @@
-"""Members whose stores lack users get new stores.
+"""Members whose stores lack users say so, and get new stores by the manual's steps.
 
     upgrade_test.py restored ETCD ETCDUTL   two of three members are restored from a snapshot without users
     upgrade_test.py rolling ETCD            three members of the first release are upgraded under load
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness import foreign
 from harness.client import Client
-from harness.cluster import Cluster
+from harness.cluster import Cluster, http_get
 from harness.damage import crc32c
 from harness.load import Load
 from harness.programs import run
@@ -16,13 +16,27 @@ from harness.raw import number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up, password_of
+from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up
 
 
-def wait_repaired(cluster):
-    for member in cluster.members:
-        wait_for(lambda m=member: Caller(m).error("Auth/Authenticate", "team", password_of("team")) is None,
-                 cluster.log_tails, 120)
+def repair(cluster, complete):
+    """docs/mixed-authentication.md"""
+    lacking = [member for member in cluster.members if member is not complete]
+    for member in lacking:
+        member.wait_for_log("another member has applied more changes of users")
+
+    def complete_member_leads():
+        for member in lacking:
+            if member.metric("etcd_server_is_leader"):
+                member.stop()
+                member.start()
+                wait_for(lambda m=member: http_get("http://%s/metrics" % m.client)[0] == 200, cluster.log_tails)
+        return complete.metric("etcd_server_is_leader")
+    for member in lacking:
+        wait_for(complete_member_leads, cluster.log_tails, 120)
+        member.stop()
+        Path(member.dir, "member/store").rename(member.dir + ".store")
+        member.start().wait_healthy(120)
 
 
 def forget_digest(member):
@@ -51,8 +65,10 @@ def restored(etcd, etcdutl):
     for member in cluster.members[:2]:  # so that an incomplete member leads
         member.start()
     cluster.members[0].wait_healthy(60)
-    cluster.members[2].start()
-    wait_repaired(cluster)
+    cluster.members[2].start().wait_healthy(60)
+    for member in cluster.members[:2]:
+        wait_for(lambda m=member: "has missed changes" in (Caller(m).error("KV/Range", "secret") or ""), cluster.log_tails)
+    repair(cluster, cluster.members[2])
     for member in cluster.members:
         check_team(member)
 
@@ -70,6 +86,7 @@ def rolling(etcd):
                 admin.add_user("team", (READWRITE, "team/", "team0"))
             if member is not cluster.members[-1]:
                 assert "too old to check permissions" in admin.error("Auth/AuthEnable")
+        repair(cluster, admin.member)
         load.wait_more()
         root = admin.enable()
         load.stop()
