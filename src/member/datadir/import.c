@@ -1,6 +1,7 @@
 #include "datadir/import.h"
 
 #include "bolt/reader.h"
+#include "datadir/index_lag.h"
 #include "datadir/namesake.h"
 #include "datadir/placeholder.h"
 #include "datadir/remedy.h"
@@ -219,13 +220,19 @@ uint64_t import_db_index(const struct io_fs *fs, const char *path)
 static err find_members(const struct import *self, struct source *source)
 {
     const struct raft_snapshot *snapshot = &source->snap.snapshot;
-    TRY(snap_find_newest(self, self->index, &source->snap));
+    TRY(snap_find_newest(self, self->stored_index, &source->snap));
     /* `snapshot restore` of etcd 3.4 leaves the old cluster's term and members in the file. */
     bool is_just_restored = snapshot->index == self->index && snapshot->term == 1;
     source->replays = source->facts.is_before_3_6 || (is_just_restored && source->facts.term != 1);
     source->conf = snapshot->conf_state;
     return source->replays ? check_log_leads_to(self, &source->snap, self->index, &source->fault)
                            : conf_read(&source->file, self->arena, &source->conf, &source->fault);
+}
+
+static err find_lag(const struct import *self, const struct source *source, struct index_lag *lag)
+{
+    return index_lag_find(lag, &source->file, self->stored_index, self->log,
+                          self->recovery->state.commit);
 }
 
 /* at_least: the index of a snapshot that the log is known to go on from; 0: none. */
@@ -240,6 +247,14 @@ static err try_file(struct import *self, uint64_t at_least, const char **ret_rea
     if (source.facts.is_v2_backup) { /* its tool has removed entries, and renumbered the others */
         uint64_t last = self->has_store ? 0 : self->recovery->state.commit;
         index = index < last ? index : last;
+    }
+    self->stored_index = index;
+    if (!at_least && !source.facts.is_v2_backup && source.facts.is_before_3_6 &&
+        (!self->has_store || index > self->frame_index) &&
+        index >= self->recovery->snapshot.index) {
+        struct index_lag lag = {0};
+        TRY(refuse(self, find_lag(self, &source, &lag), NULL, ret_reason));
+        index = lag.index;
     }
     bool is_needed = index && (!self->has_store || index > self->frame_index) &&
                      (at_least || index >= self->recovery->snapshot.index);
@@ -273,11 +288,15 @@ err import_find(struct import *self, const char **ret_reason)
     return try_file(self, snapshot, ret_reason);
 }
 
-static err build(const struct import *self, struct source *source)
+static err build(struct import *self, struct source *source, struct index_lag *lag)
 {
     const struct io_fs *fs = self->build.fs;
     const struct raft_snapshot *snapshot = &source->snap.snapshot;
     TRY(source_open(source, fs, self->path));
+    if (lag) {
+        TRY(find_lag(self, source, lag));
+        self->index = lag->index;
+    }
     TRY(find_members(self, source));
     bool has_term = source->facts.term && !source->replays;
     struct staged_store staged = {.build = self->build,
@@ -286,6 +305,7 @@ static err build(const struct import *self, struct source *source)
                                                    : term_in_log(self, self->index),
                                   .conf = &source->conf,
                                   .log = source->replays ? self->log : NULL,
+                                  .lag = lag,
                                   .v2_store_index = snapshot->index};
     if (source->replays || snapshot->index == self->index)
         staged.v2_store = snapshot->data;
@@ -298,9 +318,15 @@ static err build(const struct import *self, struct source *source)
     return storage_store_rename(fs, self->build.parent, self->index, ".staged", "");
 }
 
-err import_run(const struct import *self, const char **ret_reason)
+err import_run(struct import *self, const char **ret_reason)
 {
-    AUTO(source_done) struct source source = {0};
-    err e = build(self, &source);
-    return refuse(self, e, source.fault.what, ret_reason);
+    struct index_lag lag = {0};
+    bool lags = self->index > self->stored_index;
+    for (;;) { /* each try ends at a lower index than the one before */
+        AUTO(source_done) struct source source = {0};
+        uint64_t disproved = lag.disproved;
+        err e = build(self, &source, lags ? &lag : NULL);
+        if (lag.disproved == disproved)
+            return refuse(self, e, source.fault.what, ret_reason);
+    }
 }

@@ -33,6 +33,7 @@ struct import {
     struct arena *arena;
     uint64_t index;        /* import_find: of the store that is to be built; 0: none is */
     const char *path;      /* and from which file */
+    uint64_t stored_index; /* the file's own, which may be lower (index_lag.h) */
     bool has_v2_store;     /* of etcd 3.5 or older: in the log, */
     const char *snap_path; /* after this .snap file if it is not NULL */
 };
@@ -41,7 +42,7 @@ struct import {
 MUST err import_find(struct import *self, const char **ret_reason);
 /* Builds the store, and names it in place of ours.
  * Fails: ERR_CORRUPT, ERR_DISK_FULL, ERR_ACCESS, ERR_IO, with *ret_reason. */
-MUST err import_run(const struct import *self, const char **ret_reason);
+MUST err import_run(struct import *self, const char **ret_reason);
 /* 0 if the file cannot be read, or is the empty one that a failed start of etcd leaves. */
 uint64_t import_db_index(const struct io_fs *fs, const char *path);
 /* Whether the store in this directory was taken over with just this frame. */

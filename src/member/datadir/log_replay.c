@@ -26,7 +26,9 @@ static bool changes_one_member(const struct raft_entry *entry, struct raft_conf_
            ret_change->count == 1;
 }
 
-/* A change that is refused has no effect, here as on a running member. */
+/* A change that is refused has no effect, here as on a running member. A change without a request
+ * ID comes from --force-new-cluster, with which etcd 3.3 removes the last voter before it adds one.
+ */
 static void apply_conf_change(const struct raft_entry *entry, struct state *state)
 {
     struct raft_conf_change change;
@@ -34,7 +36,7 @@ static void apply_conf_change(const struct raft_entry *entry, struct state *stat
         return;
     const struct raft_conf_single *single = &change.changes[0];
     struct raft_conf_state conf = conf_state_of_members(state_members(state));
-    if (single->type == RAFT_REMOVE_NODE && conf.voters.count == 1 &&
+    if (single->type == RAFT_REMOVE_NODE && change.id && conf.voters.count == 1 &&
         conf.voters.ids[0] == single->node_id)
         return;
     (void)state_apply_conf_change(state, (enum state_conf_type)single->type, single->node_id,

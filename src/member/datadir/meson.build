@@ -11,6 +11,7 @@ datadir_src = files(
   'force_new.c',
   'founding.c',
   'import.c',
+  'index_lag.c',
   'join.c',
   'lineage.c',
   'log_metadata.c',
@@ -28,6 +29,7 @@ datadir_src = files(
   'start_table.c',
   'startup.c',
   'store_settings.c',
+  'stored_users.c',
   'survey.c',
 )
 datadir_lib = static_library('datadir', datadir_src, dependencies: datadir_deps + [datadir_inc])

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "bolt/reader.h"
+#include "datadir/index_lag.h"
 #include "datadir/log_replay.h"
 #include "datadir/remedy.h"
 #include "raft/codec.h"
@@ -81,15 +82,17 @@ static err replay(struct staging *self, struct storage_build *build,
                   struct raft_conf_state *ret_conf)
 {
     const struct staged_store *what = self->what;
-    const struct state_config config = {.store = storage_build_store(build),
-                                        .epoch = storage_build_epoch(build),
-                                        .learners_max = what->settings.state.learners_max};
+    struct state_config config = what->settings.state;
+    config.store = storage_build_store(build);
+    config.epoch = storage_build_epoch(build);
     struct state *state;
     TRY(state_new(&config, &state));
     err e = OK;
     for (uint64_t index = what->v2_store_index + 1; err_ok(e) && index <= what->build.index;
          index++) {
-        e = log_replay_entry(what->log, index, LOG_REPLAY_OUTSIDE_BACKEND, state);
+        e = what->lag && index > what->lag->held
+                ? index_lag_replay(what->lag, what->log, index, state)
+                : log_replay_entry(what->log, index, LOG_REPLAY_OUTSIDE_BACKEND, state);
         if (e.code || index % REPLAY_BATCH)
             continue;
         (void)state_publish(state);

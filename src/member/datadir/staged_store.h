@@ -31,12 +31,13 @@ struct staged_store {
      * empty), and this log has the entries from there to the file's index. */
     struct wal_log *log;
     uint64_t v2_store_index;
+    struct index_lag *lag; /* with `log`: the entries that the file may lack (index_lag.h) */
     /* If not NULL, there is no file: this build has been fed a whole stream. It is taken over. */
     struct storage_build *fed;
 };
 
 /* The file may be anything. *ret_reason, in the arena, is for people.
  * Fails: ERR_CORRUPT what is in the file is no store of etcd, or of a later index; ERR_DISK_FULL;
- * ERR_CANCELED; ERR_IO. Nothing is left then. */
+ * ERR_CANCELED; ERR_IO; ERR_AGAIN as index_lag_replay. Nothing is left then. */
 MUST err staged_store_make(const struct staged_store *self, struct bytes file, struct arena *arena,
                            const char **ret_reason);

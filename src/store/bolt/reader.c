@@ -271,3 +271,22 @@ err bolt_bucket_last(const struct bolt_file *file, struct bytes bucket, struct b
     *ret_value = element.value;
     return OK;
 }
+
+bool bolt_bucket_find(const struct bolt_file *file, struct bytes bucket, struct bytes key,
+                      struct bytes *ret_value)
+{
+    struct bolt_cursor at;
+    struct bytes previous = BYTES_NONE, next, value;
+    bool found;
+    if (bolt_cursor_open(&at, file, bucket, NULL).code)
+        return false;
+    while (err_ok(bolt_cursor_next(&at, &next, &value, &found, NULL)) && found &&
+           bytes_compare(previous, next) < 0) {
+        if (bytes_equal(next, key)) {
+            *ret_value = value;
+            return true;
+        }
+        previous = next;
+    }
+    return false;
+}

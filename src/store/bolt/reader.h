@@ -73,6 +73,10 @@ MUST err bolt_cursor_open(struct bolt_cursor *self, const struct bolt_file *file
 /* The next entry, lent out of the file's bytes. *ret_found false: the end. */
 MUST err bolt_cursor_next(struct bolt_cursor *self, struct bytes *ret_key, struct bytes *ret_value,
                           bool *ret_found, struct bolt_fault *fault);
+/* Searches a small bucket from its beginning. It ends also in a file that is not checked; damage
+ * counts as not found. */
+bool bolt_bucket_find(const struct bolt_file *file, struct bytes bucket, struct bytes key,
+                      struct bytes *ret_value);
 /* The last entry of a bucket. *ret_found false: it is empty. Fails also: ERR_NOT_FOUND. */
 MUST err bolt_bucket_last(const struct bolt_file *file, struct bytes bucket, struct bytes *ret_key,
                           struct bytes *ret_value, bool *ret_found, struct bolt_fault *fault);
