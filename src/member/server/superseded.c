@@ -59,10 +59,11 @@ static void rename_away(const struct superseded *self, int dir, const char *path
     }
     LOGI("renamed an outdated store of etcd; to go back to etcd, run etcdutl export",
          LOG_STR("from", path), LOG_STR("to", to));
-    warn_of(to);
+    if (self->has_served)
+        warn_of(to);
 }
 
-static void rename_below(struct superseded *self, uint64_t limit, bool is_start)
+static void rename_below(struct superseded *self, uint64_t limit, bool reminds)
 {
     struct arena arena;
     struct io_names names AUTO(io_names_done) = {0};
@@ -79,7 +80,7 @@ static void rename_below(struct superseded *self, uint64_t limit, bool is_start)
         const char *name = names.names[i].text;
         const char *path = arena_printf(&arena, "%s/%s", snap_dir, name);
         bool is_db = strcmp(name, "db") == 0 && !placeholder_is_at(self->fs, path);
-        if (is_start && strstr(name, SUFFIX))
+        if (reminds && strstr(name, SUFFIX))
             warn_of(path);
         if (!is_db && !is_received_db(name))
             continue;
@@ -104,7 +105,7 @@ static uint64_t limit_now(const struct superseded *self)
 {
     struct replica_status status;
     replica_status_get(self->replica, &status);
-    if (llabs(wall_ms() - self->begin_ms) >= SUPERSEDED_GRACE_MS)
+    if (self->has_served && llabs(wall_ms() - self->begin_ms) >= SUPERSEDED_GRACE_MS)
         return UINT64_MAX;
     return status.recorded_index ? status.recorded_index : 1;
 }
@@ -112,10 +113,15 @@ static uint64_t limit_now(const struct superseded *self)
 static void look(void *ctx)
 {
     struct superseded *self = ctx;
+    const struct replica_view *view = replica_view_get(self->replica);
+    bool begins_to_serve = !self->has_served && view->leader_id && view->has_caught_up &&
+                           !view->auth_standing.differs &&
+                           replica_view_is_ready(view, io_loop_now_ms(self->loop));
+    self->has_served |= begins_to_serve;
     uint64_t limit = limit_now(self);
-    if (self->oldest_index < limit)
-        rename_below(self, limit, false);
-    if (self->oldest_index != UINT64_MAX)
+    if (self->oldest_index < limit || begins_to_serve)
+        rename_below(self, limit, begins_to_serve);
+    if (self->oldest_index != UINT64_MAX || !self->has_served)
         io_loop_timer_lazy(self->loop, &self->timer, LOOK_MS);
 }
 
@@ -125,7 +131,6 @@ void superseded_start(struct superseded *self, struct io_loop *loop, const struc
     *self = (struct superseded){
         .loop = loop, .replica = replica, .fs = fs, .config = config, .begin_ms = wall_ms()};
     io_timer_init(&self->timer, look, self);
-    rename_below(self, limit_now(self), true);
     look(self);
 }
 

@@ -30,12 +30,14 @@ struct superseded {
     const struct io_fs *fs;
     const struct config *config;
     struct io_timer timer;
-    int64_t begin_ms;      /* by the wall clock, as backup jobs are scheduled */
+    int64_t begin_ms; /* by the wall clock, as backup jobs are scheduled */
+    bool
+        has_served; /* until then the files may be the way back, so nobody is told to remove them */
     uint64_t oldest_index; /* of the files that still have their names; UINT64_MAX: none */
 };
 
-/* Renames what is due, and warns of every renamed file. The arguments are borrowed until
- * superseded_stop. */
+/* Renames what is due, and warns of every renamed file once the member serves. The arguments are
+ * borrowed until superseded_stop. */
 void superseded_start(struct superseded *self, struct io_loop *loop, const struct replica *replica,
                       const struct io_fs *fs, const struct config *config);
 /* Harmless on a zeroed struct. */
