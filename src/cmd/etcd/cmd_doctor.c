@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "cli/flags.h"
 #include "config/service_settings.h"
+#include "doctor/divergence.h"
 #include "doctor/host_paths.h"
 #include "doctor/predecessor.h"
 #include "doctor/stand_in.h"
@@ -116,6 +117,8 @@ static int examine(const struct host_options *how, const struct options *options
         host_paths_check(&host);
         stand_in_rehearse(stand_in);
         predecessor_compare(&host);
+        if (options->preflight)
+            divergence_check(&host);
     }
     if (stand_in && options->preflight)
         stand_in_glance(stand_in, &charts);

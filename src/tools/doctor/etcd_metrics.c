@@ -10,7 +10,7 @@
 #define NUMBER_MAX       1e18
 
 /* False unless a line is the series and a number. A gauge of 2^31 is written 2.147483648e+09. */
-static bool find(struct bytes page, const char *series, int64_t *ret_value)
+bool etcd_metrics_find(struct bytes page, const char *series, int64_t *ret_value)
 {
     while (page.len) {
         const uint8_t *end = memchr(page.data, '\n', page.len);
@@ -35,21 +35,21 @@ static bool find(struct bytes page, const char *series, int64_t *ret_value)
 void etcd_metrics_read(Doctorpb__Chart *chart, struct bytes page, struct arena *arena)
 {
     int64_t value, fast;
-    if (find(page, "etcd_server_quota_backend_bytes", &value))
+    if (etcd_metrics_find(page, "etcd_server_quota_backend_bytes", &value))
         chart->quota_bytes = value < 0 ? -1 : value;
     /* etcd's quota limits its file, and that of our earlier releases the bytes in use. */
-    bool is_ours = find(page, "coracle_leases", &value);
-    if (find(page,
-             is_ours ? "etcd_mvcc_db_total_size_in_use_in_bytes"
-                     : "etcd_mvcc_db_total_size_in_bytes",
-             &value))
+    bool is_ours = etcd_metrics_find(page, "coracle_leases", &value);
+    if (etcd_metrics_find(page,
+                          is_ours ? "etcd_mvcc_db_total_size_in_use_in_bytes"
+                                  : "etcd_mvcc_db_total_size_in_bytes",
+                          &value))
         chart->used_bytes = value;
-    if (find(page, "etcd_server_has_leader", &value))
+    if (etcd_metrics_find(page, "etcd_server_has_leader", &value))
         chart->is_leaderless = value == 0;
     const char *bucket =
         arena_printf(arena, MEMBER_SYNC_METRIC "_bucket{le=\"%g\"}", MEMBER_SYNC_SLOW_MS / 1000.0);
-    if (!find(page, MEMBER_SYNC_METRIC "_count", &value) || !find(page, bucket, &fast) ||
-        fast < 0 || fast > value)
+    if (!etcd_metrics_find(page, MEMBER_SYNC_METRIC "_count", &value) ||
+        !etcd_metrics_find(page, bucket, &fast) || fast < 0 || fast > value)
         return;
     chart->syncs = CHART_NEW(arena, Syncs, syncs);
     chart->syncs->count = (uint64_t)value;

@@ -3,6 +3,7 @@ doctor_deps = [server_dep]
 doctor_src = files(
   'backups.c',
   'charts.c',
+  'divergence.c',
   'etcd_metrics.c',
   'findings.c',
   'host.c',
@@ -22,6 +23,7 @@ doctor_src = files(
   'stand_in.c',
   'v2_store.c',
   'v2_users.c',
+  'witness.c',
 )
 doctor_lib = static_library('doctor', doctor_src, dependencies: doctor_deps + [doctor_inc])
 doctor_dep = declare_dependency(link_with: doctor_lib, dependencies: doctor_deps + [doctor_inc])

@@ -203,6 +203,7 @@ static const struct {
     {3, CONFIG_COUNT, "etcdctl uses the v3 API by default", "Set ETCDCTL_API=2 in scripts for v2."},
     {3, CONFIG_enable_v2, "--enable-v2 is off by default, but this cluster keeps the v2 API",
      "Set it to true or false."},
+    {3, CONFIG_cors, "web pages of any origin may call the client port", "Name yours in --cors."},
     {4, CONFIG_log_format, "the log is JSON by default", "Adapt the programs that read it."},
     {4, CONFIG_pre_vote, "--pre-vote is on by default", ""},
     {5, CONFIG_snapshot_count, "--snapshot-count is 10000 by default, not 100000", ""},
@@ -222,6 +223,16 @@ static void compare_defaults(struct host *host, const struct predecessor *old)
             (defaults[i].unless == CONFIG_COUNT || !config->is_set[defaults[i].unless]))
             host_say(host, FINDING_WARN, "change",
                      TEXT("unlike in %s, %s", old->name, defaults[i].text), defaults[i].remedy);
+    if (is_etcd_until(old, 5)) /* late patch releases have this check too */
+        host_say(host, FINDING_WARN, "change",
+                 "as in etcd 3.7, only root may compact while authentication is on",
+                 "Give the role root to a client that compacts.");
+    if (is_etcd_until(old, 3) && config->client_cert_auth)
+        host_say(host, FINDING_WARN, "change",
+                 TEXT("unlike in %s, the JSON API refuses a certificate with a common name while "
+                      "authentication is on",
+                      old->name),
+                 "Give its clients certificates without one, and passwords.");
     if (!config->from_file)
         return;
     if (is_etcd_until(old, 5) && !config->is_set[CONFIG_auto_compaction_mode] &&

@@ -75,7 +75,9 @@ static void report_refusal(struct host *host, const struct observation *seen, co
 static const char *report(struct host *host, const struct observation *seen)
 {
     const char *dir = host->config.data_dir, *why = "";
-    switch (seen->decision.action) {
+    /* An etcd that has never stored a v3 key has all its data in the log. */
+    bool is_young_etcd = seen->decision.action == START_REBUILD && seen->import.has_v2_store;
+    switch (is_young_etcd ? START_TAKE_OVER : seen->decision.action) {
     case START_RUN:
     case START_INSTALL:
         if (seen->boot->store.state)
@@ -100,7 +102,6 @@ static const char *report(struct host *host, const struct observation *seen)
         return NULL;
     case START_REBUILD:
     case START_RESYNC:
-        (void)v2_store_check(host, &seen->import); /* etcd may not have written its db yet */
         host_say(host, FINDING_WARN, "start", seen->cause.reason, "");
         return seen->decision.action == START_REBUILD ? "would rebuild its store from the log"
                                                       : "would ask the leader for a new store";

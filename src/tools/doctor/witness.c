@@ -1,0 +1,267 @@
+#include "doctor/witness.h"
+
+#include "bolt/reader.h"
+#include "client/client.h"
+#include "client/page.h"
+#include "doctor/etcd_metrics.h"
+#include "etcdserverpb.pb-c.h"
+#include "peer/auth_report.h"
+#include "peer/fetch.h"
+#include "peer/visit.h"
+#include "wire/binary.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define WHOLE_STORE_TIMEOUT_MS 60000       /* for a question that reads all data */
+#define SNAPSHOT_BYTES_MAX     (256 << 20) /* it is held in memory */
+#define USER_AGENT             "coracle-doctor"
+
+#define TEXT(...) arena_printf(self->arena, __VA_ARGS__)
+
+static bool fail(struct witness *self, const char *why)
+{
+    self->failure = why;
+    return false;
+}
+
+/* ── Pages ──────────────────────────────────────────────────────────────────────────────────── */
+
+/* Only the question for a hash has a body. *page is set also on failure. */
+static bool get(struct witness *self, const char *url, const char *path, const char *body,
+                struct client_page *page)
+{
+    const struct client_page_request request = {.base = url,
+                                                .path = path,
+                                                .method = "GET",
+                                                .content_type = body ? "application/json" : NULL,
+                                                .body = body ? bytes_str(body) : BYTES_NONE,
+                                                .user_agent = USER_AGENT,
+                                                .tls = self->tls,
+                                                .timeout_ms = body ? WHOLE_STORE_TIMEOUT_MS
+                                                                   : VISIT_TIMEOUT_MS,
+                                                .header = "x-coracle-auth"};
+    *page = (struct client_page){0};
+    if (self->is_silent)
+        return false;
+    err e = client_page_fetch(&request, self->arena, page);
+    if (e.code)
+        return fail(self, page->failure ?: err_text(e));
+    if (page->status == 200)
+        return true;
+    const char *text = arena_copy_str(self->arena, page->body);
+    return fail(self, TEXT("%s: %.*s", path, (int)strcspn(text, "\n"), text));
+}
+
+void witness_init(struct witness *self, const Doctorpb__Member *member, struct tls_context *tls,
+                  struct arena *arena)
+{
+    struct client_page page = {0};
+    struct peer_fetch_result told = {0};
+    *self = (struct witness){member, tls, arena, .failure = "it has no peer URL"};
+    for (size_t i = 0; i < member->n_peer_urls && !self->url; i++)
+        if (get(self, member->peer_urls[i], "/version", NULL, &page))
+            self->url = member->peer_urls[i];
+    self->is_silent = !self->url;
+    if (self->url)
+        (void)peer_version_parse(page.body, &told).code;
+    self->version = TEXT("%s", told.server_version);
+}
+
+void witness_done(struct witness *self)
+{
+    client_free(self->client);
+    if (!self->loop)
+        return;
+    io_loop_run_once(self->loop, 0);
+    io_loop_free(self->loop);
+}
+
+/* ── gRPC ───────────────────────────────────────────────────────────────────────────────────── */
+
+static err open_client(struct witness *self)
+{
+    char *user = TEXT("%s", getenv("ETCDCTL_USER") ?: ""), *colon = strchr(user, ':');
+    const char *password = getenv("ETCDCTL_PASSWORD");
+    if (colon && !password) {
+        *colon = '\0';
+        password = colon + 1;
+    }
+    const struct client_config config = {.endpoints = &self->url,
+                                         .endpoint_count = 1,
+                                         .user = user,
+                                         .password = password,
+                                         .user_agent = USER_AGENT,
+                                         .tls = self->tls,
+                                         .fail_if_refused = true};
+    if (!self->loop)
+        TRY(io_loop_new(&self->loop));
+    io_loop_refresh(self->loop);
+    return self->client ? OK : client_new(self->loop, &config, &self->client);
+}
+
+static bool call(struct witness *self, struct client_request request, const void **ret_response)
+{
+    err e = open_client(self);
+    if (e.code)
+        return fail(self, err_text(e));
+    request.arena = self->arena;
+    struct client_result result = client_call_wait(self->client, &request);
+    self->needs_root |= result.status == GRPC_PERMISSION_DENIED ||
+                        (result.text.len && memmem(result.text.data, result.text.len, "user", 4));
+    if (result.status != GRPC_OK)
+        return fail(self, arena_copy_str(self->arena, result.text));
+    *ret_response = result.response;
+    return true;
+}
+
+static const Etcdserverpb__StatusResponse *call_status(struct witness *self)
+{
+    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const void *response = NULL;
+    (void)call(self,
+               (struct client_request){&client_maintenance_status, &request.base,
+                                       .timeout_ms = VISIT_TIMEOUT_MS},
+               &response);
+    return response;
+}
+
+static bool call_hash(struct witness *self, int64_t revision, struct peer_hash *ret_hash)
+{
+    Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    const void *answer = NULL;
+    request.revision = revision;
+    if (!call(self,
+              (struct client_request){&client_maintenance_hash_kv, &request.base,
+                                      .timeout_ms = WHOLE_STORE_TIMEOUT_MS},
+              &answer))
+        return false;
+    const Etcdserverpb__HashKVResponse *response = answer;
+    *ret_hash = (struct peer_hash){.revision = response->header ? response->header->revision : 0,
+                                   .hash = response->hash,
+                                   .compact_revision = response->compact_revision};
+    return true;
+}
+
+static void keep_piece(void *file, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__SnapshotResponse *piece = (const Etcdserverpb__SnapshotResponse *)message;
+    (void)buf_append(file, bytes_of_field(piece->blob)).code; /* a file that is cut does not open */
+}
+
+/* The releases whose revisions of users drift apart are those that tell them in no other way. */
+static bool read_snapshot(struct witness *self, uint64_t *ret_revision)
+{
+    const Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
+    const Etcdserverpb__StatusResponse *status = call_status(self);
+    if (!status)
+        return false;
+    if (status->dbsize >= SNAPSHOT_BYTES_MAX)
+        return fail(self, "its metrics do not tell it, and its snapshot is too large to read");
+    AUTO(buf_done) struct buf bytes;
+    struct bolt_file file;
+    struct bytes value;
+    const void *unused;
+    buf_init(&bytes, SNAPSHOT_BYTES_MAX);
+    if (!call(self,
+              (struct client_request){&client_maintenance_snapshot, &request.base,
+                                      .timeout_ms = WHOLE_STORE_TIMEOUT_MS, .piece = keep_piece,
+                                      .pieces_pass = true, .ctx = &bytes},
+              &unused))
+        return false;
+    if (bolt_file_open(&file, buf_bytes(&bytes), NULL).code ||
+        !bolt_bucket_find(&file, BYTES_LIT("auth"), BYTES_LIT("authRevision"), &value) ||
+        value.len != 8)
+        return fail(self, "its snapshot cannot be read");
+    *ret_revision = bytes_get_be64(value.data);
+    return true;
+}
+
+/* ── The questions ──────────────────────────────────────────────────────────────────────────── */
+
+const char *witness_members(struct witness *self)
+{
+    struct client_page page;
+    const struct member *members;
+    size_t count;
+    const char *text = NULL;
+    if (!get(self, self->url, "/members", NULL, &page))
+        return NULL;
+    self->failure = "its answer lists no members";
+    if (peer_members_parse(page.body, self->arena, &members, &count).code)
+        return NULL;
+    for (size_t i = 0; i < count; i++)
+        text = TEXT("%s%s%" PRIx64, text ?: "", text ? "," : "", members[i].id);
+    return text;
+}
+
+bool witness_auth_revision(struct witness *self, uint64_t *ret_revision)
+{
+    struct client_page page;
+    int64_t value;
+    if (!get(self, self->url, "/version", NULL, &page))
+        return false;
+    const struct auth_report report = auth_report_read(page.header, BYTES_NONE);
+    if (report.kind == AUTH_PEER_REPORTING) {
+        *ret_revision = report.revision;
+        return true;
+    }
+    self->failure = "its metrics do not tell it";
+    for (size_t i = 0; i < self->member->n_client_urls; i++) {
+        /* A client URL such as http://localhost:2379 leads to another member from here. */
+        const char *id = TEXT("etcd_server_id{server_id=\"%" PRIx64 "\"}", self->member->id);
+        if (get(self, self->member->client_urls[i], "/metrics", NULL, &page) &&
+            etcd_metrics_find(page.body, id, &value) &&
+            etcd_metrics_find(page.body, "etcd_debugging_auth_revision", &value)) {
+            *ret_revision = (uint64_t)value;
+            return true;
+        }
+    }
+    return strverscmp(self->version, "3.5") < 0 && read_snapshot(self, ret_revision);
+}
+
+/* *lacks_page is set also on failure. */
+static bool get_hash(struct witness *self, int64_t revision, struct peer_hash *ret_hash,
+                     bool *lacks_page)
+{
+    struct client_page page;
+    bool got = get(self, self->url, "/members/hashkv", TEXT("{\"revision\":%" PRId64 "}", revision),
+                   &page);
+    *lacks_page = page.status == 404;
+    return got &&
+           (err_ok(peer_hash_parse(page.body, ret_hash)) || fail(self, "its answer is no hash"));
+}
+
+bool witness_revision(struct witness *self, int64_t *ret_revision)
+{
+    struct peer_hash hash = {0};
+    bool lacks_page;
+    if (!get_hash(self, 0, &hash, &lacks_page)) {
+        const Etcdserverpb__StatusResponse *status = lacks_page ? call_status(self) : NULL;
+        if (!status || !status->header)
+            return false;
+        hash.revision = status->header->revision;
+    }
+    *ret_revision = hash.revision;
+    return true;
+}
+
+static bool hash_at(struct witness *self, int64_t revision, struct peer_hash *ret_hash)
+{
+    bool lacks_page;
+    return get_hash(self, revision, ret_hash, &lacks_page) ||
+           (lacks_page && call_hash(self, revision, ret_hash));
+}
+
+bool witness_hash(struct witness *self, int64_t revision, struct peer_hash *ret_hash)
+{
+    struct peer_hash newest = {0};
+    if (hash_at(self, revision, ret_hash))
+        return true;
+    /* Older etcd hashes the revision of the last compaction only as "the newest". */
+    const char *why = self->failure;
+    if (!strstr(why, "compacted") || !hash_at(self, 0, &newest) || newest.revision != revision)
+        return fail(self, why);
+    *ret_hash = newest;
+    return true;
+}

@@ -1,0 +1,35 @@
+/* Asks one running member, of etcd 3.3 to 3.7 or of ours, what it holds.
+ *
+ * A member's settings hold a peer's certificate and no password, so the pages of the peer port come
+ * first. Early releases of etcd 3.3 and 3.4 lack them, but serve gRPC there. With authentication on
+ * they answer only root, whose password is taken from ETCDCTL_USER or ETCDCTL_PASSWORD.
+ *
+ * Thread: the main one; each call blocks.  Owns: its client. */
+#pragma once
+
+#include "peer/chart.h"
+#include "peer/peers.h"
+
+struct witness {
+    const Doctorpb__Member *member;
+    struct tls_context *tls;
+    struct arena *arena;
+    const char *url;     /* the peer URL that has answered */
+    const char *version; /* of its program */
+    const char *failure; /* why the last question got no answer */
+    bool is_silent;      /* it is not asked again */
+    bool needs_root;
+    struct io_loop *loop;
+    struct client *client;
+};
+
+/* The arguments are borrowed; tls may be NULL. */
+void witness_init(struct witness *self, const Doctorpb__Member *member, struct tls_context *tls,
+                  struct arena *arena);
+void witness_done(struct witness *self);
+
+/* Each returns NULL or false if there is no answer. */
+const char *witness_members(struct witness *self);
+bool witness_auth_revision(struct witness *self, uint64_t *ret_revision);
+bool witness_revision(struct witness *self, int64_t *ret_revision);
+bool witness_hash(struct witness *self, int64_t revision, struct peer_hash *ret_hash);
