@@ -19,10 +19,17 @@ process_tests += [
   ['moving-v2-beside-3.6', 'long-versions', [files('v2_beside_3_6_test.py'), moving_programs, '3.5']],
   ['moving-backups-3.3', 'long-versions', [files('backups_test.py'), moving_programs, '3.3']],
   ['moving-backups-3.4', 'long-versions', [files('backups_test.py'), moving_programs, '3.4']],
+  ['moving-pasts', 'ordinary', [files('pasts_test.py'), moving_programs, '1', '4'], {'fronts': 2}],
+  ['moving-takeover-3.3', 'long-versions', [files('takeover_test.py'), moving_programs, '3.3']],
+  ['moving-takeover-3.4', 'long-versions', [files('takeover_test.py'), moving_programs, '3.4']],
+  ['moving-wrong-member', 'ordinary', [files('takeover_test.py'), moving_programs, '3.4', 'one_member_is_wrong']],
   ['moving-oldest', 'long-versions', [files('oldest_test.py'), moving_programs]],
   ['moving-debian', 'ordinary', [files('debian_test.py'), build_root, moving_scripts, 'there_and_back'], {'build': 'plain'}],
   ['moving-debian-all', 'long-packages', [files('debian_test.py'), build_root, moving_scripts], {'build': 'plain'}],
 ]
+foreach seeds : ['1-25', '26-50', '51-75', '76-100']
+  process_tests += [['moving-pasts-' + seeds, 'long-versions', [files('pasts_test.py'), moving_programs, seeds]]]
+endforeach
 foreach version : ['3.3', '3.4', '3.5']
   process_tests += [
     ['moving-v2-clients-' + version, 'long-versions', [files('v2_clients_test.py'), moving_programs, version,
