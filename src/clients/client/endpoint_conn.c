@@ -4,14 +4,14 @@
 #include "tls/socket.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
-#define BACKOFF_MS_MIN 100
-#define BACKOFF_MS_MAX 10000
-#define AFTER_UP_MS    25
-#define ADDRESS_MS     500 /* for each of several addresses, at first */
-#define OUTPUT_IOVS    64
-#define TLS_ALERT      "\x15\x03" /* how such a record begins */
+#define BACKOFF_MS_MIN     100
+#define BACKOFF_MS_MAX     10000
+#define AFTER_UP_MS        25
+#define ADDRESS_MS         500 /* for each of several addresses, at first */
+#define LOOKUP_THREADS_MAX 8
+#define OUTPUT_IOVS        64
+#define TLS_ALERT          "\x15\x03" /* how such a record begins */
 
 /* ---- going down ------------------------------------------------------------------------- */
 
@@ -76,23 +76,16 @@ static void failure_note(struct endpoint_conn *self, err e)
                            : "EOF (closed without an answer; does the server expect https://?)");
         return;
     }
-    if (self->address_count > 0)
-        io_address_text(&self->addresses[self->address_at], text);
+    if (self->dial.addresses.count > 0)
+        io_address_text(&self->dial.addresses.items[self->dial.addresses.at], text);
     (void)snprintf(self->failure, sizeof(self->failure), "%sdial %s %s: %s",
                    self->tunnel ? "proxyconnect tcp: " : "", at->unix_socket ? "unix" : "tcp", text,
                    reason_text(e));
 }
 
-static void lookup_leave(struct endpoint_conn *self)
-{
-    if (self->lookup)
-        self->lookup->conn = NULL;
-    self->lookup = NULL;
-}
-
 void endpoint_conn_disconnect(struct endpoint_conn *self)
 {
-    lookup_leave(self);
+    io_dial_cancel(&self->dial);
     self->state = ENDPOINT_CONN_IDLE;
     struct rpc_client *rpc = TAKE(self->rpc);
     rpc_client_free(rpc);
@@ -100,19 +93,14 @@ void endpoint_conn_disconnect(struct endpoint_conn *self)
     hub_touch(self->hub);
 }
 
-static void address_advance(struct endpoint_conn *self)
-{
-    if (self->address_count > 0)
-        self->address_at = (self->address_at + 1) % self->address_count;
-}
-
 /* The attempt or connection has failed: the endpoint is left alone for a while, longer each time
  * that it never came up. */
-static void give_up(struct endpoint_conn *self, err e)
+static void give_up(void *ctx, err e)
 {
+    struct endpoint_conn *self = ctx;
     bool was_up = self->state >= ENDPOINT_CONN_UP;
     failure_note(self, e);
-    address_advance(self);
+    io_dial_rotate(&self->dial);
     self->backoff_ms = was_up || self->backoff_ms == 0 ? BACKOFF_MS_MIN : self->backoff_ms * 8 / 5;
     if (self->backoff_ms > BACKOFF_MS_MAX)
         self->backoff_ms = BACKOFF_MS_MAX;
@@ -157,8 +145,11 @@ static const struct rpc_client_handler handler = {
 
 /* ---- connecting ------------------------------------------------------------------------- */
 
-static err connect_to(struct endpoint_conn *self, const struct io_address *address)
+static err connect_to(void *ctx, const struct io_address *address, uint64_t deadline_ms)
 {
+    struct endpoint_conn *self = ctx;
+    self->state = ENDPOINT_CONN_CONNECTING;
+    hub_touch(self->hub);
     struct tls_dial dial = {.context = self->config->tls,
                             .host = self->endpoint.host,
                             .unix_socket = self->endpoint.unix_socket,
@@ -168,8 +159,7 @@ static err connect_to(struct endpoint_conn *self, const struct io_address *addre
     io_socket_close(&self->socket);
     self->socket.owner = self;
     self->heard = false;
-    TRY(io_socket_connect(&self->socket, self->hub->loop, address, self->dial_deadline_ms,
-                          &self->hub->ready));
+    TRY(io_socket_connect(&self->socket, self->hub->loop, address, deadline_ms, &self->hub->ready));
     if (self->tunnel)
         tunnel_dial(self->tunnel, &self->socket, self->endpoint.tls ? &dial : NULL);
     else if (self->endpoint.tls)
@@ -177,124 +167,26 @@ static err connect_to(struct endpoint_conn *self, const struct io_address *addre
     return OK;
 }
 
-/* Chooses the next address after one has failed. False if there is none. */
-static bool address_choose_next(struct endpoint_conn *self, err e)
-{
-    uint64_t most_ms = self->config->dial_timeout_ms;
-    self->cut_short |= err_is(e, ERR_TIMED_OUT) && self->patience_ms < most_ms;
-    if (err_is(e, ERR_MISMATCH) || (self->addresses_left == 0 && !self->cut_short))
-        return false;
-    if (self->addresses_left == 0) {
-        self->addresses_left = self->address_count;
-        self->patience_ms = 2 * self->patience_ms < most_ms ? 2 * self->patience_ms : most_ms;
-        self->cut_short = false;
-    }
-    if (err_is(e, ERR_TIMED_OUT)) /* for calls whose time ends before the rounds do */
-        failure_note(self, e);
-    self->addresses_left--;
-    address_advance(self);
-    return true;
-}
-
-static void connect_next(struct endpoint_conn *self)
-{
-    err e;
-    self->state = ENDPOINT_CONN_CONNECTING;
-    hub_touch(self->hub);
-    do {
-        self->dial_deadline_ms = io_loop_now_ms(self->hub->loop) + self->patience_ms;
-        e = connect_to(self, &self->addresses[self->address_at]);
-    } while (!err_ok(e) && address_choose_next(self, e));
-    if (!err_ok(e))
-        give_up(self, e);
-}
-
-static void connect_first(struct endpoint_conn *self, unsigned address_count)
-{
-    uint64_t most_ms = self->config->dial_timeout_ms;
-    self->address_count = address_count;
-    self->addresses_left = address_count - 1;
-    self->patience_ms = address_count > 1 && most_ms > ADDRESS_MS ? ADDRESS_MS : most_ms;
-    self->cut_short = false;
-    connect_next(self);
-}
-
-/* The socket has failed. While connecting, another address may do. */
+/* The socket has failed. While connecting, another address may do, unless TLS was refused. */
 static void fail(struct endpoint_conn *self, err e)
 {
-    if (endpoint_conn_dialing(self) && address_choose_next(self, e)) {
-        endpoint_conn_disconnect(self);
-        connect_next(self);
-    } else {
-        give_up(self, e);
-    }
-}
-
-/* Name servers change the order, so the address that is next in turn is looked for. */
-static void addresses_take(struct endpoint_conn *self, const struct io_lookup *lookup)
-{
-    unsigned at = 0;
-    for (unsigned i = 0; i < lookup->count && self->address_count > 0; i++)
-        if (io_address_equal(&lookup->addresses[i], &self->addresses[self->address_at]))
-            at = i;
-    self->address_at = at;
-    memcpy(self->addresses, lookup->addresses, sizeof(self->addresses));
-}
-
-static void on_lookup(struct io_lookup *lookup)
-{
-    struct endpoint_conn_lookup *box = lookup->ctx;
-    struct endpoint_conn *self = box->conn;
-    if (self) {
-        self->lookup = NULL;
-        if (err_ok(lookup->result)) {
-            addresses_take(self, lookup);
-            connect_first(self, lookup->count);
-        } else if (err_is(lookup->result, ERR_AGAIN) && self->address_count > 0) {
-            connect_first(self, self->address_count);
-        } else {
-            give_up(self, lookup->result);
-        }
-    }
-    free(box);
-}
-
-static void lookup_start(struct endpoint_conn *self)
-{
-    struct io_workers *workers;
-    self->state = ENDPOINT_CONN_LOOKUP;
-    struct endpoint_conn_lookup *box = calloc(1, sizeof(*box));
-    CHECK(box);
-    box->conn = self;
-    err e = hub_workers(self->hub, &workers);
-    if (err_ok(e))
-        e = io_lookup_start(&box->lookup, workers, self->hub->loop, dialled_host(self),
-                            dialled_port(self), on_lookup, box);
-    if (!err_ok(e)) {
-        free(box);
+    if (!endpoint_conn_dialing(self) || err_is(e, ERR_MISMATCH) ||
+        !io_dial_has_next(&self->dial, e)) {
         give_up(self, e);
         return;
     }
-    self->lookup = box;
+    if (err_is(e, ERR_TIMED_OUT)) /* for calls whose time ends before the rounds do */
+        failure_note(self, e);
+    endpoint_conn_disconnect(self);
+    io_dial_next(&self->dial, e);
 }
 
 void endpoint_conn_connect(struct endpoint_conn *self)
 {
     CHECK(self->state == ENDPOINT_CONN_IDLE && !self->bad);
-    self->dial_deadline_ms = io_loop_now_ms(self->hub->loop) + self->config->dial_timeout_ms;
-    if (self->endpoint.unix_socket) {
-        self->state = ENDPOINT_CONN_CONNECTING;
-        err e = io_address_unix(self->endpoint.host, &self->addresses[0]);
-        if (!err_ok(e))
-            give_up(self, e);
-        else
-            connect_first(self, 1);
-        return;
-    }
-    if (err_ok(io_address_parse(dialled_host(self), dialled_port(self), &self->addresses[0])))
-        connect_first(self, 1);
-    else
-        lookup_start(self);
+    self->state = self->endpoint.unix_socket ? ENDPOINT_CONN_CONNECTING : ENDPOINT_CONN_LOOKUP;
+    self->dial.timeout_ms = self->config->dial_timeout_ms;
+    io_dial_start(&self->dial, dialled_host(self), dialled_port(self), self->endpoint.unix_socket);
 }
 
 static void greet(struct endpoint_conn *self)
@@ -319,8 +211,8 @@ void endpoint_conn_check_deadline(struct endpoint_conn *self, uint64_t now_ms)
 {
     if (!endpoint_conn_dialing(self))
         return;
-    if (now_ms < self->dial_deadline_ms)
-        hub_wake_at(self->hub, self->dial_deadline_ms);
+    if (now_ms < self->dial.deadline_ms)
+        hub_wake_at(self->hub, self->dial.deadline_ms);
     else if (self->state == ENDPOINT_CONN_LOOKUP)
         failure_note(self, ERR_TIMED_OUT); /* for calls whose time ends; the lookup goes on */
     else
@@ -331,10 +223,10 @@ void endpoint_conn_try_next_address(struct endpoint_conn *self, uint64_t now_ms)
 {
     bool declined = self->declined;
     self->declined = false;
-    if (!declined || self->state != ENDPOINT_CONN_UP || self->address_count < 2 ||
+    if (!declined || self->state != ENDPOINT_CONN_UP || self->dial.addresses.count < 2 ||
         rpc_client_open_count(self->rpc) > 0 || now_ms < self->up_ms + ADDRESS_MS)
         return;
-    address_advance(self);
+    io_dial_rotate(&self->dial);
     endpoint_conn_disconnect(self);
 }
 
@@ -417,19 +309,19 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
     *self = (struct endpoint_conn){.hub = hub, .config = config, .endpoint = *endpoint, .bad = bad};
     endpoint->text = NULL;
     self->socket.fd = -1;
+    self->dial = (struct io_dial){.dialer = &hub->dialer,
+                                  .first_round_ms = ADDRESS_MS,
+                                  .connect = connect_to,
+                                  .failed = give_up,
+                                  .ctx = self};
+    /* One for each endpoint, so that a name that gets no answer holds up no other. */
+    hub->dialer.own_threads += hub->dialer.own_threads < LOOKUP_THREADS_MAX;
     if (config->use_proxy && !bad)
         self->tunnel = tunnel_new(&self->endpoint);
     if (bad)
         (void)snprintf(self->failure, sizeof(self->failure),
                        "dial tcp: address %.200s: bad address", self->endpoint.text);
     list_push(&hub->conns, &self->hub_node);
-}
-
-void endpoint_conn_inherit_addresses(struct endpoint_conn *self, const struct endpoint_conn *from)
-{
-    memcpy(self->addresses, from->addresses, sizeof(self->addresses));
-    self->address_count = from->address_count;
-    self->address_at = from->address_at;
 }
 
 void endpoint_conn_done(struct endpoint_conn *self)

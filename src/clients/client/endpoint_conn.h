@@ -6,10 +6,8 @@
  *
  * It fails and goes back to IDLE by itself, with a time before which it should be left alone.
  *
- * A lookup may take as long as the system lets it. If no name server answers, the addresses of the
- * last lookup are used. Several addresses are tried in rounds, for half a second each and then ever
- * longer, so that a dead or frozen host costs little and a slow one is still reached. After a
- * connection has failed, the next one begins with the following address.
+ * A lookup may take as long as the system lets it. Several addresses are tried in rounds
+ * (io/dial.h). After a connection has failed, the next one begins with the following address.
  * Thread: the loop's.  Owns: socket, rpc client, endpoint. Internal to src/clients/client. */
 #pragma once
 
@@ -17,7 +15,7 @@
 #include "client/health.h"
 #include "client/hub.h"
 #include "client/tunnel.h"
-#include "io/lookup.h"
+#include "io/dial.h"
 #include "io/socket.h"
 #include "rpc/client.h"
 
@@ -43,12 +41,6 @@ struct endpoint_conn_config {
     uint64_t ping_timeout_ms;
 };
 
-/* A lookup under way; it outlives a connection that is done. */
-struct endpoint_conn_lookup {
-    struct io_lookup lookup;
-    struct endpoint_conn *conn; /* NULL: nobody waits */
-};
-
 struct endpoint_conn {
     struct hub *hub;
     struct list hub_node;
@@ -59,14 +51,7 @@ struct endpoint_conn {
     enum endpoint_conn_state state;
     struct io_socket socket;
     struct rpc_client *rpc; /* from GREETING on */
-    struct endpoint_conn_lookup *lookup;
-    struct io_address addresses[IO_LOOKUP_ADDRESSES_MAX];
-    unsigned address_count;
-    unsigned address_at;     /* the one in use, or the first to try */
-    unsigned addresses_left; /* of this round, after that one */
-    uint64_t patience_ms;    /* with each address of this round */
-    bool cut_short;          /* an address of this round might have answered later */
-    uint64_t dial_deadline_ms;
+    struct io_dial dial;
     uint64_t up_ms; /* when the connection came up */
     struct health health;
     uint64_t not_before_ms; /* IDLE: rather not sooner */
@@ -83,8 +68,6 @@ struct endpoint_conn {
 void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
                         const struct endpoint_conn_config *config, struct endpoint *endpoint,
                         bool bad);
-/* For a further connection to the same endpoint, in case no name server answers. */
-void endpoint_conn_inherit_addresses(struct endpoint_conn *self, const struct endpoint_conn *from);
 /* Open calls end Unavailable, fetches with ERR_CLOSED. Not from an event of rpc. */
 void endpoint_conn_done(struct endpoint_conn *self);
 /* Goes back to IDLE. Calls and fetches end as with endpoint_conn_done. */

@@ -1,17 +1,16 @@
 /* What all connections of one client share on a loop: the pool of rpc, the stage in which
- * everything happens, the worker for names.
+ * everything happens, the dialer.
  *
  *     a pass:  sockets that are ready → rpc's deadlines → service (the client's own) → output,
  *              again while the service has been given something new
  *
  * rpc says its events in the first, second and last of these; the service is where calls meet
  * connections and where connections are given up, never an event.
- * Thread: the loop's.  Owns: pool and worker. Internal to src/clients/client. */
+ * Thread: the loop's.  Owns: pool and dialer. Internal to src/clients/client. */
 #pragma once
 
 #include "base/list.h"
-#include "io/loop.h"
-#include "io/worker.h"
+#include "io/dial.h"
 #include "rpc/pool.h"
 #include "tls/context.h"
 
@@ -19,8 +18,8 @@ struct hub {
     struct io_loop *loop;
     struct rpc_pool *pool;
     struct tls_context *default_tls; /* made at first need */
-    struct io_workers *workers;      /* made when a name is looked up */
-    struct list ready;               /* sockets */
+    struct io_dialer dialer;
+    struct list ready; /* sockets */
     struct list conns;
     struct io_stage stage;
     struct io_timer timer;
@@ -38,6 +37,5 @@ void hub_done(struct hub *self);
 void hub_touch(struct hub *self);
 /* In the service: run again at at_ms at the latest. */
 void hub_wake_at(struct hub *self, uint64_t at_ms);
-MUST err hub_workers(struct hub *self, struct io_workers **ret_workers);
 /* A context that trusts the system's authorities. Fails: ERR_USAGE if OpenSSL cannot start. */
 MUST err hub_default_tls(struct hub *self, struct tls_context **ret_context);

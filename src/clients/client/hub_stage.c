@@ -2,8 +2,6 @@
 #include "client/endpoint_conn.h"
 #include "client/hub.h"
 
-#include <stdlib.h>
-
 #define SERVICE_ROUNDS_MAX 8
 
 static void on_timer(void *ctx)
@@ -65,6 +63,7 @@ void hub_init(struct hub *self, struct io_loop *loop, const struct rpc_limits *l
                          .service = service,
                          .ctx = ctx,
                          .stage = {.run = run, .ctx = self}};
+    io_dialer_init(&self->dialer, loop, NULL);
     list_init(&self->ready);
     list_init(&self->conns);
     list_init(&self->stage.node);
@@ -72,16 +71,11 @@ void hub_init(struct hub *self, struct io_loop *loop, const struct rpc_limits *l
     io_loop_stage_add(loop, &self->stage);
 }
 
-static void drop_lookup(struct io_job *job)
-{
-    free(LIST_ENTRY(job, struct endpoint_conn_lookup, lookup.job));
-}
-
 void hub_done(struct hub *self)
 {
     io_loop_stage_remove(self->loop, &self->stage);
     io_loop_timer_stop(self->loop, &self->timer);
-    io_workers_abandon(self->workers, drop_lookup);
+    io_dialer_done(&self->dialer);
     rpc_pool_free(self->pool);
     tls_context_free(self->default_tls);
 }

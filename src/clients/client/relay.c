@@ -278,7 +278,7 @@ static void keep_connected(struct relay *self, struct route *route, uint64_t now
     if (conn->state >= ENDPOINT_CONN_UP && !takes_calls(route)) {
         struct route *successor = route_new(self, conn->endpoint.text);
         CHECK(successor);
-        endpoint_conn_inherit_addresses(&successor->conn, conn);
+        successor->conn.dial.addresses = conn->dial.addresses; /* in case no name server answers */
         successor->conn.not_before_ms = endpoint_conn_usable(conn) ? 0 : now_ms + RETRY_MS;
         list_push_front(&self->routes, &successor->node);
         route_move(route, &self->retired);

@@ -21,7 +21,6 @@ proxy_src = files(
   'registration.c',
   'renewals.c',
   'tcp_choice.c',
-  'tcp_dial.c',
   'tcp_gateway.c',
   'watch_stream.c',
 )

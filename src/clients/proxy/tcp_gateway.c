@@ -4,8 +4,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/seed.h"
+#include "io/dial.h"
+#include "io/socket.h"
 #include "proxy/tcp_choice.h"
-#include "proxy/tcp_dial.h"
 
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@
 #define SOCKETS_PER_PASS 32
 #define LOOKUP_THREADS   4
 #define GREETING_MS      1500 /* less than the 2 s after which clients give up by themselves */
+/* For each address. Long enough for one lost SYN, which is sent again after a second. */
+#define CONNECT_TIMEOUT_MS 1500
 
 struct endpoint_state {
     bool inactive;
@@ -21,7 +24,7 @@ struct endpoint_state {
 
 struct tcp_gateway {
     struct tcp_gateway_config config;
-    struct tcp_dialer dialer;
+    struct io_dialer dialer;
     struct endpoint_state *states;
     struct tcp_candidate *candidates; /* scratch space of pick() */
     struct tcp_choice choice;
@@ -46,7 +49,8 @@ struct pipe {
     struct tcp_gateway *gateway;
     struct list node;
     struct side client, member;
-    struct tcp_dial *dial; /* NULL once the member is connected */
+    struct io_dial *dial; /* NULL once the member is connected */
+    void (*dialled)(void *ctx, err e);
     struct io_timer greeting_timer;
     unsigned endpoint;
     bool tried[]; /* by endpoint */
@@ -67,7 +71,9 @@ static struct pipe *pipe_new(struct tcp_gateway *gateway)
 
 static void pipe_free(struct pipe *self)
 {
-    tcp_dial_cancel(self->dial);
+    if (self->dial)
+        io_dial_cancel(self->dial);
+    free(self->dial);
     io_loop_timer_stop(self->gateway->dialer.loop, &self->greeting_timer);
     io_socket_close(&self->client.socket);
     io_socket_close(&self->member.socket);
@@ -202,13 +208,45 @@ static void on_greeting_overdue(void *ctx)
     pipe_free(self);
 }
 
+static err connect_to(void *ctx, const struct io_address *to, uint64_t deadline_ms)
+{
+    struct pipe *self = ctx;
+    return io_socket_connect(&self->member.socket, self->gateway->dialer.loop, to, deadline_ms,
+                             &self->gateway->ready);
+}
+
+static void end_dial(void *ctx, err e)
+{
+    struct pipe *self = ctx;
+    free(TAKE(self->dial));
+    self->dialled(self, e);
+}
+
+static void dial_ready(struct pipe *self)
+{
+    if (self->member.socket.ready & IO_READY_FAILED) {
+        io_socket_close(&self->member.socket);
+        io_dial_next(self->dial, self->member.socket.error);
+    } else {
+        end_dial(self, OK);
+    }
+}
+
+/* `done` may be called at once, and may free the pipe. */
 static void dial(struct pipe *self, unsigned endpoint, void (*done)(void *ctx, err e))
 {
     const struct tcp_endpoint *to = &self->gateway->config.endpoints[endpoint];
     self->endpoint = endpoint;
     self->tried[endpoint] = true;
-    self->dial = tcp_dial_start(&self->gateway->dialer, &self->member.socket, to->host, to->port,
-                                done, self);
+    self->dialled = done;
+    self->dial = malloc(sizeof(*self->dial));
+    CHECK(self->dial);
+    *self->dial = (struct io_dial){.dialer = &self->gateway->dialer,
+                                   .timeout_ms = CONNECT_TIMEOUT_MS,
+                                   .connect = connect_to,
+                                   .failed = end_dial,
+                                   .ctx = self};
+    io_dial_start(self->dial, to->host, to->port, false);
 }
 
 static void dial_next(struct pipe *self);
@@ -216,7 +254,6 @@ static void dial_next(struct pipe *self);
 static void on_dialled(void *ctx, err e)
 {
     struct pipe *self = ctx;
-    self->dial = NULL;
     note_dial(self->gateway, self->endpoint, e, false);
     if (err_ok(e))
         pipe_run(self);
@@ -238,7 +275,6 @@ static void dial_next(struct pipe *self)
 static void on_probed(void *ctx, err e)
 {
     struct pipe *self = ctx;
-    self->dial = NULL;
     self->gateway->states[self->endpoint].probed = false;
     note_dial(self->gateway, self->endpoint, e, true);
     pipe_free(self);
@@ -267,7 +303,7 @@ static bool run(void *ctx)
         if (!pipe->dial)
             pipe_run(pipe);
         else if (socket == &pipe->member.socket)
-            tcp_dial_ready(pipe->dial);
+            dial_ready(pipe);
     }
     return !list_empty(&self->ready);
 }
@@ -292,7 +328,8 @@ err tcp_gateway_new(struct io_loop *loop, const struct tcp_gateway_config *confi
     struct tcp_gateway *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->config = *config;
-    self->dialer = (struct tcp_dialer){.loop = loop, .workers = workers, .ready = &self->ready};
+    io_dialer_init(&self->dialer, loop, workers);
+    self->dialer.own_threads = LOOKUP_THREADS;
     self->states = calloc(config->endpoint_count, sizeof(*self->states));
     self->candidates = calloc(config->endpoint_count, sizeof(*self->candidates));
     CHECK(self->states && self->candidates);
@@ -316,7 +353,8 @@ void tcp_gateway_free(struct tcp_gateway *self)
         pipe_free(LIST_ENTRY(node, struct pipe, node));
     io_loop_timer_stop(self->dialer.loop, &self->retry_timer);
     io_loop_stage_remove(self->dialer.loop, &self->stage);
-    tcp_dialer_done(&self->dialer);
+    io_dialer_done(&self->dialer);
+    io_loop_run_tasks(self->dialer.loop); /* lookups that have come back */
     free(self->states);
     free(self->candidates);
     free(self);

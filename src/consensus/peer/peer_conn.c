@@ -12,15 +12,7 @@
 #define SWEEP_MS                1000
 #define ACCEPTED_MAX            2048
 
-enum conn_state { PEER_CONN_LOOKUP, PEER_CONN_CONNECTING, PEER_CONN_OPEN, PEER_CONN_CLOSING };
-
-/* A lookup cannot be cancelled, so it may outlive its connections. All that dial an address share
- * one. Otherwise a slow name would take all workers, and the other members could not be dialled. */
-struct conn_lookup {
-    struct io_lookup lookup;
-    struct list node;
-    struct peer_conn_net *net; /* NULL: it has ended */
-};
+enum conn_state { PEER_CONN_CONNECTING, PEER_CONN_OPEN, PEER_CONN_CLOSING };
 
 struct peer_conn {
     struct list node;
@@ -34,13 +26,9 @@ struct peer_conn {
     void *ctx;
     enum conn_state state;
     bool writable;
-    bool has_socket;
     err why;
-    struct conn_lookup *lookup;
-    struct io_address addresses[PEER_CONN_ADDRESSES_MAX];
-    unsigned address_count, address_at;
-    uint64_t dial_timeout_ms, read_timeout_ms, stall_grace_ms;
-    uint64_t begun_ms;
+    struct io_dial dial;
+    uint64_t read_timeout_ms, stall_grace_ms;
     uint64_t stalled_ms; /* since when the socket takes nothing; 0: it does, or nothing waits */
     struct peer_url url; /* that is dialled, without its text */
 };
@@ -58,6 +46,7 @@ static void conn_fail(struct peer_conn *self, err why)
         return;
     self->state = PEER_CONN_CLOSING;
     self->why = why;
+    io_dial_cancel(&self->dial);
     mark_output(self);
 }
 
@@ -117,7 +106,7 @@ static struct peer_conn *conn_new(struct peer_conn_net *net)
     struct peer_conn *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->net = net;
-    self->begun_ms = io_loop_now_ms(net->loop);
+    self->socket = (struct io_socket){.fd = -1, .owner = self};
     list_init(&self->output_node);
     list_push(&net->conns, &self->node);
     return self;
@@ -134,8 +123,9 @@ static void tell_tls_failure(const struct peer_conn *self, const char *reason)
         dialer->tls_failed(dialer->ctx, self->url.authority, reason);
 }
 
-static err connect_to(struct peer_conn *self, const struct io_address *to)
+static err connect_to(void *ctx, const struct io_address *to, uint64_t deadline_ms)
 {
+    struct peer_conn *self = ctx;
     struct peer_conn_net *net = self->net;
     const struct peer_dialer *dialer = net->dialer ? net->dialer : &(struct peer_dialer){0};
     if (self->url.is_secure && !dialer->tls) {
@@ -143,7 +133,6 @@ static err connect_to(struct peer_conn *self, const struct io_address *to)
         return ERR_UNSUPPORTED;
     }
     bool binds = dialer->from.len > 0 && dialer->from.storage.ss_family == to->storage.ss_family;
-    uint64_t deadline_ms = io_loop_now_ms(net->loop) + self->dial_timeout_ms;
     TRY(io_socket_connect_from(&self->socket, net->loop, binds ? &dialer->from : NULL, to,
                                deadline_ms, &net->ready));
     if (self->url.is_secure)
@@ -155,82 +144,22 @@ static err connect_to(struct peer_conn *self, const struct io_address *to)
     return OK;
 }
 
-/* The next address; false: there is none. */
-static bool connect_next(struct peer_conn *self)
-{
-    while (self->address_at < self->address_count) {
-        const struct io_address *to = &self->addresses[self->address_at++];
-        err e = connect_to(self, to);
-        if (err_ok(e)) {
-            self->socket.owner = self;
-            self->has_socket = true;
-            self->state = PEER_CONN_CONNECTING;
-            return true;
-        }
-        self->why = e;
-    }
-    return false;
-}
-
-static void dial_failed(struct peer_conn *self, err why)
+static void address_failed(struct peer_conn *self, err why)
 {
     tell_tls_failure(self, tls_socket_failure(&self->socket));
-    if (self->has_socket)
-        io_socket_close(&self->socket);
-    self->has_socket = false;
-    if (!connect_next(self))
-        conn_fail(self, why);
-}
-
-static void take_addresses(struct peer_conn *self, const struct io_lookup *lookup)
-{
-    self->lookup = NULL;
-    if (self->state != PEER_CONN_LOOKUP)
+    io_socket_close(&self->socket);
+    if (self->state == PEER_CONN_CLOSING)
         return;
-    self->address_count =
-        lookup->count < PEER_CONN_ADDRESSES_MAX ? lookup->count : PEER_CONN_ADDRESSES_MAX;
-    memcpy(self->addresses, lookup->addresses, self->address_count * sizeof(self->addresses[0]));
-    if (!connect_next(self))
-        conn_fail(self, err_ok(lookup->result) ? ERR_UNREACHABLE : lookup->result);
+    self->why = why;
+    io_dial_next(&self->dial, why);
 }
 
-static void looked_up(struct io_lookup *lookup)
+/* A refusal shows that the member is gone. An address that this host cannot try must not hide it.
+ */
+static void dial_failed(void *ctx, err why)
 {
-    struct conn_lookup *job = LIST_ENTRY(lookup, struct conn_lookup, lookup);
-    if (job->net) {
-        list_remove(&job->node);
-        LIST_FOREACH (node, &job->net->conns) {
-            struct peer_conn *conn = LIST_ENTRY(node, struct peer_conn, node);
-            if (conn->lookup == job)
-                take_addresses(conn, lookup);
-        }
-    }
-    free(job);
-}
-
-/* The lookup that is under way for this URL, or a new one. */
-static err lookup_for(struct peer_conn_net *net, const struct peer_url *url,
-                      struct conn_lookup **ret_job)
-{
-    LIST_FOREACH (node, &net->lookups) {
-        struct conn_lookup *job = LIST_ENTRY(node, struct conn_lookup, node);
-        if (job->lookup.port == url->port && strcmp(job->lookup.host, url->host) == 0) {
-            *ret_job = job;
-            return OK;
-        }
-    }
-    struct conn_lookup *job = calloc(1, sizeof(*job));
-    CHECK(job);
-    err e = io_lookup_start(&job->lookup, net->workers, net->loop, url->host, url->port, looked_up,
-                            job);
-    if (!err_ok(e)) {
-        free(job);
-        return e;
-    }
-    job->net = net;
-    list_push(&net->lookups, &job->node);
-    *ret_job = job;
-    return OK;
+    struct peer_conn *self = ctx;
+    conn_fail(self, err_ok(self->why) ? why : self->why);
 }
 
 struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_conn_dial *dial)
@@ -238,25 +167,16 @@ struct peer_conn *peer_conn_dial(struct peer_conn_net *net, const struct peer_co
     struct peer_conn *self = conn_new(net);
     self->owner = dial->owner;
     self->ctx = dial->ctx;
-    self->dial_timeout_ms = dial->dial_timeout_ms;
     self->read_timeout_ms = dial->read_timeout_ms;
     self->stall_grace_ms = dial->stall_grace_ms;
     self->url = *dial->url;
     self->url.text = NULL;
-    err e = dial->url->is_unix
-                ? io_address_unix(dial->url->host, &self->addresses[0])
-                : io_address_parse(dial->url->host, dial->url->port, &self->addresses[0]);
-    if (err_ok(e)) {
-        self->address_count = 1;
-        if (!connect_next(self))
-            conn_fail(self, self->why);
-        return self;
-    }
-    self->state = PEER_CONN_LOOKUP;
-    if (!dial->url->is_unix)
-        e = lookup_for(net, dial->url, &self->lookup);
-    if (!err_ok(e))
-        conn_fail(self, e);
+    self->dial = (struct io_dial){.dialer = &net->io_dialer,
+                                  .timeout_ms = dial->dial_timeout_ms,
+                                  .connect = connect_to,
+                                  .failed = dial_failed,
+                                  .ctx = self};
+    io_dial_start(&self->dial, self->url.host, self->url.port, self->url.is_unix);
     return self;
 }
 
@@ -297,8 +217,6 @@ struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls
         free(self);
         return NULL;
     }
-    self->socket.owner = self;
-    self->has_socket = true;
     self->writable = true;
     self->state = PEER_CONN_OPEN;
     rpc_pool_set_now(net->pool, io_loop_now_ms(net->loop));
@@ -408,8 +326,8 @@ static void conn_bury(struct peer_conn *self)
         net->accepted_count--;
     rpc_conn_free(self->http);
     rpc_client_free(self->client);
-    if (self->has_socket)
-        io_socket_close(&self->socket);
+    io_dial_cancel(&self->dial);
+    io_socket_close(&self->socket);
     list_remove(&self->node);
     list_remove(&self->output_node);
     if (self->owner)
@@ -461,7 +379,7 @@ bool peer_conn_net_output(struct peer_conn_net *self)
 static void conn_ready(struct peer_conn *self, unsigned ready)
 {
     if (ready & IO_READY_FAILED) {
-        dial_failed(self, self->socket.error);
+        address_failed(self, self->socket.error);
         return;
     }
     if ((ready & IO_READY_CONNECTED) && self->state == PEER_CONN_CONNECTING)
@@ -530,7 +448,7 @@ void peer_conn_close(struct peer_conn *self)
 bool peer_conn_is_certified(const struct peer_conn *self)
 {
     struct bytes name;
-    return self->has_socket && tls_socket_common_name(&self->socket, &name);
+    return self->socket.fd >= 0 && tls_socket_common_name(&self->socket, &name);
 }
 
 bool peer_conn_usable(const struct peer_conn *self)
@@ -540,7 +458,7 @@ bool peer_conn_usable(const struct peer_conn *self)
 
 bool peer_conn_is_looking_up(const struct peer_conn *self)
 {
-    return self->lookup != NULL;
+    return self->dial.is_looking_up;
 }
 
 err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start)
@@ -608,11 +526,10 @@ void peer_conn_net_init(struct peer_conn_net *self, struct io_loop *loop,
 {
     memset(self, 0, sizeof(*self));
     self->loop = loop;
-    self->workers = workers;
+    io_dialer_init(&self->io_dialer, loop, workers);
     self->pool = rpc_pool_new(limits, io_loop_now_ms(loop));
     self->accepted_max = ACCEPTED_MAX;
     list_init(&self->conns);
-    list_init(&self->lookups);
     list_init(&self->output);
     list_init(&self->ready);
     io_timer_init(&self->tick_timer, tick_fired, self);
@@ -625,8 +542,7 @@ void peer_conn_net_done(struct peer_conn_net *self)
     /* No connection has an owner any more, so freeing one cannot affect another. */
     LIST_FOREACH_SAFE (node, after, &self->conns)
         conn_bury(LIST_ENTRY(node, struct peer_conn, node));
-    for (struct list *node; (node = list_pop(&self->lookups));)
-        LIST_ENTRY(node, struct conn_lookup, node)->net = NULL;
+    io_dialer_done(&self->io_dialer);
     io_loop_timer_stop(self->loop, &self->tick_timer);
     io_loop_timer_stop(self->loop, &self->sweep_timer);
     rpc_pool_free(self->pool);

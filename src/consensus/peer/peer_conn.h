@@ -9,15 +9,14 @@
 #pragma once
 
 #include "base/list.h"
-#include "io/lookup.h"
+#include "io/dial.h"
 #include "io/socket.h"
 #include "peer/dialer.h"
 #include "peer/peer_url.h"
 #include "rpc/client.h"
 #include "rpc/conn.h"
 
-#define PEER_CONN_READ_BYTES    ((size_t)64 << 10)
-#define PEER_CONN_ADDRESSES_MAX 4u
+#define PEER_CONN_READ_BYTES ((size_t)64 << 10)
 
 struct peer_conn;
 
@@ -40,7 +39,7 @@ struct peer_conn_owner {
 
 struct peer_conn_net {
     struct io_loop *loop;
-    struct io_workers *workers;
+    struct io_dialer io_dialer;
     const struct peer_dialer *dialer; /* borrowed; NULL: http URLs only */
     struct rpc_pool *pool;
     const struct rpc_handler *handler; /* of accepted connections; its ctx is the connection */
@@ -48,9 +47,8 @@ struct peer_conn_net {
     void *ctx;                         /* the holder's */
     uint64_t write_timeout_ms;
     struct list conns;
-    struct list lookups; /* of names, under way */
-    struct list output;  /* have something to write, or are to be buried */
-    struct list ready;   /* sockets */
+    struct list output; /* have something to write, or are to be buried */
+    struct list ready;  /* sockets */
     unsigned accepted_count;
     unsigned accepted_max;
     bool tick_due, sweep_due;
