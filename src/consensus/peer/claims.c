@@ -20,16 +20,15 @@ struct claim_served {
     struct peers *peers;
     struct replace_claim claim;
     struct arena arena;
-    struct peer_conn *conn; /* of the call back */
-    size_t url_at;          /* the next one to call */
-    struct io_timer timer;  /* the replica takes no event while its replies are handed out */
-    bool is_judged;         /* the barrier has passed */
+    struct peer_request call_back;
+    struct io_timer timer; /* the replica takes no event while its replies are handed out */
+    bool is_judged;        /* the barrier has passed */
 };
 
 static void claim_served_free(struct claim_served *self)
 {
     io_loop_timer_stop(self->peers->loop, &self->timer);
-    peer_conn_close(self->conn);
+    peer_request_done(&self->call_back);
     arena_done(&self->arena);
     free(self);
 }
@@ -47,59 +46,34 @@ static void finish(struct claim_served *self, err error)
 
 /* ---- The call back ---------------------------------------------------------------------- */
 
-static void on_opened(void *ctx, struct peer_conn *conn)
+/* The first answer decides. If another process has the address, it does not matter what answers at
+ * the member's other URLs. */
+static void called_back(void *ctx, err error, const struct peer_conn *answer)
 {
     struct claim_served *self = ctx;
-    const char *path = arena_printf(&self->arena, CLAIM_PATH "/%" PRIx64, self->claim.number);
-    err e = peer_conn_fetch(conn,
-                            &(struct http_fetch_start){.method = BYTES_LIT("GET"),
-                                                       .target = bytes_str(path),
-                                                       .timeout_ms = self->peers->dial_timeout_ms});
-    CHECK(err_ok(e)); /* it has just been opened */
-}
-
-static void call_next(struct claim_served *self);
-
-static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
-{
-    struct claim_served *self = ctx;
-    uint64_t id = 0;
-    (void)id_parse(peer_conn_header(conn, "X-Server-From"), &id).code;
-    self->claim.is_called_back = status == 200 && id == self->claim.old_id;
-    peer_conn_close(TAKE(self->conn));
+    uint64_t id;
+    self->claim.is_called_back = err_ok(error) && peer_conn_status(answer) == 200 &&
+                                 err_ok(id_parse(peer_conn_header(answer, "X-Server-From"), &id)) &&
+                                 id == self->claim.old_id;
     if (self->claim.is_called_back)
         self->peers->handler.read_asked(self->peers->ctx, self->served.number);
-    else /* another process has the address, whatever answers at the member's other URLs */
+    else
         finish(self, ERR_MEMBER_ELSEWHERE);
 }
 
-static void on_closed(void *ctx, struct peer_conn *conn, err why)
+static void call_back(struct claim_served *self)
 {
-    struct claim_served *self = ctx;
-    self->conn = NULL;
-    call_next(self);
-}
-
-static const struct peer_conn_owner owner = {
-    .opened = on_opened, .response = on_response, .closed = on_closed};
-
-static void call_next(struct claim_served *self)
-{
-    struct peers *peers = self->peers;
-    struct peer_url url;
-    while (self->url_at < self->claim.peer_urls.count && self->served.exchange) {
-        if (!err_ok(peer_url_init(&url, self->claim.peer_urls.items[self->url_at++])))
-            continue;
-        self->conn = peer_conn_dial(
-            &peers->net, &(struct peer_conn_dial){.url = &url,
-                                                  .dial_timeout_ms = peers->dial_timeout_ms,
-                                                  .read_timeout_ms = peers->read_timeout_ms,
-                                                  .owner = &owner,
-                                                  .ctx = self});
-        peer_url_done(&url);
-        return;
-    }
-    finish(self, ERR_MEMBER_ELSEWHERE);
+    const char *path = arena_printf(&self->arena, CLAIM_PATH "/%" PRIx64, self->claim.number);
+    const struct peer_request_config request = {
+        .urls = self->claim.peer_urls.items,
+        .url_count = self->claim.peer_urls.count,
+        .http = {.method = BYTES_LIT("GET"),
+                 .target = bytes_str(path),
+                 .timeout_ms = self->peers->dial_timeout_ms},
+        .head_only = true,
+        .done = called_back,
+        .ctx = self};
+    peers_request(self->peers, &self->call_back, request);
 }
 
 /* ---- Requests and replies --------------------------------------------------------------- */
@@ -128,7 +102,7 @@ static void begin(struct peers *peers, const struct peer_conn *conn, struct http
     if (e.code)
         finish(self, e);
     else
-        call_next(self);
+        call_back(self);
 }
 
 bool peer_claims_serve(struct peers *self, const struct peer_conn *conn,

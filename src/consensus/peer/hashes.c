@@ -7,6 +7,7 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
+#include "base/number.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,12 +25,7 @@ struct hash_question {
     struct list node;
     struct peer_hashes *hashes;
     uint64_t number;
-    int64_t revision;
-    char **urls;
-    size_t url_count, url_at;
-    struct peer_conn *conn;
-    struct buf answer;
-    struct peer_progress progress;
+    struct peer_request request;
 };
 
 struct peer_hashes {
@@ -45,128 +41,46 @@ static void question_free(struct hash_question *self)
 {
     self->hashes->asked_count--;
     list_remove(&self->node);
-    peer_conn_close(TAKE(self->conn));
-    for (size_t i = 0; i < self->url_count; i++)
-        free(self->urls[i]);
-    free(self->urls);
-    buf_done(&self->answer);
+    peer_request_done(&self->request);
     free(self);
 }
 
-static void question_end(struct hash_question *self, err error, const struct peer_hash *hash)
+static struct peer_progress read_progress(struct bytes text)
 {
-    struct peers *peers = self->hashes->peers;
-    uint64_t number = self->number;
-    question_free(self);
-    peers->handler.hash_answered(peers->ctx, number, error, hash);
+    uint64_t index, revision;
+    if (!number_take(&text, 10, UINT64_MAX, &index) || !bytes_has_prefix(text, BYTES_LIT(" ")) ||
+        !number_from_bytes(bytes_skip(text, 1), 10, INT64_MAX, &revision) || !revision)
+        return (struct peer_progress){0};
+    return (struct peer_progress){index, (int64_t)revision};
 }
 
-static void on_opened(void *ctx, struct peer_conn *conn)
+static err read_answer(unsigned status, struct bytes text, struct peer_hash *ret_hash)
 {
-    struct hash_question *self = ctx;
-    struct peers *peers = self->hashes->peers;
-    struct http_header headers[REQUEST_HEADERS_MAX];
-    char body[48];
-    int n = snprintf(body, sizeof(body), "{\"revision\":%" PRId64 "}", self->revision);
-    buf_clear(&self->answer);
-    err e = peer_conn_fetch(conn, &(struct http_fetch_start){.method = BYTES_LIT("GET"),
-                                                             .target = BYTES_LIT(PATH),
-                                                             .headers = headers,
-                                                             .header_count = peer_request_headers(
-                                                                 peers, NULL, JSON, headers),
-                                                             .body = bytes_of(body, (size_t)n),
-                                                             .timeout_ms = peers->read_timeout_ms});
-    CHECK(err_ok(e)); /* it has just been opened */
-}
-
-static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
-{
-    struct hash_question *self = ctx;
-    struct bytes text = peer_conn_header(conn, PROGRESS_HEADER);
-    const uint8_t *space = text.len ? memchr(text.data, ' ', text.len) : NULL;
-    size_t before = space ? (size_t)(space - text.data) : 0;
-    uint64_t revision = space ? peer_index_parse(bytes_skip(text, before + 1)) : 0;
-    self->progress = (struct peer_progress){0};
-    if (revision && revision <= INT64_MAX)
-        self->progress = (struct peer_progress){peer_index_parse(bytes_of(text.data, before)),
-                                                (int64_t)revision};
-}
-
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct hash_question *self = ctx;
-    if (self->conn == conn && !err_ok(buf_append(&self->answer, piece)))
-        buf_clear(&self->answer); /* too long for an answer: what is left of it does not parse */
-}
-
-static bool contains(struct bytes text, struct bytes part)
-{
-    return text.len >= part.len && memmem(text.data, text.len, part.data, part.len);
-}
-
-static err read_answer(const struct hash_question *self, unsigned status,
-                       struct peer_hash *ret_hash)
-{
-    struct bytes text = buf_bytes(&self->answer);
     if (status == 200)
         return peer_hash_parse(text, ret_hash);
     if (status != 400)
         return ERR_REFUSED;
-    if (contains(text, bytes_str(err_text(ERR_CORRUPT))))
+    if (peer_text_holds(text, err_text(ERR_CORRUPT)))
         return ERR_CORRUPT;
-    if (contains(text, BYTES_LIT("has been compacted")))
+    if (peer_text_holds(text, "has been compacted"))
         return ERR_COMPACTED;
-    return contains(text, BYTES_LIT("future revision")) ? ERR_FUTURE_REV : ERR_REFUSED;
+    return peer_text_holds(text, "future revision") ? ERR_FUTURE_REV : ERR_REFUSED;
 }
 
-static void ask_next(struct hash_question *self);
-
-static void on_fetched(void *ctx, struct peer_conn *conn, err result)
+static void answered(void *ctx, err error, const struct peer_conn *answer)
 {
     struct hash_question *self = ctx;
-    struct peer_hash hash = {0};
-    if (self->conn != conn || !err_ok(result))
-        return; /* closed comes next */
-    err e = read_answer(self, peer_conn_status(conn), &hash);
-    hash.progress = self->progress;
-    question_end(self, e, &hash);
-}
-
-static void on_closed(void *ctx, struct peer_conn *conn, err why)
-{
-    struct hash_question *self = ctx;
-    (void)why;
-    if (self->conn != conn)
-        return;
-    self->conn = NULL;
-    self->url_at++;
-    ask_next(self);
-}
-
-static const struct peer_conn_owner owner = {.opened = on_opened,
-                                             .response = on_response,
-                                             .body = on_body,
-                                             .fetched = on_fetched,
-                                             .closed = on_closed};
-
-/* May end the question. */
-static void ask_next(struct hash_question *self)
-{
     struct peers *peers = self->hashes->peers;
-    for (; self->url_at < self->url_count; self->url_at++) {
-        struct peer_url url;
-        if (!err_ok(peer_url_init(&url, self->urls[self->url_at])))
-            continue;
-        self->conn = peer_conn_dial(
-            &peers->net, &(struct peer_conn_dial){.url = &url,
-                                                  .dial_timeout_ms = peers->dial_timeout_ms,
-                                                  .read_timeout_ms = peers->read_timeout_ms,
-                                                  .owner = &owner,
-                                                  .ctx = self});
-        peer_url_done(&url);
-        return;
+    uint64_t number = self->number;
+    struct peer_hash hash = {0};
+    if (err_ok(error)) {
+        error = read_answer(peer_conn_status(answer), peer_conn_body(answer), &hash);
+        hash.progress = read_progress(peer_conn_header(answer, PROGRESS_HEADER));
+    } else {
+        error = ERR_UNREACHABLE;
     }
-    question_end(self, ERR_UNREACHABLE, &(struct peer_hash){0});
+    question_free(self);
+    peers->handler.hash_answered(peers->ctx, number, error, &hash);
 }
 
 void peers_ask_hash(struct peers *self, const struct member *member, int64_t revision,
@@ -181,18 +95,23 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
     CHECK(question);
     question->hashes = hashes;
     question->number = number;
-    question->revision = revision;
-    question->url_count = member->peer_urls.count;
-    question->urls = calloc(question->url_count + 1, sizeof(question->urls[0]));
-    CHECK(question->urls);
-    for (size_t i = 0; i < question->url_count; i++) {
-        question->urls[i] = strdup(member->peer_urls.items[i]);
-        CHECK(question->urls[i]);
-    }
-    buf_init(&question->answer, ANSWER_BYTES_MAX);
     list_push(&hashes->asked, &question->node);
     hashes->asked_count++;
-    ask_next(question);
+    struct http_header headers[REQUEST_HEADERS_MAX];
+    char body[48];
+    (void)snprintf(body, sizeof(body), "{\"revision\":%" PRId64 "}", revision);
+    const struct peer_request_config request = {
+        .urls = member->peer_urls.items,
+        .url_count = member->peer_urls.count,
+        .http = {.method = BYTES_LIT("GET"),
+                 .target = BYTES_LIT(PATH),
+                 .headers = headers,
+                 .header_count = peer_request_headers(self, NULL, JSON, headers),
+                 .body = bytes_str(body),
+                 .timeout_ms = self->read_timeout_ms},
+        .done = answered,
+        .ctx = question};
+    peers_request(self, &question->request, request);
 }
 
 /* ---- From others ------------------------------------------------------------------------ */

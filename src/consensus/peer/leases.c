@@ -50,7 +50,6 @@ struct line {
     struct peer_conn *conn;
     size_t url_at;
     struct question *question;
-    struct buf answer;
     uint64_t idle_since_ms;
 };
 
@@ -136,7 +135,6 @@ static void send_question(struct line *self)
         bytes_of(ask, (size_t)(wire_put_varint_field(ask, 1, (uint64_t)what->lease_id) - ask));
     if (!alive) /* LeaseInternalRequest around LeaseTimeToLiveRequest */
         body = bytes_of(wrapped, (size_t)(wire_put_message_field(wrapped, 1, body) - wrapped));
-    buf_clear(&self->answer);
     err e = peer_conn_fetch(
         self->conn, &(struct http_fetch_start){
                         .method = BYTES_LIT("POST"),
@@ -193,24 +191,14 @@ static void on_opened(void *ctx, struct peer_conn *conn)
     line_run(ctx);
 }
 
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct line *self = ctx;
-    if (self->conn != conn || err_ok(buf_append(&self->answer, piece)))
-        return;
-    peer_conn_close(TAKE(self->conn));
-    if (self->question)
-        line_end(self, ERR_LIMIT);
-}
-
 static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct line *self = ctx;
     if (self->conn != conn || !self->question)
         return;
-    line_end(self, err_ok(result) ? read_answer(self->question, peer_conn_status(conn),
-                                                buf_bytes(&self->answer))
-                                  : result);
+    line_end(self, err_ok(result)
+                       ? read_answer(self->question, peer_conn_status(conn), peer_conn_body(conn))
+                       : result);
     if (!err_ok(result) || !peer_conn_usable(conn))
         peer_conn_close(TAKE(self->conn));
     line_run(self);
@@ -233,7 +221,7 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
 }
 
 static const struct peer_conn_owner owner = {
-    .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
+    .opened = on_opened, .fetched = on_fetched, .closed = on_closed};
 
 static void line_dial(struct line *self)
 {
@@ -493,10 +481,8 @@ struct peer_leases *peer_leases_new(struct peers *peers)
     io_timer_init(&self->wait_timer, on_waited, self);
     list_init(&self->finished);
     served_list_init(&self->served, SERVED_MAX);
-    for (unsigned i = 0; i < LINES_MAX; i++) {
+    for (unsigned i = 0; i < LINES_MAX; i++)
         self->lines[i].leases = self;
-        buf_init(&self->lines[i].answer, ANSWER_BYTES_MAX);
-    }
     return self;
 }
 
@@ -514,7 +500,6 @@ void peer_leases_free(struct peer_leases *self)
     for (unsigned i = 0; i < LINES_MAX; i++) {
         peer_conn_close(TAKE(self->lines[i].conn));
         free(self->lines[i].question);
-        buf_done(&self->lines[i].answer);
     }
     questions_free(&self->renewals);
     questions_free(&self->others);

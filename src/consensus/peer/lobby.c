@@ -11,7 +11,6 @@
 struct peer_lobby {
     const struct peer_lobby_facts *facts;
     struct peer_conn_net net;
-    struct io_stage input_stage, output_stage;
 };
 
 static bool asks_for(const struct replace_claim *claim, struct bytes target)
@@ -40,24 +39,6 @@ static void http_begin(void *conn, struct http_exchange *exchange)
 static const struct rpc_handler handler = {.conn_active = peer_conn_active,
                                            .http_begin = http_begin};
 
-static bool run_input(void *net)
-{
-    return peer_conn_net_input(net);
-}
-
-static bool run_output(void *net)
-{
-    return peer_conn_net_output(net);
-}
-
-static void add_stage(struct peer_lobby *self, struct io_stage *stage, int order,
-                      bool (*run)(void *))
-{
-    *stage = (struct io_stage){.order = order, .run = run, .ctx = &self->net};
-    list_init(&stage->node);
-    io_loop_stage_add(self->net.loop, stage);
-}
-
 struct peer_lobby *peer_lobby_new(struct io_loop *loop, const struct peer_lobby_facts *facts)
 {
     struct peer_lobby *self = calloc(1, sizeof(*self));
@@ -70,8 +51,7 @@ struct peer_lobby *peer_lobby_new(struct io_loop *loop, const struct peer_lobby_
     self->net.handler = &handler;
     self->net.ctx = self;
     self->net.write_timeout_ms = TIMEOUT_MS;
-    add_stage(self, &self->input_stage, PEERS_STAGE_INPUT, run_input);
-    add_stage(self, &self->output_stage, PEERS_STAGE_OUTPUT, run_output);
+    peer_conn_net_add_stages(&self->net, PEERS_STAGE_INPUT, PEERS_STAGE_OUTPUT);
     return self;
 }
 
@@ -79,8 +59,6 @@ void peer_lobby_free(struct peer_lobby *self)
 {
     if (!self)
         return;
-    io_loop_stage_remove(self->net.loop, &self->input_stage);
-    io_loop_stage_remove(self->net.loop, &self->output_stage);
     peer_conn_net_done(&self->net);
     free(self);
 }

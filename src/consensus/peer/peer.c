@@ -38,6 +38,15 @@ void peer_url_failed(struct peer *self, size_t url_at)
         self->url_at = (self->url_at + 1) % self->url_count;
 }
 
+void peers_request(struct peers *self, struct peer_request *request,
+                   struct peer_request_config config)
+{
+    config.net = &self->net;
+    config.dial_timeout_ms = self->dial_timeout_ms;
+    config.read_timeout_ms = self->read_timeout_ms;
+    peer_request_start(request, &config);
+}
+
 /* ---- Notices for the log ---------------------------------------------------------------- */
 
 const char *peer_notice_text(enum peer_notice_kind kind)
@@ -128,7 +137,7 @@ void peer_failed(struct peer *self, const char *way, err why)
                                                     .error = why});
 }
 
-static bool text_holds(struct bytes text, const char *part)
+bool peer_text_holds(struct bytes text, const char *part)
 {
     return text.data && memmem(text.data, text.len, part, strlen(part)) != NULL;
 }
@@ -153,16 +162,16 @@ void peer_refused(struct peer *self, const char *way, unsigned status, struct by
     notice.detail = detail;
     notice.kind = PEER_NOTICE_REFUSED;
     /* Only our own cluster can remove us. etcd also answers 403 to a misaddressed message. */
-    bool removed = status == 410 || (status == 403 && text_holds(text, "removed member"));
+    bool removed = status == 410 || (status == 403 && peer_text_holds(text, "removed member"));
     if (removed && theirs == peers->cluster_id && !self->is_remote) {
         notice.kind = PEER_NOTICE_REMOVED;
         said = &self->removed_said;
-    } else if (status == 412 && text_holds(text, "cluster ID mismatch")) {
+    } else if (status == 412 && peer_text_holds(text, "cluster ID mismatch")) {
         notice.kind = PEER_NOTICE_CLUSTER_REJECTED;
         peers_notice(peers, &notice);
         notice.kind = PEER_NOTICE_CLUSTER_MISMATCH;
         said = &self->cluster_said;
-    } else if (status == 412 && text_holds(text, "incompatible version")) {
+    } else if (status == 412 && peer_text_holds(text, "incompatible version")) {
         notice.kind = PEER_NOTICE_VERSION_MISMATCH;
         said = &self->version_said;
     }

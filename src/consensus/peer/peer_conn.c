@@ -22,6 +22,7 @@ struct peer_conn {
     struct rpc_conn *http;     /* accepted */
     struct rpc_client *client; /* dialled and connected */
     struct http_fetch *fetch;
+    struct bytes body; /* collected; it lies in the fetch until on_fetched has returned */
     const struct peer_conn_owner *owner; /* NULL: accepted, or given up */
     void *ctx;
     enum conn_state state;
@@ -77,6 +78,8 @@ static void on_body(void *ctx, struct http_fetch *fetch, struct bytes piece)
     struct peer_conn *self = ctx;
     if (self->owner && self->owner->body)
         self->owner->body(self->ctx, self, piece);
+    else
+        self->body = piece;
 }
 
 static void on_fetched(void *ctx, struct http_fetch *fetch, err result)
@@ -84,6 +87,7 @@ static void on_fetched(void *ctx, struct http_fetch *fetch, err result)
     struct peer_conn *self = ctx;
     if (self->owner && self->owner->fetched)
         self->owner->fetched(self->ctx, self, result);
+    self->body = BYTES_NONE;
     self->fetch = self->fetch == fetch ? NULL : self->fetch;
     if (!err_ok(result) && !err_is(result, ERR_LIMIT))
         conn_fail(self, result);
@@ -466,7 +470,10 @@ err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start
     if (!peer_conn_usable(self))
         return ERR_CLOSED;
     rpc_pool_set_now(self->net->pool, io_loop_now_ms(self->net->loop));
-    TRY(http_fetch_start(self->client, start, &fetch_handler, self, &self->fetch));
+    struct http_fetch_start bounded = *start;
+    if (!self->owner->body && !start->collect_bytes_max)
+        bounded.collect_bytes_max = ANSWER_BYTES_MAX;
+    TRY(http_fetch_start(self->client, &bounded, &fetch_handler, self, &self->fetch));
     mark_output(self);
     return OK;
 }
@@ -496,6 +503,11 @@ bool peer_conn_has_room(const struct peer_conn *self)
 struct bytes peer_conn_header(const struct peer_conn *self, const char *name)
 {
     return self->fetch ? http_fetch_header(self->fetch, name) : BYTES_NONE;
+}
+
+struct bytes peer_conn_body(const struct peer_conn *self)
+{
+    return self->body;
 }
 
 unsigned peer_conn_status(const struct peer_conn *self)
@@ -537,8 +549,30 @@ void peer_conn_net_init(struct peer_conn_net *self, struct io_loop *loop,
     io_loop_timer_lazy(loop, &self->sweep_timer, SWEEP_MS);
 }
 
+static bool run_input(void *net)
+{
+    return peer_conn_net_input(net);
+}
+
+static bool run_output(void *net)
+{
+    return peer_conn_net_output(net);
+}
+
+void peer_conn_net_add_stages(struct peer_conn_net *self, int input_order, int output_order)
+{
+    self->input_stage = (struct io_stage){.order = input_order, .run = run_input, .ctx = self};
+    self->output_stage = (struct io_stage){.order = output_order, .run = run_output, .ctx = self};
+    io_loop_stage_add(self->loop, &self->input_stage);
+    io_loop_stage_add(self->loop, &self->output_stage);
+}
+
 void peer_conn_net_done(struct peer_conn_net *self)
 {
+    if (self->input_stage.run) {
+        io_loop_stage_remove(self->loop, &self->input_stage);
+        io_loop_stage_remove(self->loop, &self->output_stage);
+    }
     /* No connection has an owner any more, so freeing one cannot affect another. */
     LIST_FOREACH_SAFE (node, after, &self->conns)
         conn_bury(LIST_ENTRY(node, struct peer_conn, node));

@@ -17,6 +17,8 @@
 #include "rpc/conn.h"
 
 #define PEER_CONN_READ_BYTES ((size_t)64 << 10)
+/* What we read of an answer that should be a few hundred bytes. */
+#define ANSWER_BYTES_MAX ((size_t)256 << 10)
 
 struct peer_conn;
 
@@ -26,6 +28,8 @@ struct peer_conn_owner {
     /* Connected: a fetch may begin. */
     void (*opened)(void *ctx, struct peer_conn *conn);
     void (*response)(void *ctx, struct peer_conn *conn, unsigned status);
+    /* If NULL, the body is collected for peer_conn_body. A fetch fails with ERR_LIMIT if it is
+     * longer than its collect_bytes_max, or by default than ANSWER_BYTES_MAX. */
     void (*body)(void *ctx, struct peer_conn *conn, struct bytes piece);
     /* Half of the room for unsent bytes is free again: peer_conn_send may go on. */
     void (*writable)(void *ctx, struct peer_conn *conn);
@@ -53,6 +57,7 @@ struct peer_conn_net {
     unsigned accepted_max;
     bool tick_due, sweep_due;
     struct io_timer tick_timer, sweep_timer;
+    struct io_stage input_stage, output_stage; /* of peer_conn_net_add_stages */
     uint8_t read_buffer[PEER_CONN_READ_BYTES];
 };
 
@@ -64,6 +69,8 @@ void peer_conn_net_done(struct peer_conn_net *self);
 bool peer_conn_net_input(struct peer_conn_net *self);
 /* Writes and buries. True: there is more to write and the sockets take it. */
 bool peer_conn_net_output(struct peer_conn_net *self);
+/* Lets the loop call those two, for a holder that has nothing to add to them. */
+void peer_conn_net_add_stages(struct peer_conn_net *self, int input_order, int output_order);
 
 struct peer_conn_dial {
     const struct peer_url *url; /* borrowed during the call */
@@ -98,5 +105,7 @@ void peer_conn_send_end(struct peer_conn *self);
 bool peer_conn_has_room(const struct peer_conn *self);
 /* In response, body: a header of the response; data NULL: absent. */
 struct bytes peer_conn_header(const struct peer_conn *self, const char *name);
+/* In fetched: the collected body. */
+struct bytes peer_conn_body(const struct peer_conn *self);
 unsigned peer_conn_status(const struct peer_conn *self);
 struct peer_conn_net *peer_conn_net(const struct peer_conn *self);

@@ -25,6 +25,7 @@
 #include "peer/peer_metrics.h"
 #include "peer/peers.h"
 #include "peer/refusals.h"
+#include "peer/request.h"
 #include "peer/served.h"
 #include "peer/stream.h"
 #include "state/ids.h"
@@ -42,8 +43,6 @@
 /* Bodies of one post, and of all that are arriving at once. */
 #define POST_BYTES_MAX      ((size_t)64 << 20)
 #define POST_HELD_BYTES_MAX ((size_t)128 << 20)
-/* What we read of an answer that should be a few hundred bytes. */
-#define ANSWER_BYTES_MAX ((size_t)256 << 10)
 
 /* States that are sent at once, and how much of one is read at a time. */
 #define SNAPSHOTS_MAX        4u
@@ -97,8 +96,6 @@ struct poster {
     struct peer_conn *conn;
     size_t url_at;
     struct peer_post *post; /* being sent */
-    struct buf answer;
-    bool answered;
     uint64_t idle_since_ms;
 };
 
@@ -112,7 +109,6 @@ struct probe {
     enum probe_step step;
     uint64_t begin_ns, begin_wall_ns;
     uint64_t begin_commit_index;
-    struct buf answer;
     uint64_t round_trip_ns;
     int64_t difference_ns;
     struct auth_report auth; /* from the head of the answer */
@@ -205,6 +201,12 @@ struct peer_conn *peer_dial_for_long(struct peer *self, size_t *ret_url_at,
                                      const struct peer_conn_owner *owner, void *ctx);
 /* Makes the next dial try the peer's next URL. */
 void peer_url_failed(struct peer *self, size_t url_at);
+
+/* Starts a request on the peers' net, with their timeouts for dialling and reading. */
+void peers_request(struct peers *self, struct peer_request *request,
+                   struct peer_request_config config);
+/* etcd tells the reasons of its refusals apart only by their texts. */
+bool peer_text_holds(struct bytes text, const char *part);
 
 void peers_notice(struct peers *self, const struct peer_notice *notice);
 /* Each kind of failure is logged once, until peer_works is called. */

@@ -14,8 +14,7 @@
 
 #include <stdlib.h>
 
-#define POSTER_IDLE_MS    30000
-#define REFUSAL_BYTES_MAX 1024
+#define POSTER_IDLE_MS 30000
 
 static void poster_run(struct poster *self);
 
@@ -42,8 +41,6 @@ static void send_post(struct poster *self)
     struct peer *peer = self->peer;
     struct peers *peers = peer->peers;
     struct http_header headers[REQUEST_HEADERS_MAX];
-    buf_clear(&self->answer);
-    self->answered = false;
     err e = peer_conn_fetch(
         self->conn,
         &(struct http_fetch_start){
@@ -62,12 +59,6 @@ static void on_opened(void *ctx, struct peer_conn *conn)
     poster_run(self);
 }
 
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct poster *self = ctx;
-    (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
-}
-
 static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct poster *self = ctx;
@@ -82,7 +73,7 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
         uint64_t theirs = 0;
         (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
         if (err_ok(result))
-            peer_refused(peer, "pipeline", status, buf_bytes(&self->answer), theirs);
+            peer_refused(peer, "pipeline", status, peer_conn_body(conn), theirs);
         post_lost(self, err_ok(result) ? ERR_REFUSED : result);
     }
     if (!err_ok(result) || !peer_conn_usable(conn)) {
@@ -106,7 +97,7 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
 }
 
 static const struct peer_conn_owner owner = {
-    .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
+    .opened = on_opened, .fetched = on_fetched, .closed = on_closed};
 
 static void poster_run(struct poster *self)
 {
@@ -185,10 +176,8 @@ void pipeline_sweep(struct peer *peer)
 void pipeline_init(struct peer *peer)
 {
     list_init(&peer->posts);
-    for (unsigned i = 0; i < POSTERS; i++) {
+    for (unsigned i = 0; i < POSTERS; i++)
         peer->posters[i].peer = peer;
-        buf_init(&peer->posters[i].answer, REFUSAL_BYTES_MAX);
-    }
 }
 
 void pipeline_done(struct peer *peer)
@@ -197,7 +186,6 @@ void pipeline_done(struct peer *peer)
         struct poster *poster = &peer->posters[i];
         peer_conn_close(TAKE(poster->conn));
         free(TAKE(poster->post));
-        buf_done(&poster->answer);
     }
     struct list *node;
     while ((node = list_pop(&peer->posts)))

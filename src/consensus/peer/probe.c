@@ -24,7 +24,6 @@ static void ask(struct probe *self, enum probe_step step, const char *path)
     self->begin_ns = clock_mono_ns();
     self->begin_wall_ns = clock_wall_ns();
     self->begin_commit_index = peers->handler.view(peers->ctx)->commit_index;
-    buf_clear(&self->answer);
     err e = peer_conn_fetch(
         self->conn,
         &(struct http_fetch_start){.method = BYTES_LIT("GET"),
@@ -90,7 +89,7 @@ static void clock_answered(struct probe *self)
     uint64_t took_ns = clock_mono_ns() - self->begin_ns;
     bool fine;
     int64_t theirs_ns;
-    if (!err_ok(peer_probe_parse(buf_bytes(&self->answer), &fine, &theirs_ns)) || !fine) {
+    if (!err_ok(peer_probe_parse(peer_conn_body(self->conn), &fine, &theirs_ns)) || !fine) {
         peer_failed(peer, "probe", ERR_SYNTAX);
         return;
     }
@@ -131,7 +130,7 @@ static void version_answered(struct probe *self)
     struct peer *peer = self->peer;
     struct peer_fetch_result result = {0};
     struct cluster_version version;
-    if (!err_ok(peer_version_parse(buf_bytes(&self->answer), &result)) ||
+    if (!err_ok(peer_version_parse(peer_conn_body(self->conn), &result)) ||
         !err_ok(peer_cluster_version_parse(bytes_str(result.server_version), &version))) {
         peer_failed(peer, "probe", ERR_SYNTAX);
         return;
@@ -146,13 +145,6 @@ static void version_answered(struct probe *self)
 static void on_opened(void *ctx, struct peer_conn *conn)
 {
     ask(ctx, PROBE_CLOCK, "/raft/probing");
-}
-
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct probe *self = ctx;
-    if (self->conn == conn && !err_ok(buf_append(&self->answer, piece)))
-        stop_link(self);
 }
 
 static void on_fetched(void *ctx, struct peer_conn *conn, err result)
@@ -187,11 +179,8 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
         peer_failed(self->peer, "probe", why);
 }
 
-static const struct peer_conn_owner owner = {.opened = on_opened,
-                                             .response = on_response,
-                                             .body = on_body,
-                                             .fetched = on_fetched,
-                                             .closed = on_closed};
+static const struct peer_conn_owner owner = {
+    .opened = on_opened, .response = on_response, .fetched = on_fetched, .closed = on_closed};
 
 static void run(struct probe *self)
 {
@@ -227,7 +216,6 @@ void peers_probe(struct peers *self)
 void probe_init(struct probe *self, struct peer *peer)
 {
     self->peer = peer;
-    buf_init(&self->answer, ANSWER_BYTES_MAX);
     io_timer_init(&self->timer, fire, self);
     io_loop_timer_after(peer->peers->loop, &self->timer, peer->peers->probe_ms);
 }
@@ -237,5 +225,4 @@ void probe_done(struct probe *self)
     io_loop_timer_stop(self->peer->peers->loop, &self->timer);
     stop_link(self);
     peer_metrics_forget_probe(self->peer->metrics);
-    buf_done(&self->answer);
 }

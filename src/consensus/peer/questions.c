@@ -9,6 +9,7 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
+#include "base/number.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,7 +19,6 @@
 #define SERVED_MAX      256u
 #define PATH_BYTES      64
 #define PROMOTE_PATH    "/members/promote/"
-#define REFUSAL_MAX     4096
 #define SERVER_FAILED   "{\"message\":\"Internal Server Error\"}"
 #define NOT_LEARNER     "can only promote a learner member"
 #define NOT_READY       NOT_LEARNER " which is in sync with leader"
@@ -30,9 +30,8 @@ struct asked {
     struct list node; /* peer_questions.asked, then .finished */
     struct peer_questions *questions;
     struct replica_promote_forward what;
-    struct peer_conn *conn;
-    size_t url_at;
-    struct buf token, answer;
+    struct peer_request request;
+    size_t url_at; /* among the leader's */
     err error;
 };
 
@@ -55,16 +54,13 @@ struct peer_questions {
 static void asked_free(struct asked *self)
 {
     list_remove(&self->node);
-    peer_conn_close(TAKE(self->conn));
-    buf_done(&self->token);
-    buf_done(&self->answer);
+    peer_request_done(&self->request);
     free(self);
 }
 
 static void finish(struct asked *self, err error)
 {
     struct peer_questions *questions = self->questions;
-    peer_conn_close(TAKE(self->conn));
     self->error = error;
     list_remove(&self->node);
     questions->asked_count--;
@@ -72,74 +68,56 @@ static void finish(struct asked *self, err error)
     peers_reports_later(questions->peers);
 }
 
-static void on_opened(void *ctx, struct peer_conn *conn)
-{
-    struct asked *self = ctx;
-    struct peers *peers = self->questions->peers;
-    struct http_header headers[REQUEST_HEADERS_MAX + 1];
-    size_t count = peer_request_headers(peers, NULL, NULL, headers);
-    if (self->token.len)
-        headers[count++] =
-            (struct http_header){BYTES_LIT("Authorization"), buf_bytes(&self->token)};
-    char path[PATH_BYTES];
-    snprintf(path, sizeof(path), PROMOTE_PATH "%" PRIu64, self->what.member_id);
-    err e = peer_conn_fetch(conn, &(struct http_fetch_start){.method = BYTES_LIT("POST"),
-                                                             .target = bytes_str(path),
-                                                             .headers = headers,
-                                                             .header_count = count,
-                                                             .timeout_ms = peers->dial_timeout_ms +
-                                                                           peers->read_timeout_ms});
-    CHECK(err_ok(e)); /* it has just been opened */
-}
-
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct asked *self = ctx;
-    (void)conn;
-    (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
-}
-
-static bool holds(const struct buf *text, const char *part)
-{
-    return text->len && memmem(text->data, text->len, part, strlen(part)) != NULL;
-}
-
-static err read_answer(const struct asked *self, unsigned status)
+static err read_answer(unsigned status, struct bytes text)
 {
     if (status == 200)
         return OK;
     if (status == 404)
         return ERR_MEMBER_NOT_FOUND;
-    if (status == 412 && holds(&self->answer, NOT_READY))
+    if (status == 412 && peer_text_holds(text, NOT_READY))
         return ERR_LEARNER_NOT_READY;
-    if (status == 412 && holds(&self->answer, IS_REPLICA))
+    if (status == 412 && peer_text_holds(text, IS_REPLICA))
         return ERR_LEARNER_IS_REPLICA;
-    if (status == 412 && holds(&self->answer, NOT_LEARNER))
+    if (status == 412 && peer_text_holds(text, NOT_LEARNER))
         return ERR_MEMBER_NOT_LEARNER;
     return ERR_REFUSED;
 }
 
-static void on_fetched(void *ctx, struct peer_conn *conn, err result)
+static void answered(void *ctx, err error, const struct peer_conn *answer)
 {
     struct asked *self = ctx;
-    if (self->conn == conn)
-        finish(self, err_ok(result) ? read_answer(self, peer_conn_status(conn)) : result);
+    struct peer *leader = peers_find(self->questions->peers, self->what.leader_id);
+    if (err_ok(error))
+        error = read_answer(peer_conn_status(answer), peer_conn_body(answer));
+    else if (leader)
+        peer_url_failed(leader, self->url_at);
+    finish(self, error);
 }
 
-static void on_closed(void *ctx, struct peer_conn *conn, err why)
+/* Only one URL is asked, because a request that got no answer may have had its effect. */
+static void ask(struct asked *self, const struct peer *leader, struct bytes token)
 {
-    struct asked *self = ctx;
-    if (self->conn != conn)
-        return;
-    self->conn = NULL;
-    struct peer *peer = peers_find(self->questions->peers, self->what.leader_id);
-    if (peer)
-        peer_url_failed(peer, self->url_at);
-    finish(self, why);
+    struct peers *peers = self->questions->peers;
+    struct http_header headers[REQUEST_HEADERS_MAX + 1];
+    size_t count = peer_request_headers(peers, NULL, NULL, headers);
+    if (token.len)
+        headers[count++] = (struct http_header){BYTES_LIT("Authorization"), token};
+    char path[PATH_BYTES];
+    snprintf(path, sizeof(path), PROMOTE_PATH "%" PRIu64, self->what.member_id);
+    self->url_at = leader->url_at;
+    const char *url = leader->urls[self->url_at].text;
+    const struct peer_request_config request = {
+        .urls = &url,
+        .url_count = 1,
+        .http = {.method = BYTES_LIT("POST"),
+                 .target = bytes_str(path),
+                 .headers = headers,
+                 .header_count = count,
+                 .timeout_ms = peers->dial_timeout_ms + peers->read_timeout_ms},
+        .done = answered,
+        .ctx = self};
+    peers_request(peers, &self->request, request);
 }
-
-static const struct peer_conn_owner owner = {
-    .opened = on_opened, .body = on_body, .fetched = on_fetched, .closed = on_closed};
 
 void peers_ask_promotions(struct peers *self, const struct replica_promote_forward *asks,
                           size_t count)
@@ -150,14 +128,12 @@ void peers_ask_promotions(struct peers *self, const struct replica_promote_forwa
         CHECK(asked);
         asked->questions = questions;
         asked->what = asks[i];
-        CHECK(err_ok(buf_append(&asked->token, asks[i].auth_token)));
-        buf_init(&asked->answer, REFUSAL_MAX);
         list_push(&questions->asked, &asked->node);
         questions->asked_count++;
         struct peer *peer = peers_find(self, asks[i].leader_id);
-        if (peer && !self->shut_down && questions->asked_count <= ASKED_MAX)
-            asked->conn = peer_dial(peer, &asked->url_at, &owner, asked);
-        if (!asked->conn)
+        if (peer && peer->url_count && !self->shut_down && questions->asked_count <= ASKED_MAX)
+            ask(asked, peer, asks[i].auth_token);
+        else
             finish(asked, ERR_UNREACHABLE);
     }
 }
@@ -189,20 +165,6 @@ static uint64_t keep(struct peers *self, struct http_exchange *exchange, bool is
     return kept->served.number;
 }
 
-/* Decimal digits of a whole uint64. */
-static bool read_id(struct bytes text, uint64_t *ret_id)
-{
-    uint64_t id = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        unsigned digit = text.data[i] - (unsigned)'0';
-        if (digit > 9 || id > (UINT64_MAX - digit) / 10)
-            return false;
-        id = id * 10 + digit;
-    }
-    *ret_id = id;
-    return text.len > 0;
-}
-
 static void serve_promotion(struct peers *self, const struct peer_conn *conn,
                             struct http_exchange *exchange, struct bytes rest)
 {
@@ -211,7 +173,7 @@ static void serve_promotion(struct peers *self, const struct peer_conn *conn,
         peer_serve_method_not_allowed(exchange, "POST");
         return;
     }
-    if (!read_id(rest, &id)) {
+    if (!number_from_bytes(rest, 10, UINT64_MAX, &id)) {
         char text[160];
         int len = rest.len < 64 ? (int)rest.len : 64;
         snprintf(text, sizeof(text), "member %.*s not found in cluster", len,

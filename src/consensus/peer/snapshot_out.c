@@ -25,7 +25,6 @@
 #define REFUSED_PAUSE_MS  1000
 #define HELD_BYTES        4096 /* enough for an hour */
 #define DRIPS_PER_TIMEOUT 5
-#define REFUSAL_BYTES_MAX 1024
 
 struct snapshot_out {
     struct peer *peer; /* NULL: given up, and only waited for by a worker */
@@ -46,7 +45,6 @@ struct snapshot_out {
     struct io_pace pace;
     bool pausing;
     struct io_timer timer; /* until the next read, or the answer */
-    struct buf answer;
     struct buf held;
     struct io_timer drip;
 };
@@ -68,7 +66,6 @@ static void out_free(struct snapshot_out *self)
     self->body.free(self->body.ctx);
     raft_message_free(self->message);
     buf_done(&self->chunk);
-    buf_done(&self->answer);
     buf_done(&self->held);
     free(self);
 }
@@ -282,12 +279,6 @@ static void on_opened(void *ctx, struct peer_conn *conn)
     post(self, open_work, open_done);
 }
 
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct snapshot_out *self = ctx;
-    (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
-}
-
 static void on_writable(void *ctx, struct peer_conn *conn)
 {
     read_next(ctx);
@@ -309,7 +300,7 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
     }
     uint64_t theirs = 0;
     (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
-    peer_refused(peer, "snapshot", status, buf_bytes(&self->answer), theirs);
+    peer_refused(peer, "snapshot", status, peer_conn_body(conn), theirs);
     end(self, ERR_REFUSED, NULL);
 }
 
@@ -321,11 +312,8 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
     end(self, why, NULL);
 }
 
-static const struct peer_conn_owner owner = {.opened = on_opened,
-                                             .body = on_body,
-                                             .writable = on_writable,
-                                             .fetched = on_fetched,
-                                             .closed = on_closed};
+static const struct peer_conn_owner owner = {
+    .opened = on_opened, .writable = on_writable, .fetched = on_fetched, .closed = on_closed};
 
 /* ── All together ───────────────────────────────────────────────────────────────────────────── */
 
@@ -356,7 +344,6 @@ void peers_send_snapshot(struct peers *self, const struct raft_message *message,
     out->message = raft_message_copy(message);
     out->index = message->snapshot->index;
     buf_init(&out->chunk, 0);
-    buf_init(&out->answer, REFUSAL_BYTES_MAX);
     io_timer_init(&out->timer, timer_fired, out);
     io_timer_init(&out->drip, drip_fired, out);
     peer->snapshot = out;

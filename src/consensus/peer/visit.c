@@ -20,7 +20,6 @@ struct visit {
     enum step step;
     struct peer_conn *conn;
     struct io_timer timer;
-    struct buf answer;
     uint64_t asked_ns, asked_wall_ns;
     const char *tls_failure;
     Doctorpb__Chart *chart; /* not NULL: the link is open, whatever comes later */
@@ -31,7 +30,6 @@ void visit_cancel(struct visit *self)
     self->step = STEP_OVER;
     io_loop_timer_stop(self->config.net->loop, &self->timer);
     peer_conn_close(TAKE(self->conn));
-    buf_done(&self->answer);
 }
 
 static void finish(struct visit *self, Doctorpb__Outcome outcome, const char *detail)
@@ -61,13 +59,13 @@ static void ask(struct visit *self, enum step step)
     self->step = step;
     self->asked_ns = clock_mono_ns();
     self->asked_wall_ns = clock_wall_ns();
-    buf_clear(&self->answer);
     io_loop_timer_after(self->config.net->loop, &self->timer,
                         step == STEP_LINKS ? LINKS_TIMEOUT_MS : VISIT_TIMEOUT_MS);
     const struct http_fetch_start start = {.method = BYTES_LIT("GET"),
                                            .target = bytes_str(paths[step]),
                                            .headers = &header,
                                            .header_count = fits_header(visitor),
+                                           .collect_bytes_max = CHART_BYTES_MAX,
                                            .timeout_ms = UINT64_MAX};
     if (!err_ok(peer_conn_fetch(self->conn, &start)))
         finish(self, DOCTORPB__OUTCOME__STRANGER, "it closes the connection after one answer");
@@ -140,7 +138,7 @@ static err take_members(struct visit *self, struct bytes body, enum step *ret_ne
 static err take_answer(struct visit *self, enum step *ret_next)
 {
     unsigned status = peer_conn_status(self->conn);
-    struct bytes body = buf_bytes(&self->answer);
+    struct bytes body = peer_conn_body(self->conn);
     if (status == 404 && self->step == STEP_CHART) {
         *ret_next = STEP_CLOCK;
         return OK;
@@ -164,20 +162,15 @@ static void on_opened(void *ctx, struct peer_conn *conn)
         finish(self, DOCTORPB__OUTCOME__OPEN, "");
 }
 
-static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
-{
-    struct visit *self = ctx;
-    if (!err_ok(buf_append(&self->answer, piece)))
-        finish(self, DOCTORPB__OUTCOME__STRANGER, "its answer is too long");
-}
-
 static void on_fetched(void *ctx, struct peer_conn *conn, err result)
 {
     struct visit *self = ctx;
     enum step next;
-    if (!err_ok(result))
+    if (!err_ok(result) && !err_is(result, ERR_LIMIT))
         return; /* closed comes next, or the timer */
-    if (peer_conn_status(conn) == 503)
+    if (!err_ok(result))
+        finish(self, DOCTORPB__OUTCOME__STRANGER, "its answer is too long");
+    else if (peer_conn_status(conn) == 503)
         finish(self, DOCTORPB__OUTCOME__STARTING, "");
     else if (!err_ok(take_answer(self, &next)))
         finish(self, DOCTORPB__OUTCOME__STRANGER,
@@ -238,18 +231,14 @@ static void on_timer(void *ctx)
                "");
 }
 
-static const struct peer_conn_owner owner = {.opened = on_opened,
-                                             .body = on_body,
-                                             .fetched = on_fetched,
-                                             .tls_failed = on_tls_failed,
-                                             .closed = on_closed};
+static const struct peer_conn_owner owner = {
+    .opened = on_opened, .fetched = on_fetched, .tls_failed = on_tls_failed, .closed = on_closed};
 
 struct visit *visit_start(const struct visit_config *config)
 {
     struct visit *self = ARENA_NEW(config->arena, struct visit);
     struct peer_url url;
     self->config = *config;
-    buf_init(&self->answer, CHART_BYTES_MAX);
     io_timer_init(&self->timer, on_timer, self);
     if (err_ok(peer_url_init(&url, config->link->url))) {
         url.is_secure &= config->link->is_peer; /* a member has no client's certificate */

@@ -61,3 +61,51 @@ err number_read_unsigned(const char *text, int base, uint64_t *ret_number)
 {
     return read_digits(text, base, UINT64_MAX, ret_number);
 }
+
+bool number_take(struct bytes *text, unsigned base, uint64_t max, uint64_t *ret_number)
+{
+    uint64_t number = 0;
+    size_t len = 0;
+    for (; len < text->len; len++) {
+        unsigned digit = (unsigned)digit_of((char)text->data[len]);
+        if (digit >= base)
+            break;
+        if (__builtin_mul_overflow(number, base, &number) ||
+            __builtin_add_overflow(number, digit, &number))
+            return false;
+    }
+    if (len == 0 || number > max)
+        return false;
+    *text = bytes_skip(*text, len);
+    *ret_number = number;
+    return true;
+}
+
+bool number_from_bytes(struct bytes text, unsigned base, uint64_t max, uint64_t *ret_number)
+{
+    uint64_t number;
+    if (!number_take(&text, base, max, &number) || text.len)
+        return false;
+    *ret_number = number;
+    return true;
+}
+
+bool number_from_name(const char *name, size_t digits, uint64_t *ret_number)
+{
+    return strspn(name, "0123456789abcdef") >= digits &&
+           number_from_bytes(bytes_of(name, digits), 16, UINT64_MAX, ret_number);
+}
+
+bool bool_from_bytes(struct bytes text, bool *ret_value)
+{
+    static const char *const yes[] = {"1", "t", "T", "true", "True", "TRUE"};
+    static const char *const no[] = {"0", "f", "F", "false", "False", "FALSE"};
+    for (size_t i = 0; i < sizeof(yes) / sizeof(yes[0]); i++) {
+        bool is_yes = bytes_equal(text, bytes_str(yes[i]));
+        if (is_yes || bytes_equal(text, bytes_str(no[i]))) {
+            *ret_value = is_yes;
+            return true;
+        }
+    }
+    return false;
+}

@@ -24,7 +24,6 @@ struct stand_in {
     struct io_loop *loop;
     struct io_workers *workers;
     struct peer_conn_net peer_net, client_net;
-    struct io_stage input_stage, output_stage;
     struct listeners listeners;
     struct peer_examiner *examiner;
     bool listens, is_finished;
@@ -437,20 +436,6 @@ void stand_in_linger(struct stand_in *self)
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */
 
-static bool run_input(void *ctx)
-{
-    struct stand_in *self = ctx;
-    bool more = peer_conn_net_input(&self->peer_net);
-    return peer_conn_net_input(&self->client_net) || more;
-}
-
-static bool run_output(void *ctx)
-{
-    struct stand_in *self = ctx;
-    bool more = peer_conn_net_output(&self->peer_net);
-    return peer_conn_net_output(&self->client_net) || more;
-}
-
 static void open_net(struct stand_in *self, struct peer_conn_net *net)
 {
     struct rpc_limits limits = rpc_limits_default();
@@ -460,13 +445,7 @@ static void open_net(struct stand_in *self, struct peer_conn_net *net)
     net->handler = &handler;
     net->ctx = self;
     net->write_timeout_ms = VISIT_TIMEOUT_MS;
-}
-
-static void add_stage(struct stand_in *self, struct io_stage *stage, int order, bool (*run)(void *))
-{
-    *stage = (struct io_stage){.order = order, .run = run, .ctx = self};
-    list_init(&stage->node);
-    io_loop_stage_add(self->loop, stage);
+    peer_conn_net_add_stages(net, PEERS_STAGE_INPUT, PEERS_STAGE_OUTPUT);
 }
 
 err stand_in_new(struct host *host, struct stand_in **ret_stand_in)
@@ -485,8 +464,6 @@ err stand_in_new(struct host *host, struct stand_in **ret_stand_in)
     arena_init(&self->round, ARENA_BLOCK_BYTES);
     open_net(self, &self->peer_net);
     open_net(self, &self->client_net);
-    add_stage(self, &self->input_stage, PEERS_STAGE_INPUT, run_input);
-    add_stage(self, &self->output_stage, PEERS_STAGE_OUTPUT, run_output);
     self->examiner = peer_examiner_new(&(struct peer_examiner_config){.net = &self->peer_net,
                                                                       .workers = self->workers,
                                                                       .describe = describe,
@@ -502,8 +479,6 @@ void stand_in_free(struct stand_in *self)
         return;
     listeners_done(&self->listeners);
     peer_examiner_free(self->examiner);
-    io_loop_stage_remove(self->loop, &self->input_stage);
-    io_loop_stage_remove(self->loop, &self->output_stage);
     peer_conn_net_done(&self->peer_net);
     peer_conn_net_done(&self->client_net);
     io_workers_free(self->workers);
