@@ -2,18 +2,11 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/number.h"
 
 #include <string.h>
 
 /* ---- Go's strings ----------------------------------------------------------------------- */
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 static void put_rune(struct buf *out, uint32_t rune)
 {
@@ -37,21 +30,16 @@ static bool unescape(const char **at, struct buf *out)
     }
     unsigned digits = c == 'x' ? 2 : c == 'u' ? 4 : c == 'U' ? 8 : c >= '0' && c <= '7' ? 3 : 0;
     unsigned base = digits == 3 ? 8 : 16;
-    uint32_t value = 0;
-    if (digits == 0)
+    const char *first = *at + (digits != 3);
+    uint64_t value;
+    if (digits == 0 || strnlen(first, digits) < digits ||
+        !number_from_bytes(bytes_of(first, digits), base, UINT32_MAX, &value))
         return false;
-    const char *digit = *at + (digits != 3);
-    for (unsigned i = 0; i < digits; i++, digit++) {
-        int v = hex_digit(*digit);
-        if (v < 0 || (unsigned)v >= base)
-            return false;
-        value = value * base + (unsigned)v;
-    }
-    *at = digit;
+    *at = first + digits;
     if (digits > 3) {
         if (value > 0x10ffff || (value >= 0xd800 && value < 0xe000))
             return false;
-        put_rune(out, value);
+        put_rune(out, (uint32_t)value);
         return true;
     }
     uint8_t byte = (uint8_t)value;

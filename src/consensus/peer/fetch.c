@@ -2,12 +2,12 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
+#include "base/number.h"
 #include "peer/claim.h"
 
 #include <stdlib.h>
 
 #define ARENA_BLOCK_BYTES 4096
-#define INDEX_DIGITS_MAX  19
 
 struct peer_fetch {
     struct peer_fetch_config config;
@@ -18,16 +18,10 @@ struct peer_fetch {
     bool over;
 };
 
-/* 0: there is none. */
 uint64_t peer_index_parse(struct bytes text)
 {
-    uint64_t index = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        if (i == INDEX_DIGITS_MAX || text.data[i] < '0' || text.data[i] > '9')
-            return 0;
-        index = index * 10 + (uint64_t)(text.data[i] - '0');
-    }
-    return index;
+    uint64_t index;
+    return number_from_bytes(text, 10, UINT64_MAX, &index) ? index : 0;
 }
 
 static err parse(struct peer_fetch *self, const struct peer_conn *conn,

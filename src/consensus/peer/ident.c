@@ -1,33 +1,18 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
-
-static err number_parse(struct bytes *at, uint16_t *ret_number)
-{
-    unsigned number = 0;
-    size_t n = 0;
-    for (; n < at->len && at->data[n] >= '0' && at->data[n] <= '9'; n++) {
-        number = number * 10 + (at->data[n] - '0');
-        if (number > UINT16_MAX)
-            return ERR_SYNTAX;
-    }
-    if (n == 0)
-        return ERR_SYNTAX;
-    *at = bytes_skip(*at, n);
-    *ret_number = (uint16_t)number;
-    return OK;
-}
+#include "base/number.h"
 
 /* "3.7.1", "3.6.0-rc.2", "3.5": what follows the minor number says nothing about the protocol. */
 err peer_cluster_version_parse(struct bytes text, struct cluster_version *ret_version)
 {
-    struct cluster_version version;
-    TRY(number_parse(&text, &version.major));
-    if (text.len == 0 || text.data[0] != '.')
+    uint64_t major, minor;
+    if (!number_take(&text, 10, UINT16_MAX, &major) || !bytes_has_prefix(text, BYTES_LIT(".")))
         return ERR_SYNTAX;
     text = bytes_skip(text, 1);
-    TRY(number_parse(&text, &version.minor));
-    *ret_version = version;
+    if (!number_take(&text, 10, UINT16_MAX, &minor))
+        return ERR_SYNTAX;
+    *ret_version = (struct cluster_version){(uint16_t)major, (uint16_t)minor};
     return OK;
 }
 

@@ -8,23 +8,6 @@
 #define HTTP_PORT  80
 #define HTTPS_PORT 443
 
-/* Digits up to the end. */
-static err parse_port(const char *text, uint16_t *ret_port)
-{
-    unsigned port = 0;
-    if (!*text)
-        return ERR_SYNTAX;
-    for (; *text; text++) {
-        if (*text < '0' || *text > '9')
-            return ERR_SYNTAX;
-        port = port * 10 + (unsigned)(*text - '0');
-        if (port > UINT16_MAX)
-            return ERR_SYNTAX;
-    }
-    *ret_port = (uint16_t)port;
-    return OK;
-}
-
 static err parse_host_port(struct peer_url *self)
 {
     const char *at = self->authority;
@@ -47,7 +30,7 @@ static err parse_host_port(struct peer_url *self)
     url_unescape_zone(self->host);
     const char *port = *end == ']' ? end + 1 : end;
     self->port = self->is_secure ? HTTPS_PORT : HTTP_PORT;
-    return *port ? parse_port(port + 1, &self->port) : OK;
+    return !*port || url_read_port(bytes_str(port + 1), &self->port) ? OK : ERR_SYNTAX;
 }
 
 static err copy_authority(struct peer_url *self, struct bytes text)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/number.h"
 #include "base/varint.h"
 
 #include <stdio.h>
@@ -115,29 +116,12 @@ void wal_name_format(struct wal_name name, char ret_text[WAL_NAME_BYTES])
     CHECK(n == WAL_NAME_BYTES - 1);
 }
 
-static bool hex16_parse(const char *text, uint64_t *ret_value)
-{
-    uint64_t v = 0;
-    for (int i = 0; i < 16; i++) {
-        char c = text[i];
-        unsigned digit;
-        if (c >= '0' && c <= '9')
-            digit = (unsigned)(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            digit = (unsigned)(c - 'a') + 10;
-        else
-            return false;
-        v = v << 4 | digit;
-    }
-    *ret_value = v;
-    return true;
-}
-
 bool wal_name_parse(const char *text, struct wal_name *ret_name)
 {
     struct wal_name name;
     if (strlen(text) != WAL_NAME_BYTES - 1 || text[16] != '-' || strcmp(text + 33, ".wal") != 0 ||
-        !hex16_parse(text, &name.sequence) || !hex16_parse(text + 17, &name.first_index))
+        !number_from_name(text, 16, &name.sequence) ||
+        !number_from_name(text + 17, 16, &name.first_index))
         return false;
     *ret_name = name;
     return true;

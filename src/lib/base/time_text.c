@@ -1,5 +1,6 @@
 #include "base/time_text.h"
 
+#include "base/number.h"
 #include "base/units.h"
 
 #include <stdio.h>
@@ -24,16 +25,11 @@ size_t time_text_format(uint64_t wall_ns, char ret_text[TIME_TEXT_BYTES])
 /* So many digits; false: they are none. */
 static bool take_digits(struct bytes *at, unsigned count, int *ret_number)
 {
-    int number = 0;
-    if (at->len < count)
+    uint64_t number;
+    if (at->len < count || !number_from_bytes(bytes_of(at->data, count), 10, INT32_MAX, &number))
         return false;
-    for (unsigned i = 0; i < count; i++) {
-        if (at->data[i] < '0' || at->data[i] > '9')
-            return false;
-        number = number * 10 + (at->data[i] - '0');
-    }
     *at = bytes_skip(*at, count);
-    *ret_number = number;
+    *ret_number = (int)number;
     return true;
 }
 

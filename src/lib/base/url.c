@@ -2,6 +2,7 @@
  * is read, and written again, as Go's net/url does it. */
 #include "base/url.h"
 
+#include "base/number.h"
 #include "base/percent.h"
 #include "base/space.h"
 
@@ -81,17 +82,11 @@ static const char *escape(struct arena *arena, struct bytes text)
 
 bool url_read_port(struct bytes text, uint16_t *ret_port)
 {
-    unsigned port = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        port = port * 10 + (text.data[i] - '0');
-        if (port > UINT16_MAX)
-            return false;
-    }
-    if (text.len)
-        *ret_port = (uint16_t)port;
-    return text.len > 0;
+    uint64_t port;
+    if (!number_from_bytes(text, 10, UINT16_MAX, &port))
+        return false;
+    *ret_port = (uint16_t)port;
+    return true;
 }
 
 /* Splits host:port, [v6]:port and :port. */

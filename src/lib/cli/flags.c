@@ -51,15 +51,8 @@ err number_parse_unsigned(const char *text, int base, struct arena *arena, uint6
 
 static err bool_parse(const char *text, struct arena *arena, bool *ret_value, const char **ret_why)
 {
-    static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
-    static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
-    for (unsigned i = 0; i < 6; i++) {
-        bool is_yes = strcmp(text, yes[i]) == 0;
-        if (!is_yes && strcmp(text, no[i]) != 0)
-            continue;
-        *ret_value = is_yes;
+    if (bool_from_bytes(bytes_str(text), ret_value))
         return OK;
-    }
     *ret_why =
         arena_printf(arena, "strconv.ParseBool: parsing %s: invalid syntax", quoted(text, arena));
     return ERR_SYNTAX;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "observe/heap_profile.h"
 #include "observe/profile_job.h"
 #include "rpc/http_target.h"
@@ -64,12 +65,9 @@ static uint64_t number_in_query(struct bytes query, const char *wanted, uint64_t
         if (!http_query_next(&query, &name, &value))
             return 0;
     } while (!bytes_equal(name, bytes_str(wanted)));
-    uint64_t number = 0;
-    for (size_t i = 0; i < value.len && number < max; i++) {
-        if (value.data[i] < '0' || value.data[i] > '9')
-            return 0;
-        number = number * 10 + (uint64_t)(value.data[i] - '0');
-    }
+    uint64_t number;
+    if (!number_from_bytes(value, 10, UINT64_MAX, &number))
+        return 0;
     return number < max ? number : max;
 }
 

@@ -1,5 +1,7 @@
 #include "rpc/grpc.h"
 
+#include "base/number.h"
+
 #include <stdio.h>
 
 static const char *const status_names[] = {
@@ -31,12 +33,9 @@ err grpc_timeout_parse(struct bytes text, uint64_t *ret_timeout_ms)
 {
     if (text.len < 2 || text.len > TIMEOUT_DIGITS_MAX + 1)
         return ERR_SYNTAX;
-    uint64_t number = 0;
-    for (size_t i = 0; i + 1 < text.len; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return ERR_SYNTAX;
-        number = number * 10 + (text.data[i] - '0');
-    }
+    uint64_t number;
+    if (!number_from_bytes(bytes_of(text.data, text.len - 1), 10, UINT64_MAX, &number))
+        return ERR_SYNTAX;
     for (size_t i = 0; i < TIMEOUT_UNITS; i++) {
         if (timeout_units[i].letter != (char)text.data[text.len - 1])
             continue;

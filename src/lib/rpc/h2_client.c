@@ -5,6 +5,7 @@
 #include "rpc/client_internal.h"
 
 #include "base/check.h"
+#include "base/number.h"
 #include "base/percent.h"
 
 #include <stdio.h>
@@ -166,13 +167,8 @@ static struct rpc_client_call *call_of(nghttp2_session *session, int32_t id)
 
 static unsigned number_of(struct bytes digits)
 {
-    unsigned n = 0;
-    for (size_t i = 0; i < digits.len && i < 4; i++) {
-        if (digits.data[i] < '0' || digits.data[i] > '9')
-            return GRPC_UNKNOWN;
-        n = n * 10 + (digits.data[i] - '0');
-    }
-    return n;
+    uint64_t n;
+    return number_from_bytes(digits, 10, UINT16_MAX, &n) ? (unsigned)n : GRPC_UNKNOWN;
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghttp2_rcbuf *name,

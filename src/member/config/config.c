@@ -56,15 +56,7 @@ static err parsed(err e, const char **ret_reason)
 
 err config_read_bool(const char *text, bool *ret_value, const char **ret_reason)
 {
-    static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
-    static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
-    for (size_t i = 0; i < 6; i++) {
-        if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
-            *ret_value = strcmp(text, yes[i]) == 0;
-            return OK;
-        }
-    }
-    return parsed(ERR_SYNTAX, ret_reason);
+    return bool_from_bytes(bytes_str(text), ret_value) ? OK : parsed(ERR_SYNTAX, ret_reason);
 }
 
 /* Coracle 0.1.0 took a sign behind 0x, so 0x-1 is the largest count. */

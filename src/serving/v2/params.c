@@ -1,6 +1,7 @@
 /* The parameters of a request of the v2 API: query and form together, the form first. */
 #include "v2/v2_internal.h"
 
+#include "base/number.h"
 #include "base/percent.h"
 #include "rpc/http_target.h"
 
@@ -76,32 +77,6 @@ static bool form_get(const struct form *self, const char *name, struct bytes *re
     return false;
 }
 
-static bool is_number(struct bytes text, uint64_t *ret_number)
-{
-    uint64_t number = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.data[i];
-        if (c < '0' || c > '9' || number > (UINT64_MAX - (c - '0')) / 10)
-            return false;
-        number = number * 10 + (c - '0');
-    }
-    *ret_number = number;
-    return text.len > 0;
-}
-
-static bool is_bool(struct bytes text, bool *ret_value)
-{
-    static const char *const yes[] = {"1", "t", "T", "TRUE", "true", "True"};
-    static const char *const no[] = {"0", "f", "F", "FALSE", "false", "False"};
-    for (unsigned i = 0; i < 6; i++) {
-        if (bytes_equal(text, bytes_str(yes[i])) || bytes_equal(text, bytes_str(no[i]))) {
-            *ret_value = bytes_equal(text, bytes_str(yes[i]));
-            return true;
-        }
-    }
-    return false;
-}
-
 #define REFUSE(error_, ...)                      \
     return (struct v2_refusal)                   \
     {                                            \
@@ -112,9 +87,11 @@ static struct v2_refusal take_numbers(struct arena *arena, const struct form *fo
                                       struct v2_params *params)
 {
     struct bytes text;
-    if (form_get(form, "prevIndex", &text) && !is_number(text, &params->prev_index))
+    if (form_get(form, "prevIndex", &text) &&
+        !number_from_bytes(text, 10, UINT64_MAX, &params->prev_index))
         REFUSE(V2_INDEX, "invalid value for \"prevIndex\"");
-    if (form_get(form, "waitIndex", &text) && !is_number(text, &params->wait_index))
+    if (form_get(form, "waitIndex", &text) &&
+        !number_from_bytes(text, 10, UINT64_MAX, &params->wait_index))
         REFUSE(V2_INDEX, "invalid value for \"waitIndex\"");
     return (struct v2_refusal){V2_OK, NULL};
 }
@@ -130,7 +107,7 @@ static struct v2_refusal take_flags(struct arena *arena, const struct form *form
                  {"quorum", &params->quorum},       {"stream", &params->stream}};
     struct bytes text;
     for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
-        if (form_get(form, flags[i].name, &text) && !is_bool(text, flags[i].flag))
+        if (form_get(form, flags[i].name, &text) && !bool_from_bytes(text, flags[i].flag))
             REFUSE(V2_FIELD, "invalid value for \"%s\"", flags[i].name);
     return (struct v2_refusal){V2_OK, NULL};
 }
@@ -141,16 +118,16 @@ static struct v2_refusal take_conditions(struct arena *arena, const struct form 
     struct bytes text;
     if (form_get(form, "prevValue", &params->prev_value) && params->prev_value.len == 0)
         REFUSE(V2_PREV_VALUE, "\"prevValue\" cannot be empty");
-    if (form_get(form, "noValueOnSuccess", &text) && !is_bool(text, &params->no_value))
+    if (form_get(form, "noValueOnSuccess", &text) && !bool_from_bytes(text, &params->no_value))
         REFUSE(V2_FIELD, "invalid value for \"noValueOnSuccess\"");
     form_get(form, "ttl", &text);
     params->has_ttl = text.len > 0;
-    if (params->has_ttl && !is_number(text, &params->ttl_s))
+    if (params->has_ttl && !number_from_bytes(text, 10, UINT64_MAX, &params->ttl_s))
         REFUSE(V2_TTL, "invalid value for \"ttl\"");
     params->has_prev_exist = form_get(form, "prevExist", &text);
-    if (params->has_prev_exist && !is_bool(text, &params->prev_exist))
+    if (params->has_prev_exist && !bool_from_bytes(text, &params->prev_exist))
         REFUSE(V2_FIELD, "invalid value for prevExist");
-    if (form_get(form, "refresh", &text) && !is_bool(text, &params->refresh))
+    if (form_get(form, "refresh", &text) && !bool_from_bytes(text, &params->refresh))
         REFUSE(V2_FIELD, "invalid value for refresh");
     form_get(form, "value", &params->value);
     if (params->refresh && params->value.len)

@@ -2,11 +2,12 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/number.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
 
-#define NUMBER_DIGITS_MAX 19 /* so many cannot overflow */
+#define NUMBER_DIGITS_MAX 19
 #define SWEEP_TOKENS_MAX  512
 
 struct token {
@@ -80,15 +81,7 @@ static bool parse_number(struct bytes text, uint64_t *ret_number)
     const size_t first = AUTH_TOKEN_SECRET_BYTES + 1;
     if (text.len <= first || text.len > first + NUMBER_DIGITS_MAX || text.data[first - 1] != '.')
         return false;
-    uint64_t number = 0;
-    for (size_t i = first; i < text.len; i++) {
-        unsigned digit = text.data[i] - (unsigned)'0';
-        if (digit > 9)
-            return false;
-        number = number * 10 + digit;
-    }
-    *ret_number = number;
-    return true;
+    return number_from_bytes(bytes_skip(text, first), 10, UINT64_MAX, ret_number);
 }
 
 static struct token *find_at(const struct auth_view *view, uint64_t index, const uint8_t *secret)

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/number.h"
 #include "base/pages.h"
 #include "base/prefetch.h"
 #include "revlog/segment_format.h"
@@ -29,19 +30,8 @@ void segment_name_print(const struct segment_name *self, const char *suffix,
 /* Exactly `digits` lower-case hex digits, then `after`. */
 static bool take_hex(const char **text, unsigned digits, char after, uint64_t *ret_number)
 {
-    uint64_t number = 0;
-    for (unsigned i = 0; i < digits; i++) {
-        char c = (*text)[i];
-        unsigned digit;
-        if (c >= '0' && c <= '9')
-            digit = (unsigned)(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            digit = (unsigned)(c - 'a') + 10;
-        else
-            return false;
-        number = number << 4 | digit;
-    }
-    if ((*text)[digits] != after)
+    uint64_t number;
+    if (!number_from_name(*text, digits, &number) || (*text)[digits] != after)
         return false;
     *text += digits + 1;
     *ret_number = number;

@@ -1,6 +1,7 @@
 #include "state/ids.h"
 
 #include "base/check.h"
+#include "base/number.h"
 
 #include <inttypes.h>
 #include <openssl/evp.h>
@@ -94,24 +95,7 @@ const char *id_text(uint64_t id, char text[ID_TEXT_MAX])
 
 err id_parse(struct bytes text, uint64_t *ret_id)
 {
-    if (text.len == 0 || text.len > 16)
-        return ERR_SYNTAX;
-    uint64_t id = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.data[i];
-        unsigned digit;
-        if (c >= '0' && c <= '9')
-            digit = c - '0';
-        else if (c >= 'a' && c <= 'f')
-            digit = c - 'a' + 10U;
-        else if (c >= 'A' && c <= 'F')
-            digit = c - 'A' + 10U;
-        else
-            return ERR_SYNTAX;
-        id = id << 4 | digit;
-    }
-    *ret_id = id;
-    return OK;
+    return text.len <= 16 && number_from_bytes(text, 16, UINT64_MAX, ret_id) ? OK : ERR_SYNTAX;
 }
 
 void request_ids_init(struct request_ids *self, uint64_t member_id, uint64_t unix_ms)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/etcd_version.h"
+#include "base/number.h"
 #include "state/ids.h"
 
 #include <stdio.h>
@@ -351,20 +352,9 @@ err membership_parse_initial(struct bytes text, struct bytes token,
 
 /* --- versions ---------------------------------------------------------------------------- */
 
-static bool version_part(struct bytes *text, unsigned *ret_part)
+static bool version_part(struct bytes *text, uint64_t *ret_part)
 {
-    unsigned value = 0;
-    size_t n = 0;
-    while (n < text->len && text->data[n] >= '0' && text->data[n] <= '9') {
-        value = value * 10 + (unsigned)(text->data[n++] - '0');
-        if (value > UINT16_MAX)
-            return false;
-    }
-    if (n == 0)
-        return false;
-    *text = bytes_skip(*text, n);
-    *ret_part = value;
-    return true;
+    return number_take(text, 10, UINT16_MAX, ret_part);
 }
 
 static bool version_dot(struct bytes *text)
@@ -377,9 +367,9 @@ static bool version_dot(struct bytes *text)
 
 err cluster_version_parse(struct bytes text, struct cluster_version *ret_version)
 {
-    unsigned major = 0;
-    unsigned minor = 0;
-    unsigned patch = 0;
+    uint64_t major = 0;
+    uint64_t minor = 0;
+    uint64_t patch = 0;
     if (!version_part(&text, &major) || !version_dot(&text) || !version_part(&text, &minor))
         return ERR_SYNTAX;
     if (text.len && (!version_dot(&text) || !version_part(&text, &patch) || text.len))

@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/number.h"
 #include "storage/storage_internal.h"
 
 #include <inttypes.h>
@@ -17,17 +18,9 @@ const char *storage_store_name(uint64_t index, const char *suffix,
 /* "%016x" and what follows. */
 static bool index_parse(const char *text, uint64_t *ret_index, const char **ret_suffix)
 {
-    uint64_t index = 0;
-    if (strlen(text) < INDEX_DIGITS)
+    if (!number_from_name(text, INDEX_DIGITS, ret_index))
         return false;
-    const char *end = text + INDEX_DIGITS;
-    for (; text < end; text++) {
-        if (!((*text >= '0' && *text <= '9') || (*text >= 'a' && *text <= 'f')))
-            return false;
-        index = index << 4 | (uint64_t)(*text <= '9' ? *text - '0' : *text - 'a' + 10);
-    }
-    *ret_index = index;
-    *ret_suffix = end;
+    *ret_suffix = text + INDEX_DIGITS;
     return true;
 }
 

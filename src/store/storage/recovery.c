@@ -13,6 +13,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/number.h"
 #include "base/pages.h"
 #include "storage/storage_internal.h"
 
@@ -53,15 +54,7 @@ static bool checkpoint_name_parse(const char *text, uint64_t *ret_seq)
 {
     if (strlen(text) != 16 + strlen(".checkpoint") || strcmp(text + 16, ".checkpoint") != 0)
         return false;
-    uint64_t seq = 0;
-    for (int i = 0; i < 16; i++) {
-        char c = text[i];
-        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')))
-            return false;
-        seq = seq << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
-    }
-    *ret_seq = seq;
-    return true;
+    return number_from_name(text, 16, ret_seq);
 }
 
 static void refuse(struct opening *self, const struct segment_name *name, uint64_t offset,
