@@ -74,7 +74,7 @@ static void candidate_made(struct request *request)
 {
     struct contender *self = request->data;
     const V3electionpb__CampaignRequest *campaign = (const void *)request->message;
-    if (self->was_there && !has_value(request, bytes_pb(campaign->value)))
+    if (self->was_there && !has_value(request, bytes_of_field(campaign->value)))
         lock_queue_change(request, self->key, self->create, lock_queue_value(campaign->value),
                           proclaimed_anew);
     else
@@ -84,13 +84,14 @@ static void candidate_made(struct request *request)
 static void candidate_has_lease(struct request *request)
 {
     const V3electionpb__CampaignRequest *campaign = (const void *)request->message;
-    lock_queue_make_key(request, bytes_pb(campaign->value), candidate_made);
+    lock_queue_make_key(request, bytes_of_field(campaign->value), candidate_made);
 }
 
 static void election_campaign(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__CampaignRequest *campaign = (const void *)message;
-    lock_queue_new(request, bytes_pb(campaign->name), campaign->lease)->only_own_create = true;
+    lock_queue_new(request, bytes_of_field(campaign->name), campaign->lease)->only_own_create =
+        true;
     lock_queue_make_lease(request, candidate_has_lease);
 }
 
@@ -108,7 +109,7 @@ static void proclaimed(struct request *request)
 static void leader_has_lease(struct request *request)
 {
     const V3electionpb__ProclaimRequest *proclaim = (const void *)request->message;
-    lock_queue_change(request, bytes_pb(proclaim->leader->key), proclaim->leader->rev,
+    lock_queue_change(request, bytes_of_field(proclaim->leader->key), proclaim->leader->rev,
                       lock_queue_value(proclaim->value), proclaimed);
 }
 
@@ -119,7 +120,7 @@ static void election_proclaim(struct request *request, const ProtobufCMessage *m
         fail_text(request, MISSING_LEADER);
         return;
     }
-    lock_queue_new(request, bytes_pb(proclaim->leader->name), proclaim->leader->lease);
+    lock_queue_new(request, bytes_of_field(proclaim->leader->name), proclaim->leader->lease);
     lock_queue_make_lease(request, leader_has_lease);
 }
 
@@ -136,8 +137,8 @@ static void election_resign(struct request *request, const ProtobufCMessage *mes
         fail_text(request, MISSING_LEADER);
         return;
     }
-    lock_queue_new(request, bytes_pb(resign->leader->name), resign->leader->lease);
-    lock_queue_change(request, bytes_pb(resign->leader->key), resign->leader->rev, BYTES_NONE,
+    lock_queue_new(request, bytes_of_field(resign->leader->name), resign->leader->lease);
+    lock_queue_change(request, bytes_of_field(resign->leader->key), resign->leader->rev, BYTES_NONE,
                       resigned);
 }
 
@@ -185,7 +186,7 @@ static void leader_after_barrier(struct request *request, const struct replica_r
 static void election_leader(struct request *request, const ProtobufCMessage *message)
 {
     const V3electionpb__LeaderRequest *leader = (const void *)message;
-    lock_queue_new(request, bytes_pb(leader->name), 0);
+    lock_queue_new(request, bytes_of_field(leader->name), 0);
     front_read_barrier(request->front, request, leader_after_barrier);
 }
 
@@ -341,7 +342,7 @@ static void election_observe(struct request *request, const ProtobufCMessage *me
 {
     const V3electionpb__LeaderRequest *leader = (const void *)message;
     struct observer *self = ARENA_NEW(&request->arena, struct observer);
-    lock_queue_init(&self->contender, request, bytes_pb(leader->name), 0);
+    lock_queue_init(&self->contender, request, bytes_of_field(leader->name), 0);
     buf_init(&self->key, 0);
     request->release = observe_release;
     err e = request_rest(request);

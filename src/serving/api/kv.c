@@ -240,8 +240,8 @@ static struct mvcc_span *keep_span(struct request *request, ProtobufCBinaryData 
                                    ProtobufCBinaryData end)
 {
     struct mvcc_span *span = ARENA_NEW(&request->arena, struct mvcc_span);
-    *span = mvcc_span_of(arena_copy(&request->arena, bytes_pb(key)),
-                         arena_copy(&request->arena, bytes_pb(end)));
+    *span = mvcc_span_of(arena_copy(&request->arena, bytes_of_field(key)),
+                         arena_copy(&request->arena, bytes_of_field(end)));
     return span;
 }
 

@@ -5,11 +5,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "front/service.h"
 #include "mvcc/range.h"
-
-static inline struct bytes bytes_pb(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
+#include "wire/binary.h"
 
 /* The checks that need no look at the store, in etcd's order.
  * Fail: with the error for the client. */

@@ -179,7 +179,7 @@ static void dels_merge(struct arena *arena, struct changes *into, const struct c
 static bool deletion_of(struct arena *arena, const Etcdserverpb__DeleteRangeRequest *del,
                         struct deletion *ret_deletion)
 {
-    struct mvcc_span span = mvcc_span_of(bytes_pb(del->key), bytes_pb(del->range_end));
+    struct mvcc_span span = mvcc_span_of(bytes_of_field(del->key), bytes_of_field(del->range_end));
     *ret_deletion = (struct deletion){span.key, span.end};
     if (span.kind == MVCC_SPAN_KEY) {
         /* The next possible key is this key followed by a zero byte. */
@@ -244,7 +244,7 @@ static err merge_own_puts(struct arena *arena, request_op *const *ops, size_t co
     struct bytes *keys = ARENA_ARRAY(arena, struct bytes, n);
     for (size_t i = 0, at = 0; i < count; i++)
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            keys[at++] = bytes_pb(ops[i]->request_put->key);
+            keys[at++] = bytes_of_field(ops[i]->request_put->key);
     own.puts = (struct sorted){.items = keys, .count = n, .cap = n};
     sort(&own.puts, sizeof(keys[0]), compare_puts);
     for (size_t i = 1; i < n; i++)
@@ -315,7 +315,7 @@ struct mvcc_range_options kv_range_options(struct front *front,
                                            const Etcdserverpb__RangeRequest *range)
 {
     return (struct mvcc_range_options){
-        .span = mvcc_span_of(bytes_pb(range->key), bytes_pb(range->range_end)),
+        .span = mvcc_span_of(bytes_of_field(range->key), bytes_of_field(range->range_end)),
         .limit = range->limit,
         .order = (enum mvcc_order)range->sort_order,
         .target = (enum mvcc_target)range->sort_target,

@@ -42,7 +42,8 @@ static err list_values(struct damage_check *self, struct mvcc_span span)
 
 static err list_for_put(struct damage_check *self, const Etcdserverpb__PutRequest *put)
 {
-    return put->ignore_value ? list_values(self, mvcc_span_of(bytes_pb(put->key), BYTES_NONE)) : OK;
+    return put->ignore_value ? list_values(self, mvcc_span_of(bytes_of_field(put->key), BYTES_NONE))
+                             : OK;
 }
 
 static err list_for_txn(struct damage_check *self, const Etcdserverpb__TxnRequest *txn);
@@ -64,7 +65,8 @@ static err list_for_txn(struct damage_check *self, const Etcdserverpb__TxnReques
     for (size_t i = 0; i < txn->n_compare; i++) {
         const Etcdserverpb__Compare *c = txn->compare[i];
         if (c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
-            TRY(list_values(self, mvcc_span_of(bytes_pb(c->key), bytes_pb(c->range_end))));
+            TRY(list_values(self,
+                            mvcc_span_of(bytes_of_field(c->key), bytes_of_field(c->range_end))));
     }
     TRY(list_for_branch(self, txn->success, txn->n_success));
     return list_for_branch(self, txn->failure, txn->n_failure);

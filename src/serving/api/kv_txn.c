@@ -57,15 +57,16 @@ static void plan_op(struct answer *answer, const Etcdserverpb__RequestOp *reques
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         part->field = RESPONSE_PUT;
         if (request->request_put->prev_kv)
-            plan_previous(answer, mvcc_span_of(bytes_pb(request->request_put->key), BYTES_NONE), 2,
+            plan_previous(answer,
+                          mvcc_span_of(bytes_of_field(request->request_put->key), BYTES_NONE), 2,
                           part);
         return;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         part->field = RESPONSE_DELETE;
         if (request->request_delete_range->prev_kv && op->deleted)
             plan_previous(answer,
-                          mvcc_span_of(bytes_pb(request->request_delete_range->key),
-                                       bytes_pb(request->request_delete_range->range_end)),
+                          mvcc_span_of(bytes_of_field(request->request_delete_range->key),
+                                       bytes_of_field(request->request_delete_range->range_end)),
                           3, part);
         return;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:

@@ -60,7 +60,7 @@ static void lock_lock(struct request *request, const ProtobufCMessage *message)
 {
     const V3lockpb__LockRequest *lock = (const void *)message;
     struct contender *self = ARENA_NEW(&request->arena, struct contender);
-    lock_queue_init(self, request, bytes_pb(lock->name), lock->lease);
+    lock_queue_init(self, request, bytes_of_field(lock->name), lock->lease);
     lock_queue_make_lease(request, lease_made);
 }
 

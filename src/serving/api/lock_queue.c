@@ -8,6 +8,7 @@
 #include "base/pause.h"
 #include "state/request.h"
 #include "state/txn.h"
+#include "wire/binary.h"
 #include "wire/encode.h"
 
 #include <inttypes.h>
@@ -18,11 +19,6 @@ enum { FIELD_DELETE_RANGE = 5, FIELD_TXN = 6, FIELD_LEASE_GRANT = 8 };
 #define SEARCH_BUDGET    2000
 
 /* ── Messages ───────────────────────────────────────────────────────────────────────────────── */
-
-static ProtobufCBinaryData pb_bytes(struct bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
-}
 
 struct conditional {
     Etcdserverpb__TxnRequest txn;
@@ -44,7 +40,7 @@ static void conditional_init(struct conditional *self, struct bytes key, int64_t
     etcdserverpb__delete_range_request__init(&self->del);
     self->compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
     self->compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    self->compare.key = pb_bytes(key);
+    self->compare.key = field_of_bytes(key);
     self->compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
     self->compare.create_revision = create;
     self->compares[0] = &self->compare;
@@ -52,14 +48,14 @@ static void conditional_init(struct conditional *self, struct bytes key, int64_t
     self->txn.n_compare = self->txn.n_success = 1;
     self->txn.compare = self->compares;
     self->txn.success = self->ops;
-    self->del.key = self->put.key = pb_bytes(key);
+    self->del.key = self->put.key = field_of_bytes(key);
     self->op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     self->op.request_delete_range = &self->del;
 }
 
 static void conditional_put(struct conditional *self, struct bytes value, int64_t lease)
 {
-    self->put.value = pb_bytes(value);
+    self->put.value = field_of_bytes(value);
     self->put.lease = lease;
     self->op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     self->op.request_put = &self->put;

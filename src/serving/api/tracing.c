@@ -5,8 +5,8 @@
 static void describe_range(struct span *span, const void *message)
 {
     const Etcdserverpb__RangeRequest *range = message;
-    span_set_text(span, "range_begin", bytes_pb(range->key));
-    span_set_text(span, "range_end", bytes_pb(range->range_end));
+    span_set_text(span, "range_begin", bytes_of_field(range->key));
+    span_set_text(span, "range_end", bytes_of_field(range->range_end));
     span_set_int(span, "rev", range->revision);
     span_set_int(span, "limit", range->limit);
     span_set_bool(span, "count_only", range->count_only);
@@ -15,14 +15,14 @@ static void describe_range(struct span *span, const void *message)
 
 static void describe_put(struct span *span, const void *message)
 {
-    span_set_text(span, "key", bytes_pb(((const Etcdserverpb__PutRequest *)message)->key));
+    span_set_text(span, "key", bytes_of_field(((const Etcdserverpb__PutRequest *)message)->key));
 }
 
 static void describe_delete(struct span *span, const void *message)
 {
     const Etcdserverpb__DeleteRangeRequest *del = message;
-    span_set_text(span, "range_begin", bytes_pb(del->key));
-    span_set_text(span, "range_end", bytes_pb(del->range_end));
+    span_set_text(span, "range_begin", bytes_of_field(del->key));
+    span_set_text(span, "range_end", bytes_of_field(del->range_end));
 }
 
 static bool only_ranges(Etcdserverpb__RequestOp *const *ops, size_t count)
@@ -41,14 +41,14 @@ static void describe_first_success(struct span *span, const Etcdserverpb__TxnReq
     const char *type = "";
     int64_t lease = -1;
     if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
-        key = bytes_pb(op->request_range->key);
+        key = bytes_of_field(op->request_range->key);
         type = "range";
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-        key = bytes_pb(op->request_put->key);
+        key = bytes_of_field(op->request_put->key);
         type = "put";
         lease = op->request_put->lease;
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-        key = bytes_pb(op->request_delete_range->key);
+        key = bytes_of_field(op->request_delete_range->key);
         type = "delete_range";
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
         type = "txn";
@@ -62,7 +62,7 @@ static void describe_txn(struct span *span, const void *message)
 {
     const Etcdserverpb__TxnRequest *txn = message;
     span_set_text(span, "compare_first_key",
-                  txn->n_compare ? bytes_pb(txn->compare[0]->key) : BYTES_NONE);
+                  txn->n_compare ? bytes_of_field(txn->compare[0]->key) : BYTES_NONE);
     describe_first_success(span, txn);
     span_set_int(span, "compare_len", (int64_t)txn->n_compare);
     span_set_int(span, "success_len", (int64_t)txn->n_success);
@@ -128,8 +128,8 @@ struct span *tracing_begin_watch(const struct span *call,
                                  const Etcdserverpb__WatchCreateRequest *create)
 {
     struct span *span = span_begin_child(call, "watch");
-    span_set_text(span, "key", bytes_pb(create->key));
-    span_set_text(span, "range_end", bytes_pb(create->range_end));
+    span_set_text(span, "key", bytes_of_field(create->key));
+    span_set_text(span, "range_end", bytes_of_field(create->range_end));
     span_set_int(span, "start_rev", create->start_revision);
     span_set_bool(span, "progress_notify", create->progress_notify);
     span_set_bool(span, "prev_kv", create->prev_kv);

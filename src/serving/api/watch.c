@@ -405,8 +405,8 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
                          err refused)
 {
     struct front *front = self->request->front;
-    struct watch_spec spec = {.key = bytes_pb(create->key),
-                              .range_end = bytes_pb(create->range_end),
+    struct watch_spec spec = {.key = bytes_of_field(create->key),
+                              .range_end = bytes_of_field(create->range_end),
                               .start_revision = create->start_revision,
                               .id = create->watch_id,
                               .flags = flags_of(create)};

@@ -12,6 +12,7 @@
 #include "base/budget.h"
 #include "base/check.h"
 #include "etcdserverpb.pb-c.h"
+#include "wire/binary.h"
 #include "wire/json.h"
 
 #include <stdlib.h>
@@ -115,11 +116,6 @@ static err take_text(struct answer_json *self, struct answer_part *parts, bool *
     return OK;
 }
 
-static ProtobufCBinaryData pb_bytes(struct bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
-}
-
 static err write_item(struct answer *self, const struct mvcc_view *view,
                       const struct answer_item *item)
 {
@@ -131,13 +127,13 @@ static err write_item(struct answer *self, const struct mvcc_view *view,
     TRY(mvcc_kv_decode(blob, &stored));
     struct wire_kv shown = answer_strip(&walk->options, &stored);
     Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
-    kv.key = pb_bytes(shown.key);
+    kv.key = field_of_bytes(shown.key);
     kv.create_revision = shown.create_revision;
     kv.mod_revision = shown.mod_revision;
     kv.version = shown.version;
     kv.lease = shown.lease;
     if (!walk->options.keys_only) {
-        kv.value = pb_bytes(stored.value);
+        kv.value = field_of_bytes(stored.value);
         kv.lease = stored.lease;
     }
     if (json->items++)

@@ -1,6 +1,7 @@
 #include "v2/account_plan.h"
 
 #include "etcdserverpb.pb-c.h"
+#include "wire/binary.h"
 #include "wire/encode.h"
 
 #include <stdlib.h>
@@ -23,11 +24,6 @@ struct planner {
 
 /* ---- the transaction -------------------------------------------------------------------- */
 
-static ProtobufCBinaryData field_of(struct bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
-}
-
 /* Makes the transaction depend on the key as the view has it. Returns whether the key exists. */
 static bool depend_on(struct planner *self, struct bytes key)
 {
@@ -39,7 +35,7 @@ static bool depend_on(struct planner *self, struct bytes key)
     found = err_ok(mvcc_view_find(self->view, key, self->view->seq, &state, &found, NULL)) && found;
     Etcdserverpb__Compare *compare = ARENA_NEW(self->arena, Etcdserverpb__Compare);
     etcdserverpb__compare__init(compare);
-    compare->key = field_of(key);
+    compare->key = field_of_bytes(key);
     compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
     compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
     compare->mod_revision = found ? state.main : 0;
@@ -82,13 +78,13 @@ static void write_key(struct planner *self, struct bytes key, struct bytes value
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         op->request_put = ARENA_NEW(self->arena, Etcdserverpb__PutRequest);
         etcdserverpb__put_request__init(op->request_put);
-        op->request_put->key = field_of(key);
-        op->request_put->value = field_of(value);
+        op->request_put->key = field_of_bytes(key);
+        op->request_put->value = field_of_bytes(value);
     } else {
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
         op->request_delete_range = ARENA_NEW(self->arena, Etcdserverpb__DeleteRangeRequest);
         etcdserverpb__delete_range_request__init(op->request_delete_range);
-        op->request_delete_range->key = field_of(key);
+        op->request_delete_range->key = field_of_bytes(key);
     }
     self->writes[self->write_count++] = op;
 }

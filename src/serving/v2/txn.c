@@ -1,6 +1,7 @@
 #include "v2/txn.h"
 
 #include "base/check.h"
+#include "wire/binary.h"
 #include "wire/encode.h"
 
 struct v2_txn {
@@ -20,11 +21,6 @@ struct v2_txn *v2_txn_new(struct arena *arena)
     return self;
 }
 
-static ProtobufCBinaryData pb_bytes(struct bytes what)
-{
-    return (ProtobufCBinaryData){what.len, (uint8_t *)what.data};
-}
-
 void v2_txn_compare_mod(struct v2_txn *self, struct bytes key, struct bytes end,
                         Etcdserverpb__Compare__CompareResult result, int64_t revision)
 {
@@ -33,8 +29,8 @@ void v2_txn_compare_mod(struct v2_txn *self, struct bytes key, struct bytes end,
     *compare = (Etcdserverpb__Compare)ETCDSERVERPB__COMPARE__INIT;
     compare->result = result;
     compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    compare->key = pb_bytes(key);
-    compare->range_end = pb_bytes(end);
+    compare->key = field_of_bytes(key);
+    compare->range_end = field_of_bytes(end);
     compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
     compare->mod_revision = revision;
     self->compares[self->request.n_compare++] = compare;
@@ -54,8 +50,8 @@ void v2_txn_put(struct v2_txn *self, struct bytes key, struct bytes value, int64
     Etcdserverpb__RequestOp *op = txn_op(self);
     Etcdserverpb__PutRequest *put = ARENA_NEW(self->arena, Etcdserverpb__PutRequest);
     *put = (Etcdserverpb__PutRequest)ETCDSERVERPB__PUT_REQUEST__INIT;
-    put->key = pb_bytes(key);
-    put->value = pb_bytes(value);
+    put->key = field_of_bytes(key);
+    put->value = field_of_bytes(value);
     put->lease = lease;
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     op->request_put = put;
@@ -67,8 +63,8 @@ void v2_txn_delete(struct v2_txn *self, struct bytes key, struct bytes end)
     Etcdserverpb__DeleteRangeRequest *del =
         ARENA_NEW(self->arena, Etcdserverpb__DeleteRangeRequest);
     *del = (Etcdserverpb__DeleteRangeRequest)ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    del->key = pb_bytes(key);
-    del->range_end = pb_bytes(end);
+    del->key = field_of_bytes(key);
+    del->range_end = field_of_bytes(end);
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     op->request_delete_range = del;
 }

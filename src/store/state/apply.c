@@ -102,11 +102,11 @@ static bool apply_v2(struct state *self, unsigned *budget)
 static void drop_moved_v2_nodes(struct state *self, const Etcdserverpb__TxnRequest *request)
 {
     if (request->n_compare < 2 ||
-        !bytes_equal(bytes_pb(request->compare[0]->key), V2_TREE_MOVE_KEY) ||
+        !bytes_equal(bytes_of_field(request->compare[0]->key), V2_TREE_MOVE_KEY) ||
         v2_tree_is_served(self->members->version))
         return;
     for (size_t i = 1; i < request->n_compare; i++) {
-        struct bytes key = bytes_pb(request->compare[i]->key);
+        struct bytes key = bytes_of_field(request->compare[i]->key);
         if (!bytes_has_prefix(key, V2_TREE_MOVE_KEY))
             continue;
         struct bytes path = bytes_skip(key, V2_TREE_MOVE_KEY.len);
@@ -122,8 +122,8 @@ static void drop_moved_v2_nodes(struct state *self, const Etcdserverpb__TxnReque
 static err apply_put(struct state *self, const Etcdserverpb__PutRequest *request)
 {
     struct mvcc_put put = {
-        .key = bytes_pb(request->key),
-        .value = bytes_pb(request->value),
+        .key = bytes_of_field(request->key),
+        .value = bytes_of_field(request->value),
         .lease = request->lease,
         .ignore_value = request->ignore_value,
         .ignore_lease = request->ignore_lease,
@@ -169,14 +169,14 @@ static bool apply_delete(struct state *self, const Etcdserverpb__DeleteRangeRequ
             result->error = ERR_EMPTY_KEY;
         if (!err_ok(result->error))
             return true;
-        struct bytes end = bytes_pb(request->range_end);
+        struct bytes end = bytes_of_field(request->range_end);
         if (BUG(delete_range_inclusive) && end.len) {
             uint8_t *behind = arena_alloc_bytes(&self->arena, end.len + 1);
             memcpy(behind, end.data, end.len);
             behind[end.len] = 0;
             end = bytes_of(behind, end.len + 1);
         }
-        struct mvcc_span span = mvcc_span_of(bytes_pb(request->key), end);
+        struct mvcc_span span = mvcc_span_of(bytes_of_field(request->key), end);
         deletion_init(&self->deletion, self->store, self->leases, &span);
         if (request->prev_kv)
             result->op.seq = result->seq_min = mvcc_store_seq(self->store);

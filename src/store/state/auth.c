@@ -7,6 +7,7 @@
 #include "state/state_internal.h"
 #include "state/v2_legacy.h"
 #include "wire/base64.h"
+#include "wire/binary.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
 
@@ -32,7 +33,7 @@ err auth_read_user(const struct mvcc_view *view, struct bytes name, struct arena
     if (!mvcc_view_bucket_find(view, MVCC_BUCKET_AUTH_USERS, name, &value))
         return ERR_USER_NOT_FOUND;
     TRY(decode(&authpb__user__descriptor, value, arena, WIRE_OUT(ret_user)));
-    return bytes_equal(bytes_pb((*ret_user)->name), name) ? OK : ERR_CORRUPT;
+    return bytes_equal(bytes_of_field((*ret_user)->name), name) ? OK : ERR_CORRUPT;
 }
 
 err auth_read_role(const struct mvcc_view *view, struct bytes name, struct arena *arena,
@@ -42,7 +43,7 @@ err auth_read_role(const struct mvcc_view *view, struct bytes name, struct arena
     if (!mvcc_view_bucket_find(view, MVCC_BUCKET_AUTH_ROLES, name, &value))
         return ERR_ROLE_NOT_FOUND;
     TRY(decode(&authpb__role__descriptor, value, arena, WIRE_OUT(ret_role)));
-    return bytes_equal(bytes_pb((*ret_role)->name), name) ? OK : ERR_CORRUPT;
+    return bytes_equal(bytes_of_field((*ret_role)->name), name) ? OK : ERR_CORRUPT;
 }
 
 bool auth_next_name(const struct mvcc_view *view, enum mvcc_bucket bucket, struct arena *arena,
@@ -143,7 +144,7 @@ enum user_tokens { TOKENS_STAY, TOKENS_END };
 
 static void user_put(struct state *self, const Authpb__User *user, enum user_tokens tokens)
 {
-    struct bytes name = bytes_pb(user->name);
+    struct bytes name = bytes_of_field(user->name);
     const struct auth_user *old = indexed_user(self, name);
     uint64_t password_index =
         old && tokens == TOKENS_STAY ? old->password_index : self->entry_index;
@@ -154,9 +155,9 @@ static void user_put(struct state *self, const Authpb__User *user, enum user_tok
 
 static void role_put(struct state *self, const Authpb__Role *role)
 {
-    mvcc_store_bucket_put(self->store, MVCC_BUCKET_AUTH_ROLES, bytes_pb(role->name),
+    mvcc_store_bucket_put(self->store, MVCC_BUCKET_AUTH_ROLES, bytes_of_field(role->name),
                           wire_encode_arena(&role->base, &self->arena));
-    auth_index_set_role(&self->auth.index, bytes_pb(role->name), role);
+    auth_index_set_role(&self->auth.index, bytes_of_field(role->name), role);
 }
 
 /* ── Roles of a user ────────────────────────────────────────────────────────────────────────── */
@@ -237,11 +238,6 @@ static err log_in(struct state *self, const Etcdserverpb__InternalAuthenticateRe
 
 /* ── Users ───────────────────────────────────────────────────────────────────────────────────── */
 
-static ProtobufCBinaryData binary(struct bytes what)
-{
-    return (ProtobufCBinaryData){what.len, (uint8_t *)(uintptr_t)what.data};
-}
-
 /* etcd reads only the standard alphabet, with padding, and skips line ends. */
 static bool is_standard_base64(const char *text)
 {
@@ -295,7 +291,7 @@ static err user_set_plain_password(struct state *self, Authpb__User *user, const
         ask_for_hash(self, plain);
     if (state_waits_for_hash(self))
         return ERR_AGAIN;
-    user->password = binary(self->auth.hashing.hash);
+    user->password = field_of_bytes(self->auth.hashing.hash);
     self->auth.hashing.step = HASH_NOT_ASKED;
     return OK;
 }
@@ -320,11 +316,11 @@ static err user_add(struct state *self, const Etcdserverpb__AuthUserAddRequest *
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Authpb__User user = AUTHPB__USER__INIT;
     options.no_password = request->options && request->options->no_password;
-    user.name = binary(name_of(self, request->name));
+    user.name = field_of_bytes(name_of(self, request->name));
     user.options = &options;
     if (user.name.len == 0)
         return ERR_USER_EMPTY;
-    if (indexed_user(self, bytes_pb(user.name)))
+    if (indexed_user(self, bytes_of_field(user.name)))
         return ERR_USER_ALREADY_EXIST;
     TRY(user_set_password(self, &user, request->password, request->hashedpassword));
     user_put(self, &user, TOKENS_END);
@@ -394,7 +390,7 @@ static err role_add(struct state *self, const char *name)
         return ERR_ROLE_EMPTY;
     if (role_exists(self, name))
         return ERR_ROLE_ALREADY_EXIST;
-    role.name = binary(name_of(self, name));
+    role.name = field_of_bytes(name_of(self, name));
     role_put(self, &role);
     raise_revision(self);
     return OK;
@@ -434,25 +430,27 @@ static err role_delete(struct state *self, const char *name, unsigned *budget)
 
 static bool covers_same(const Authpb__Permission *a, struct bytes key, struct bytes end)
 {
-    return bytes_equal(bytes_pb(a->key), key) && bytes_equal(bytes_pb(a->range_end), end);
+    return bytes_equal(bytes_of_field(a->key), key) &&
+           bytes_equal(bytes_of_field(a->range_end), end);
 }
 
 /* Members must agree on the order: entries stay sorted by key alone, a new one behind its equals,
  * and only the first entry of a key is looked at for an equal range. */
 static void role_set_permission(struct state *self, Authpb__Role *role, Authpb__Permission *added)
 {
-    struct bytes key = bytes_pb(added->key);
+    struct bytes key = bytes_of_field(added->key);
     size_t first = 0;
     while (first < role->n_keypermission &&
-           bytes_compare(bytes_pb(role->keypermission[first]->key), key) < 0)
+           bytes_compare(bytes_of_field(role->keypermission[first]->key), key) < 0)
         first++;
     if (first < role->n_keypermission &&
-        covers_same(role->keypermission[first], key, bytes_pb(added->range_end))) {
+        covers_same(role->keypermission[first], key, bytes_of_field(added->range_end))) {
         role->keypermission[first]->permtype = added->permtype;
         return;
     }
     size_t at = first;
-    while (at < role->n_keypermission && bytes_equal(bytes_pb(role->keypermission[at]->key), key))
+    while (at < role->n_keypermission &&
+           bytes_equal(bytes_of_field(role->keypermission[at]->key), key))
         at++;
     Authpb__Permission **all =
         ARENA_ARRAY(&self->arena, Authpb__Permission *, role->n_keypermission + 1);
@@ -486,8 +484,8 @@ static err role_revoke(struct state *self,
     size_t kept = 0;
     TRY(role_find(self, request->role, &role));
     for (size_t i = 0; i < role->n_keypermission; i++)
-        if (!covers_same(role->keypermission[i], bytes_pb(request->key),
-                         bytes_pb(request->range_end)))
+        if (!covers_same(role->keypermission[i], bytes_of_field(request->key),
+                         bytes_of_field(request->range_end)))
             role->keypermission[kept++] = role->keypermission[i];
     if (kept == role->n_keypermission)
         return ERR_PERMISSION_NOT_GRANTED;

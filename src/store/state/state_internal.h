@@ -12,6 +12,7 @@
 #include "state/plain_password.h"
 #include "state/state.h"
 #include "state/txn.h"
+#include "wire/binary.h"
 
 struct state_hashing {
     state_hash_fn *begin; /* NULL: state_run hashes by itself */
@@ -68,11 +69,6 @@ struct state {
     struct buf revoke_key; /* of a revoke: the key that is deleted next, behind its lease */
     bool revoke_at_once;
 };
-
-static inline struct bytes bytes_pb(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
 
 /* --- the membership in the store's buckets (members_store.c) ------------------------------- */
 

@@ -130,7 +130,7 @@ static bool compare_holds(const Etcdserverpb__Compare *c, const struct compared 
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE:
         order = bytes_compare(kv->value,
                               c->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE
-                                  ? bytes_pb(c->value)
+                                  ? bytes_of_field(c->value)
                                   : BYTES_NONE);
         break;
     default: /* a target of a later version compares as equal */
@@ -191,7 +191,7 @@ static err compare_key(struct txn_run *self, const Etcdserverpb__Compare *c, boo
     struct mvcc_state key;
     bool found;
     view_of(self, &view);
-    TRY(mvcc_view_find(&view, bytes_pb(c->key), view.seq, &key, &found, NULL));
+    TRY(mvcc_view_find(&view, bytes_of_field(c->key), view.seq, &key, &found, NULL));
     if (!found) {
         *ret_holds = compare_holds_without_key(c);
         return OK;
@@ -232,7 +232,7 @@ static err compare_span(struct txn_run *self, const Etcdserverpb__Compare *c, un
     view_of(self, &view);
     if (!self->ranging) {
         struct mvcc_range_options options = {
-            .span = mvcc_span_of(bytes_pb(c->key), bytes_pb(c->range_end)),
+            .span = mvcc_span_of(bytes_of_field(c->key), bytes_of_field(c->range_end)),
             .keys_only = true,
             .skip_count = true,
         };
@@ -302,7 +302,7 @@ static err check_put(struct txn_run *self, const Etcdserverpb__PutRequest *put)
         !(self->leases && lease_table_find(self->leases, put->lease)))
         return ERR_LEASE_NOT_FOUND;
     if ((put->ignore_value || put->ignore_lease) &&
-        !mvcc_store_find(self->store, bytes_pb(put->key), &head))
+        !mvcc_store_find(self->store, bytes_of_field(put->key), &head))
         return ERR_KEY_NOT_FOUND;
     if (put->key.len > MVCC_KEY_BYTES_MAX)
         return ERR_REQUEST_TOO_LARGE;
@@ -377,8 +377,8 @@ static err effect_put(struct txn_run *self, const Etcdserverpb__PutRequest *requ
                       struct state_op *op)
 {
     struct mvcc_put put = {
-        .key = bytes_pb(request->key),
-        .value = bytes_pb(request->value),
+        .key = bytes_of_field(request->key),
+        .value = bytes_of_field(request->value),
         .lease = request->lease,
         .ignore_value = request->ignore_value,
         .ignore_lease = request->ignore_lease,
@@ -404,7 +404,8 @@ static bool effect_delete(struct txn_run *self, const Etcdserverpb__DeleteRangeR
                           struct state_op *op, unsigned *budget)
 {
     if (!self->deleting) {
-        struct mvcc_span span = mvcc_span_of(bytes_pb(request->key), bytes_pb(request->range_end));
+        struct mvcc_span span =
+            mvcc_span_of(bytes_of_field(request->key), bytes_of_field(request->range_end));
         deletion_init(&self->deletion, self->store, self->leases, &span);
         self->deleting = true;
         op->kind = STATE_DELETE_RANGE;
