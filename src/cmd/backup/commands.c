@@ -1,6 +1,7 @@
 /* The commands of etcd-backup, and their help texts. */
 #include "backup/backup.h"
 #include "backup/nightly.h"
+#include "tool/common_commands.h"
 
 static const struct command commands[] = {
     {.name = "follow",
@@ -85,24 +86,9 @@ static const struct command commands[] = {
      .group = GROUP_CLUSTER,
      .run = backup_run_download,
      .offline = true},
-    {.name = "completion",
-     .use = "completion [bash|zsh|fish|powershell] [flags]",
-     .brief = "Prints a shell completion script",
-     .group = GROUP_UTILITY,
-     .run = command_run_completion,
-     .offline = true},
-    {.name = "help",
-     .use = "help [command] [flags]",
-     .brief = "Prints the help of a command",
-     .group = GROUP_UTILITY,
-     .run = command_run_help,
-     .offline = true},
-    {.name = "options",
-     .use = "options [flags]",
-     .brief = "Prints the flags that every command takes",
-     .group = GROUP_UTILITY,
-     .run = command_run_options,
-     .offline = true},
+    COMMAND_COMPLETION,
+    COMMAND_HELP,
+    COMMAND_OPTIONS,
     {.name = "version",
      .use = "version [flags]",
      .brief = "Prints the version of etcd-backup",

@@ -11,6 +11,7 @@
 #include "etcdctl/undelete.h"
 #include "etcdctl/usage.h"
 #include "snapshot/snapshot.h"
+#include "tool/common_commands.h"
 
 #include <string.h>
 
@@ -506,30 +507,15 @@ static const struct command commands[] = {
      .group = GROUP_UTILITY,
      .children = check_commands,
      .child_count = COUNT(check_commands)},
-    {.name = "completion",
-     .use = "completion [bash|zsh|fish|powershell] [flags]",
-     .brief = "Prints a shell completion script",
-     .group = GROUP_UTILITY,
-     .run = command_run_completion,
-     .offline = true},
+    COMMAND_COMPLETION,
     {.name = "downgrade",
      .use = "downgrade [command]",
      .brief = "Prepares the cluster for an older version",
      .group = GROUP_CLUSTER,
      .children = downgrade_commands,
      .child_count = COUNT(downgrade_commands)},
-    {.name = "help",
-     .use = "help [command] [flags]",
-     .brief = "Prints the help of a command",
-     .group = GROUP_UTILITY,
-     .run = command_run_help,
-     .offline = true},
-    {.name = "options",
-     .use = "options [flags]",
-     .brief = "Prints the flags that every command takes",
-     .group = GROUP_UTILITY,
-     .run = command_run_options,
-     .offline = true},
+    COMMAND_HELP,
+    COMMAND_OPTIONS,
     {.name = "cluster-health",
      .use = "cluster-health [flags]",
      .brief = "Checks each member's /health page, as etcdctl of the v2 API does",

@@ -1,6 +1,7 @@
 #include "etcdutl/etcdutl.h"
 
 #include "snapshot/snapshot.h"
+#include "tool/common_commands.h"
 
 #define O struct ctl_options
 static const struct flag etcdutl_flags[] = {
@@ -80,12 +81,7 @@ static const struct command commands[] = {
      .group = GROUP_UTILITY,
      .children = cert_commands,
      .child_count = COUNT(cert_commands)},
-    {.name = "completion",
-     .use = "completion [bash|zsh|fish|powershell] [flags]",
-     .brief = "Prints a shell completion script",
-     .group = GROUP_UTILITY,
-     .run = command_run_completion,
-     .offline = true},
+    COMMAND_COMPLETION,
     {.name = "defrag",
      .use = "defrag --data-dir {data dir} [flags]",
      .brief = "Frees unused disk space in a data directory of etcd",
@@ -114,12 +110,7 @@ static const struct command commands[] = {
      .options_bytes = sizeof(struct hashkv_options),
      .run = etcdutl_run_hashkv,
      .offline = true},
-    {.name = "help",
-     .use = "help [command] [flags]",
-     .brief = "Prints the help of a command",
-     .group = GROUP_UTILITY,
-     .run = command_run_help,
-     .offline = true},
+    COMMAND_HELP,
     {.name = "migrate",
      .use = "migrate --data-dir {data dir} --target-version {X.Y} [flags]",
      .brief = "Sets the storage version of a data directory of etcd",
@@ -129,12 +120,7 @@ static const struct command commands[] = {
      .options_bytes = sizeof(struct migrate_options),
      .run = etcdutl_run_migrate,
      .offline = true},
-    {.name = "options",
-     .use = "options [flags]",
-     .brief = "Prints the flags that every command takes",
-     .group = GROUP_UTILITY,
-     .run = command_run_options,
-     .offline = true},
+    COMMAND_OPTIONS,
     {.name = "snapshot",
      .use = "snapshot [command]",
      .brief = "Inspects and restores snapshots",

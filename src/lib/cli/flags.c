@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "base/space.h"
+#include "cli/go_flags.h"
 #include "cli/text.h"
 
 #include <errno.h>
@@ -360,69 +361,45 @@ unsigned flags_first_argument(const struct flag_set *sets, unsigned set_count, s
 
 /* ---- the syntax of Go's package `flag` -------------------------------------------------- */
 
-/* The name in "-name" or "--name=value". */
-static struct bytes go_name(const char *arg)
-{
-    const char *name = arg + 1 + (arg[1] == '-');
-    return bytes_of(name, strcspn(name, "="));
-}
-
 static struct found go_find(const struct flag_set *set, struct bytes name)
 {
     struct found found = find_long(set, 1, name);
     return found.set || name.len != 1 ? found : find_short(set, 1, (char)name.data[0]);
 }
 
-static bool go_is_help(struct bytes name)
+static enum go_flag_kind go_kind_of(void *ctx, struct bytes name)
 {
-    return bytes_equal(name, BYTES_LIT("h")) || bytes_equal(name, BYTES_LIT("help"));
+    const struct parser *self = ctx;
+    struct found found = go_find(self->sets, name);
+    if (!found.set)
+        return GO_FLAG_UNKNOWN;
+    return flag_of(found)->kind == FLAG_BOOL ? GO_FLAG_BOOL : GO_FLAG_VALUE;
 }
 
-static err go_parse_one(struct parser *self, const char *arg)
+static err go_set(void *ctx, struct bytes name, const char *value, const char **ret_why)
 {
-    const char *name = arena_copy_str(self->arena, go_name(arg)), *equals = strchr(arg, '=');
-    if (!name[0] || name[0] == '-') {
-        self->why = arena_printf(self->arena, "bad flag syntax: %s", arg);
-        return ERR_SYNTAX;
-    }
-    struct found found = go_find(self->sets, bytes_str(name));
-    if (!found.set) {
-        self->help = go_is_help(bytes_str(name));
-        self->why = arena_printf(self->arena, "flag provided but not defined: -%s", name);
-        return self->help ? OK : ERR_SYNTAX;
-    }
-    bool is_bool = flag_of(found)->kind == FLAG_BOOL;
-    if (!equals && !is_bool && self->at == self->args.count) {
-        self->why = arena_printf(self->arena, "flag needs an argument: -%s", name);
-        return ERR_SYNTAX;
-    }
-    const char *value = equals ? equals + 1 : is_bool ? "true" : self->args.items[self->at++];
-    if (err_ok(set_flag(self, found, value)))
-        return OK;
-    self->why = arena_printf(
-        self->arena,
-        is_bool ? "invalid boolean value \"%s\" for -%s: %s"
-                : "invalid value \"%s\" for flag -%s: %s",
-        value, name, strstr(self->why, "out of range") ? "value out of range" : "parse error");
-    return ERR_SYNTAX;
+    struct parser *self = ctx;
+    struct found found = go_find(self->sets, name);
+    CHECK(found.set);
+    err e = set_flag(self, found, value);
+    if (!err_ok(e))
+        *ret_why = strstr(self->why, "out of range") ? "value out of range" : "parse error";
+    return e;
 }
 
 err flags_parse_go(struct flag_set *set, struct strings args, struct arena *arena,
                    struct strings *ret_rest, bool *ret_help, const char **ret_why)
 {
-    struct parser self = {.sets = set, .set_count = 1, .args = args, .arena = arena};
-    while (!self.help && self.at < args.count && args.items[self.at][0] == '-' &&
-           args.items[self.at][1]) {
-        const char *arg = args.items[self.at++];
-        if (strcmp(arg, "--") == 0)
-            break;
-        if (!err_ok(go_parse_one(&self, arg))) {
-            *ret_why = self.why;
-            return ERR_SYNTAX;
-        }
-    }
-    *ret_rest = (struct strings){args.items + self.at, args.count - self.at};
-    *ret_help = self.help;
+    struct parser self = {.sets = set, .set_count = 1, .arena = arena};
+    struct go_flags go = {.args = args.items,
+                          .count = args.count,
+                          .arena = arena,
+                          .kind_of = go_kind_of,
+                          .set = go_set,
+                          .ctx = &self};
+    TRY(go_flags_parse(&go, ret_why));
+    *ret_rest = (struct strings){args.items + go.at, args.count - go.at};
+    *ret_help = go.help;
     return OK;
 }
 
@@ -435,7 +412,8 @@ struct strings flags_move_first(const struct flag_set *set, struct strings args,
     bool value_may_follow = false;
     for (; i < args.count && strcmp(args.items[i], "--") != 0; i++) {
         const char *arg = args.items[i];
-        bool flag = arg[0] == '-' && (go_find(set, go_name(arg)).set || go_is_help(go_name(arg)));
+        bool flag = arg[0] == '-' &&
+                    (go_find(set, go_flag_name(arg)).set || go_flag_is_help(go_flag_name(arg)));
         if (flag || value_may_follow)
             items[count++] = arg;
         else

@@ -3,6 +3,7 @@ cli_deps = [base_dep]
 cli_src = files(
   'flags.c',
   'flags_print.c',
+  'go_flags.c',
   'text.c',
 )
 cli_src += vcs_tag(input: 'version.c.in', output: 'version.c',

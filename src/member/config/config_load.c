@@ -2,6 +2,7 @@
 #include "config/config_internal.h"
 
 #include "base/check.h"
+#include "cli/go_flags.h"
 
 /* Flags of early etcd versions. They are accepted and ignored, as in etcd. */
 static const char *const ignored_flags[] = {
@@ -41,57 +42,33 @@ static bool find_old_flag(struct bytes name, unsigned *ret_index)
     return false;
 }
 
-/* One flag at argv[*at], its value perhaps in the next word. Go's rules: one or two dashes, a
- * boolean needs no value, and a value may only follow a boolean after an equals sign. */
-static enum config_outcome take_flag(struct config *self, int argc, char *const *argv, int *at,
-                                     const char **ret_reason)
+static enum go_flag_kind kind_of_flag(void *ctx, struct bytes name)
 {
-    const char *word = argv[*at] + (argv[*at][1] == '-' ? 2 : 1);
-    const char *equals = strchr(word, '=');
-    struct bytes name = equals ? bytes_of(word, (size_t)(equals - word)) : bytes_str(word);
-    if (name.len == 0 || name.data[0] == '-' || name.data[0] == '=') {
-        *ret_reason = arena_printf(&self->arena, "bad flag syntax: %s", argv[*at]);
-        return CONFIG_USAGE;
-    }
-    if (flag_is_ignored(name)) { /* it may have a value, but the next flag is not its value */
-        *at += !equals && *at + 1 < argc && argv[*at + 1][0] != '-';
-        return CONFIG_GO;
-    }
-    enum config_setting which = CONFIG_COUNT;
-    unsigned old = 0;
-    bool is_old = find_old_flag(name, &old);
-    if (!is_old && config_find_flag(name, &which).code) {
-        if (bytes_equal(name, BYTES_LIT("help")) || bytes_equal(name, BYTES_LIT("h")))
-            return CONFIG_HELP;
-        *ret_reason = arena_printf(&self->arena, "flag provided but not defined: -%.*s",
-                                   (int)name.len, (const char *)name.data);
-        return CONFIG_USAGE;
-    }
-    bool is_bool = (is_old ? config_old_kind(old) : settings[which].kind) == KIND_BOOL;
-    const char *value = equals ? equals + 1 : is_bool ? "true" : NULL;
-    if (!value && *at + 1 < argc)
-        value = argv[++*at];
-    if (!value) {
-        *ret_reason = arena_printf(&self->arena, "flag needs an argument: -%.*s", (int)name.len,
-                                   (const char *)name.data);
-        return CONFIG_USAGE;
-    }
-    if (is_old) {
+    enum config_setting which;
+    unsigned old;
+    if (flag_is_ignored(name))
+        return GO_FLAG_IGNORED;
+    if (find_old_flag(name, &old))
+        return config_old_kind(old) == KIND_BOOL ? GO_FLAG_BOOL : GO_FLAG_VALUE;
+    if (config_find_flag(name, &which).code)
+        return GO_FLAG_UNKNOWN;
+    return settings[which].kind == KIND_BOOL ? GO_FLAG_BOOL : GO_FLAG_VALUE;
+}
+
+static err set_flag(void *ctx, struct bytes name, const char *value, const char **ret_why)
+{
+    struct config *self = ctx;
+    enum config_setting which;
+    unsigned old;
+    if (find_old_flag(name, &old)) {
         config_old_collect(self, old, value, true);
-        return CONFIG_GO;
+        return OK;
     }
-    const char *why;
-    if (config_set(self, which, bytes_str(value), &why).code) {
-        *ret_reason = is_bool
-                          ? arena_printf(&self->arena, "invalid boolean value \"%s\" for -%s: %s",
-                                         value, settings[which].flag, why)
-                          : arena_printf(&self->arena, "invalid value \"%s\" for flag -%s: %s",
-                                         value, settings[which].flag, why);
-        return CONFIG_USAGE;
-    }
+    CHECK(err_ok(config_find_flag(name, &which)));
+    TRY(config_set(self, which, bytes_str(value), ret_why));
     self->is_set[which] = true;
     self->flag_text[which] = arena_copy_str(&self->arena, bytes_str(value));
-    return CONFIG_GO;
+    return OK;
 }
 
 static const char *variable_name(struct config *self, const char *flag)
@@ -278,20 +255,18 @@ enum config_outcome config_read_flags(struct config *self, int argc, char *const
     memset(self, 0, sizeof(*self));
     arena_init(&self->arena, 16384);
     set_defaults(self);
-    int at = 0;
-    for (; at < argc; at++) {
-        if (argv[at][0] != '-' || argv[at][1] == '\0')
-            break;
-        if (strcmp(argv[at], "--") == 0) {
-            at++;
-            break;
-        }
-        enum config_outcome outcome = take_flag(self, argc, argv, &at, ret_reason);
-        if (outcome != CONFIG_GO)
-            return outcome;
-    }
-    if (at < argc) {
-        *ret_reason = arena_printf(&self->arena, "\"%s\" is not a valid flag", argv[at]);
+    struct go_flags flags = {.args = (const char *const *)argv,
+                             .count = argc > 0 ? (unsigned)argc : 0,
+                             .arena = &self->arena,
+                             .kind_of = kind_of_flag,
+                             .set = set_flag,
+                             .ctx = self};
+    if (go_flags_parse(&flags, ret_reason).code)
+        return CONFIG_USAGE;
+    if (flags.help)
+        return CONFIG_HELP;
+    if (flags.at < flags.count) {
+        *ret_reason = arena_printf(&self->arena, "\"%s\" is not a valid flag", argv[flags.at]);
         return CONFIG_REFUSED;
     }
     return CONFIG_GO;

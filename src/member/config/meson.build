@@ -1,5 +1,5 @@
 config_inc = declare_dependency(compile_args: '-I' + inc_root / 'config')
-config_deps = [replica_dep, client_dep, observe_dep, systemd_dep, yaml_dep]
+config_deps = [replica_dep, cli_dep, client_dep, observe_dep, systemd_dep, yaml_dep]
 config_src = files(
   'cluster_list.c',
   'config.c',
