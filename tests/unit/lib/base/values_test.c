@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/crc.h"
 #include "base/duration.h"
+#include "base/number.h"
 #include "base/prng.h"
 
 #include <errno.h>
@@ -258,6 +259,27 @@ static void a_failed_check_ends_the_process_with_its_place(void **state)
     assert_non_null(strstr(text, "check failed: 1 + 1 == 3"));
 }
 
+static void digits_are_read_within_their_bounds(void **state)
+{
+    static const char *const refused[] = {"",   "+1", "-1",  " 1",
+                                          "1 ", "1a", "1_0", "18446744073709551616"};
+    uint64_t n = 7;
+    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++)
+        assert_false(number_from_bytes(bytes_str(refused[i]), 10, UINT64_MAX, &n));
+    assert_false(number_from_bytes(BYTES_LIT("65536"), 10, UINT16_MAX, &n));
+    assert_false(number_from_name("00Ff", 4, &n));
+    assert_false(number_from_name("0ff", 4, &n));
+    assert_int_equal(n, 7);
+    assert_true(number_from_bytes(BYTES_LIT("18446744073709551615"), 10, UINT64_MAX, &n));
+    assert_int_equal(n, UINT64_MAX);
+    assert_true(number_from_name("00ffe", 4, &n));
+    assert_int_equal(n, 255);
+    struct bytes text = BYTES_LIT("Fe.1");
+    assert_true(number_take(&text, 16, 254, &n));
+    assert_int_equal(n, 254);
+    assert_true(bytes_equal(text, BYTES_LIT(".1")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +293,7 @@ int main(void)
         cmocka_unit_test(prng_repeats_and_stays_within_bounds),
         cmocka_unit_test(duration_reads_as_go_writes_it),
         cmocka_unit_test(duration_parses_what_flags_say),
+        cmocka_unit_test(digits_are_read_within_their_bounds),
         cmocka_unit_test(clocks_move_forward),
         cmocka_unit_test(a_failed_check_ends_the_process_with_its_place),
     };

@@ -2,6 +2,7 @@
 #include "io/file.h"
 
 #include "base/map_guard.h"
+#include "io/marker.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -193,6 +194,35 @@ static void a_full_device_is_a_full_disk(void **state)
     io_close(fs, file);
 }
 
+/* What a power cut would leave: the marker as it was at the last sync of its directory. */
+static char durable_marker[8];
+
+static err sync_dir_and_note(void *ctx, int dir)
+{
+    int file;
+    size_t len = 0;
+    if (err_ok(io_open(fs, dir, "marker", IO_READ, 0, &file))) {
+        assert_true(err_ok(io_read(fs, file, durable_marker, sizeof(durable_marker) - 1, 0, &len)));
+        io_close(fs, file);
+    }
+    durable_marker[len] = '\0';
+    return io_sync_dir(fs, dir);
+}
+
+static void markers_are_durable_on_return(void **state)
+{
+    const struct fixture *f = *state;
+    struct io_fs noting = *fs;
+    noting.sync_dir = sync_dir_and_note;
+    assert_ok(marker_write(&noting, f->root, "marker", BYTES_LIT("first")));
+    assert_string_equal(durable_marker, "first");
+    assert_ok(marker_prepare(&noting, f->dir, "marker", BYTES_LIT("second")));
+    assert_ok(marker_commit(&noting, f->dir, "marker"));
+    assert_string_equal(durable_marker, "second");
+    assert_ok(marker_remove(&noting, f->root, "marker"));
+    assert_string_equal(durable_marker, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +235,7 @@ int main(void)
         T(a_lock_excludes_until_it_is_closed),
         T(room_is_given_and_taken_back),
         T(a_full_device_is_a_full_disk),
+        T(markers_are_durable_on_return),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

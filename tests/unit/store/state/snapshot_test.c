@@ -245,6 +245,33 @@ static void streams_hold_what_files_hold_and_show_damage(void **state)
     membership_free(members);
 }
 
+/* Every remaining record is intact, so only the count at the end can show the loss. */
+static void streams_that_lack_a_record_are_refused(void **state)
+{
+    struct membership *members = members_make();
+    struct prng prng;
+    struct rig rig, copy;
+    AUTO(buf_done) struct buf stream = {0}, shorter = {0};
+    prng_init(&prng, 1);
+    rig_init(&rig, 1 << 16);
+    for (unsigned i = 0; i < 30; i++)
+        random_step(&rig, &prng);
+    stream_make(&rig, members, &stream);
+    struct mvcc_record record;
+    size_t last_at = 0, end_at = 0;
+    for (size_t at = 0; at < stream.len; at += mvcc_record_bytes(record.blob.len)) {
+        MUST_OK(mvcc_record_decode(bytes_skip(buf_bytes(&stream), at), &record));
+        last_at = end_at;
+        end_at = at;
+    }
+    MUST_OK(buf_append(&shorter, bytes_of(stream.data, last_at)));
+    MUST_OK(buf_append(&shorter, bytes_skip(buf_bytes(&stream), end_at)));
+    assert_false(rig_feed(&copy, buf_bytes(&shorter), &prng));
+    rig_done(&copy);
+    rig_done(&rig);
+    membership_free(members);
+}
+
 static void streams_of_a_later_index_or_version_are_refused(void **state)
 {
     uint8_t later[8];
@@ -449,6 +476,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(streams_hold_what_files_hold_and_show_damage),
+        cmocka_unit_test(streams_that_lack_a_record_are_refused),
         cmocka_unit_test(streams_of_a_later_index_or_version_are_refused),
         cmocka_unit_test(files_go_there_and_back),
         cmocka_unit_test(a_moment_stays_that_moment),
