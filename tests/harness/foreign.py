@@ -141,13 +141,18 @@ def build_rust(folder):
         shutil.move(Path(work, "debug/gauntlet"), folder / "program")
 
 
+def conda_install(prefix, *packages):
+    """Installs conda-forge's packages into a new folder. Raises Unavailable."""
+    require("micromamba")
+    fetch(packages[0], ["micromamba", "create", "-qy", "-p", prefix, "--override-channels", "-c", "conda-forge", *packages],
+          prefix.parent)
+
+
 def conda_programs(package, *names):
     """A folder with some programs of one of conda-forge's packages."""
     def build(folder):
-        require("micromamba")
         with tempfile.TemporaryDirectory(dir=folder) as work:
-            fetch(package, ["micromamba", "create", "-qy", "-p", Path(work, "all"), "--override-channels", "-c",
-                            "conda-forge", package], folder)
+            conda_install(Path(work, "all"), package)
             for name in names:
                 shutil.move(Path(work, "all/bin", name), folder)
     return Recipe(build, ".", package.encode, False)

@@ -195,7 +195,7 @@ bool rpc_client_wants_write(const struct rpc_client *self)
         return false;
     if (self->out.bytes > 0)
         return true;
-    return self->protocol == RPC_CLIENT_HTTP2 && nghttp2_session_want_write(self->link.session);
+    return self->protocol == RPC_CLIENT_HTTP2 && h2_link_wants_write(&self->link);
 }
 
 bool rpc_client_finished(const struct rpc_client *self)

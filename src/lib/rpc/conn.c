@@ -240,7 +240,7 @@ bool rpc_conn_wants_write(const struct rpc_conn *self)
         return true;
     return self->protocol == CONN_HTTP2 &&
            (!list_empty(&self->h2->link.work) || h2_server_releases(self->h2) ||
-            nghttp2_session_want_write(self->h2->link.session));
+            h2_link_wants_write(&self->h2->link));
 }
 
 bool rpc_conn_finished(const struct rpc_conn *self)

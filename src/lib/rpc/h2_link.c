@@ -8,6 +8,7 @@ void h2_link_init(struct h2_link *self, struct rpc_pool *pool, struct out *out,
     *self = (struct h2_link){.pool = pool, .out = out, .ops = ops, .announce_streams = UINT32_MAX};
     list_init(&self->streams);
     list_init(&self->work);
+    list_init(&self->next_round);
 }
 
 /* ---- callbacks -------------------------------------------------------------------------- */
@@ -22,6 +23,11 @@ static ssize_t read_callback(nghttp2_session *session, int32_t id, uint8_t *buf,
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
     size_t n = stream->outbox.bytes < length ? stream->outbox.bytes : length;
+    if (n > 0 && stream->sent_round == stream->link->round && stream->link->stream_count > 1) {
+        list_remove(&stream->turn);
+        list_push(&stream->link->next_round, &stream->turn);
+        return NGHTTP2_ERR_DEFERRED;
+    }
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (n == stream->outbox.bytes && stream->finishing) {
         *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -50,6 +56,8 @@ static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
     h2_link_count_unsent(link, held, outbox_held(&stream->outbox));
     link->sent_headers_or_data = true;
     link->data_sent_bytes += length;
+    link->round_frames++;
+    stream->sent_round = link->round;
     stream->progress_ms = pool_now_ms(link->pool);
     size_t max = link->pool->limits.call_unsent_bytes_max;
     if (stream->blocked && stream->outbox.bytes <= max / 2) {
@@ -123,16 +131,45 @@ static void put_first_settings(struct h2_link *self, struct bytes frame)
     out_put(self->out, bytes_skip(frame, H2_FRAME_HEAD_BYTES));
 }
 
+static bool has_window(const struct h2_link *self)
+{
+    return nghttp2_session_get_remote_window_size(self->session) > 0;
+}
+
+/* Returns whether a stream has waited for it. */
+static bool begin_round(struct h2_link *self)
+{
+    bool has_waiting = !list_empty(&self->next_round);
+    self->round++;
+    self->round_frames = 0;
+    for (struct list *node; (node = list_pop(&self->next_round));)
+        (void)nghttp2_session_resume_data(self->session,
+                                          LIST_ENTRY(node, struct h2_stream, turn)->id);
+    return has_waiting;
+}
+
+bool h2_link_wants_write(const struct h2_link *self)
+{
+    return nghttp2_session_want_write(self->session) ||
+           (!list_empty(&self->next_round) && has_window(self));
+}
+
 void h2_link_pump(struct h2_link *self)
 {
     if (self->failed || self->pumping)
         return;
     self->pumping = true;
+    if (self->round_frames > self->stream_count) /* new streams must not prolong a round for ever */
+        (void)begin_round(self);
     while (self->out->bytes < self->pool->limits.slice_bytes) {
         const uint8_t *data;
         ssize_t n = nghttp2_session_mem_send(self->session, &data);
         if (n < 0)
             self->failed = true;
+        bool is_round_over =
+            n == 0 && self->out->bytes < self->pool->limits.slice_bytes && has_window(self);
+        if (is_round_over && begin_round(self))
+            continue;
         if (n <= 0)
             break;
         if (!self->settings_went && self->announce_streams != UINT32_MAX &&
@@ -152,7 +189,9 @@ void h2_link_pump(struct h2_link *self)
 
 void h2_stream_init(struct h2_stream *self, struct h2_link *link, int32_t id)
 {
-    *self = (struct h2_stream){.link = link, .id = id};
+    *self = (struct h2_stream){.link = link, .id = id, .sent_round = link->round - 1};
+    link->stream_count++;
+    list_init(&self->turn);
     list_init(&self->work);
     list_push(&link->streams, &self->node);
 }
@@ -162,6 +201,8 @@ void h2_stream_done(struct h2_stream *self)
     struct h2_link *link = self->link;
     list_remove(&self->node);
     list_remove(&self->work);
+    list_remove(&self->turn);
+    link->stream_count--;
     if (link->last_used == self)
         link->last_used = NULL;
     h2_link_count_unsent(link, outbox_held(&self->outbox), 0);

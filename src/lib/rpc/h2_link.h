@@ -5,6 +5,11 @@
  * puts the stream on the work list, which the owner delivers afterwards.
  * DATA frames use NO_COPY, so nghttp2 never copies a body. It is told to pause when a slice is
  * full.
+ *
+ * Streams take turns: each sends one DATA frame in a *round*. Newer versions of nghttp2 would send
+ * the oldest stream to its end first, so a small answer would wait behind a large one. Their own
+ * remedy, RFC 9218's priorities, serves only servers.
+ *
  * Thread: the connection's.  Owns: the session. */
 #pragma once
 
@@ -36,8 +41,10 @@ struct h2_link {
     nghttp2_session *session;
     struct out *out;
     const struct h2_link_ops *ops;
-    struct list streams; /* all, h2_stream.node */
-    struct list work;    /* those with something to tell, h2_stream.work */
+    struct list streams;    /* all, h2_stream.node */
+    struct list work;       /* those with something to tell, h2_stream.work */
+    struct list next_round; /* those that wait for their next turn, h2_stream.turn */
+    uint32_t round, round_frames, stream_count;
     size_t unsent_bytes; /* held in outboxes */
     struct h2_window window;
     uint32_t announce_streams; /* put into the first SETTINGS; UINT32_MAX: not */
@@ -52,8 +59,10 @@ struct h2_link {
 struct h2_stream {
     struct list node;
     struct list work;
+    struct list turn;
     struct h2_link *link;
     int32_t id;
+    uint32_t sent_round; /* of its last DATA frame */
     struct outbox outbox;
     struct inbox inbox;
     size_t unfinished_bytes, arriving_bytes; /* counted in link->window */
@@ -82,6 +91,8 @@ void h2_link_init(struct h2_link *self, struct rpc_pool *pool, struct out *out,
 void h2_link_callbacks(nghttp2_session_callbacks *callbacks);
 /* Frames what the windows allow into the output, up to a slice. */
 void h2_link_pump(struct h2_link *self);
+/* Whether h2_link_pump has something to frame. */
+bool h2_link_wants_write(const struct h2_link *self);
 
 /* What a stream's outbox holds has changed. */
 static inline void h2_link_count_unsent(struct h2_link *self, size_t before, size_t after)

@@ -63,6 +63,14 @@ static void stream_half_closed(struct h2_stream *stream)
     h2_stream_work(stream);
 }
 
+/* Newer versions of nghttp2 do not pass PRIORITY to on_frame_recv. */
+static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *user_data)
+{
+    if (head->type == NGHTTP2_PRIORITY)
+        count_control(user_data, 1);
+    return 0;
+}
+
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     struct h2_server *self = user_data;
@@ -106,9 +114,6 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         else
             count_control(self, 1 + self->conn->open_count / 1000);
         return 0;
-    case NGHTTP2_PRIORITY:
-        count_control(self, 1);
-        return 0;
     default:
         return 0;
     }
@@ -133,6 +138,7 @@ static void callbacks_fill(nghttp2_session_callbacks *callbacks)
 {
     h2_link_callbacks(callbacks);
     h2_head_callbacks(callbacks);
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame_recv);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_send);
 }
@@ -340,6 +346,6 @@ void h2_server_tick(struct h2_server *self, uint64_t now_ms)
     drop_stalled(self, now_ms);
     if (!self->trimmed && now_ms - conn->last_read_ms >= TRIM_AFTER_MS) {
         self->trimmed = true;
-        h2_memory_trim(&self->memory, self->link.session);
+        h2_memory_trim(&self->memory);
     }
 }

@@ -44,15 +44,15 @@ uint8_t *page_runs_take(struct page_runs *self)
     return self->free[--self->free_count];
 }
 
-void page_run_discard(uint8_t *run, size_t offset)
+void page_run_discard(uint8_t *pages, size_t bytes)
 {
     /* On a system with larger pages, this would also clear the neighbours. */
     if ((size_t)sysconf(_SC_PAGESIZE) == PAGE_BYTES)
-        (void)madvise(run + offset, PAGE_RUN_BYTES - offset, MADV_DONTNEED);
+        (void)madvise(pages, bytes, MADV_DONTNEED);
 }
 
 void page_runs_trim(struct page_runs *self)
 {
     while (self->discarded < self->free_count)
-        page_run_discard(self->free[self->discarded++], 0);
+        page_run_discard(self->free[self->discarded++], PAGE_RUN_BYTES);
 }

@@ -22,5 +22,5 @@ uint8_t *page_runs_take(struct page_runs *self);
 void page_runs_give(struct page_runs *self, uint8_t *run);
 /* Returns the memory of all free runs to the system. */
 void page_runs_trim(struct page_runs *self);
-/* The same for a run's pages from `offset` on. Each page stays as it is or becomes zero. */
-void page_run_discard(uint8_t *run, size_t offset);
+/* The same for some pages of a run. Each page stays as it is or becomes zero. */
+void page_run_discard(uint8_t *pages, size_t bytes);

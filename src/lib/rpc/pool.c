@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/sanitizer.h"
 
+#include <dlfcn.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -146,6 +147,24 @@ uint8_t *pool_scratch(struct rpc_pool *self)
     return self->scratch;
 }
 
+#define NGHTTP2_WITH_GLITCHES 0x014300 /* 1.67 */
+
+/* A frame for a cancelled call counts as a glitch. A burst of timeouts would close the connection,
+ * which at a proxy also carries the calls of other clients. */
+static void allow_glitches(nghttp2_option *option)
+{
+#if NGHTTP2_VERSION_NUM >= NGHTTP2_WITH_GLITCHES
+    nghttp2_option_set_glitch_rate_limit(option, UINT64_MAX, UINT64_MAX);
+#else
+    /* A package may run on a newer system than it was built on. */
+    void (*set_limit)(nghttp2_option *, uint64_t, uint64_t) = NULL;
+    if (nghttp2_version(NGHTTP2_WITH_GLITCHES))
+        set_limit = dlsym(RTLD_DEFAULT, "nghttp2_option_set_glitch_rate_limit");
+    if (set_limit)
+        set_limit(option, UINT64_MAX, UINT64_MAX);
+#endif
+}
+
 static void options_init(struct rpc_pool *self)
 {
     const struct rpc_limits *limits = &self->limits;
@@ -160,6 +179,7 @@ static void options_init(struct rpc_pool *self)
         /* This limit is never reached. We stop reading at queued_frames_max waiting frames, and one
          * read adds fewer than a thousand. */
         nghttp2_option_set_max_outbound_ack(both[i], (size_t)limits->queued_frames_max * 2 + 1000);
+        allow_glitches(both[i]);
     }
     /* Do not limit cancellations: honest clients make many, and they cost no more than calls. */
     nghttp2_option_set_stream_reset_rate_limit(self->server_option, UINT64_MAX, UINT64_MAX);

@@ -12,6 +12,7 @@ process_tests += [
   ['tls-verification', 'ordinary', [files('verification_test.py'), etcd_exe], {'fronts': 2}],
   ['tls-habits-large', 'long-large', [files('habits_test.py'), etcd_exe, 'unread_json',
     'events_behind_a_full_socket', 'lock_expires_behind_a_full_socket']],
+  ['tls-newest-libraries', 'long-packages', [files('newest_libraries_test.py')], {'build': 'plain'}],
   ['tls-guide', 'long-manual', [files('guide_test.py'), etcd_exe]],
   ['tls-mutations', 'long-seeds', [files('crowds_test.py'), etcd_exe, 'mutations'],
     {'env': {'MUTATIONS': '100000', 'SEED': '2'}}],

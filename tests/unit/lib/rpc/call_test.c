@@ -80,6 +80,67 @@ static void test_calls_survive_quiet_times(void **state)
     }
 }
 
+/* In both directions, and behind more large messages than one slice has frames. */
+static void test_streams_take_turns(void **state)
+{
+    enum { LARGE_CALLS = 20, STEP_BYTES = 20000 };
+    static uint8_t upload[1000000];
+    const struct {
+        const char *path;
+        struct bytes message;
+    } kinds[] = {{"/test.Echo/List", BYTES_LIT("1000000")},
+                 {"/test.Echo/Unary", bytes_of(upload, sizeof(upload))}};
+    const struct bytes hello = BYTES_LIT("hello");
+    for (size_t kind = 0; kind < sizeof(kinds) / sizeof(kinds[0]); kind++) {
+        struct reply large[LARGE_CALLS], small;
+        size_t carried = 0;
+        for (unsigned i = 0; i < LARGE_CALLS; i++)
+            rpc_client_call_send(pair_start(&pair, kinds[kind].path, UINT64_MAX, &large[i]),
+                                 &kinds[kind].message, 1, true);
+        for (unsigned i = 0; i < 10; i++) {
+            (void)pair_to_server(&pair, STEP_BYTES);
+            (void)pair_to_client(&pair, STEP_BYTES);
+        }
+        rpc_client_call_send(pair_start(&pair, "/test.Echo/Unary", UINT64_MAX, &small), &hello, 1,
+                             true);
+        for (unsigned i = 0; i < 10000 && !small.closed; i++) {
+            carried += pair_to_server(&pair, STEP_BYTES);
+            carried += pair_to_client(&pair, STEP_BYTES);
+        }
+        pair_run(&pair);
+        check_reply(&small, GRPC_OK, "");
+        reply_done(&small);
+        for (unsigned i = 0; i < LARGE_CALLS; i++) {
+            check_reply(&large[i], GRPC_OK, "");
+            assert_int_equal(large[i].len, sizeof(upload));
+            reply_done(&large[i]);
+        }
+        assert_in_range(carried, 1, sizeof(upload));
+    }
+}
+
+/* Each answer crosses its call's reset on the wire, as after a timeout. */
+static void test_late_answers_spare_other_calls(void **state)
+{
+    const struct bytes hello = BYTES_LIT("hello");
+    static struct reply other, late;
+    struct rpc_client_call *stream = pair_start(&pair, "/test.Echo/Stream", UINT64_MAX, &other);
+    pair_run(&pair);
+    for (unsigned i = 0; i < 12000 && !other.closed; i++) {
+        struct rpc_client_call *call = pair_start(&pair, "/test.Echo/Unary", UINT64_MAX, &late);
+        rpc_client_call_send(call, &hello, 1, true);
+        (void)pair_to_server(&pair, SIZE_MAX);
+        rpc_client_call_cancel(call);
+        pair_run(&pair);
+        reply_done(&late);
+    }
+    assert_false(other.closed);
+    rpc_client_call_send(stream, &hello, 1, true);
+    pair_run(&pair);
+    check_reply(&other, GRPC_OK, "");
+    reply_done(&other);
+}
+
 static void test_byte_at_a_time(void **state)
 {
     pair.step = 1;
@@ -624,6 +685,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_unary, setup, teardown),
         cmocka_unit_test_setup_teardown(test_calls_survive_quiet_times, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_streams_take_turns, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_late_answers_spare_other_calls, setup, teardown),
         cmocka_unit_test_setup_teardown(test_byte_at_a_time, setup, teardown),
         cmocka_unit_test_setup_teardown(test_parts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_status_and_texts, setup, teardown),
