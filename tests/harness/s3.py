@@ -109,6 +109,7 @@ class Request(http.server.BaseHTTPRequestHandler):
             return
         status, body, headers = answer
         body = body.encode() if isinstance(body, str) else body
+        mock.answer_sizes.append((self.query.get("prefix", self.key), len(body)))
         self.send_response(status)
         for name, value in (headers | {"content-length": len(body)}).items():
             self.send_header(name, value)
@@ -136,8 +137,10 @@ class Mock:
 
     def __init__(self, certificate=None, address=("127.0.0.1", 0)):
         self.objects, self.uploads, self.requests = {}, {}, []
+        self.answer_sizes = []  # (key or listed prefix, bytes of the body)
         self.secrets, self.tokens = {KEY_ID: SECRET}, {}
         self.page_size = 1000
+        self.order = str  # a listing is sorted by this function of the name
         self.fault = lambda request: None
         self.lock = threading.Lock()
         self.server = Server(address, Request)
@@ -243,8 +246,10 @@ class Mock:
     def list(self, query):
         prefix = query["prefix"]
         keys = (key for key in self.objects if key.startswith(prefix) and key > query.get("start-after", ""))
-        names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in keys})
-        names = [name for name in names if name > base64.b64decode(query.get("continuation-token", "")).decode()]
+        names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in keys}, key=self.order)
+        if "continuation-token" in query:
+            last = self.order(base64.b64decode(query["continuation-token"]).decode())
+            names = [name for name in names if self.order(name) > last]
         page, entries = names[:self.page_size], []
         for name in sorted(page, key=lambda name: name not in self.objects):
             text, stored = urllib.parse.quote_plus(name, "/"), self.objects.get(name)

@@ -145,6 +145,7 @@ static err begin_chunks(struct decryptor *self)
     const struct keyring_key *key = keyring_find(self->keyring, head->data + AT_KEY_ID);
     if (!key)
         return refuse_key(self, head->data + AT_KEY_ID);
+    self->key = key;
     const struct bytes name = bytes_of(head->data + AT_NAME, head->data[AT_NAME_BYTES]);
     if (!bytes_equal(name, bytes_str(self->name)))
         return refuse(self, ERR_MISMATCH, "it was written under another name, %.*s", (int)name.len,

@@ -49,6 +49,7 @@ struct decryptor {
     struct bytes plain_magic; /* as in objects_settings */
 
     enum { DECRYPTOR_MAGIC, DECRYPTOR_HEAD, DECRYPTOR_CHUNKS, DECRYPTOR_PLAIN } phase;
+    const struct keyring_key *key; /* NULL until the head has named one */
     struct cipher_stream stream;
     char reason[400]; /* of a failure, unless it is the sink's */
 };

@@ -91,6 +91,23 @@ static err load_keys(struct objects *self, const char *verb, const char *name,
     return OK;
 }
 
+uint64_t objects_last_key(const struct objects *self)
+{
+    return self->last_key;
+}
+
+err objects_keys(struct objects *self, struct objects_keys *ret_keys)
+{
+    AUTO(keyring_done) struct keyring keyring;
+    TRY(load_keys(self, "use", "", &keyring));
+    *ret_keys = (struct objects_keys){
+        .writing = keyring.writes_plain ? 0 : bytes_get_le64(keyring.keys[0].id),
+        .reading = !keyring.reads_plain};
+    for (size_t i = 0; i < keyring.count; i++)
+        ret_keys->reading += bytes_get_le64(keyring.keys[i].id);
+    return OK;
+}
+
 static err store_piece(void *ctx, struct bytes piece)
 {
     struct objects_upload *self = ctx;
@@ -161,6 +178,7 @@ err objects_get(struct objects *self, const char *name, err (*take)(void *ctx, s
     err result = self->kind->get(self, name, decrypt_piece, &decryptor);
     if (err_ok(result))
         result = decryptor_end(&decryptor);
+    self->last_key = decryptor.key ? bytes_get_le64(decryptor.key->id) : 0;
     self->lacks_keys |= !key_file() && decryptor.phase == DECRYPTOR_HEAD;
     return *decryptor.reason ? objects_fail(self, result, "read", name, "%s", decryptor.reason)
                              : result;

@@ -43,6 +43,9 @@ struct objects_settings {
     struct bytes plain_magic;
     /* Leaves the renewal of credentials to other handles for as long as that is safe. */
     bool is_urgent;
+    /* A listing of S3 holds only one page in memory. If the server's pages are out of order, that
+     * listing fails with ERR_AGAIN, and later ones hold and sort all names, as without this. */
+    bool streams_listings;
 };
 
 struct objects_entry {
@@ -67,6 +70,16 @@ MUST err objects_open(struct objects *self);
 const char *objects_failure(const struct objects *self);
 /* Whether BACKUP_KEY_FILE is not set, and a read has met an encrypted object. */
 bool objects_lacks_keys(const struct objects *self);
+/* The ID of the key that encrypted the last object read; 0 if it was not encrypted. */
+uint64_t objects_last_key(const struct objects *self);
+
+struct objects_keys {
+    uint64_t writing; /* the ID of the key that encrypts; 0: none */
+    uint64_t reading; /* changes with the set of keys that decrypt; 0 without a key file */
+};
+/* What the key file holds now. Fails: ERR_ACCESS. */
+MUST err objects_keys(struct objects *self, struct objects_keys *ret_keys);
+
 /* The place without a slash at its end, for messages. */
 const char *objects_place(const struct objects *self);
 

@@ -10,6 +10,7 @@ struct objects {
     char *place;
     void *state; /* the kind's; NULL until `open` has succeeded */
     bool lacks_keys;
+    uint64_t last_key;
     char failure[1024];
 };
 

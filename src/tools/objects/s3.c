@@ -4,6 +4,7 @@
  * makes it appear carries "If-None-Match: *", so that it replaces nothing. If the answer is lost,
  * the repeated request fails on our own object. Each put therefore stores a random ID in the
  * object's metadata, and after a failure asks whose object is there. */
+#include "base/array.h"
 #include "base/check.h"
 #include "base/seed.h"
 #include "objects/objects_internal.h"
@@ -18,6 +19,7 @@
 #define PART_BYTES     (8 << 20) /* S3 demands 5 MiB of all parts except the last */
 #define PARTS_MAX      10000
 #define ETAG_BYTES_MAX 200
+#define HELD_NAMES_MAX (4 << 20)
 
 struct bucket {
     struct arena arena;
@@ -330,29 +332,68 @@ static err s3_get(struct objects *self, const char *name,
     return call_report(&call, "read", result);
 }
 
+/* Not every server lists in the order of names: rclone's has sorted by time. */
 struct listing {
     const char *prefix;
     const char *after;
     char *token; /* of the next page; malloc */
     err (*visit)(void *ctx, const struct objects_entry *entry);
     void *ctx;
+    struct arena arena;     /* of the held names */
+    struct s3_listed *held; /* not visited yet; their keys lack the prefix */
+    size_t count, cap;
+    char visited[OBJECTS_NAME_BYTES_MAX + 2]; /* the last name, with a folder's slash */
 };
 
-static err visit_listed(const struct listing *self, const struct s3_listed *listed)
+static void listing_done(struct listing *self)
 {
-    if (!bytes_has_prefix(bytes_str(listed->key), bytes_str(self->prefix)))
-        return OK;
-    char *name = listed->key + strlen(self->prefix), *slash = strchr(name, '/');
-    if (strcmp(name, self->after) <= 0 || (slash && slash[1]))
-        return OK;
-    if (slash)
-        *slash = '\0';
-    if (!objects_name_is_valid(name))
-        return OK;
-    return self->visit(self->ctx, &(struct objects_entry){.name = name,
-                                                          .is_folder = slash != NULL,
-                                                          .size_bytes = listed->size_bytes,
-                                                          .modified_s = listed->modified_s});
+    free(self->token);
+    free(self->held);
+    arena_done(&self->arena);
+}
+
+static void hold(struct listing *self, struct s3_listed listed)
+{
+    if (!bytes_has_prefix(bytes_str(listed.key), bytes_str(self->prefix)))
+        return;
+    const char *name = listed.key + strlen(self->prefix), *slash = strchr(name, '/');
+    if (strcmp(name, self->after) <= 0 || (slash && slash[1]) ||
+        strlen(name) >= sizeof self->visited)
+        return;
+    listed.key = arena_copy_str(&self->arena, bytes_str(name));
+    self->held = array_grow(self->held, self->count, &self->cap, sizeof listed);
+    self->held[self->count++] = listed;
+}
+
+static int compare_held(const void *a, const void *b)
+{
+    return strcmp(((const struct s3_listed *)a)->key, ((const struct s3_listed *)b)->key);
+}
+
+static err visit_held(struct listing *self, struct objects *objects, const char *folder)
+{
+    if (self->count)
+        qsort(self->held, self->count, sizeof *self->held, compare_held);
+    for (size_t i = 0; i < self->count; i++) {
+        const struct s3_listed *listed = &self->held[i];
+        int order = strcmp(listed->key, self->visited);
+        if (order < 0) {
+            objects->settings.streams_listings = false;
+            return objects_fail(objects, ERR_AGAIN, "list", folder,
+                                "the server's pages are out of order; the next listing sorts them");
+        }
+        snprintf(self->visited, sizeof self->visited, "%s", listed->key);
+        char *slash = strchr(listed->key, '/');
+        if (slash)
+            *slash = '\0';
+        const struct objects_entry entry = {listed->key, slash != NULL, listed->size_bytes,
+                                            listed->modified_s};
+        if (order > 0 && objects_name_is_valid(entry.name))
+            TRY(self->visit(self->ctx, &entry));
+    }
+    self->count = 0;
+    arena_reset(&self->arena);
+    return OK;
 }
 
 static const char *page_query(const struct listing *self, struct arena *arena)
@@ -389,7 +430,9 @@ static err list_page(struct listing *self, struct objects *objects, const char *
         CHECK(self->token);
     }
     for (size_t i = 0; i < page->listed_count; i++)
-        TRY(visit_listed(self, &page->listed[i]));
+        hold(self, page->listed[i]);
+    if (self->count > HELD_NAMES_MAX)
+        return objects_fail(objects, ERR_IO, "list", folder, "it has too many names to sort");
     return OK;
 }
 
@@ -399,13 +442,15 @@ static err s3_list(struct objects *self, const char *folder, const char *after,
     const struct bucket *bucket = self->state;
     char prefix[2 * (OBJECTS_NAME_BYTES_MAX + 1) + 1];
     snprintf(prefix, sizeof prefix, "%s%s%s", bucket->settings.prefix, folder, *folder ? "/" : "");
-    struct listing listing = {.prefix = prefix, .after = after, .visit = visit, .ctx = ctx};
-    err result;
-    do
-        result = list_page(&listing, self, folder);
-    while (err_ok(result) && listing.token);
-    free(listing.token);
-    return result;
+    AUTO(listing_done)
+    struct listing listing = {prefix, after, .visit = visit, .ctx = ctx};
+    arena_init(&listing.arena, 0);
+    do {
+        TRY(list_page(&listing, self, folder));
+        if (self->settings.streams_listings || !listing.token)
+            TRY(visit_held(&listing, self, folder));
+    } while (listing.token);
+    return OK;
 }
 
 const struct objects_kind objects_kind_s3 = {

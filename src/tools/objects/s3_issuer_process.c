@@ -42,9 +42,32 @@ char **s3_command_words(const char *command, struct arena *arena)
     return quote ? NULL : words;
 }
 
+static bool is_cluster_login(const char *variable)
+{
+    static const char *const logins[] = {
+        "ETCDCTL_USER=", "ETCDCTL_PASSWORD=", "ETCDCTL_AUTH_JWT_TOKEN="};
+    for (size_t i = 0; i < sizeof logins / sizeof *logins; i++)
+        if (bytes_has_prefix(bytes_str(variable), bytes_str(logins[i])))
+            return true;
+    return false;
+}
+
+/* backup.conf has become a part of our environment, and the child must not get root's password. */
+static char **child_environment(struct arena *arena)
+{
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    char **variables = ARENA_ARRAY(arena, char *, count + 1), **next = variables;
+    for (size_t i = 0; i < count; i++)
+        if (!is_cluster_login(environ[i]))
+            *next++ = environ[i];
+    return variables;
+}
+
 /* The child leads a process group, so that a timeout also ends what a script has started. It gets
  * none of libcurl's sockets, which lack O_CLOEXEC. Returns an errno. */
-static int spawn(char **words, int output, pid_t *ret_child)
+static int spawn(char **words, char **variables, int output, pid_t *ret_child)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
@@ -59,7 +82,7 @@ static int spawn(char **words, int output, pid_t *ret_child)
     posix_spawnattr_setsigdefault(&attributes, &all);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
                                               POSIX_SPAWN_SETSIGDEF);
-    int failure = posix_spawnp(ret_child, words[0], &files, &attributes, words, environ);
+    int failure = posix_spawnp(ret_child, words[0], &files, &attributes, words, variables);
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&files);
     return failure;
@@ -134,7 +157,7 @@ err s3_issue_by_process(struct s3_issue *self, const char *command)
     if (pipe2(ends, O_CLOEXEC) != 0)
         return s3_issue_fail(self, ERR_UNREACHABLE, strerror(errno));
     pid_t child;
-    int failure = spawn(words, ends[1], &child);
+    int failure = spawn(words, child_environment(self->arena), ends[1], &child);
     close(ends[1]);
     err result = failure ? s3_issue_fail(self, ERR_ACCESS,
                                          arena_printf(self->arena, "cannot run %s: %s", words[0],

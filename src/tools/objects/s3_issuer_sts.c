@@ -67,8 +67,11 @@ static err judge(struct s3_issue *self, const struct answer *answer)
         self->expiration = document.expiration;
         return OK;
     }
+    /* STS also calls a good token invalid, if it could not fetch the keys of its provider. */
     bool may_pass = answer->status >= 500 || answer->status == 429 ||
                     strcmp(document.code, "Throttling") == 0 ||
+                    strcmp(document.code, "InvalidIdentityToken") == 0 ||
+                    strcmp(document.code, "ExpiredTokenException") == 0 ||
                     strcmp(document.code, "IDPCommunicationError") == 0;
     const char *what =
         *document.code ? arena_printf(self->arena, "%.64s: %.300s", document.code, document.message)

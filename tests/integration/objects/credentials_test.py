@@ -49,6 +49,14 @@ def process_runs_once(work):
     assert site.runs() == 2 * ["$HOME"], "no shell reads the command"
 
 
+def process_gets_no_password(work):
+    site = Site(work)
+    site.use_process('echo "$ETCDCTL_USER$ETCDCTL_PASSWORD$ETCDCTL_AUTH_JWT_TOKEN$ITS_OWN" >seen; cat answer')
+    site.offer()
+    site.place.having(ETCDCTL_USER="root:a", ETCDCTL_PASSWORD="b", ETCDCTL_AUTH_JWT_TOKEN="c", ITS_OWN="kept").do("put", "a")
+    assert (site.folder / "seen").read_text() == "kept\n"
+
+
 def usual_spellings(work):
     site = Site(work)
     site.use_process("cat answer")
@@ -113,6 +121,8 @@ def renews_after_a_refusal(work):
     assert len(site.forms()) == 4 and site.forms()[-1]["RoleArn"] == "arn:role/a"
     site.mock.fail_next(*2 * [s3.error(403, "AccessDenied")], when=lambda request: request.key)
     assert "AccessDenied" in site.place.refuses("ERR_ACCESS", "put", "b"), "only one repeat"
+    site.mock.fail_next(s3.sts_error(400, "InvalidIdentityToken"))
+    site.place.do("put", "b")
 
 
 def sts_fails(work):
@@ -123,7 +133,7 @@ def sts_fails(work):
     (site.folder / "token").touch()
     assert "token is empty" in place.having(patience_s=0.1).refuses("ERR_ACCESS", "put", "a")
     (site.folder / "token").write_text("the proof")
-    for answer, words in ((s3.sts_error(400, "InvalidIdentityToken"), "InvalidIdentityToken: said the mock"),
+    for answer, words in ((s3.sts_error(403, "AccessDenied"), "AccessDenied: said the mock"),
                           ((307, "", {"location": site.mock.settings["AWS_ENDPOINT_URL"]}), "not an answer of STS"),
                           ((200, s3.xml("AssumeRoleWithWebIdentityResponse"), {}), "incomplete"),
                           ((200, "x" * 100000, {}), "too long")):
@@ -138,4 +148,4 @@ def sts_fails(work):
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-test-") as scratch:
         run_cases([process_runs_once, usual_spellings, process_fails, renews_before_the_end, renews_after_a_refusal,
-                   sts_fails], scratch)
+                   process_gets_no_password, sts_fails], scratch)
