@@ -55,7 +55,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
             - {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
       volumes:
-        - {name: tmp, emptyDir: {}} # for `kubectl exec ... etcd-backup verify`
+        - {name: tmp, emptyDir: {}} # for drills, and `kubectl exec ... etcd-backup verify`
         - name: tls
           secret:
             secretName: etcd-tls

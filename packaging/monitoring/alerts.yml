@@ -278,6 +278,13 @@ groups:
         annotations:
           summary: "The last restore drill on {{ $labels.instance }} failed."
 
+      - alert: EtcdDrillSkipped
+        expr: min by (job) (coracle_archive_drill_skipped) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No archiver of {{ $labels.job }} has the disk space and memory for a restore drill."
+
       - alert: EtcdDrillOverdue
         expr: time() - coracle_archive_drill_timestamp_seconds > 8 * 86400
         for: 5m

@@ -32,7 +32,7 @@ class Follower:
             [archive.program, "follow", archive.place, "--endpoints", endpoints, "--metrics-addr", self.address,
              "--interval=50ms", "--command-timeout=20s", "--dial-timeout=20s", *flags],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-            env=clean_environment(**archive.environment | dict(environment)))
+            env=clean_environment(**{"TMPDIR": archive.scratch} | archive.environment | dict(environment)))
         os.close(log)
         atexit.register(self.kill)
 

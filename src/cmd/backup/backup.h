@@ -7,6 +7,7 @@ extern const struct command backup_root;
 
 struct follow_options {
     const char *keep, *base_interval, *interval, *check_interval, *metrics_addr, *state_dir;
+    const char *drill_interval, *temp_dir;
 };
 extern const struct flag follow_flags[];
 int backup_run_follow(struct ctl *ctl, const void *options, struct strings args);

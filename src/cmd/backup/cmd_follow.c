@@ -5,6 +5,7 @@
 #include "archiver/follow_metrics.h"
 #include "backup/backup.h"
 #include "backup/days.h"
+#include "backup/drill_process.h"
 #include "backup/metrics_server.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -13,6 +14,7 @@
 
 #include <malloc.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -21,6 +23,9 @@
 #define CALLS_UNTIL_STOP     3 /* that the watcher may make before it sees the stop */
 #define BASE_FAILURES_MAX    4
 #define JOIN_PAUSE_NS        (5 * NS_PER_MS)
+#define DRILL_WAIT_MS        60000
+#define DRILL_TIMEOUT_MS     (ARCHIVE_DAY_MS / 4)
+#define MONTHS_MAX           240
 #define INTERVAL_MS_MIN      10
 #define MMAP_THRESHOLD_BYTES (256 << 10)
 
@@ -33,6 +38,10 @@ const struct flag follow_flags[] = {
     STRING_FLAG(O, interval, "interval", "1s", "time between two objects of changes"),
     STRING_FLAG(O, check_interval, "check-interval", "30s",
                 "time between two checks that the archive restores the present"),
+    STRING_FLAG(O, drill_interval, "drill-interval", "6h",
+                "time between two restores into a scratch folder; 0 turns them off"),
+    STRING_FLAG(O, temp_dir, "temp-dir", "",
+                "folder with disk space for two bases; by default $TMPDIR, or else /var/tmp"),
     STRING_FLAG(O, metrics_addr, "metrics-addr", "", "IP:PORT at which to serve /metrics"),
     STRING_FLAG(
         O, state_dir, "state-dir", "",
@@ -41,24 +50,47 @@ const struct flag follow_flags[] = {
 };
 #undef O
 
-static int settings_take(struct ctl *ctl, const struct follow_options *options,
-                         struct follow_settings *settings)
+/* "6m" is six minutes, but other backup tools read it as six months. */
+static bool may_mean_months(const char *keep)
+{
+    char *unit;
+    double count = strtod(keep, &unit);
+    return strcmp(unit, "m") == 0 && count > 0 && count <= MONTHS_MAX;
+}
+
+static int settings_take(const struct follow_options *options, struct follow_settings *settings)
 {
     if ((*options->keep && days_or_duration("--keep", options->keep, 0, &settings->keep_ms)) ||
         days_or_duration("--check-interval", options->check_interval, INTERVAL_MS_MIN,
                          &settings->check_interval_ms) ||
+        days_or_duration("--drill-interval", options->drill_interval, 0,
+                         &settings->drill_interval_ms) ||
         days_or_duration("--base-interval", options->base_interval, INTERVAL_MS_MIN,
                          &settings->base_interval_ms) ||
         days_or_duration("--interval", options->interval, INTERVAL_MS_MIN, &settings->interval_ms))
         return CTL_BAD_ARGS;
-    if (*options->keep && settings->keep_ms == 0)
+    if (*options->keep && (settings->keep_ms == 0 || may_mean_months(options->keep)))
         settings->keep_ms = ARCHIVE_KEEP_ALL;
     AUTO(archive_done) struct archive archive;
     archive_init(&archive, settings->place, &(struct objects_settings){0});
     if (err_is(archive_open(&archive), ERR_USAGE))
         return ctl_fail(CTL_BAD_ARGS, "%s", archive.failure);
-    /* Asks for a password, checks endpoints and certificates, and makes the loop. */
-    return ctl_connect(ctl, ctl->options.endpoints);
+    return CTL_OK;
+}
+
+static int start_drills(struct ctl *ctl, const char *temp_dir, struct follow_settings *settings,
+                        struct drill_process *process)
+{
+    struct drill drill = {.ctl = ctl,
+                          .place = settings->place,
+                          .temp_dir = temp_dir,
+                          .wait_ms = DRILL_WAIT_MS + 2 * settings->interval_ms,
+                          .timeout_ms = DRILL_TIMEOUT_MS,
+                          .is_automatic = true};
+    ctl_user_take(ctl, "Password: ");
+    settings->drill = drill_process_ask;
+    settings->drill_ctx = process;
+    return drill_process_start(process, &drill);
 }
 
 static int metrics_listen(struct ctl *ctl, const char *text, struct metrics_server **ret_server)
@@ -112,12 +144,13 @@ static bool joins(pthread_t thread, uint64_t until_ms)
 static int run_threads(struct ctl *ctl, const struct follow_settings *settings)
 {
     struct follow follow;
-    pthread_t watcher, writer, keeper, pruner;
+    pthread_t watcher, writer, keeper, pruner, driller;
     follow_init(&follow, settings);
     CHECK(pthread_create(&writer, NULL, follow_writer_main, &follow) == 0 &&
           pthread_create(&watcher, NULL, follow_watcher_main, &follow) == 0 &&
           pthread_create(&keeper, NULL, follow_keeper_main, &follow) == 0 &&
-          pthread_create(&pruner, NULL, follow_pruner_main, &follow) == 0);
+          pthread_create(&pruner, NULL, follow_pruner_main, &follow) == 0 &&
+          pthread_create(&driller, NULL, follow_driller_main, &follow) == 0);
     while (!is_over(&follow))
         io_loop_run_once(ctl->loop, FOLLOW_WAIT_MS);
     bool lacks_base = settings->is_for_one_base &&
@@ -135,7 +168,7 @@ static int run_threads(struct ctl *ctl, const struct follow_settings *settings)
     code = lacks_base ? CTL_ERROR : code;
     until_ms += DRAIN_MS + ABANDON_MS;
     if (!has_watcher_ended || !joins(writer, until_ms) || !joins(keeper, until_ms) ||
-        !joins(pruner, until_ms)) {
+        !joins(pruner, until_ms) || !joins(driller, until_ms)) {
         LOGW("gave up waiting for the target or the cluster");
         log_done();
         _exit(code);
@@ -150,7 +183,12 @@ static int run(struct ctl *ctl, const struct follow_options *options,
     settings.connection = &ctl->options;
     settings.state_dir = options->state_dir;
     struct metrics_server *server = NULL;
-    int code = settings_take(ctl, options, &settings);
+    AUTO(drill_process_done) struct drill_process drills = {0};
+    int code = settings_take(options, &settings);
+    if (!code && settings.drill_interval_ms)
+        code = start_drills(ctl, options->temp_dir, &settings, &drills);
+    if (!code) /* asks for a password, checks endpoints and certificates, and makes the loop */
+        code = ctl_connect(ctl, ctl->options.endpoints);
     if (code)
         return code;
     if (io_loop_signal_add(ctl->loop, SIGINT, on_signal, NULL).code ||
@@ -162,6 +200,11 @@ static int run(struct ctl *ctl, const struct follow_options *options,
     (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
     follow_metrics_begin(settings.interval_ms);
     tool_log_begin(LOG_JSON);
+    if (may_mean_months(options->keep))
+        LOGW(
+            "the retention could mean minutes or months, so nothing is deleted: write it as 180d "
+            "for six months, or as 6m0s for six minutes",
+            LOG_STR("keep", options->keep));
     code = run_threads(ctl, &settings);
     log_done();
     metrics_server_free(server);
@@ -184,6 +227,7 @@ int backup_run_base(struct ctl *ctl, const void *options, struct strings args)
     if (args.count != 1)
         return ctl_fail(CTL_BAD_ARGS, "base expects one argument <archive>");
     flag_set_init(&flags, follow_flags, &defaults, &ctl->arena);
+    defaults.drill_interval = "0";
     int code = run(ctl, &defaults,
                    (struct follow_settings){.place = args.items[0], .is_for_one_base = true});
     if (code)

@@ -1,6 +1,7 @@
 /* The nightly backup: a verified snapshot in a folder, and perhaps a copy of it elsewhere. */
 #pragma once
 
+#include "backup/space.h"
 #include "tool/command.h"
 
 /* A file or an object that is dated further ahead comes from a wrong clock. */
@@ -21,6 +22,7 @@ struct nightly {
 struct nightly_snapshot {
     const char *path;
     int64_t revision;
+    struct link_size size; /* of the member that sent it */
 };
 
 /* Each of these has said why it returns false. */

@@ -167,6 +167,43 @@ static err remove_oldest(const struct copies *self, const char *new_name, uint64
     return OK;
 }
 
+static err stop_reading(void *ctx, struct bytes piece)
+{
+    return ERR_CANCELED;
+}
+
+/* Reads the beginning of the newest copy. One that is frozen or damaged tells nothing. */
+static err probe_encryption(const struct copies *self)
+{
+    const struct copy *newest = self->last;
+    for (const struct copy *copy = newest; copy; copy = copy->earlier)
+        if (copy->made_s > newest->made_s)
+            newest = copy;
+    if (!newest)
+        return OK;
+    err result = objects_get(self->objects, object_name(self, newest->name), stop_reading, NULL);
+    return objects_lacks_keys(self->objects) || err_is(result, ERR_UNREACHABLE) ? result : OK;
+}
+
+static err probe_host(void *own_copies, const struct objects_entry *entry)
+{
+    const struct copies *own = own_copies;
+    struct copies copies = {own->arena, own->objects, entry->name};
+    return entry->is_folder && err_ok(copies_load(&copies)) ? probe_encryption(&copies) : OK;
+}
+
+/* A lost or mistyped setting must not put plain text beside encrypted copies. A host's first copy
+ * goes by those of the other hosts, if it may read them. */
+static err check_encryption(struct copies *self)
+{
+    if (setting_or("BACKUP_KEY_FILE", NULL))
+        return OK;
+    if (self->last)
+        return probe_encryption(self);
+    err result = objects_list(self->objects, "", "", probe_host, self);
+    return objects_lacks_keys(self->objects) || err_is(result, ERR_UNREACHABLE) ? result : OK;
+}
+
 static const char *name_of_now(struct arena *arena, int64_t revision)
 {
     struct tm now;
@@ -191,12 +228,17 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot saved)
     const char *name = name_of_now(arena, saved.revision), *reason;
     signal(SIGTERM, on_terminate); /* so that S3 is told to drop the parts */
     /* The mark comes first: once the new copy exists, no later run would see the fall. */
-    if (!err_ok(copies_load(&copies)) || !err_ok(protect(&copies, name, saved.revision)))
+    if (!err_ok(copies_load(&copies)) || !err_ok(check_encryption(&copies)) ||
+        !err_ok(protect(&copies, name, saved.revision)))
         return backup_say(false, "%s", objects_failure(objects));
     AUTO(snapshot_file_close) struct snapshot_file file;
     if (!err_ok(snapshot_file_glance(&file, saved.path, arena, &reason)))
         return backup_say(false, "cannot read %s: %s", saved.path, reason);
-    if (!upload(&copies, name, bytes_of(file.map, file.map_bytes)))
+    const struct space space = objects_place_is_url(self->copy_to)
+                                   ? (struct space){0}
+                                   : space_of(self->copy_to, saved.size, false, arena);
+    if (!space_admits(&space, file.map_bytes) ||
+        !upload(&copies, name, bytes_of(file.map, file.map_bytes)))
         return false;
     printf("Snapshot copied to %s\n", full_name(&copies, name));
     return err_ok(remove_oldest(&copies, name, self->keep)) ||

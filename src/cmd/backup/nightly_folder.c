@@ -22,6 +22,7 @@
 struct file {
     const char *path;
     int64_t modified_s;
+    uint64_t bytes;
 };
 
 struct files {
@@ -52,7 +53,8 @@ static struct files find_files(const struct nightly *self, const char *before, c
         const char *path = arena_printf(arena, "%s/%s", self->dir, name);
         struct stat status;
         if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
-            found.items[found.count++] = (struct file){path, status.st_mtime};
+            found.items[found.count++] =
+                (struct file){path, status.st_mtime, (uint64_t)status.st_size};
     }
     return found;
 }
@@ -91,6 +93,11 @@ static const char *read_revision(const struct nightly *self, const char *path, b
     return NULL;
 }
 
+static struct files find_superseded(const struct nightly *self)
+{
+    return find_files(self, "etcd-snapshot-" DAY "-", ".earlier-+([0-9]).db");
+}
+
 static bool remove_file(const char *path, const char *reason)
 {
     if (unlink(path) != 0 && errno != ENOENT)
@@ -98,11 +105,75 @@ static bool remove_file(const char *path, const char *reason)
     return backup_say(true, "removed %s: %s", path, reason);
 }
 
+static const char *path_of_day(const struct nightly *self, time_t moment)
+{
+    struct tm day;
+    tzset();
+    localtime_r(&moment, &day);
+    return arena_printf(&self->ctl->arena, "%s/etcd-snapshot-%04d%02d%02d-%s.db", self->dir,
+                        day.tm_year + 1900, day.tm_mon + 1, day.tm_mday, self->host);
+}
+
+/* An old snapshot that was copied here has a new time, but its name tells its age. */
+static bool is_young(const struct nightly *self, const struct file *file)
+{
+    time_t now = time(NULL);
+    return file->modified_s > now - NIGHTLY_YOUNG_S &&
+           strcmp(file->path, path_of_day(self, now - 2 * NIGHTLY_YOUNG_S)) >= 0;
+}
+
+/* ── Disk space ── */
+
+/* The snapshots that this backup would remove after its success, and that are older than an intact
+ * one. */
+static struct files find_dispensable(const struct nightly *self)
+{
+    struct files all = find_snapshots(self), superseded = find_superseded(self);
+    struct files found = {
+        ARENA_ARRAY(&self->ctl->arena, struct file, all.count + superseded.count)};
+    const char *today = path_of_day(self, time(NULL)), *intact = NULL;
+    uint64_t kept = 1;
+    int64_t revision;
+    for (size_t i = 0; i < all.count; i++) {
+        const struct file *file = &all.items[i];
+        bool is_surplus = strcmp(file->path, today) != 0 && self->keep && ++kept > self->keep;
+        if (intact && is_surplus && !is_young(self, file))
+            found.items[found.count++] = *file;
+        else if (!intact && strcmp(file->path, today) <= 0 &&
+                 !read_revision(self, file->path, true, &revision))
+            intact = file->path;
+    }
+    for (size_t i = 0; intact && i < superseded.count; i++) {
+        const struct file *file = &superseded.items[i];
+        if (!is_young(self, file) &&
+            strncmp(file->path, intact, strlen(intact) - strlen(".db")) <= 0)
+            found.items[found.count++] = *file;
+    }
+    return found;
+}
+
+/* Removes nothing unless that frees enough. So a lower BACKUP_KEEP helps on a disk that is full. */
+static bool make_space(const struct nightly *self, const struct space *space, uint64_t bytes)
+{
+    /* `bytes` may be too few: etcd's snapshot has its free pages too. */
+    const struct file *newest = newest_until_now(find_snapshots(self));
+    if (!space_lack(space, bytes + (newest ? newest->bytes : 0)))
+        return true;
+    struct files files = find_dispensable(self);
+    uint64_t lack_bytes = space_lack(space, bytes), freed_bytes = 0;
+    for (size_t i = 0; i < files.count; i++)
+        freed_bytes += files.items[i].bytes;
+    for (size_t i = 0; freed_bytes >= lack_bytes && i < files.count; i++)
+        remove_file(files.items[i].path, "it is due, and its disk space is needed first");
+    return space_admits(space, bytes) || backup_say(false, "lower BACKUP_KEEP, or set BACKUP_DIR");
+}
+
 /* ── Fetching ── */
 
 enum standing { STANDING_SILENT, STANDING_LEADERLESS, STANDING_GOOD };
 
-static enum standing ask_standing(struct ctl *ctl, struct strings endpoint)
+static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
+                                  struct link_size *ret_size)
 {
     const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const ProtobufCMessage *response;
@@ -112,18 +183,25 @@ static enum standing ask_standing(struct ctl *ctl, struct strings endpoint)
         backup_say(0, "no status from %s", endpoint.items[0]);
         return STANDING_SILENT;
     }
+    *ret_size = link_size_of((const void *)response);
     if (((const Etcdserverpb__StatusResponse *)response)->leader)
         return STANDING_GOOD;
     backup_say(0, "%s has no leader", endpoint.items[0]);
     return STANDING_LEADERLESS;
 }
 
-static bool fetch_from(const struct nightly *self, struct strings endpoint, int64_t *ret_revision)
+static bool fetch_from(const struct nightly *self, struct strings endpoint,
+                       struct nightly_snapshot *saved)
 {
+    const struct space space = space_of(self->dir, saved->size, false, &self->ctl->arena);
+    AUTO(space_guard_done) struct space_guard guard = {space};
+    if (!make_space(self, &space, saved->size.used_bytes))
+        return false;
+    space_guard_start(&guard);
     self->ctl->options.endpoints = endpoint;
     const char *reason = snapshot_save_quietly(self->ctl, self->unfinished)
                              ? "it could not be saved"
-                             : read_revision(self, self->unfinished, true, ret_revision);
+                             : read_revision(self, self->unfinished, true, &saved->revision);
     return !reason || backup_say(false, "no valid snapshot from %s: %s", endpoint.items[0], reason);
 }
 
@@ -137,7 +215,7 @@ static bool take_connection_settings(struct ctl *ctl)
 }
 
 /* Members without a leader come last, because their data may be stale. */
-static bool fetch(const struct nightly *self, int64_t *ret_revision)
+static bool fetch(const struct nightly *self, struct nightly_snapshot *saved)
 {
     struct ctl *ctl = self->ctl;
     if (!take_connection_settings(ctl))
@@ -149,14 +227,14 @@ static bool fetch(const struct nightly *self, int64_t *ret_revision)
         const char **alone = ARENA_ARRAY(&ctl->arena, const char *, 2);
         alone[0] = all.items[i];
         const struct strings endpoint = {alone, 1};
-        enum standing standing = ask_standing(ctl, endpoint);
-        if (standing == STANDING_GOOD && fetch_from(self, endpoint, ret_revision))
+        enum standing standing = ask_standing(ctl, endpoint, &saved->size);
+        if (standing == STANDING_GOOD && fetch_from(self, endpoint, saved))
             return true;
         if (standing == STANDING_LEADERLESS)
             leaderless[leaderless_count++] = endpoint;
     }
     for (unsigned i = 0; i < leaderless_count; i++)
-        if (fetch_from(self, leaderless[i], ret_revision))
+        if (fetch_from(self, leaderless[i], saved))
             return true;
     return false;
 }
@@ -194,23 +272,6 @@ static bool protect_if_higher(const struct nightly *self, const struct file *ear
                       before, revision, stem);
 }
 
-static const char *path_of_day(const struct nightly *self, time_t moment)
-{
-    struct tm day;
-    tzset();
-    localtime_r(&moment, &day);
-    return arena_printf(&self->ctl->arena, "%s/etcd-snapshot-%04d%02d%02d-%s.db", self->dir,
-                        day.tm_year + 1900, day.tm_mon + 1, day.tm_mday, self->host);
-}
-
-/* An old snapshot that was copied here has a new time, but its name tells its age. */
-static bool is_young(const struct nightly *self, const struct file *file)
-{
-    time_t now = time(NULL);
-    return file->modified_s > now - NIGHTLY_YOUNG_S &&
-           strcmp(file->path, path_of_day(self, now - 2 * NIGHTLY_YOUNG_S)) >= 0;
-}
-
 /* The new snapshot always stays, even if a wrong clock gave it the oldest name. */
 static bool remove_oldest(const struct nightly *self, const char *new_path)
 {
@@ -228,7 +289,7 @@ static bool remove_oldest(const struct nightly *self, const char *new_path)
 
 static bool remove_superseded(const struct nightly *self)
 {
-    struct files found = find_files(self, "etcd-snapshot-" DAY "-", ".earlier-+([0-9]).db");
+    struct files found = find_superseded(self);
     for (size_t i = 0; i < found.count; i++)
         if (!is_young(self, &found.items[i]) &&
             !remove_file(found.items[i].path, "its day has a later snapshot"))
@@ -276,10 +337,11 @@ static bool set_aside(const struct nightly *self, const char *path)
 
 bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved)
 {
-    int64_t revision = 0;
+    struct nightly_snapshot saved = {0};
     remove_unfinished(self);
-    if (!fetch(self, &revision))
+    if (!fetch(self, &saved))
         return false;
+    int64_t revision = saved.revision;
     struct files earlier = find_snapshots(self);
     const struct file *newest = newest_until_now(earlier);
     const struct file *last_named = earlier.count ? earlier.items : NULL;
@@ -296,7 +358,7 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved
         return backup_say(false, "cannot save %s: %s", path, err_text(result));
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
-    *ret_saved = (struct nightly_snapshot){path, revision};
+    *ret_saved = (struct nightly_snapshot){path, revision, saved.size};
     return remove_oldest(self, path) && remove_superseded(self);
 }
 

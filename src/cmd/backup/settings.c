@@ -20,6 +20,7 @@ static const struct {
     {"BACKUP_ARCHIVE_METRICS_ADDR", "metrics-addr"},
     {"BACKUP_ARCHIVE_BASE_INTERVAL", "base-interval"},
     {"BACKUP_ARCHIVE_CHECK_INTERVAL", "check-interval"},
+    {"BACKUP_ARCHIVE_DRILL_INTERVAL", "drill-interval"},
     {"BACKUP_DRILL_METRICS", "metrics-file"},
     {"BACKUP_TEMP_DIR", "temp-dir"},
 };
@@ -48,7 +49,7 @@ static bool is_known(const char *name)
         "BACKUP_DIR",           "BACKUP_KEEP",       "BACKUP_TIMEOUT", "BACKUP_MAX_AGE",
         "BACKUP_METRICS",       "BACKUP_COPY_TO",    "BACKUP_ARCHIVE", "BACKUP_S3_ADDRESSING",
         "BACKUP_S3_ENCRYPTION", "BACKUP_S3_KMS_KEY", "HTTPS_PROXY",    "NO_PROXY",
-        "BACKUP_KEY_FILE",
+        "BACKUP_KEY_FILE",      "BACKUP_MEMBER_DIR",
     };
     for (unsigned i = 0; i < COUNT(names); i++)
         if (strcmp(name, names[i]) == 0)

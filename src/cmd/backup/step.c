@@ -42,10 +42,19 @@ static void supervise(pid_t child, const sigset_t *signals, int64_t limit_s)
         kill(child, SIGKILL);
 }
 
+static int64_t *child_result;
+
+void step_abandon(int64_t result)
+{
+    *child_result = result;
+    _exit(0);
+}
+
 /* The alarm ends the child if somebody has killed its parent. */
 static void run_child(const void *ctx, int64_t (*step)(const void *ctx), int64_t limit_s,
                       int64_t *result)
 {
+    child_result = result;
     alarm(limit_s < INT_MAX ? (unsigned)limit_s + 2 * GRACE_S : 0);
     if (freopen("/dev/null", "r", stdin))
         *result = step(ctx);
@@ -71,7 +80,7 @@ int64_t step_run(const void *ctx, int64_t (*step)(const void *ctx), int64_t limi
     sigprocmask(SIG_BLOCK, &signals, &before);
     pid_t child = fork();
     if (child == 0) {
-        sigprocmask(SIG_SETMASK, &before, NULL);
+        sigprocmask(SIG_UNBLOCK, &signals, NULL);
         run_child(ctx, step, limit_s, shared);
     }
     if (child > 0)

@@ -20,6 +20,7 @@ void archive_init(struct archive *self, const char *place, const struct objects_
 {
     struct objects_settings own = *settings;
     own.is_public = is_public;
+    own.streams_listings = true;
     own.plain_magic = ARCHIVE_MAGIC;
     *self = (struct archive){.objects = objects_new(place, &own), .readers = 1};
 }
@@ -51,26 +52,49 @@ bool archive_is_unusable(err e)
            err_is(e, ERR_UNSUPPORTED);
 }
 
-static err from_objects(struct archive *self, err e)
+err archive_from_objects(struct archive *self, err e)
 {
     return e.code ? archive_fail(self, e, "%s", objects_failure(self->objects)) : OK;
 }
 
 err archive_open(struct archive *self)
 {
-    return from_objects(self, objects_open(self->objects));
+    return archive_from_objects(self, objects_open(self->objects));
 }
 
 /* ── Single objects ─────────────────────────────────────────────────────────────────────────── */
 
+/* A bucket cannot be unmounted, so a root record that it lacks has expired by a lifecycle rule.
+ * Binds the handle to a later version, or else writes the ID again. The pruner adds its row. */
+static err replace_expired_root(struct archive *self, struct archive_name *name)
+{
+    uint8_t id[sizeof(uint64_t)];
+    char text[ARCHIVE_NAME_BYTES];
+    AUTO(archive_names_done) struct archive_names versions = {0};
+    AUTO(buf_done) struct buf object = {0};
+    TRY(archive_list(self, 0, ARCHIVE_ROOT, &versions));
+    if (versions.count) {
+        name->number = self->identity.version = versions.items[versions.count - 1].number;
+        return OK;
+    }
+    bytes_put_le64(id, self->identity.id);
+    archive_object_encode(name, &(struct archive_head){0}, bytes_of(id, sizeof(id)), &object);
+    err e = objects_put(self->objects, archive_name_text(name, text), buf_bytes(&object));
+    return err_is(e, ERR_EXISTS) ? OK : archive_from_objects(self, e);
+}
+
 err archive_confirm(struct archive *self)
 {
-    const struct archive_name name = {.kind = ARCHIVE_ROOT, .number = self->identity.version};
+    struct archive_name name = {.kind = ARCHIVE_ROOT, .number = self->identity.version};
     struct archive_head head;
     AUTO(buf_done) struct buf content = {0};
     if (!self->identity.id)
         return OK;
     err e = archive_get(self, &name, &content, &head);
+    if (err_is(e, ERR_NOT_FOUND) && objects_place_is_url(objects_place(self->objects))) {
+        TRY(replace_expired_root(self, &name));
+        e = archive_get(self, &name, &content, &head);
+    }
     if (err_is(e, ERR_NOT_FOUND))
         return archive_blame(self, ERR_UNREACHABLE, &name,
                              "has vanished: mount the archive again, or restart the follower to "
@@ -90,7 +114,7 @@ err archive_put(struct archive *self, const struct archive_name *name, struct by
     TRY(archive_confirm(self));
     err e = objects_put(self->objects, archive_name_text(name, text), object);
     if (!err_is(e, ERR_EXISTS) || name->kind == ARCHIVE_START || name->kind == ARCHIVE_ROOT)
-        TRY(from_objects(self, e));
+        TRY(archive_from_objects(self, e));
     /* A folder may have been unmounted just before the put. */
     return objects_place_is_url(objects_place(self->objects)) ? OK : archive_confirm(self);
 }
@@ -104,7 +128,7 @@ err archive_get(struct archive *self, const struct archive_name *name, struct bu
     err e = objects_get_all(self->objects, archive_name_text(name, text), &object);
     if (err_is(e, ERR_LIMIT))
         return archive_blame(self, ERR_MISMATCH, name, "is too large for an object of an archive");
-    TRY(from_objects(self, e));
+    TRY(archive_from_objects(self, e));
     e = archive_object_decode(name, buf_bytes(&object), content, ret_head, &why);
     return e.code ? archive_blame(self, e, name, why) : OK;
 }
@@ -129,7 +153,7 @@ err archive_delete(struct archive *self, const struct archive_name *names, size_
         list[i] = archive_name_text(&names[i], texts[i]);
     err e = objects_delete_many(self->objects, list, count);
     free(texts);
-    return from_objects(self, e);
+    return archive_from_objects(self, e);
 }
 
 /* ── Listings ───────────────────────────────────────────────────────────────────────────────── */
@@ -177,7 +201,7 @@ static err walk_run(struct walk *self, const char *after)
     err e = objects_list(self->archive->objects, self->folder, after, visit_entry, self);
     if (err_is(self->visited, ARCHIVE_ENOUGH))
         return OK;
-    return self->visited.code ? self->visited : from_objects(self->archive, e);
+    return self->visited.code ? self->visited : archive_from_objects(self->archive, e);
 }
 
 err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind, int64_t from,
@@ -197,10 +221,24 @@ static err add_name(void *names, const struct archive_name *name)
     return OK;
 }
 
+/* After pages that were out of order, the second listing sorts them. */
+static err collect(struct archive *self, const char *folder, uint32_t timeline,
+                   enum archive_kind kind, struct archive_names *names)
+{
+    struct walk walk = {self, folder, timeline, kind, add_name, names};
+    size_t count = names->count;
+    err e = walk_run(&walk, "");
+    if (!err_is(e, ERR_AGAIN))
+        return e;
+    names->count = count;
+    return walk_run(&walk, "");
+}
+
 err archive_list(struct archive *self, uint32_t timeline, enum archive_kind kind,
                  struct archive_names *names)
 {
-    return archive_walk(self, timeline, kind, 0, add_name, names);
+    char folder[ARCHIVE_NAME_BYTES];
+    return collect(self, archive_name_folder(timeline, kind, folder), timeline, kind, names);
 }
 
 static int compare_timelines(const void *a, const void *b)
@@ -217,12 +255,7 @@ static err note_entry(void *has_entry, const struct objects_entry *entry)
 
 err archive_timelines(struct archive *self, struct archive_names *starts)
 {
-    struct walk walk = {.archive = self,
-                        .folder = ARCHIVE_TIMELINES,
-                        .kind = ARCHIVE_START,
-                        .visit = add_name,
-                        .ctx = starts};
-    TRY(walk_run(&walk, ""));
+    TRY(collect(self, ARCHIVE_TIMELINES, 0, ARCHIVE_START, starts));
     if (starts->count == 0)
         return OK;
     /* 10000 lists before 9999. */
@@ -233,8 +266,10 @@ err archive_timelines(struct archive *self, struct archive_names *starts)
     char folder[ARCHIVE_NAME_BYTES];
     bool has_entry = false;
     archive_name_timeline(starts->items[starts->count - 1].timeline, folder);
-    TRY(from_objects(self, objects_list(self->objects, folder, "", note_entry, &has_entry)));
-    if (!has_entry)
-        starts->count--;
+    err e = objects_list(self->objects, folder, "", note_entry, &has_entry);
+    if (has_entry)
+        return OK;
+    TRY(archive_from_objects(self, e));
+    starts->count--;
     return OK;
 }

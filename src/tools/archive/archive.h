@@ -37,12 +37,15 @@ MUST err archive_open(struct archive *self);
 err archive_fail(struct archive *self, err e, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 err archive_blame(struct archive *self, err e, const struct archive_name *name, const char *why);
+/* Takes the result of a call on `objects`. */
+MUST err archive_from_objects(struct archive *self, err e);
 
 /* Whether a read has failed because of the object itself, so that trying again would not help. */
 bool archive_is_unusable(err e);
 
 /* Whether the place still holds the archive of `identity`, and not, for example, the empty folder
- * below a lost mount. Fails: ERR_UNREACHABLE if it does not. */
+ * below a lost mount. In a bucket, it replaces a root record that has expired.
+ * Fails: ERR_UNREACHABLE if it does not. */
 MUST err archive_confirm(struct archive *self);
 
 /* Fails with ERR_EXISTS only for a start or a root record: every other name is random, so it is
@@ -66,7 +69,7 @@ MUST err archive_timelines(struct archive *self, struct archive_names *starts);
 #define ARCHIVE_ENOUGH ERR_AGAIN
 
 /* Visits the names whose `last` is at least `from`, in order and in bounded memory. `visit` may
- * use the archive; its error is the result. */
+ * use the archive; its error is the result. Fails also: ERR_AGAIN, as `streams_listings` says. */
 MUST err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind, int64_t from,
                       err (*visit)(void *ctx, const struct archive_name *name), void *ctx);
 /* Appends all of them. */

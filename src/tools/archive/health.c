@@ -11,6 +11,7 @@
 #define READING_MS    5000 /* in each check, for the changes and again for the parts */
 #define STRETCH_NAMES 32
 #define STAMPS_MAX    8192
+#define FEW_NAMES     100 /* S3 sends about 330 bytes for each */
 
 struct part {
     struct archive_name name; /* `stored_s` is that of the last listing */
@@ -27,6 +28,7 @@ struct checking {
      * so that the replay compares their digests. */
     struct archive_path path;
     bool has_unread;
+    size_t listed_count;
     uint64_t reads_until_ms; /* monotonic; 0 until the first read */
     int64_t stored_s;
     struct archive_times times;
@@ -39,7 +41,7 @@ void archive_health_done(struct archive_health *self)
     MAP_FOREACH (slot, &self->parts)
         free(slot->value);
     map_done(&self->parts);
-    *self = (struct archive_health){0};
+    *self = (struct archive_health){.scope = self->scope};
 }
 
 /* Notes whether a read has failed because of the object. */
@@ -53,7 +55,7 @@ static bool may_read(struct checking *self)
 {
     if (!self->reads_until_ms)
         self->reads_until_ms = clock_mono_ms() + READING_MS;
-    return clock_mono_ms() < self->reads_until_ms;
+    return self->health->scope == ARCHIVE_SCOPE_READ_ALL || clock_mono_ms() < self->reads_until_ms;
 }
 
 /* ── Parts ──────────────────────────────────────────────────────────────────────────────────── */
@@ -93,14 +95,17 @@ static err check_parts(struct checking *self)
 {
     struct archive_health *health = self->health;
     int64_t from = INT64_MAX;
+    bool lists = health->scope != ARCHIVE_SCOPE_NEW || health->parts.count <= FEW_NAMES;
     if (health->parts.count == 0)
         return OK;
     MAP_FOREACH (slot, &health->parts) {
         struct part *part = slot->value;
-        part->is_listed = false;
+        part->is_listed = !lists;
         from = part->name.last < from ? part->name.last : from;
     }
-    TRY(archive_walk(self->archive, self->base.timeline, ARCHIVE_PART, from, note_part, health));
+    if (lists)
+        TRY(archive_walk(self->archive, self->base.timeline, ARCHIVE_PART, from, note_part,
+                         health));
     self->reads_until_ms = 0;
     MAP_FOREACH (slot, &health->parts) {
         struct part *part = slot->value;
@@ -130,7 +135,11 @@ static err check_base(struct checking *self)
 {
     struct archive_health *health = self->health;
     struct archive_head head;
-    TRY(archive_walk(self->archive, self->present->timeline, ARCHIVE_BASE, 0, note_base, self));
+    /* Earlier bases matter only after a wrong clock, or if this one is gone. Then the check finds
+     * none, and is repeated. */
+    bool is_latest = health->base.time_ms == health->base_ms && health->base_ms <= archive_now_ms();
+    int64_t from = is_latest ? health->base.last : 0;
+    TRY(archive_walk(self->archive, self->present->timeline, ARCHIVE_BASE, from, note_base, self));
     if (self->base.id != health->base.id || self->base.stored_s != health->base.stored_s)
         archive_health_done(health);
     health->base = self->base;
@@ -140,6 +149,7 @@ static err check_base(struct checking *self)
     TRY(judge_read(self, archive_get_head(self->archive, &self->base, &head)));
     need_parts(health, &self->base, &head);
     health->base_auth = head.position.auth;
+    health->base_key = objects_last_key(self->archive->objects);
     health->has_read_base = true;
     return OK;
 }
@@ -175,6 +185,7 @@ static err note_changes(void *ctx, const struct archive_name *name)
 {
     struct checking *self = ctx;
     struct archive_health *health = self->health;
+    self->listed_count++;
     /* Names beyond the goal count too: they show where another follower was quicker. */
     if (name->last > self->base.last)
         archive_times_add(&self->times, name);
@@ -195,15 +206,22 @@ static err check_changes(struct checking *self)
 {
     const struct archive_name *base = &self->base;
     int64_t revision = self->present->position.revision;
+    struct archive_name *cursor = &self->health->cursor;
     /* Another follower may have taken a base since. */
-    self->path = archive_path_begin(base->after, base->last > revision ? base->last : revision);
+    self->path = archive_path_begin(cursor->timeline ? cursor->after : base->after,
+                                    base->last > revision ? base->last : revision);
     archive_times_add(&self->times, base);
-    TRY(archive_walk(self->archive, base->timeline, ARCHIVE_CHANGES, base->after, note_changes,
-                     self));
+    TRY(archive_walk(self->archive, base->timeline, ARCHIVE_CHANGES,
+                     cursor->timeline ? cursor->last : base->after, note_changes, self));
     self->health->stored_s = self->stored_s;
     take_fall(self, self->times.count);
     TRY(judge_read(self, archive_path_check(&self->path, self->archive)));
-    return finish_stretch(self);
+    TRY(finish_stretch(self));
+    /* The cursor never passes a fault, so each check finds it again. */
+    if (self->health->scope == ARCHIVE_SCOPE_NEW && !self->fall_revision &&
+        self->path.names.count && (cursor->timeline || self->listed_count > FEW_NAMES))
+        *cursor = self->path.names.items[0];
+    return OK;
 }
 
 /* ── The verdict ────────────────────────────────────────────────────────────────────────────── */

@@ -4,6 +4,7 @@ archive_src = files(
   'archive.c',
   'catalog.c',
   'changes.c',
+  'claim.c',
   'health.c',
   'image.c',
   'image_write.c',

@@ -175,6 +175,22 @@ bool follow_is_based(struct follow *self)
     return is_based;
 }
 
+void follow_set_drill_report(struct follow *self, const struct follow_drill_report *report)
+{
+    lock(self);
+    self->drill_report = *report;
+    unlock(self);
+    atomic_store(&self->wants_check, true);
+}
+
+struct follow_drill_report follow_drill_report(struct follow *self)
+{
+    lock(self);
+    struct follow_drill_report report = self->drill_report;
+    unlock(self);
+    return report;
+}
+
 /* ── The queue ──────────────────────────────────────────────────────────────────────────────── */
 
 err follow_enqueue(void *follow, const struct archive_name *name, struct bytes object)

@@ -8,6 +8,8 @@
  * needs. So neither a slow target nor a base delays the watch, and no deletion delays a base. If
  * the queue is full, the watcher stops reading, and the cluster's history is the buffer.
  *
+ * The driller (follow_drill.c) restores the archive, and the keeper calls it healthy only then.
+ *
  * Thread: any. */
 #pragma once
 
@@ -19,13 +21,36 @@
 #include <pthread.h>
 
 #define FOLLOW_WAIT_MS       100 /* until a waiting thread looks at the others again */
-#define FOLLOW_YIELDING_NICE 10  /* of the keeper and the pruner */
+#define FOLLOW_YIELDING_NICE 10  /* of the keeper, the pruner and the driller */
+
+enum follow_drill_outcome {
+    FOLLOW_DRILL_FAILED,
+    FOLLOW_DRILL_PASSED,
+    FOLLOW_DRILL_SKIPPED, /* this host lacks the disk space or the memory */
+};
+
+struct follow_drill_result {
+    enum follow_drill_outcome outcome;
+    char text[ARCHIVE_FAILURE_BYTES];
+};
+
+/* What the driller tells the keeper. The keeper begins a new *epoch* when earlier drills no longer
+ * prove anything: with a new run, with other keys, and after a repair. */
+struct follow_drill_report {
+    uint64_t epoch;
+    uint64_t broken_base_id; /* a restore from this base meets an unusable object; 0: none */
+    struct follow_drill_result result;
+};
 
 struct follow_settings {
     const char *place;
     const char *state_dir; /* "": none */
     const struct ctl_options *connection;
     uint64_t interval_ms, base_interval_ms, check_interval_ms;
+    uint64_t drill_interval_ms; /* 0: no drills */
+    /* Restores the timeline and compares it with the cluster. Returns early once *stop is set. */
+    struct follow_drill_result (*drill)(void *ctx, uint32_t timeline, const atomic_bool *stop);
+    void *drill_ctx;
     uint64_t keep_ms; /* 0: as the root record says */
     /* For `etcd-backup base`: takes a base at once, begins no timeline, and does not prune. */
     bool is_for_one_base;
@@ -44,13 +69,16 @@ struct follow_mark {
 
 struct follow {
     struct follow_settings settings;
-    atomic_bool stopping;       /* all threads end, except the writer */
-    atomic_bool abandoning;     /* the writer ends too */
-    atomic_bool wants_note;     /* the keeper asks the watcher */
-    atomic_bool wants_pruning;  /* the keeper asks the pruner */
-    atomic_bool has_taken_base; /* in this process, and a check has followed */
-    atomic_bool lacks_v2;       /* as the watcher's link says; a base does not help */
-    atomic_bool lacks_keys;     /* the keeper has found that another follower encrypts */
+    atomic_bool stopping;         /* all threads end, except the writer */
+    atomic_bool abandoning;       /* the writer ends too */
+    atomic_bool wants_note;       /* the keeper asks the watcher */
+    atomic_bool wants_pruning;    /* the keeper asks the pruner */
+    atomic_bool has_spent_claims; /* for the pruner to delete */
+    atomic_bool wants_check;      /* the driller asks the keeper */
+    _Atomic uint64_t drill_epoch; /* the keeper's; 0 while its check fails, as a drill then would */
+    atomic_bool has_taken_base;   /* in this process, and a check has followed */
+    atomic_bool lacks_v2;         /* as the watcher's link says; a base does not help */
+    atomic_bool lacks_keys;       /* the keeper has found that another follower encrypts */
 
     pthread_mutex_t lock; /* of all below */
     pthread_cond_t changed;
@@ -60,6 +88,7 @@ struct follow {
     struct follow_mark queued; /* the newest */
     struct follow_mark stored; /* all objects before this mark are in the archive */
     uint64_t based_run;        /* the run that the last check could restore; 0: none */
+    struct follow_drill_report drill_report;
 };
 
 void follow_init(struct follow *self, const struct follow_settings *settings);
@@ -86,6 +115,8 @@ struct follow_mark follow_stored(struct follow *self);
 /* The archive ages unless the stored mark is of this run. */
 void follow_set_based(struct follow *self, uint64_t run);
 bool follow_is_based(struct follow *self);
+void follow_set_drill_report(struct follow *self, const struct follow_drill_report *report);
+struct follow_drill_report follow_drill_report(struct follow *self);
 
 /* Counts each failure, and logs it unless the same was logged within a minute. */
 struct follow_complaints {
@@ -104,3 +135,4 @@ void *follow_watcher_main(void *follow);
 void *follow_writer_main(void *follow);
 void *follow_keeper_main(void *follow);
 void *follow_pruner_main(void *follow);
+void *follow_driller_main(void *follow);

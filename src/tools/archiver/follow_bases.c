@@ -46,6 +46,8 @@ static void on_piece(void *ctx, const ProtobufCMessage *message)
         return;
     snapshot_digest_take(&self->digest, blob);
     self->stored = archive_writer_append(&self->writer, blob);
+    if (err_ok(self->stored))
+        archive_claim_renew(self->job->claim, self->job->archive);
     self->heard_ms = clock_mono_ms();
 }
 

@@ -1,13 +1,15 @@
 /* Takes one base. Thread: the keeper's. */
 #pragma once
 
+#include "archive/claim.h"
 #include "archiver/follow.h"
 
 struct follow_base {
     struct follow *follow;
     struct archive *archive;
     struct follow_complaints *complaints;
-    struct follow_mark mark; /* the base is given up if this run ends */
+    struct archive_claim *claim; /* is renewed while the snapshot arrives */
+    struct follow_mark mark;     /* the base is given up if this run ends */
     /* A base that restores must no longer take; may be zero. Of two bases of one revision they take
      * the later, so the new one is dated after it, whatever the clock says. */
     struct archive_name replaced;

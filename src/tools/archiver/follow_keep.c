@@ -8,9 +8,10 @@
 #include "base/log.h"
 #include "io/background.h"
 
-#define MINUTE_MS    ((uint64_t)60 * MS_PER_S)
-#define RETRY_MS_MIN 500
-#define RETRY_MS_MAX (5 * MINUTE_MS)
+#define MINUTE_MS     ((uint64_t)60 * MS_PER_S)
+#define RETRY_MS_MIN  500
+#define CLAIM_POLL_MS 1000
+#define RETRY_MS_MAX  (5 * MINUTE_MS)
 /* Bases outside the schedule: so many at once, and then one in each period. Otherwise users that
  * change all the time, or a target that loses every object, would cause one base after another. */
 #define EXTRA_BASES          6
@@ -30,10 +31,16 @@ struct keeper {
     enum archive_verdict verdict;
     struct retry check, base;
     bool is_run_based; /* a base of this run was found or taken */
-    /* By these monotonic times, a period has passed for each extra base. Changes of users have an
-     * allowance of their own, so that they never delay a repair. */
+    /* By these monotonic times, a period has passed for each extra base. Changes of users or keys
+     * have an allowance of their own, so that they never delay a repair. */
     uint64_t users_paid_ms, repairs_paid_ms;
     uint64_t rival_base_id; /* the last one that a note has answered */
+    struct archive_claim claim;
+    struct objects_keys keys; /* at the last check */
+    /* The last writing key with which a base was found. One base for each key is enough, or two
+     * archivers in the middle of a rotation would replace each other's bases for ever. */
+    uint64_t based_key;
+    uint64_t epoch; /* see struct follow_drill_report */
 };
 
 static void retry_plan(struct retry *self, err e, uint64_t pause_ms_max)
@@ -65,18 +72,56 @@ static err answer_rival(struct keeper *self)
     return OK;
 }
 
+/* What was read with other keys may be unreadable now. */
+static err read_keys(struct keeper *self)
+{
+    uint64_t before = self->keys.reading;
+    TRY(archive_from_objects(&self->archive, objects_keys(self->archive.objects, &self->keys)));
+    if (self->keys.reading != before) {
+        archive_health_done(&self->health);
+        self->epoch++;
+    }
+    return OK;
+}
+
+static void heed_drill(struct keeper *self, bool has_new_base)
+{
+    const struct follow_drill_report report = follow_drill_report(self->follow);
+    if (report.epoch != self->epoch)
+        return;
+    if (has_new_base && report.result.outcome == FOLLOW_DRILL_FAILED) {
+        self->epoch++; /* the base may have helped */
+    } else if (report.broken_base_id && report.broken_base_id == self->health.base.id) {
+        self->verdict = ARCHIVE_BROKEN;
+        (void)archive_fail(&self->archive, OK, "%s", report.result.text);
+    }
+}
+
+static bool is_drilled(const struct keeper *self)
+{
+    const struct follow_drill_report report = follow_drill_report(self->follow);
+    return !self->follow->settings.drill_interval_ms ||
+           (report.epoch == self->epoch && report.result.outcome != FOLLOW_DRILL_FAILED);
+}
+
 static err ask_health(struct keeper *self)
 {
     const struct archive_present present = {self->mark.timeline, self->mark.run_after,
                                             self->mark.position};
     enum archive_verdict before = self->verdict;
+    uint64_t base_id_before = self->health.base.id;
     TRY(follow_open_archive(self->follow, &self->archive));
+    TRY(read_keys(self));
     TRY(archive_health_check(&self->health, &self->archive, &present, &self->verdict));
     /* That is no damage, and a base would store every secret in plain text. */
     if (objects_lacks_keys(self->archive.objects)) {
         atomic_store(&self->follow->lacks_keys, true);
         return ERR_ACCESS;
     }
+    heed_drill(self, self->health.base.id != base_id_before);
+    self->epoch += before == ARCHIVE_BROKEN && self->verdict != ARCHIVE_BROKEN;
+    if (self->health.base_key == self->keys.writing)
+        self->based_key = self->keys.writing;
     self->is_run_based |= self->verdict != ARCHIVE_BASELESS;
     if (self->verdict != before && self->verdict == ARCHIVE_OLD_USERS) {
         LOGI("the archive needs a base", LOG_STR("reason", self->archive.failure));
@@ -95,6 +140,7 @@ static void check(struct keeper *self)
     if (self->mark.run != run) {
         self->verdict = ARCHIVE_BASELESS;
         self->is_run_based = false;
+        self->epoch++;
         self->base = (struct retry){0};
     }
     err e = follow_complain_of_archive(&self->complaints, ask_health(self),
@@ -105,9 +151,10 @@ static void check(struct keeper *self)
     bool has_keys =
         err_ok(e) && self->verdict != ARCHIVE_BASELESS && self->verdict != ARCHIVE_BROKEN;
     metric_set(&follow_metrics.base_time, (int64_t)(self->health.base_ms / MS_PER_S));
-    follow_metrics_set_healthy(err_ok(e) && self->verdict == ARCHIVE_HEALTHY &&
-                                   !atomic_load(&follow->lacks_v2),
-                               self->check.at_ms);
+    bool has_passed =
+        err_ok(e) && self->verdict == ARCHIVE_HEALTHY && !atomic_load(&follow->lacks_v2);
+    atomic_store(&follow->drill_epoch, has_passed ? self->epoch : 0);
+    follow_metrics_set_healthy(has_passed && is_drilled(self), self->check.at_ms);
     follow_set_based(follow, has_keys ? self->mark.run : 0);
 }
 
@@ -117,6 +164,8 @@ static void check_if_due(void *keeper)
     const struct follow_mark mark = follow_stored(self->follow);
     bool has_new_users =
         self->verdict == ARCHIVE_HEALTHY && mark.position.auth != self->mark.position.auth;
+    if (atomic_exchange(&self->follow->wants_check, false))
+        self->check.at_ms = 0;
     if (mark.run &&
         (mark.run != self->mark.run || has_new_users || clock_mono_ms() >= self->check.at_ms))
         check(self);
@@ -124,11 +173,18 @@ static void check_if_due(void *keeper)
 
 /* ── Bases ──────────────────────────────────────────────────────────────────────────────────── */
 
+static bool has_new_key(const struct keeper *self)
+{
+    return self->keys.writing && self->keys.writing != self->based_key;
+}
+
 /* The allowance that the next base draws on; NULL if that base is no extra one. */
 static uint64_t *allowance_of(struct keeper *self)
 {
-    if (self->verdict == ARCHIVE_HEALTHY || !self->is_run_based)
+    if (!self->is_run_based)
         return NULL;
+    if (self->verdict == ARCHIVE_HEALTHY)
+        return has_new_key(self) ? &self->users_paid_ms : NULL;
     return self->verdict == ARCHIVE_OLD_USERS ? &self->users_paid_ms : &self->repairs_paid_ms;
 }
 
@@ -149,12 +205,33 @@ static bool base_is_due(struct keeper *self)
             archive_now_ms() >= self->health.base_ms + settings->base_interval_ms);
 }
 
+/* After a failed base the archiver tries again without a claim, so that it holds up no other. */
+static bool wins_base(struct keeper *self)
+{
+    const struct follow_settings *settings = &self->follow->settings;
+    uint64_t patience_ms = settings->base_interval_ms < ARCHIVE_CLAIM_PATIENCE_MS
+                               ? settings->base_interval_ms
+                               : ARCHIVE_CLAIM_PATIENCE_MS;
+    if (settings->is_for_one_base || self->base.pause_ms) {
+        self->claim.is_own = false;
+        return true;
+    }
+    if (!archive_claim_take(&self->claim, &self->archive, self->mark.timeline, self->health.base.id,
+                            patience_ms)) {
+        self->base.at_ms = clock_mono_ms() + CLAIM_POLL_MS;
+        return false;
+    }
+    check(self); /* another archiver may just have finished, and deleted its claim */
+    return base_is_due(self);
+}
+
 static void take_base(struct keeper *self)
 {
     uint64_t *paid_ms = allowance_of(self), now_ms = clock_mono_ms();
     struct follow_base job = {.follow = self->follow,
                               .archive = &self->archive,
                               .complaints = &self->complaints,
+                              .claim = &self->claim,
                               .mark = self->mark,
                               .meanwhile = check_if_due,
                               .ctx = self};
@@ -169,6 +246,7 @@ static void take_base(struct keeper *self)
         self->is_run_based = true;
         check(self);
         atomic_store(&self->follow->has_taken_base, true);
+        atomic_store(&self->follow->has_spent_claims, true);
     }
     /* Also if the base has failed: pruning may free disk space for it. */
     atomic_store(&self->follow->wants_pruning, true);
@@ -177,6 +255,8 @@ static void take_base(struct keeper *self)
 void *follow_keeper_main(void *follow)
 {
     struct keeper self = {.follow = follow};
+    self.health.scope =
+        self.follow->settings.drill_interval_ms ? ARCHIVE_SCOPE_NEW : ARCHIVE_SCOPE_LIST_ALL;
     io_background_enter(FOLLOW_YIELDING_NICE);
     archive_init(&self.archive, self.follow->settings.place,
                  &(struct objects_settings){.stop = &self.follow->stopping});
@@ -185,7 +265,7 @@ void *follow_keeper_main(void *follow)
         if (base_is_due(&self))
             self.check.at_ms = 0;
         check_if_due(&self);
-        if (base_is_due(&self))
+        if (base_is_due(&self) && wins_base(&self))
             take_base(&self);
     }
     archive_health_done(&self.health);

@@ -2,6 +2,7 @@
 
 #include "base/crc.h"
 #include "base/log.h"
+#include "base/number.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,6 +20,16 @@ static struct bytes id_text(const struct archive_root *root, char text[TEXT_BYTE
     return bytes_str(text);
 }
 
+/* 0 if the text holds none. */
+static uint64_t id_of(struct bytes known)
+{
+    char text[TEXT_BYTES] = "";
+    uint64_t id;
+    if (known.len)
+        memcpy(text, known.data, known.len - 1); /* without the line feed */
+    return err_ok(number_read_unsigned(text, 16, &id)) ? id : 0;
+}
+
 err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive)
 {
     if (!*state_dir || archive->identity.id)
@@ -34,6 +45,10 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
         e = objects_get_all(state, name, &known);
     if (err_ok(e)) {
         TRY(archive_root_load(root, archive));
+        if (!root->identity.id && objects_place_is_url(place)) { /* it has expired */
+            archive->identity = (struct archive_identity){id_of(buf_bytes(&known)), 1};
+            return archive_root_open(root, archive);
+        }
         if (!bytes_equal(buf_bytes(&known), id_text(root, id)))
             return archive_fail(archive, ERR_UNREACHABLE,
                                 "%s does not hold the archive that this host has written: mount "

@@ -70,6 +70,13 @@ static err ask_history(struct link *self, struct arena *arena, uint64_t *ret_id)
     return OK;
 }
 
+struct link_size link_size_of(const Etcdserverpb__StatusResponse *status)
+{
+    uint64_t store_bytes = status->dbsize > 0 ? (uint64_t)status->dbsize : 0;
+    return (struct link_size){store_bytes, status->dbsizeinuse > 0 ? (uint64_t)status->dbsizeinuse
+                                                                   : store_bytes};
+}
+
 err link_probe(struct link *self, struct link_probe *ret_probe)
 {
     static uint8_t first_key[1];
@@ -101,6 +108,7 @@ err link_probe(struct link *self, struct link_probe *ret_probe)
         .history_id = history_id,
         .revision = header->revision,
         .index = ((const Etcdserverpb__StatusResponse *)result.response)->raftindex,
+        .size = link_size_of((const void *)result.response),
         .asked_ms = asked_ms};
     return OK;
 }

@@ -5,6 +5,7 @@
  * Thread: one.  Owns: its client and loop. */
 #pragma once
 
+#include "etcdserverpb.pb-c.h"
 #include "mvccpb.pb-c.h"
 #include "tool/ctl.h"
 #include "wire/splice.h"
@@ -21,6 +22,14 @@ struct link {
     char failure[512];
 };
 
+/* Of the member's store. */
+struct link_size {
+    uint64_t store_bytes;
+    uint64_t used_bytes; /* a snapshot takes about so many, or more */
+};
+
+struct link_size link_size_of(const Etcdserverpb__StatusResponse *status);
+
 /* Where the cluster stands, by a linearizable read. */
 struct link_probe {
     uint64_t cluster_id;
@@ -28,6 +37,7 @@ struct link_probe {
     int64_t revision;
     uint64_t index;    /* committed by raft */
     uint64_t asked_ms; /* monotonic */
+    struct link_size size;
 };
 
 /* link_done is due also after a failure. */

@@ -12,6 +12,12 @@
         .labels = "side=\"" side "\""                                   \
     }
 
+#define DRILLS(result)                                                                        \
+    {                                                                                         \
+        .name = "coracle_archive_drills_total", .kind = METRIC_COUNTER,                       \
+        .help = "Drills of the archiver, by their result.", .labels = "result=\"" result "\"" \
+    }
+
 struct follow_metrics follow_metrics = {
     .age = {.name = "coracle_archive_age_seconds",
             .help = "Time since the archive last held every change of the cluster.",
@@ -41,6 +47,12 @@ struct follow_metrics follow_metrics = {
     .prunings = {.name = "coracle_archive_prunings_total",
                  .help = "Times that the retention was applied, also if nothing was old enough.",
                  .kind = METRIC_COUNTER},
+    .passed_drills = DRILLS("passed"),
+    .failed_drills = DRILLS("failed"),
+    .drill_skipped =
+        {.name = "coracle_archive_drill_skipped",
+         .help = "Whether the archiver lacked the disk space or memory for its last drill.",
+         .kind = METRIC_GAUGE},
     .cluster_errors = ERRORS("cluster"),
     .target_errors = ERRORS("target"),
 };
@@ -61,9 +73,10 @@ void follow_metrics_begin(uint64_t interval_ms)
 {
     struct follow_metrics *m = &follow_metrics;
     struct metric *const all[] = {
-        &m->age,      &m->revision,       &m->base_time,    &m->written_bytes,
-        &m->gaps,     &m->timelines,      &m->healthy,      &m->faults,
-        &m->prunings, &m->cluster_errors, &m->target_errors};
+        &m->age,           &m->revision,       &m->base_time,     &m->written_bytes,
+        &m->gaps,          &m->timelines,      &m->healthy,       &m->faults,
+        &m->prunings,      &m->cluster_errors, &m->target_errors, &m->passed_drills,
+        &m->failed_drills, &m->drill_skipped};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         metric_register(all[i]);
     follow_metrics_set_current(clock_mono_ms());

@@ -3,6 +3,7 @@
  * A follower sets the retention only of the timeline that it writes. It prunes that timeline and
  * the earlier ones of its cluster, but none by less than its recorded retention. So a second
  * cluster cannot shorten the first one's backups, even if both have one ID. */
+#include "archive/claim.h"
 #include "archive/prune.h"
 #include "archive/root.h"
 #include "archiver/follow.h"
@@ -22,7 +23,7 @@ struct pruner {
     struct follow_mark mark;
     /* Each process records its setting once, or two followers would overrule each other for ever.
      */
-    uint32_t recorded_timeline;
+    struct archive_root_row last_row;
 };
 
 static uint64_t longer(uint64_t a_ms, uint64_t b_ms)
@@ -51,11 +52,16 @@ static err record_row(struct pruner *self)
 {
     const struct archive_root_row *recorded = own_row(self);
     const struct archive_root_row fresh = {self->mark.timeline, self->mark.position.cluster_id,
-                                           .predecessor = self->recorded_timeline};
+                                           .predecessor = self->last_row.timeline};
     const struct archive_root_row before = recorded ? *recorded : fresh;
-    struct archive_root_row row = before;
+    bool has_expired = !recorded && self->last_row.timeline == fresh.timeline;
+    struct archive_root_row row = has_expired ? self->last_row : before;
+    if (has_expired)
+        LOGW(
+            "the root record was deleted, and is written again: remove the bucket's rule that "
+            "expires objects");
     uint64_t asked_ms = self->follow->settings.keep_ms;
-    bool is_first = !recorded || self->recorded_timeline != row.timeline;
+    bool is_first = !recorded || self->last_row.timeline != row.timeline;
     if (is_first && asked_ms)
         row.keep_ms = asked_ms;
     if (!row.keep_ms)
@@ -66,7 +72,7 @@ static err record_row(struct pruner *self)
         archive_root_set(&self->root, row);
         TRY(archive_root_store(&self->root, &self->archive));
     }
-    self->recorded_timeline = row.timeline;
+    self->last_row = row;
     if (is_first)
         log_retention(row.keep_ms, before.keep_ms, asked_ms != 0);
     return OK;
@@ -117,6 +123,8 @@ static err run_once(struct pruner *self)
     /* A full target cannot record the shorter retention that would free it. */
     if (own_row(self) && (err_ok(e) || self->follow->settings.keep_ms))
         TRY(prune(self));
+    if (err_ok(e) && atomic_exchange(&self->follow->has_spent_claims, false))
+        return archive_claims_delete(&self->archive);
     return e;
 }
 

@@ -3,6 +3,7 @@ archiver_deps = [archive_dep, snapshot_dep]
 archiver_src = files(
   'follow.c',
   'follow_bases.c',
+  'follow_drill.c',
   'follow_keep.c',
   'follow_known.c',
   'follow_leases.c',

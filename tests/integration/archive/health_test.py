@@ -62,6 +62,7 @@ def retention():
         assert first_revision_after() == 1
         shutil.rmtree(Path(archive.place, "root"))  # as earlier releases have left an archive
         assert first_revision_after() == 1
+        assert first_revision_after(BACKUP_ARCHIVE_KEEP="6m") == 1, "it may mean months"
         assert first_revision_after("--config", config, "--keep=9d", BACKUP_ARCHIVE_KEEP="5d") == 2
         assert first_revision_after("--config", config, BACKUP_ARCHIVE_KEEP="5d") == 6
         clock.set(clock_ns=400 * DAY_NS)

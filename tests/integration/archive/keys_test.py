@@ -27,23 +27,27 @@ def set_keys(archive, *lines):
 
 
 def stored(archive):
-    return {path: path.read_bytes() for path in Path(archive.place).rglob("[!.]*") if path.is_file()}
+    return {path: path.read_bytes() for path in Path(archive.place).rglob("[!.]*") if path.is_file()
+            and path.parent.name != "claims"}
 
 
 def encryption():
     archive = Archive(BACKUP)
     with Cluster(TOOLS.etcd) as cluster, Client(cluster.members[0]) as client:
         set_keys(archive, "unencrypted", OLD)
-        follower = archive.follow(cluster.endpoints())
+        follower = archive.follow(cluster.endpoints(), "--check-interval=200ms")
         follower.wait_revision(client.put(b"plain").header.revision)
         set_keys(archive, OLD, "unencrypted")
+        follower.wait_for_log("took a base", count=2)
         follower.wait_revision(client.put(b"old", SECRET).header.revision)
         set_keys(archive, NEW, OLD, "unencrypted")
+        follower.wait_for_log("took a base", count=3)
         follower.wait_revision(client.put(b"new", SECRET).header.revision)
         follower.stop()
         check_restore(TOOLS, archive, 4, keys_of(client.get(**ALL)))
         set_keys(archive, NEW, "unencrypted")
-        said = archive.refusal()
+        assert "revision 4:" in archive.snapshot(), "the present needs only the new key"
+        said = archive.refusal("--rev=2")
         assert archive.place + "/timelines/0001/" in said and "keys lacks" in said, said
 
         before = stored(archive)
@@ -70,6 +74,21 @@ def encryption():
         follower.stop()
         archive.run("verify")
         assert archive.spans() == [(1, "restorable", 5, 6)], archive.spans()
+
+
+def a_key_is_removed_early():
+    archive = Archive(BACKUP)
+    set_keys(archive, OLD)
+    with Cluster(TOOLS.etcd) as cluster, Client(cluster.members[0]) as client:
+        follower = archive.follow(cluster.endpoints(), "--check-interval=200ms")
+        follower.wait_healthy()
+        follower.wait_revision(client.put(b"k").header.revision)
+        set_keys(archive, NEW)
+        follower.wait_for_log("needs a base", "keys lacks")
+        follower.wait_for_log("a drill has passed", count=2)
+        follower.wait_healthy()
+        follower.stop()
+    assert "revision 2: 1 keys" in archive.snapshot()
 
 
 def followers_without_the_key():
@@ -133,5 +152,5 @@ def history():
 
 
 if __name__ == "__main__":
-    run_cases([history, encryption, followers_without_the_key, a_destroyed_head])
+    run_cases([history, encryption, a_key_is_removed_early, followers_without_the_key, a_destroyed_head])
     leave()

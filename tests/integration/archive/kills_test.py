@@ -17,8 +17,8 @@ from harness.waiting import wait_for
 
 FILE_CALLS = ["openat64", "mkdirat", "pwritev64", "fsync", "pread64", "unlinkat"]
 SOCKET_CALLS = ["connect", "sendmsg", "recv"]
-# The first two bases come at once, and the second replaces the first.
-HASTY = ["--base-interval=100ms", "--keep=1ms"]
+# The first two bases come at once, and the second replaces the first. A drill's process would take the kills.
+HASTY = ["--base-interval=100ms", "--keep=1ms", "--drill-interval=0"]
 
 
 def survives(tools, program, library, cluster, history, call, how, spare):

@@ -5,6 +5,7 @@
 import os
 import random
 import sys
+from pathlib import Path
 
 from harness import foreign
 from harness.archives import Archive, History, check_restore
@@ -26,6 +27,8 @@ def main(etcd, ctl, utl, program):
                 follower.stop()
         new.run("drill", "--endpoints", cluster.endpoints(), "--command-timeout=60s")
     assert os.listdir(os.path.join(new.place, "root"))
+    Path(new.place, "claims").mkdir(exist_ok=True)
+    Path(new.place, "claims/0001-0000000000000000-0000000001").touch()  # as a killed archiver leaves it
     for archive in old, new:
         assert archive.spans() == [(1, "restorable", 1, history.revision)]
         archive.run("verify")

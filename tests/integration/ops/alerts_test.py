@@ -182,7 +182,8 @@ def members_die(cluster, prometheus):
 
 
 def archive_stalls(cluster, archive, follower, prometheus):
-    with prometheus.fires("EtcdArchiveFault"):
+    with prometheus.fires("EtcdArchiveFault", "EtcdDrillSkipped"):
+        os.rename(Path(archive.scratch, "temp"), Path(archive.scratch, "away"))  # a drill follows the repair
         os.remove(archive.files("bases")[-1])
     with prometheus.fires("EtcdArchiveBehind", "EtcdArchiveUnhealthy"):
         os.rename(archive.place, archive.place + ".away")
@@ -271,7 +272,8 @@ def main():
         member.fault = Fault(member, str(BUILD / "tests/harness/disk_fault.so"), member.name + ".data")
     add_tls_listener(cluster.members[0])
     archive = Archive(BIN / "etcd-backup")
-    follower = archive.follow(cluster.endpoints())
+    Path(archive.scratch, "temp").mkdir()
+    follower = archive.follow(cluster.endpoints(), "--temp-dir", Path(archive.scratch, "temp"))
     with cluster, contextlib.closing(Prometheus(cluster, follower)) as prometheus:
         backup(cluster.members[0])
         wait_for(lambda: prometheus.query("sum(up) == 5"), "all targets are scraped", 120)

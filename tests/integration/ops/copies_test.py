@@ -48,7 +48,7 @@ def check_failures_remove_nothing(nightly):
     assert "cannot write s3://backups/" + FOLDER in nightly.run(status=1)
     assert "last_run_failed 1" in (nightly.work / "metrics").read_text()
     assert len(list((nightly.work / "local").iterdir())) == 1, "the local snapshot is saved all the same"
-    nightly.mock.fail_next((200, b"rotten", {}), when=lambda request: request.command == "GET" and request.key)
+    nightly.mock.fail_next((200, b"rotten", {}), when=lambda request: request.command == "GET" and request.key in nightly.new())
     assert "other bytes" in nightly.run(status=1)
     assert "AWS_SECRET_ACCESS_KEY" in nightly.run(status=1, AWS_SECRET_ACCESS_KEY="")
     assert nightly.mock.objects == before
@@ -72,6 +72,7 @@ def check_copy_and_rotation(nightly):
 
 
 def check_download(nightly, name):
+    nightly.mock.page_size, nightly.mock.order = 1, lambda key: key[::-1]
     listed = [line.split("\t")[0] for line in nightly.run("copies", "s3://backups/nightly").splitlines()]
     assert listed == ["s3://backups/" + key for key in (name, OLD[2], THEIRS[2])], "the newest of all hosts is first"
     target = nightly.work / "back.db"
@@ -124,6 +125,13 @@ def check_encryption(nightly, member):
     assert not target.exists()
     nightly.run("download", copy, target)
     assert target.read_bytes() == Path(saved).read_bytes()
+
+    for name in nightly.new():
+        nightly.mock.objects[name].time -= 0 if nightly.mock.objects[name] is stored else 60
+    for copies in dict(nightly.mock.objects), {THEIRS[2]: stored}:  # this host's, or only another's
+        nightly.mock.objects = dict(copies)
+        assert "set BACKUP_KEY_FILE" in nightly.run(status=1, BACKUP_KEY_FILE="")
+        assert nightly.mock.objects == copies, "no plain text beside encrypted copies"
 
 
 def main():

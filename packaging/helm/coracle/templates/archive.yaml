@@ -37,7 +37,7 @@ spec:
             - {name: archive, mountPath: /etc/etcd/archive, readOnly: true}
             {{- end }}
       volumes:
-        - {name: tmp, emptyDir: {}} # for `kubectl exec ... etcd-backup verify`
+        - {name: tmp, emptyDir: {}} # for drills, and `kubectl exec ... etcd-backup verify`
         {{- include "coracle.clientTlsVolume" . | nindent 8 }}
         {{- with .Values.archive.filesSecret }}
         - {name: archive, secret: {secretName: {{ . }}, defaultMode: 0440}}

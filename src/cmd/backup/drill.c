@@ -1,0 +1,232 @@
+#include "backup/drill.h"
+
+#include "backup/drill_compare.h"
+#include "backup/snapshot_maker.h"
+#include "backup/space.h"
+#include "backup/step.h"
+#include "base/clock.h"
+#include "io/resources.h"
+#include "offline/files.h"
+#include "offline/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SCRATCH_PREFIX "etcd-backup-drill-"
+#define SNAPSHOT_NAME  "snapshot.db"
+#define MARKER_NAME    "scratch-of-a-drill"
+#define SCRATCH_DEPTH  8
+#define PEER_URL       "http://127.0.0.1:2380" /* nobody dials it */
+#define UNKNOWN_TTL_S  60
+
+#define ARCHIVER_BYTES   (UINT64_C(64) << 20) /* of memory */
+#define BYTES_PER_READER (UINT64_C(32) << 20) /* of spare memory, of which it takes a quarter */
+
+/* ── The restore ────────────────────────────────────────────────────────────────────────────── */
+
+/* NULL, or what the follower has not stored yet. */
+static const char *find_lack(struct reading *reading, const struct archive_timeline *timeline,
+                             const struct drill_reference *reference, bool *ret_is_damage)
+{
+    const struct archive_span *span = archive_timeline_span(timeline, reference->probe.revision);
+    struct archive_head head;
+    *ret_is_damage = span != NULL;
+    if (!span)
+        return arena_printf(reading->arena,
+                            "timeline %" PRIu32 " lacks the cluster's revision %" PRId64
+                            ": is its follower running?",
+                            timeline->number, reference->probe.revision);
+    if (span->kind != ARCHIVE_SPAN_RESTORABLE)
+        return reading_hole(reading, timeline, span);
+    if (archive_get_head(&reading->archive, &timeline->bases.items[timeline->bases.count - 1],
+                         &head)
+            .code)
+        return arena_copy_str(reading->arena, bytes_str(reading->archive.failure));
+    *ret_is_damage = false;
+    return head.position.auth < reference->auth ? "the newest base lacks changes of users or roles"
+                                                : NULL;
+}
+
+static int check_owner(struct reading *reading, const struct archive_timeline *timeline,
+                       const struct link_probe *probe)
+{
+    const struct archive_root_row owner = reading_owner(reading, timeline);
+    if (owner.cluster_id && owner.cluster_id != probe->cluster_id)
+        return ctl_fail(CTL_ERROR, "a restore takes %s, but this is cluster %" PRIx64,
+                        reading_timeline(reading, timeline), probe->cluster_id);
+    if (archive_histories_differ(owner.history_id, probe->history_id))
+        return ctl_fail(CTL_ERROR, "a restore takes %s, but this cluster has history %016" PRIx64,
+                        reading_timeline(reading, timeline), probe->history_id);
+    return CTL_OK;
+}
+
+/* Sets the maker's reading and goal. reading_done is due either way. */
+static int await_archive(const struct drill *self, const struct drill_reference *reference,
+                         struct snapshot_maker *maker)
+{
+    struct reading *reading = &maker->reading;
+    struct snapshot_goal *goal = &maker->goal;
+    uint64_t until_ms = clock_mono_ms() + self->wait_ms;
+    for (unsigned pause_s = 1;; pause_s++) {
+        bool is_last = clock_mono_ms() >= until_ms;
+        *goal =
+            (struct snapshot_goal){.revision = reference->probe.revision, .until_ms = UINT64_MAX};
+        if (reading_open(reading, self->ctl, self->place) ||
+            snapshot_goal_choose_timeline(goal, reading, self->timeline))
+            return CTL_ERROR;
+        if (goal->timeline && check_owner(reading, goal->timeline, &reference->probe))
+            return CTL_ERROR;
+        bool is_damage = false;
+        const char *lack = goal->timeline
+                               ? find_lack(reading, goal->timeline, reference, &is_damage)
+                               : "there is nothing to restore; see etcd-backup list";
+        /* The archiver may learn of the damage only from its own drill. */
+        if (!lack || is_last || (is_damage && self->is_automatic))
+            return lack ? ctl_fail(CTL_ERROR, "%s", lack) : CTL_OK;
+        reading_done(reading);
+        (void)sleep(pause_s);
+    }
+}
+
+static int restore_directory(const struct drill *self, const char *snapshot)
+{
+    const char *why;
+    const struct restore_options options = {
+        .snapshot = snapshot,
+        .name = "drill",
+        .data_dir = arena_printf(&self->ctl->arena, "%s/data", self->scratch),
+        .wal_dir = "",
+        .initial_cluster = "drill=" PEER_URL,
+        .initial_cluster_token = "drill",
+        .advertise_peer_urls = PEER_URL,
+        .owner = geteuid() == 0 ? "0:0" : NULL, /* also below the home of the user etcd */
+    };
+    return restore_run(&options, &self->ctl->arena, &why).code
+               ? ctl_fail(CTL_ERROR, "cannot restore the snapshot: %s", why)
+               : CTL_OK;
+}
+
+/* At a container's limit the kernel may kill the archiver together with its drill. Never 0. */
+static uint64_t spare_memory_bytes(void)
+{
+    uint64_t half_bytes = io_resources_cache_bytes();
+    return half_bytes > ARCHIVER_BYTES / 2 ? half_bytes - ARCHIVER_BYTES / 2 : 1;
+}
+
+/* If memory runs out, the kernel must kill the drill, and neither a member nor the archiver. */
+static void volunteer_for_oom_kill(void)
+{
+    FILE *file = fopen("/proc/self/oom_score_adj", "we");
+    if (file) {
+        (void)fputs("1000", file);
+        (void)fclose(file);
+    }
+}
+
+/* The scratch folder holds a base and the snapshot, and later the snapshot and a data directory. */
+static bool start_guard(const struct drill *self, struct space_guard *guard)
+{
+    struct link_probe probe = {0};
+    AUTO(link_done) struct link link;
+    (void)err_ok(link_open(&link, &self->ctl->options, &probe)); /* reading the keys reports it */
+    guard->space = space_of(reading_temp_dir(self->temp_dir), probe.size, self->is_automatic,
+                            &self->ctl->arena);
+    guard->memory_bytes_max = self->is_automatic ? spare_memory_bytes() : 0;
+    if (!space_admits(&guard->space, 2 * probe.size.used_bytes))
+        return false;
+    space_guard_start(guard);
+    return true;
+}
+
+/* Returns the revision, STEP_LACKS_SPACE or -1. */
+static int64_t step_drill(const void *drill)
+{
+    const struct drill *self = drill;
+    struct arena *arena = &self->ctl->arena;
+    const char *snapshot = arena_printf(arena, "%s/" SNAPSHOT_NAME, self->scratch);
+    struct snapshot_maker maker = {.unknown_ttl_s = UNKNOWN_TTL_S};
+    AUTO(drill_reference_done) struct drill_reference reference = {0};
+    AUTO(space_guard_done) struct space_guard guard = {0};
+    volunteer_for_oom_kill();
+    if (!start_guard(self, &guard))
+        return STEP_LACKS_SPACE;
+    if (drill_reference_read(&reference, &self->ctl->options))
+        return -1;
+    bool has_failed = await_archive(self, &reference, &maker);
+    if (guard.memory_bytes_max &&
+        guard.memory_bytes_max / BYTES_PER_READER < maker.reading.archive.readers)
+        maker.reading.archive.readers = 1 + (unsigned)(guard.memory_bytes_max / BYTES_PER_READER);
+    has_failed = has_failed || snapshot_maker_run(&maker, snapshot, NULL) ||
+                 drill_reference_compare(&reference, snapshot, arena) ||
+                 restore_directory(self, snapshot);
+    if (!has_failed)
+        (void)printf("The drill has passed. Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64
+                     " keys equal the cluster's\n",
+                     maker.goal.timeline->number, maker.goal.revision, reference.key_count);
+    reading_done(&maker.reading);
+    return has_failed ? -1 : reference.probe.revision;
+}
+
+/* ── The scratch folder ─────────────────────────────────────────────────────────────────────── */
+
+/* It holds every secret of the cluster, so the next drill removes what a killed one has left. A
+ * drill locks its folder, and then puts the marker into it. */
+
+static int open_folder(const char *path)
+{
+    return open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+static bool remove_scratch(const char *path)
+{
+    err e = offline_remove_tree(AT_FDCWD, path, SCRATCH_DEPTH);
+    if (e.code)
+        (void)ctl_fail(CTL_ERROR, "cannot remove %s: %s", path, err_text(e));
+    return err_ok(e);
+}
+
+static void remove_abandoned(const char *temp_dir)
+{
+    glob_t found;
+    char pattern[PATH_MAX];
+    (void)snprintf(pattern, sizeof(pattern), "%s/" SCRATCH_PREFIX "??????", temp_dir);
+    if (glob(pattern, 0, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct stat status;
+        int folder = open_folder(found.gl_pathv[i]);
+        if (folder < 0)
+            continue;
+        if (fstat(folder, &status) == 0 && status.st_uid == geteuid() &&
+            faccessat(folder, MARKER_NAME, F_OK, 0) == 0 && flock(folder, LOCK_EX | LOCK_NB) == 0)
+            (void)remove_scratch(found.gl_pathv[i]);
+        (void)close(folder);
+    }
+    globfree(&found);
+}
+
+enum follow_drill_outcome drill_run(struct drill *self)
+{
+    const char *temp_dir = reading_temp_dir(self->temp_dir);
+    remove_abandoned(temp_dir);
+    (void)snprintf(self->scratch, sizeof(self->scratch), "%s/" SCRATCH_PREFIX "XXXXXX", temp_dir);
+    int folder = mkdtemp(self->scratch) ? open_folder(self->scratch) : -1;
+    if (folder < 0) {
+        (void)ctl_fail(CTL_ERROR, "cannot make a folder in %s: %s", temp_dir, strerror(errno));
+        return FOLLOW_DRILL_SKIPPED;
+    }
+    if (flock(folder, LOCK_EX) == 0)
+        (void)mkdirat(folder, MARKER_NAME, 0700);
+    int64_t result = step_run(self, step_drill, (int64_t)(self->timeout_ms / MS_PER_S));
+    bool is_removed = remove_scratch(self->scratch);
+    (void)close(folder);
+    if (result == STEP_LACKS_SPACE)
+        return FOLLOW_DRILL_SKIPPED;
+    return result > 0 && is_removed ? FOLLOW_DRILL_PASSED : FOLLOW_DRILL_FAILED;
+}
