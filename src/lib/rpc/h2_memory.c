@@ -6,7 +6,7 @@
 
 #define ALIGNMENT ((size_t)8) /* as the pool's */
 /* The first page keeps space for the beginning of a large block, which is the part in use. */
-#define SMALL_BLOCKS_BYTES (PAGE_BYTES - 256)
+#define SMALL_BLOCKS_BYTES (PAGE_BYTES - 64)
 
 static bool is_in_run(const struct h2_memory *self, const void *p)
 {
