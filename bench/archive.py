@@ -42,6 +42,7 @@ def revision_of(member: Member) -> int:
 def follow(archive: Archive, cluster: Cluster) -> Follower:
     follower: Follower = archive.follow(cluster.endpoints(), "--interval=1s")
     follower.wait_revision(revision_of(cluster.members[0]), timeout_s=600)
+    follower.wait_healthy(timeout_s=600)  # the figures are those between drills
     return follower
 
 

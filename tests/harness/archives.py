@@ -62,8 +62,8 @@ class Follower:
             return self.metric("revision") >= revision
         wait_for(reached, lambda: "revision %d is archived; the log is\n%s" % (revision, self.log_text()), timeout_s)
 
-    def wait_healthy(self, healthy=True):
-        wait_for(lambda: self.metric("healthy") == healthy and self.alive(), self.log_text)
+    def wait_healthy(self, healthy=True, timeout_s=PATIENCE_S):
+        wait_for(lambda: self.metric("healthy") == healthy and self.alive(), self.log_text, timeout_s)
 
     def set_clock(self, clock, shift_ns):
         """For a shift that makes a base due. Waits for that base, and for a pruning."""
