@@ -13,6 +13,7 @@ for file; do
     # Code that serves clients sees one view, that of its guard (front/context.h).
     case $file in
     src/serving/front/context.c) calls=$banned ;;
+    src/serving/api/usage_job.c) calls=$banned ;; # runs on a worker
     src/serving/front/* | src/serving/api/* | src/serving/v2/* | src/serving/status/*) calls="$banned|replica_view_get" ;;
     *) calls=$banned ;;
     esac
