@@ -12,6 +12,8 @@
 #
 #   links     small writes beside large ones on long links
 #   overload  a modest client beside more writes than the disks can take
+#   narrow    the same on narrow links
+#   congestion  steady writes before, while and after long links are congested
 #   syncs     syncs suddenly become slow or uneven under steady writes
 #   burst     many writes at once after idleness, with slow syncs
 #   reads     round trips of a linearizable read among others

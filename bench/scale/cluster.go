@@ -31,6 +31,7 @@ type cluster struct {
 	members []*member
 	relayed bool // the peers talk through relays that delay by rttMs
 	rttMs   float64
+	linkMBs float64 // of each connection between peers, in each direction; 0: no limit
 	clients []*etcd.Client
 }
 

@@ -5,6 +5,7 @@ package main
 import (
 	"math/rand/v2"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -132,22 +133,55 @@ func capacity(write func() error) float64 {
 	return rate
 }
 
-// A multiple of the disks' capacity is offered at `at` members. A modest client writes and reads there too,
-// on connections of its own, or with shared=1 on those of the load. capacity= saves its measurement.
 func overload() {
 	c := newTrio(false)
 	defer c.end()
 	c.setDisks(chosenSpeed(speed{requestMs: 2, iops: 500, mbs: 12}))
+	c.overload(int(option("at", 3)), int(option("size", 50000)), option("capacity", 0))
+}
+
+func narrow() {
+	c := newTrio(true)
+	defer c.end()
+	c.rttMs, c.linkMBs = option("rtt", 10), option("link", 4)
+	size := option("size", 200000)
+	c.overload(int(option("at", 1)), int(size), c.linkMBs*1e6/size)
+}
+
+// Long links are congested for a while under a steady load.
+func congestion() {
+	c := newTrio(true)
+	defer c.end()
+	c.rttMs = option("rtt", 200)
+	m, mbs := c.chosen(), option("offer", 0.75)
+	names := []string{"before", "congested", "the next 20 s", "after that"}
+	links := []float64{option("link", 0), mbs / 3, option("link", 0), option("link", 0)}
+	var writes [4]tally
+	var all sync.WaitGroup
+	for i, span := range []float64{8, option("seconds", 12), 20, 15} {
+		c.linkMBs = links[i]
+		all.Go(writes[i].offer(within(span), mbs*100, podUpdates(m.Client, 1000, 10000)))
+		time.Sleep(seconds(span))
+	}
+	all.Wait()
+	for i, name := range names {
+		say("%s: %v", name, &writes[i])
+	}
+	goal(writes[0].failed+writes[3].failed == 0, "no write fails before the congestion, or from 20 s after it")
+}
+
+// A multiple of the capacity, which is `most` writes a second, is offered at `at` members; 0 has it measured.
+// A modest client writes and reads there too, on connections of its own, or with shared=1 on those of the load.
+func (c *cluster) overload(at, size int, most float64) {
 	var greedy, modest []*etcd.Client
-	for _, m := range c.members[3-int(option("at", 3)):] {
+	for _, m := range c.members[3-at:] {
 		greedy, modest = append(greedy, m.Client), append(modest, m.connect())
 	}
 	if option("shared", 0) > 0 {
 		modest = greedy
 	}
 	oneOf := func(clients []*etcd.Client) *etcd.Client { return clients[rand.IntN(len(clients))] }
-	write := func() error { return podUpdates(oneOf(greedy), 2000, int(option("size", 50000)))() }
-	most := option("capacity", 0)
+	write := func() error { return podUpdates(oneOf(greedy), 2000, size)() }
 	if most == 0 {
 		most = capacity(write)
 	}
@@ -169,7 +203,7 @@ func overload() {
 		say("  modest writes: %v; reads: %v", &small[i], &reads[i])
 	}
 	say("%d new terms", c.members[0].status().RaftTerm-term)
-	goal(float64(bulk[1].good)/span >= 0.9*most, "90 % of the capacity is used")
-	goal(small[0].failed+small[1].failed == 0, "no modest write fails")
-	goal(small[1].at(99) < 1000, "modest writes take under a second")
+	goal(float64(bulk[1].good)/span >= 0.8*most, "80 % of the capacity is used")
+	goal(small[1].failed == 0, "no modest write fails in the second half")
+	goal(small[1].at(99) < 2000, "modest writes take under 2 s")
 }

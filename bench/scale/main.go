@@ -27,11 +27,13 @@ var experiments = map[string]func(){
 	"save":  save,
 	"wear":  wear,
 
-	"burst":    burst,
-	"links":    links,
-	"overload": overload,
-	"reads":    reads,
-	"syncs":    syncs,
+	"burst":      burst,
+	"congestion": congestion,
+	"narrow":     narrow,
+	"links":      links,
+	"overload":   overload,
+	"reads":      reads,
+	"syncs":      syncs,
 }
 
 var (

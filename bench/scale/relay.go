@@ -1,4 +1,4 @@
-// A model of a long link: it delays the bytes between members, and does not cap them.
+// A model of a long or narrow link: it delays the bytes between members, and may limit their rate.
 
 package main
 
@@ -39,10 +39,18 @@ func (c *cluster) carry(from, to net.Conn) {
 		to.Close()
 	}()
 	defer close(way)
+	var free time.Time // when the link has carried all that was read
 	for buffer := make([]byte, 64<<10); ; {
 		n, err := from.Read(buffer)
 		if err != nil {
 			return
+		}
+		if mbs := c.linkMBs; mbs > 0 {
+			if time.Since(free) > 20*time.Millisecond { // less may be a late timer
+				free = time.Now()
+			}
+			free = free.Add(seconds(float64(n) / mbs / 1e6))
+			sleepUntil(free)
 		}
 		way <- parcel{time.Now().Add(seconds(c.rttMs / 2e3)), append([]byte(nil), buffer[:n]...)}
 	}

@@ -108,6 +108,13 @@ groups:
         annotations:
           summary: "Disk syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)."
 
+      - alert: EtcdOverloaded
+        expr: avg_over_time(coracle_overloaded{job=~".*etcd.*"}[5m]) > 0.2
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets more writes than the disks or links can take."
+
       - alert: EtcdDiskStalled
         expr: coracle_disk_stalled{job=~".*etcd.*"} == 1
         for: 1m

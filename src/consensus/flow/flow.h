@@ -10,15 +10,11 @@
  *    write does not wait here for large ones, even of its own sender.
  * 4. The member's own writes are never held. The cleanup after an abandoned lock must not be
  *    overtaken by the next attempt to take that lock.
- * 5. Writes are refused only under proven overload.
  * Thread: one at a time. It reads no clock.  Owns: no writes. */
 #pragma once
 
 #include "flow/turns.h"
 #include "flow/window.h"
-
-/* Leases, locks and elections are smaller. */
-#define FLOW_SMALL_BYTES 2048
 
 struct flow {
     struct flow_window window;
@@ -30,10 +26,10 @@ struct flow {
     size_t store_room_bytes; /* a second bound on the bytes in flight */
     uint64_t term;
     uint64_t moved_ms; /* when a write was last sent or answered */
+    uint64_t overloaded_until_ms;
 };
 
-/* timeout_ms: after which the member fails any write. */
-void flow_init(struct flow *self, uint64_t timeout_ms);
+void flow_init(struct flow *self);
 /* All writes must have been removed. */
 void flow_done(struct flow *self);
 
@@ -57,15 +53,16 @@ void flow_answered(struct flow *self, struct flow_write *write, uint64_t now_ms)
 void flow_failed(struct flow *self, struct flow_write *write, uint64_t now_ms);
 
 /* True if the owner must fail and remove this write, which has not been sent. Ask after flow_add
- * and flow_next, and regularly for all writes while flow_is_overloaded. */
-bool flow_refuses(struct flow *self, const struct flow_write *write, uint64_t now_ms);
+ * and flow_next, and regularly for all writes while flow_holds_any. */
+bool flow_refuses(const struct flow *self, const struct flow_write *write, uint64_t now_ms);
 
+/* True for some seconds after a held write has run out of time. */
 static inline bool flow_is_overloaded(const struct flow *self, uint64_t now_ms)
 {
-    return flow_window_is_overloaded(&self->window, now_ms);
+    return now_ms < self->overloaded_until_ms;
 }
 
 static inline bool flow_holds_any(const struct flow *self)
 {
-    return !flow_turns_is_empty(&self->small) || !flow_turns_is_empty(&self->large);
+    return flow_turns_oldest(&self->small) || flow_turns_oldest(&self->large);
 }

@@ -13,16 +13,15 @@ struct lane {
 void flow_turns_init(struct flow_turns *self, size_t turn_bytes)
 {
     CHECK(turn_bytes > 0);
+    *self = (struct flow_turns){.turn_bytes = turn_bytes};
     map_init(&self->lanes);
     list_init(&self->ring);
     list_init(&self->by_age);
-    self->turn_bytes = turn_bytes;
-    self->owed_bytes = 0;
 }
 
 void flow_turns_done(struct flow_turns *self)
 {
-    CHECK(flow_turns_is_empty(self));
+    CHECK(list_empty(&self->ring));
     map_done(&self->lanes);
 }
 
@@ -40,23 +39,18 @@ static struct lane *lane_for(struct flow_turns *self, uint64_t sender)
     return lane;
 }
 
-void flow_turns_push(struct flow_turns *self, struct flow_write *write)
+void flow_turns_push(struct flow_turns *self, struct flow_write *write, bool at_front)
 {
-    list_push(&lane_for(self, write->sender)->writes, &write->node);
-    list_push(&self->by_age, &write->by_age);
-}
-
-void flow_turns_push_front(struct flow_turns *self, struct flow_write *write)
-{
-    list_push_front(&lane_for(self, write->sender)->writes, &write->node);
-    list_push_front(&self->by_age, &write->by_age);
+    void (*push)(struct list *, struct list *) = at_front ? list_push_front : list_push;
+    push(&lane_for(self, write->sender)->writes, &write->node);
+    push(&self->by_age, &write->by_age);
 }
 
 struct flow_write *flow_turns_next(struct flow_turns *self, bool favours_oldest)
 {
     if (favours_oldest && self->owed_bytes == 0)
         return flow_turns_oldest(self);
-    while (!flow_turns_is_empty(self)) {
+    while (!list_empty(&self->ring)) {
         struct lane *lane = LIST_ENTRY(self->ring.next, struct lane, node);
         struct flow_write *write = flow_write_first(&lane->writes);
         CHECK(write);

@@ -18,18 +18,12 @@ void flow_turns_init(struct flow_turns *self, size_t turn_bytes);
 /* The queue must be empty. */
 void flow_turns_done(struct flow_turns *self);
 /* Behind or before the other writes of its sender. */
-void flow_turns_push(struct flow_turns *self, struct flow_write *write);
-void flow_turns_push_front(struct flow_turns *self, struct flow_write *write);
+void flow_turns_push(struct flow_turns *self, struct flow_write *write, bool at_front);
 /* The write whose turn it is, which stays in the queue. NULL if the queue is empty.
  * favours_oldest: half of the bytes go to the oldest writes instead. */
 struct flow_write *flow_turns_next(struct flow_turns *self, bool favours_oldest);
 /* Only a write that was served counts against its sender's turn. */
 void flow_turns_remove(struct flow_turns *self, struct flow_write *write, bool was_served);
-
-static inline bool flow_turns_is_empty(const struct flow_turns *self)
-{
-    return list_empty(&self->ring);
-}
 
 static inline struct flow_write *flow_turns_oldest(const struct flow_turns *self)
 {

@@ -7,6 +7,12 @@
 
 enum flow_place { FLOW_OUTSIDE, FLOW_ARRIVED, FLOW_HELD, FLOW_IN_FLIGHT };
 
+struct flow_counts {
+    size_t flight_bytes;
+    uint64_t answered_bytes, others_bytes; /* applied so far: of this member, and of the others */
+    uint64_t answered_ms;                  /* the last answer, or the end of a rest */
+};
+
 struct flow_write {
     /* The owner sets these, and zeroes the others. */
     uint64_t sender; /* any number that tells its connection from the others */
@@ -20,8 +26,7 @@ struct flow_write {
     struct list node;
     struct list by_age; /* while it is held */
     uint64_t sent_ms;
-    size_t ahead_bytes; /* in flight at that time */
-    bool was_held;
+    struct flow_counts counts; /* at that time */
 };
 
 static inline struct flow_write *flow_write_first(const struct list *writes)

@@ -198,7 +198,8 @@ static void watch_term(struct links *self)
 static bool leads_all_voters(const struct links *self)
 {
     struct judge *judge = self->judge;
-    return raft_role(judge->raft) == RAFT_LEADER && !judge->troubles &&
+    return raft_role(judge->raft) == RAFT_LEADER &&
+           !(judge->troubles & ~(unsigned)TROUBLE_OVERLOADED) &&
            judge_answering_voters(judge) == raft_conf(judge->raft)->voters.count;
 }
 

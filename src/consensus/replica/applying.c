@@ -224,7 +224,7 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
         if (pending)
             proposals_answer(self, pending, result);
         else
-            flow_window_applied(&self->proposals.flow.window, entry->data.len);
+            self->proposals.flow.window.counts.others_bytes += entry->data.len;
     }
     entry_finish(self, entry);
 }

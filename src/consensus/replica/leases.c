@@ -73,6 +73,7 @@ static struct metric ttl_total = {.name = "etcd_debugging_lease_ttl_total",
 void replica_register_metrics(void)
 {
     metric_register(&ttl_total);
+    proposals_register_metrics();
     applying_register_metrics();
 }
 

@@ -17,11 +17,22 @@
  * 5. A proposal that raft was ever given is not declined.
  * 6. While proposals of a past term are bound, no others are sent. So none overtakes them. */
 #include "base/bug.h"
+#include "base/metrics.h"
 #include "raft/borrowed.h"
 #include "replica/replica_internal.h"
 #include "state/request.h"
 
 #include <stdlib.h>
+
+static struct metric refusals = {
+    .name = "coracle_overload_refused_writes_total",
+    .help = "Writes that were refused unsent, because the member was overloaded.",
+    .kind = METRIC_COUNTER};
+
+void proposals_register_metrics(void)
+{
+    metric_register(&refusals);
+}
 
 static bool backlog_refuses(const struct replica *self, struct bytes data)
 {
@@ -95,6 +106,7 @@ static bool shed(struct replica *self, struct pending *p)
 {
     if (!flow_refuses(&self->proposals.flow, &p->write, self->now_ms))
         return false;
+    metric_add(&refusals, 1);
     fail(self, p, ERR_REQUEST_TOO_MANY_REQUESTS);
     return true;
 }
@@ -545,7 +557,7 @@ void proposals_expire(struct replica *self)
         }
     }
     fail_orphans(self);
-    if (flow_is_overloaded(&self->proposals.flow, self->now_ms)) {
+    if (flow_holds_any(&self->proposals.flow)) {
         LIST_FOREACH_SAFE (node, after, &self->proposals.aging)
             (void)shed(self, LIST_ENTRY(node, struct pending, by_age));
     }
@@ -579,7 +591,7 @@ void proposals_init(struct replica *self)
     map_init(&proposals->pending);
     list_init(&proposals->aging);
     list_init(&proposals->sweeping);
-    flow_init(&proposals->flow, request_timeout_ms(self));
+    flow_init(&proposals->flow);
     list_init(&proposals->roomless);
     list_init(&proposals->unsent_changes);
     list_init(&proposals->bound);

@@ -49,6 +49,7 @@ struct proposals {
     uint64_t committed_count;
 };
 
+void proposals_register_metrics(void);
 void proposals_init(struct replica *self);
 void proposals_free(struct replica *self);
 void proposals_send(struct replica *self);

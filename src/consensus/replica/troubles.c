@@ -22,6 +22,7 @@ unsigned troubles_own(const struct replica *self)
            when(self->renewal.halted_ms != 0, TROUBLE_HALTED) |
            when(self->leader == RAFT_NONE || barriers_is_behind(self), TROUBLE_BEHIND) |
            when(auth_peers_standing(self).differs, TROUBLE_LACKS_USERS) |
+           when(flow_is_overloaded(&self->proposals.flow, self->now_ms), TROUBLE_OVERLOADED) |
            when(self->stop.resigned, TROUBLE_STOPPING);
 }
 

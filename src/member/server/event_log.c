@@ -5,6 +5,7 @@
 #include "base/etcd_version.h"
 #include "base/size.h"
 #include "config/cluster_list.h"
+#include "health/trouble.h"
 #include "mvcc/view.h"
 #include "server/member_metrics.h"
 #include "state/ids.h"
@@ -304,6 +305,24 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
     self->no_space = raised_for != 0;
 }
 
+static void watch_overload(struct member_watch *self, const struct replica_view *view,
+                           uint64_t now_ms)
+{
+    bool is_overloaded = view->troubles & TROUBLE_OVERLOADED;
+    if (is_overloaded == (self->overloaded_from_ms != 0))
+        return;
+    if (is_overloaded)
+        LOGW("this member is overloaded; writes that would miss their deadlines are refused",
+             LOG_UINT("pending-writes", view->proposals_pending),
+             LOG_STR("way-out",
+                     "find the busiest clients with `etcdctl top`, and check the disks and the "
+                     "links between members"));
+    else
+        LOGI("this member is no longer overloaded",
+             LOG_NS("took", (int64_t)(now_ms - self->overloaded_from_ms) * 1000000));
+    self->overloaded_from_ms = is_overloaded ? now_ms : 0;
+}
+
 static void watch_compaction(struct member_watch *self, const struct replica_view *view)
 {
     if (!view->is_swept || view->mvcc->compact_revision <= self->compact_revision)
@@ -369,6 +388,7 @@ void member_watch_view(struct member_watch *self, const struct replica_view *vie
         LOGI("published local member to cluster through raft",
              LOG_HEX("local-member-id", self->member_id), LOG_HEX("cluster-id", self->cluster_id));
     }
+    watch_overload(self, view, now_ms);
     watch_compaction(self, view);
     watch_corrupt(self, view);
     watch_no_space(self, view);

@@ -32,7 +32,8 @@ struct member_watch {
     bool had_leader; /* since the start */
     struct cluster_version version;
     bool published, ready, stalled, store_stalled, corrupt, no_space;
-    uint64_t corrupt_id; /* a member with the alarm CORRUPT; 0: none */
+    uint64_t overloaded_from_ms; /* 0: it is not overloaded */
+    uint64_t corrupt_id;         /* a member with the alarm CORRUPT; 0: none */
     int64_t compact_revision;
 };
 

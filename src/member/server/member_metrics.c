@@ -60,6 +60,8 @@
       (int64_t)membership_voter_count(view->members))                                              \
     X(healthy, "coracle_healthy", "Whether this member counts in the failure tolerance.",          \
       !troubles_imply(view->troubles, NOT_HEALTHY))                                                \
+    X(overloaded, "coracle_overloaded", "Whether more writes arrive than the cluster can take.",   \
+      (view->troubles & TROUBLE_OVERLOADED) != 0)                                                  \
     X(disk_full, "coracle_disk_full", "Whether the disk is full.", view->disk_full)                \
     X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs although the disk has room.",   \
       view->disk_stalled)                                                                          \

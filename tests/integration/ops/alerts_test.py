@@ -24,6 +24,7 @@ from harness.damage import damage_value
 from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault, Orders
 from harness.membership import add_learner, remove
 from harness.origins import wait_one_history
+from harness.overload import overloaded
 from harness.programs import need
 from harness.replacing import ALL, lose_disk
 from harness.waiting import wait_for
@@ -156,6 +157,11 @@ def disks_misbehave(cluster, prometheus):
     follower.fault.clear()
 
 
+def clients_flood(cluster, prometheus):
+    with contextlib.ExitStack() as stack, prometheus.fires("EtcdOverloaded"):
+        stack.enter_context(overloaded(wait_leader(cluster.members), *(m.fault for m in cluster.members)))
+
+
 def quota_fills(cluster, prometheus):
     leader = wait_leader(cluster.members)
     with prometheus.fires("EtcdQuotaNearlyUsed", "EtcdNoSpace", "EtcdRequestsFailing",
@@ -277,7 +283,7 @@ def main():
     with cluster, contextlib.closing(Prometheus(cluster, follower)) as prometheus:
         backup(cluster.members[0])
         wait_for(lambda: prometheus.query("sum(up) == 5"), "all targets are scraped", 120)
-        for trouble in (hosts_misbehave, disks_misbehave, quota_fills, members_die):
+        for trouble in (hosts_misbehave, disks_misbehave, quota_fills, clients_flood, members_die):
             trouble(cluster, prometheus)
         prometheus.silent(*ALERTS)
         for query in dashboard_queries():

@@ -15,6 +15,7 @@ process_tests += [
   ['ops-status-unread', 'long-large', [files('status_unread_test.py'), build_root], {'build': 'plain'}],
   ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
   ['ops-monitoring', 'essential', [files('monitoring_test.py'), build_root], {'fronts': 2}],
+  ['ops-overload', 'ordinary', [files('overload_test.py'), build_root]],
   ['ops-monitoring-promtool', 'long-manual', [files('monitoring_test.py'), build_root, '--promtool']],
   ['ops-alerts', 'long-manual', [files('alerts_test.py'), build_root], {'build': 'plain'}],
   ['ops-arm64', 'long-packages', [files('arm64_test.py'), build_root], {'build': 'plain'}],

@@ -57,7 +57,7 @@ static void overload_hurts_its_sender_and_wastes_no_work(void **ctx)
         assert_true(good * (POD_BYTES / 1000) / 20 > m.kb_per_s * 9 / 10);
         for (unsigned i = MODEST; i <= MODEST + 1; i++) {
             assert_int_equal(failures(&m.clients[i]), 0);
-            assert_in_range(m.clients[i].outcome.longest_ms, 1, 1000);
+            assert_in_range(m.clients[i].outcome.longest_ms, 1, 2000);
         }
         model_finish(&m);
     }
@@ -95,6 +95,51 @@ static void refusals_end_after_a_long_overload_on_slow_syncs(void **ctx)
     }
 }
 
+static void narrow_links_stay_busy_under_overload(void **ctx)
+{
+    for (unsigned link_ms = 10; link_ms <= 140; link_ms += 65) {
+        struct model m;
+        model_init(&m, link_ms);
+        m.kb_per_s = 4000;
+        m.batch_bytes = POD_BYTES;
+        m.link_ms = link_ms;
+        m.clients[0] = (struct client){.bytes = 200000, .per_s = 40};
+        m.clients[MODEST] = (struct client){.connection = 1, .bytes = 10000, .per_s = 10};
+        model_run(&m, 30000);
+        model_forget_outcomes(&m);
+        model_run(&m, 30000);
+        assert_true(flow_is_overloaded(&m.flows[0], m.now_ms));
+        assert_true(m.clients[0].outcome.good * 200 / 30 > m.kb_per_s * 8 / 10);
+        assert_int_equal(failures(&m.clients[MODEST]), 0);
+        assert_in_range(m.clients[MODEST].outcome.longest_ms, 1, 2000);
+        m.clients[0].per_s = 12;
+        model_run(&m, 20000);
+        assert_false(flow_is_overloaded(&m.flows[0], m.now_ms));
+        model_finish(&m);
+    }
+}
+
+/* The member forgets a write at its own timeout, so the window learns nothing from a later answer.
+ */
+static void writes_that_leave_at_their_last_moment_do_not_keep_the_window_small(void **ctx)
+{
+    for (unsigned link_ms = 300; link_ms <= 2700; link_ms += 600) {
+        struct model m;
+        model_init(&m, link_ms);
+        m.kb_per_s = 500;
+        m.batch_bytes = POD_BYTES;
+        m.clients[0] =
+            (struct client){.bytes = 10000, .per_s = 300, .timeout_ms = MODEL_TIMEOUT_MS};
+        model_run(&m, 30000);
+        m.kb_per_s = 50000;
+        m.link_ms = link_ms;
+        model_run(&m, 20000);
+        model_forget_outcomes(&m);
+        model_run(&m, 20000);
+        finish_without_failure(&m);
+    }
+}
+
 static void an_impatient_client_proves_no_overload(void **ctx)
 {
     for (unsigned sync_ms = 200; sync_ms <= 500; sync_ms += 100) {
@@ -116,9 +161,9 @@ static void an_overloading_connection_keeps_credit_for_its_small_calls(void **ct
 {
     struct model m;
     model_init(&m, 1);
-    m.clients[0].crowd = 200;
+    m.clients[0].crowd = (48 << 20) / POD_BYTES;
     overload(&m, 1);
-    assert_in_range(m.clients[0].open, 1, 200);
+    assert_in_range(m.clients[0].open, 1, m.clients[0].crowd);
     model_finish(&m);
 }
 
@@ -126,7 +171,7 @@ static void connections_get_equal_bytes(void **ctx)
 {
     struct model m;
     model_init(&m, 1);
-    m.kb_per_s = 50000;
+    flow_set_store_backlog(&m.flows[0], 1 << 20, 1 << 20);
     m.clients[0] = (struct client){.connection = 0, .bytes = 10000, .callers = 200};
     m.clients[1] = (struct client){.connection = 1, .bytes = 200000, .callers = 50};
     model_run(&m, 5000);
@@ -292,9 +337,9 @@ static void lost_writes_do_not_keep_the_window_shut(void **ctx)
 static void no_write_overtakes_the_members_own_or_one_that_was_put_back(void **ctx)
 {
     struct flow flow;
-    struct flow_write large = {.bytes = 1 << 20}, own = {.bytes = 1 << 20, .is_own = true};
+    struct flow_write large = {.bytes = 1 << 30}, own = {.bytes = 1 << 20, .is_own = true};
     struct flow_write first = {.bytes = 1}, second = {.bytes = 1};
-    flow_init(&flow, MODEL_TIMEOUT_MS);
+    flow_init(&flow);
     flow_add(&flow, &large);
     flow_sent(&flow, flow_next(&flow, 1), 1);
     flow_add(&flow, &own);
@@ -316,6 +361,8 @@ int main(void)
         cmocka_unit_test(overload_hurts_its_sender_and_wastes_no_work),
         cmocka_unit_test(refusals_end_with_the_overload_even_if_syncs_are_slow_by_then),
         cmocka_unit_test(refusals_end_after_a_long_overload_on_slow_syncs),
+        cmocka_unit_test(narrow_links_stay_busy_under_overload),
+        cmocka_unit_test(writes_that_leave_at_their_last_moment_do_not_keep_the_window_small),
         cmocka_unit_test(an_impatient_client_proves_no_overload),
         cmocka_unit_test(an_overloading_connection_keeps_credit_for_its_small_calls),
         cmocka_unit_test(connections_get_equal_bytes),

@@ -72,6 +72,8 @@ static void arrive(struct model *self, struct client *client)
 
 static void run_client(struct model *self, struct client *client)
 {
+    if (!client->bytes)
+        return;
     unsigned count = client->burst + client->per_s / 1000;
     count += client->per_s && prng_below(&self->arrivals, 1000) < client->per_s % 1000;
     count += client->callers > client->open ? client->callers - client->open : 0;
@@ -101,7 +103,7 @@ static void run_log(struct model *self)
         list_push(&self->returning, node);
     }
     size_t bytes = 0;
-    while ((node = list_pop(&self->waiting))) {
+    while ((!self->batch_bytes || bytes < self->batch_bytes) && (node = list_pop(&self->waiting))) {
         bytes += LIST_ENTRY(node, struct write, on_way)->flow.bytes;
         list_push(&self->syncing, node);
     }
@@ -121,7 +123,7 @@ static void answer(struct model *self)
         list_remove(node);
         for (unsigned i = 0; i < MODEL_MEMBERS; i++) {
             if (i != write->client->member || list_empty(&write->open))
-                flow_window_applied(&self->flows[i].window, write->flow.bytes);
+                self->flows[i].window.counts.others_bytes += write->flow.bytes;
         }
         if (list_empty(&write->open)) {
             free(write);
@@ -157,7 +159,7 @@ void model_run(struct model *self, uint64_t ms)
         for (unsigned i = 0; i < MODEL_CLIENTS; i++)
             run_client(self, &self->clients[i]);
         for (unsigned i = 0; i < MODEL_MEMBERS; i++)
-            run_member(self, &self->flows[i]);
+            run_member(self, &self->flows[(self->now_ms + i) % MODEL_MEMBERS]);
         run_log(self);
     }
 }
@@ -172,7 +174,7 @@ void model_init(struct model *self, uint64_t seed)
     list_init(&self->syncing);
     list_init(&self->returning);
     for (unsigned i = 0; i < MODEL_MEMBERS; i++) {
-        flow_init(&self->flows[i], MODEL_TIMEOUT_MS);
+        flow_init(&self->flows[i]);
         self->clients[i] = (struct client){.member = i, .bytes = 100, .burst = 3};
     }
     model_run(self, 100);

@@ -29,6 +29,7 @@ struct model {
     /* A test may change these between runs. */
     unsigned kb_per_s, sync_ms, link_ms;
     unsigned stall_ms, stall_percent; /* of syncs that take so much longer */
+    size_t batch_bytes;               /* a narrow link delivers so much for each sync; 0: all */
     unsigned cancel_early_ms;         /* before the deadline that the member knows */
     bool loses;                       /* all that is sent */
     bool is_etcd[MODEL_MEMBERS];
