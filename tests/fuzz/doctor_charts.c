@@ -1,7 +1,7 @@
 /* Charts as members might send them, one a line, judged together. The same bytes also serve as
  * etcd's metrics. */
 #include "base/check.h"
-#include "doctor/etcd_metrics.h"
+#include "doctor/adapter.h"
 #include "doctor/judge.h"
 #include "wire/utf8.h"
 
@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         rest = bytes_skip(rest, line.len + (end != NULL));
     }
     if (charts.count)
-        etcd_metrics_read(charts.items[0], in, &arena);
+        adapter_read_metrics(charts.items[0], in, &arena);
     doctor_judge(&charts, NULL, &findings);
     CHECK(err_ok(findings_put_text(&findings, &out)) && utf8_valid(buf_bytes(&out)));
     size_t lines = 0;

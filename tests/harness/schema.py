@@ -12,7 +12,7 @@ except ImportError:
 FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "facts")
 OWN_SERVICE = "coraclepb.Inspect"
 OWN_PATHS = {"Top": "/v3/coracle/top", "DiskUsage": "/v3/coracle/du", "History": "/v3/coracle/history",
-             "Examine": "/v3/coracle/examine"}  # at the gateway; "-" for none
+             "Examine": "/v3/coracle/examine", "Health": "/v3/coracle/health"}  # at the gateway; "-" for none
 
 
 def facts(name):

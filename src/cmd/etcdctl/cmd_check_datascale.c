@@ -1,10 +1,8 @@
-#include "client/page.h"
+#include "client/metrics_page.h"
 #include "etcdctl/load.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define O struct check_options
 const struct flag check_datascale_flags[] = {
@@ -18,27 +16,14 @@ const struct flag check_datascale_flags[] = {
 #undef O
 
 #define KEY_VALUE_BYTES 1024
-#define METRIC          "\nprocess_resident_memory_bytes "
 #define MIB             (1024.0 * 1024.0)
 
 /* What the first endpoint's process takes; 0: it does not tell. */
 static double memory_bytes(struct ctl *ctl, const char *when)
 {
-    const struct client_page_request request = {
-        .base = ctl->options.endpoints.items[0],
-        .path = "/metrics",
-        .method = "GET",
-        .tls = ctl->tls,
-        .user_agent = "etcdctl",
-        .timeout_ms = ctl_timeout_ms(ctl),
-    };
-    struct client_page page;
-    double bytes = 0;
-    if (err_ok(client_page_fetch(&request, &ctl->arena, &page)) && page.status == 200) {
-        const char *text = arena_copy_str(&ctl->arena, page.body), *at = strstr(text, METRIC);
-        if (at)
-            bytes = strtod(at + strlen(METRIC), NULL);
-    }
+    struct bytes page = client_metrics_fetch(ctl->options.endpoints.items[0], ctl->tls,
+                                             ctl_timeout_ms(ctl), &ctl->arena);
+    double bytes = (double)client_metrics_value(page, "process_resident_memory_bytes", 0);
     if (bytes <= 0)
         (void)printf("FAIL: Could not read process_resident_memory_bytes %s the put operations.\n",
                      when);

@@ -9,13 +9,11 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "coraclepb.pb-c.h"
-#include "doctor/etcd_metrics.h"
+#include "doctor/adapter.h"
 #include "doctor/judge.h"
 
 /* Beyond --dial-timeout: for a login and the first answer. */
 #define STATUS_MS 1000
-/* Beyond --command-timeout: a member waits so long for the others. */
-#define EXAMINE_MS 9000
 
 struct doctor {
     struct ctl *ctl;
@@ -115,23 +113,17 @@ static void on_members(void *ctx, const struct client_result *result)
     finish(self, &(struct client_result){.status = GRPC_OK});
 }
 
-static void complete_etcd_chart(struct inquiry *self)
+static void complete_old_chart(struct inquiry *self)
 {
-    static const char *const alarms[] = {"NOSPACE", "CORRUPT"};
     struct ctl *ctl = self->doctor->ctl;
     const Etcdserverpb__StatusResponse *status = self->status;
     Doctorpb__Chart *chart = status ? charts_target(&self->doctor->charts, self->link) : NULL;
-    if (!chart || chart->kind != DOCTORPB__KIND__OTHER || chart->syncs)
+    if (!chart || !chart_runs(chart) || chart->lists_problems)
         return;
-    chart->is_leaderless = status->leader == 0;
-    for (size_t a = 0; a < COUNT(alarms); a++) {
-        bool is_raised = false;
-        for (size_t i = 0; i < status->n_errors; i++)
-            is_raised |= strstr(status->errors[i], alarms[a]) != NULL;
-        if (is_raised)
-            CHART_ADD(&ctl->arena, chart, alarms, chart_text(&ctl->arena, alarms[a]));
-    }
-    etcd_metrics_fetch(chart, self->link->url, ctl->tls, &ctl->arena);
+    struct bytes page =
+        client_metrics_fetch(self->link->url, ctl->tls, ctl_timeout_ms(ctl), &ctl->arena);
+    adapter_read_status(chart, status, &ctl->arena);
+    adapter_read_metrics(chart, page, &ctl->arena);
 }
 
 /* ── The calls ──────────────────────────────────────────────────────────────────────────────── */
@@ -195,7 +187,7 @@ static int ask(struct doctor *self, size_t first)
     while (self->open_count > 0)
         io_loop_run(ctl->loop);
     for (unsigned i = 0; i < count; i++)
-        complete_etcd_chart(&inquiries[i]);
+        complete_old_chart(&inquiries[i]);
     return CTL_OK;
 }
 

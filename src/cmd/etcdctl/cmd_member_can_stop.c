@@ -1,7 +1,6 @@
 /* member can-stop: whether the other voters are a healthy majority. Each member is asked itself,
  * because what its peers know of it can be some seconds old. */
 #include "base/clock.h"
-#include "doctor/findings.h"
 #include "etcdctl/member.h"
 
 #include <stdio.h>
@@ -22,9 +21,8 @@ static int refuse(const Etcdserverpb__MemberListResponse *list, const Etcdserver
         const struct health_member *other = &reports->health.members[i];
         if (other->id != member->id && other->is_voter &&
             troubles_imply(other->troubles, NOT_HEALTHY))
-            reasons =
-                arena_printf(arena, "%s; %s: %s", reasons, member_label(arena, list->members[i]),
-                             findings_tame(arena, member_trouble_text(reports, i, arena)));
+            reasons = arena_printf(arena, "%s; %s: %s", reasons,
+                                   member_label(arena, list->members[i]), reports->reasons[i]);
     }
     return ctl_fail(CTL_ERROR, "without %s, the healthy voters are no majority%s",
                     member_label(arena, member), reasons);

@@ -31,21 +31,15 @@ struct survey {
 
 static void survey_other(struct survey *self, const Etcdserverpb__Member *member, size_t at)
 {
-    struct arena *arena = &self->ctl->arena;
     self->learners += member->islearner;
     self->voters += !member->islearner;
     if (!self->reports->statuses[at].answers)
         return;
-    const char *page = self->reports->metrics[at];
-    const char *link = arena_printf(
-        arena, "etcd_network_active_peers{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"}",
-        member->id, self->old->id);
-    double value;
-    self->old_runs |= member_metric(page, link, &value) && value > 0;
-    if (member_metric(page, "coracle_learner_places", &value))
-        self->lacks_place |= value < 1;
-    else
-        self->place_is_unknown = true;
+    const Coraclepb__HealthResponse *answer = self->reports->answers[at];
+    for (size_t i = 0; answer && i < answer->n_connected_ids; i++)
+        self->old_runs |= answer->connected_ids[i] == self->old->id;
+    self->lacks_place |= answer && answer->learner_places == 0;
+    self->place_is_unknown |= !answer || answer->learner_places < 0;
 }
 
 static struct survey survey_of(struct ctl *ctl, const Etcdserverpb__MemberListResponse *list,
@@ -74,7 +68,7 @@ static const char *one_unwell(const struct survey *self, enum consequence lack)
         if (member != self->old && !member->islearner &&
             troubles_imply(self->reports->health.members[i].troubles, lack))
             return arena_printf(arena, "%s: %s", member_label(arena, member),
-                                member_trouble_text(self->reports, i, arena));
+                                self->reports->reasons[i]);
     }
     return "there is no other voter";
 }

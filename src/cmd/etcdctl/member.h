@@ -2,6 +2,7 @@
  * What returns int returns an exit code; it has said its error. */
 #pragma once
 
+#include "coraclepb.pb-c.h"
 #include "etcdctl/cluster.h"
 #include "etcdctl/print.h"
 #include "health/quorum.h"
@@ -79,23 +80,22 @@ struct member_status *member_ask_status(struct ctl *ctl, const Etcdserverpb__Mem
 /* Makes a call at one URL, as the user of ctl's client. */
 struct client_result member_call_at(struct ctl *ctl, const char *url,
                                     const struct client_request *request);
-/* The member's /metrics; "" if the page cannot be had. */
-const char *member_ask_metrics(struct ctl *ctl, const char *url, struct arena *arena);
-/* False if the page has no such sample. `sample` is a name, with its labels as they are printed. */
-bool member_metric(const char *page, const char *sample, double *ret_value);
+/* What a member of the list that answers says of its health; NULL if it does not say. */
+const Coraclepb__HealthResponse *member_ask_health(struct ctl *ctl,
+                                                   const Etcdserverpb__MemberListResponse *list,
+                                                   uint64_t id, const struct member_status *status,
+                                                   struct arena *arena);
 
 /* What all members say of themselves. The arrays are in the order of the list. */
 struct member_reports {
     struct health_cluster health;
     const struct member_status *statuses;
-    const char *metrics[HEALTH_MEMBERS_MAX];
+    const Coraclepb__HealthResponse *answers[HEALTH_MEMBERS_MAX]; /* NULL: none */
+    const char *reasons[HEALTH_MEMBERS_MAX]; /* why a member is not healthy; fit for a terminal */
 };
 
 int member_ask_all(struct ctl *ctl, const Etcdserverpb__MemberListResponse *list,
                    struct arena *arena, struct member_reports *ret_reports);
-/* What is wrong with the member at that position. */
-const char *member_trouble_text(const struct member_reports *reports, size_t at,
-                                struct arena *arena);
 
 /* ---- member_steps.c ---- */
 

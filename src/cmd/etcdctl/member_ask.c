@@ -1,11 +1,9 @@
 /* Questions to single members, at the URLs that they have published. --endpoints need not name
  * them. */
-#include "client/page.h"
+#include "doctor/adapter.h"
+#include "doctor/findings.h"
 #include "etcdctl/endpoint.h"
 #include "etcdctl/member.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 /* A second client on ctl's loop. It borrows the token, because a learner refuses logins. */
 static struct ctl beside(const struct ctl *ctl, struct strings urls)
@@ -90,53 +88,65 @@ struct client_result member_call_at(struct ctl *ctl, const char *url,
     return client_call_wait(other.client, request);
 }
 
-const char *member_ask_metrics(struct ctl *ctl, const char *url, struct arena *arena)
+/* For the calls whose requests have no fields. */
+static struct client_result ask_at(struct ctl *ctl, const char *url,
+                                   const struct client_method *method, struct arena *arena)
 {
-    const struct client_page_request request = {.base = url,
-                                                .path = "/metrics",
-                                                .method = "GET",
-                                                .tls = ctl->tls,
-                                                .user_agent = "etcdctl",
-                                                .timeout_ms = ctl_timeout_ms(ctl)};
-    struct client_page page;
-    bool is_there = err_ok(client_page_fetch(&request, arena, &page)) && page.status == 200;
-    return is_there ? arena_copy_str(arena, page.body) : "";
+    static const Coraclepb__HealthRequest empty = CORACLEPB__HEALTH_REQUEST__INIT;
+    uint64_t more_ms = method == &client_inspect_examine ? EXAMINE_MS : 0;
+    const struct client_request request = {.method = method,
+                                           .message = &empty.base,
+                                           .timeout_ms = ctl_timeout_ms(ctl) + more_ms,
+                                           .arena = arena};
+    return member_call_at(ctl, url, &request);
 }
 
-bool member_metric(const char *page, const char *sample, double *ret_value)
+const Coraclepb__HealthResponse *member_ask_health(struct ctl *ctl,
+                                                   const Etcdserverpb__MemberListResponse *list,
+                                                   uint64_t id, const struct member_status *status,
+                                                   struct arena *arena)
 {
-    size_t len = strlen(sample);
-    for (const char *at = strstr(page, sample); at; at = strstr(at + 1, sample)) {
-        if (at > page && at[-1] == '\n' && at[len] == ' ') {
-            *ret_value = strtod(at + len, NULL);
-            return true;
-        }
+    struct client_result result = ask_at(ctl, status->url, &client_inspect_health, arena);
+    if (result.status == GRPC_OK || result.status == GRPC_DEADLINE_EXCEEDED)
+        return (const void *)result.response;
+    Doctorpb__Chart *chart = CHART_NEW(arena, Chart, chart);
+    chart->member_id = id;
+    struct bytes page = client_metrics_fetch(status->url, ctl->tls, ctl_timeout_ms(ctl), arena);
+    /* Under --listen-client-http-urls, 0.3.0 tells its condition only in its chart. */
+    if (!page.len) {
+        result = ask_at(ctl, status->url, &client_inspect_examine, arena);
+        const Coraclepb__ExamineResponse *examined = (const void *)result.response;
+        if (examined && examined->n_charts)
+            chart->condition = examined->charts[0]->condition;
+        else if (result.status != GRPC_UNIMPLEMENTED)
+            return NULL;
     }
-    return false;
+    result = ask_at(ctl, status->url, &client_maintenance_status, arena);
+    chart->is_leaderless = !result.response;
+    if (result.response)
+        adapter_read_status(chart, (const void *)result.response, arena);
+    return adapter_health(chart, page, list, arena);
 }
 
-static bool metric_is(const char *page, const char *sample, bool wanted)
+/* The first reason stands. */
+static void blame(struct member_reports *self, size_t at, unsigned troubles, const char *text,
+                  struct arena *arena)
 {
-    double value;
-    return member_metric(page, sample, &value) && (value > 0) == wanted;
+    self->health.members[at].troubles |= troubles;
+    if (troubles && !self->reasons[at])
+        self->reasons[at] = findings_tame(arena, arena_printf(arena, "it %s", text));
 }
 
-/* etcd has none of these metrics, and earlier releases lack the last. */
-static unsigned troubles_of(const struct member_status *status, const char *page,
-                            uint64_t commit_index)
+/* Counts those problems in an answer that concern the member at this position. */
+static void count_problems(struct member_reports *self, size_t at,
+                           const Coraclepb__HealthResponse *answer, unsigned wanted,
+                           struct arena *arena)
 {
-    if (!status->leader_id)
-        return status->answers ? TROUBLE_SILENT : TROUBLE_UNREACHABLE;
-    if (!page[0])
-        return TROUBLE_UNREPORTED;
-    if (metric_is(page, "coracle_disk_full", true))
-        return TROUBLE_DISK_FULL;
-    if (metric_is(page, "coracle_disk_stalled", true))
-        return TROUBLE_LOG_STALLED;
-    if (metric_is(page, "coracle_files_damaged", true))
-        return TROUBLE_DAMAGED;
-    bool lags = status->applied_index && status->applied_index + TROUBLE_LAG_ENTRIES < commit_index;
-    return lags || metric_is(page, "coracle_healthy", false) ? TROUBLE_BEHIND : 0;
+    for (size_t i = 0; answer && i < answer->n_problems; i++) {
+        const Doctorpb__Problem *problem = answer->problems[i];
+        if (problem->member_id == self->health.members[at].id)
+            blame(self, at, problem_troubles(problem) & wanted, problem->text, arena);
+    }
 }
 
 int member_ask_all(struct ctl *ctl, const Etcdserverpb__MemberListResponse *list,
@@ -147,27 +157,35 @@ int member_ask_all(struct ctl *ctl, const Etcdserverpb__MemberListResponse *list
         return ctl_fail(CTL_ERROR, "the cluster has more than %d members", HEALTH_MEMBERS_MAX);
     const struct member_status *statuses =
         member_ask_status(ctl, (const Etcdserverpb__Member *const *)list->members, count, arena);
+    struct member_reports self = {.health.count = count, .statuses = statuses};
+    /* Both sides of a split brain blame the other. The side that gave the list counts. */
+    const Coraclepb__HealthResponse *our_side = NULL;
     uint64_t commit_index = 0;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        uint64_t id = list->members[i]->id;
+        self.health.members[i] =
+            (struct health_member){.id = id, .is_voter = !list->members[i]->islearner};
+        if (statuses[i].answers)
+            self.answers[i] = member_ask_health(ctl, list, id, &statuses[i], arena);
+        if (list->header && list->header->member_id == id)
+            our_side = self.answers[i];
         if (statuses[i].commit_index > commit_index)
             commit_index = statuses[i].commit_index;
-    *ret_reports = (struct member_reports){.health.count = count, .statuses = statuses};
-    for (size_t i = 0; i < count; i++) {
-        const char *page =
-            statuses[i].answers ? member_ask_metrics(ctl, statuses[i].url, arena) : "";
-        ret_reports->metrics[i] = page;
-        ret_reports->health.members[i] =
-            (struct health_member){.id = list->members[i]->id,
-                                   .is_voter = !list->members[i]->islearner,
-                                   .troubles = troubles_of(&statuses[i], page, commit_index)};
     }
+    for (size_t i = 0; i < count; i++) {
+        const struct member_status *status = &statuses[i];
+        count_problems(&self, i, our_side, TROUBLE_SPLIT_BRAIN, arena);
+        if (!status->leader_id && !self.reasons[i]) {
+            self.health.members[i].troubles = TROUBLE_UNREACHABLE;
+            self.reasons[i] = findings_tame(arena, status->failure);
+        }
+        count_problems(&self, i, self.answers[i], ~0u, arena);
+        /* No member knows its own lag, and its peers measure that only every few seconds. */
+        bool lags =
+            status->applied_index && status->applied_index + TROUBLE_LAG_ENTRIES < commit_index;
+        unsigned seen = (lags ? TROUBLE_LAGS : 0) | (self.answers[i] ? 0 : TROUBLE_UNREPORTED);
+        blame(&self, i, seen, troubles_text(seen), arena);
+    }
+    *ret_reports = self;
     return CTL_OK;
-}
-
-const char *member_trouble_text(const struct member_reports *reports, size_t at,
-                                struct arena *arena)
-{
-    if (!reports->statuses[at].leader_id)
-        return reports->statuses[at].failure;
-    return arena_printf(arena, "it %s", troubles_text(reports->health.members[at].troubles));
 }

@@ -156,12 +156,11 @@ static int trial_broken(struct steps *self, const char *who, const struct member
 }
 
 /* Only the learner itself is sure to know its role. A leader that runs etcd would promote it. */
-static bool is_read_replica(struct steps *self, const char *url)
+static bool is_read_replica(struct steps *self, const struct member_status *status)
 {
-    double value;
-    return member_metric(member_ask_metrics(self->ctl, url, &self->round),
-                         "coracle_is_read_replica", &value) &&
-           value > 0;
+    const Coraclepb__HealthResponse *answer =
+        member_ask_health(self->ctl, self->list, self->new_id, status, &self->round);
+    return answer && answer->is_read_replica;
 }
 
 static int end_with_replica(struct steps *self, const Etcdserverpb__Member *replica)
@@ -191,8 +190,8 @@ static int try_learner(struct steps *self, const Etcdserverpb__Member *learner)
     if (!keeps_up)
         self->trial_since_ms = now_ms;
     if (now_ms - self->trial_since_ms >= TRIAL_MS)
-        return is_read_replica(self, its->url) ? end_with_replica(self, learner)
-                                               : promote(self, leaders->url);
+        return is_read_replica(self, its) ? end_with_replica(self, learner)
+                                          : promote(self, leaders->url);
     return wait_for(self,
                     arena_printf(&self->round, "until %s has kept up with the leader for %d s",
                                  self->plan->name, TRIAL_MS / 1000));

@@ -8,7 +8,8 @@
 
 #include <netinet/in.h>
 
-#define LIST_MAX 128u
+#define PROBLEMS_MAX ((size_t)8 * MEMBERS_MAX)
+#define LIST_MAX     128u
 
 void *chart_message_new(struct arena *arena, const ProtobufCMessageDescriptor *descriptor)
 {
@@ -84,7 +85,7 @@ bool chart_is_bounded(const Doctorpb__Chart *self)
     for (size_t i = 0; i < self->n_members; i++)
         if (self->members[i]->n_peer_urls > LIST_MAX || self->members[i]->n_client_urls > LIST_MAX)
             return false;
-    return self->n_members <= MEMBERS_MAX &&
+    return self->n_members <= MEMBERS_MAX && self->n_problems <= PROBLEMS_MAX &&
            self->n_links <= (size_t)MEMBERS_MAX * 2 * CHART_DIALS_MAX;
 }
 

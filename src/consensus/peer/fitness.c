@@ -2,6 +2,11 @@
 
 #include "peer/peers_internal.h"
 
+#include <pthread.h>
+
+static pthread_mutex_t summary_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct fitness_summary summary;
+
 static const char *const files_texts[] = {
     [FILES_SOUND] = "sound",
     [FILES_DAMAGED] = "damaged",
@@ -11,7 +16,7 @@ static const char *const files_texts[] = {
 unsigned fitness_troubles(struct bytes condition, uint64_t lag_entries)
 {
     return troubles_of_condition(condition) |
-           (lag_entries > TROUBLE_LAG_ENTRIES ? TROUBLE_BEHIND : 0);
+           (lag_entries > TROUBLE_LAG_ENTRIES ? TROUBLE_LAGS : 0);
 }
 
 struct bytes fitness_files_text(const struct replica_view *view)
@@ -27,25 +32,37 @@ enum files_state fitness_files_parse(struct bytes text)
     return text.len ? FILES_DAMAGED : FILES_UNTOLD;
 }
 
-bool fitness_peer_lags(struct peers *peers, uint64_t id)
+struct fitness_summary fitness_summary(void)
 {
-    const struct peer *peer = peers_find(peers, id);
-    return peer && metric_read(&peer->metrics->lag).value > TROUBLE_LAG_ENTRIES;
+    pthread_mutex_lock(&summary_lock);
+    struct fitness_summary copy = summary;
+    pthread_mutex_unlock(&summary_lock);
+    return copy;
 }
 
 void fitness_update(struct peers *peers)
 {
     if (!peers->handler.health)
         return;
-    struct health_cluster cluster;
-    peers->handler.health(peers->ctx, &cluster);
+    struct fitness_summary next = {.all_stream = true};
+    peers->handler.health(peers->ctx, &next.cluster);
     LIST_FOREACH (node, &peers->peers) {
         const struct peer *peer = LIST_ENTRY(node, struct peer, node);
-        unsigned troubles = health_member_of(&cluster, peer->id).troubles;
+        for (size_t i = 0; i < next.cluster.count; i++) {
+            if (next.cluster.members[i].id != peer->id)
+                continue;
+            next.cluster.members[i].troubles |= peer->has_other_history ? TROUBLE_SPLIT_BRAIN : 0;
+            next.clock_offsets_ns[i] = metric_read(&peer->metrics->clock_offset).value;
+        }
+        next.all_stream &= peer->takes_stream;
+        unsigned troubles = health_member_of(&next.cluster, peer->id).troubles;
         metric_set(&peer->metrics->disk_full, (troubles & TROUBLE_DISK_FULL) != 0);
         metric_set(&peer->metrics->disk_stalled, (troubles & TROUBLE_LOG_STALLED) != 0);
         metric_set(&peer->metrics->files_damaged, (troubles & TROUBLE_DAMAGED) != 0);
         metric_set(&peer->metrics->fit, !troubles_imply(troubles, NOT_HEALTHY));
     }
-    peer_metrics_set_tolerance(health_margin(&cluster, NOT_HEALTHY, 0));
+    peer_metrics_set_tolerance(health_margin(&next.cluster, NOT_HEALTHY, 0));
+    pthread_mutex_lock(&summary_lock);
+    summary = next;
+    pthread_mutex_unlock(&summary_lock);
 }

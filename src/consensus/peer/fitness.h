@@ -7,6 +7,7 @@
  * Thread: the core's. */
 #pragma once
 
+#include "health/quorum.h"
 #include "replica/view.h"
 
 #define CONDITION_HEADER "X-Coracle-Condition"
@@ -20,7 +21,13 @@ unsigned fitness_troubles(struct bytes condition, uint64_t lag_entries);
 struct bytes fitness_files_text(const struct replica_view *view);
 /* An unknown word counts as FILES_DAMAGED, and a missing header as FILES_UNTOLD. */
 enum files_state fitness_files_parse(struct bytes text);
-/* Whether the last probe found this peer more than TROUBLE_LAG_ENTRIES behind. */
-bool fitness_peer_lags(struct peers *peers, uint64_t id);
-/* Sets the metrics from the replica's records. */
+/* Sets the metrics and the summary from the replica's records. */
 void fitness_update(struct peers *peers);
+
+struct fitness_summary {
+    struct health_cluster cluster;
+    int64_t clock_offsets_ns[HEALTH_MEMBERS_MAX]; /* in the same order */
+    bool all_stream; /* all peers are known to send snapshots as streams */
+};
+/* As of the last update. Thread: any. */
+struct fitness_summary fitness_summary(void);

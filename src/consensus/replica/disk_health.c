@@ -1,17 +1,13 @@
 #include "base/bug.h"
 #include "raft/borrowed.h"
 #include "replica/replica_internal.h"
+#include "state/alarms.h"
 
 #define DISK_ALARM_MASK (UINT64_MAX << 32)
 
 bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
 {
-    const struct alarms *alarms = state_alarms(self->state);
-    for (size_t i = 0; i < alarms->count; i++) {
-        if (alarms->items[i].member_id == member_id && alarms->items[i].type == ALARM_NOSPACE)
-            return true;
-    }
-    return false;
+    return alarms_has(state_alarms(self->state), ALARM_NOSPACE, member_id);
 }
 
 /* The id of a request that raises NOSPACE for a full disk begins like the member's id. So every
@@ -70,8 +66,20 @@ static bool hangs(const struct replica *self)
 
 void disk_health_heard(struct replica *self, const struct raft_message *message)
 {
-    if (message->type == RAFT_MSG_HEARTBEAT && message->term == raft_term(self->raft))
-        self->disk.told_left_out = raft_heartbeat_left_out(message);
+    if (message->type != RAFT_MSG_HEARTBEAT || message->term != raft_term(self->raft))
+        return;
+    self->disk.told_left_out = raft_heartbeat_left_out(message);
+    if (self->disk.heartbeat_term != message->term)
+        self->disk.first_heartbeat_ms = self->now_ms;
+    self->disk.heartbeat_term = message->term;
+}
+
+bool disk_drops(const struct replica *self, const struct raft_message *message)
+{
+    return message->type == RAFT_MSG_APP && disk_is_full(self) &&
+           message->index > raft_last_index(self->raft) &&
+           (message->term > self->disk.heartbeat_term ||
+            self->now_ms < self->disk.first_heartbeat_ms + judge_heartbeats_ms(&self->judge, 2));
 }
 
 /* The leader sends no entries to a full member, unless it has raised the alarm. Nor does it send

@@ -26,11 +26,11 @@ struct disk_health {
     uint64_t alarms[MEMBERS_MAX]; /* members whose NOSPACE was raised for a full disk */
     size_t alarm_count;
     bool log_full, store_full;
-    uint64_t may_write_ms;   /* when it last had room or led */
-    uint64_t snapshot_ms;    /* when the first began to arrive; 0: it has caught up since */
-    bool stood_back;         /* for its disk, in the last pass */
-    uint64_t heartbeat_term; /* of the last heartbeat */
-    bool told_left_out;      /* the last heartbeat said that it gets no entries */
+    uint64_t may_write_ms; /* when it last had room or led */
+    uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
+    bool stood_back;       /* for its disk, in the last pass */
+    uint64_t heartbeat_term, first_heartbeat_ms; /* of the newest leader */
+    bool told_left_out; /* the last heartbeat said that it gets no entries */
     bool store_stalled;
     bool unreadable; /* the store could not be read for a follower's snapshot */
 };
@@ -41,6 +41,10 @@ void disk_health_run(struct replica *self);
 uint64_t disk_oldest_append_ms(const struct replica *self);
 /* Raft has accepted the message. */
 void disk_health_heard(struct replica *self, const struct raft_message *message);
+/* A new leader learns from the answers to its first heartbeats that this disk is full, and that the
+ * others are a quorum. Until then it would send all that this member has missed, and use up the
+ * log's reserve. */
+bool disk_drops(const struct replica *self, const struct raft_message *message);
 /* Log or store find no room for another file. */
 bool disk_is_full(const struct replica *self);
 /* True if writes wait for a stalled store. While the tail has room the stall hurts nobody, and on a

@@ -279,7 +279,7 @@ enum replica_verdict replica_step(struct replica *self, const struct raft_messag
 {
     self->now_ms = now_ms;
     enum replica_verdict verdict = own_history_judge(self, message);
-    if (verdict == VERDICT_NONE)
+    if (verdict == VERDICT_NONE && !disk_drops(self, message))
         step(self, message);
     return verdict;
 }

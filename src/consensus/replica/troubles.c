@@ -1,5 +1,6 @@
 #include "base/bug.h"
 #include "replica/replica_internal.h"
+#include "state/alarms.h"
 
 _Static_assert(MEMBERS_MAX <= HEALTH_MEMBERS_MAX, "a record for each member");
 
@@ -8,11 +9,17 @@ static unsigned when(bool holds, enum trouble trouble)
     return holds ? trouble : 0;
 }
 
+/* All members know the alarms, so this holds for members of etcd too. */
+static unsigned by_alarms(const struct replica *self, uint64_t id)
+{
+    return when(alarms_has(state_alarms(self->state), ALARM_CORRUPT, id), TROUBLE_CORRUPT);
+}
+
 unsigned troubles_own(const struct replica *self)
 {
     bool is_damaged = self->renewal.files != FILES_SOUND;
     bool repairs = self->settings.auto_repair && !BUG(damaged_leader_stays);
-    return when(disk_is_full(self), TROUBLE_DISK_FULL) |
+    return by_alarms(self, self->member_id) | when(disk_is_full(self), TROUBLE_DISK_FULL) |
            when(self->judge.log.is_stalled, TROUBLE_LOG_STALLED) |
            when(self->judge.log.is_slow, TROUBLE_LOG_SLOW) |
            when(self->disk.store_stalled, TROUBLE_STORE_STALLED) |
@@ -48,8 +55,9 @@ void replica_health(const struct replica *self, struct health_cluster *ret_clust
         bool is_own = member->id == self->member_id;
         ret_cluster->members[i] = (struct health_member){
             .id = member->id,
-            .troubles =
-                is_own ? troubles_own(self) : judge_troubles_of_peer(&self->judge, member->id),
+            .troubles = is_own ? troubles_own(self)
+                               : judge_troubles_of_peer(&self->judge, member->id) |
+                                     by_alarms(self, member->id),
             .is_voter = !member->learner,
             .has_started = member->name[0] != '\0',
             .is_settled = is_own || judge_connected_since(&self->judge, member->id, settled_ms),

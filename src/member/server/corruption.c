@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "datadir/remedy.h"
 #include "mvcc/hash_job.h"
+#include "state/alarms.h"
 #include "state/ids.h"
 
 #include <stdlib.h>
@@ -156,15 +157,6 @@ static bool is_suspect(const struct corruption *self, uint64_t member_id)
     return false;
 }
 
-static bool is_raised(const struct replica_view *view, uint64_t member_id)
-{
-    for (size_t i = 0; i < view->alarms->count; i++)
-        if (view->alarms->items[i].type == ALARM_CORRUPT &&
-            view->alarms->items[i].member_id == member_id)
-            return true;
-    return false;
-}
-
 static void tell(const struct check *check, const struct voice *odd, const struct voice *most,
                  const char *what)
 {
@@ -182,7 +174,7 @@ static void tell(const struct check *check, const struct voice *odd, const struc
 
 static void raise_alarm(struct corruption *self, const struct voice *odd, const struct voice *most)
 {
-    if (is_raised(view_of(self), odd->member_id))
+    if (alarms_has(view_of(self)->alarms, ALARM_CORRUPT, odd->member_id))
         return;
     tell(&self->check, odd, most,
          "a member's data differ from those of the majority; raising the alarm CORRUPT");

@@ -3,22 +3,24 @@
 #include "api/examine.h"
 #include "base/crc.h"
 #include "base/log.h"
-#include "health/quorum.h"
-#include "peer/fitness.h"
 #include "server/member_chart.h"
+#include "state/v2_account.h"
 
 #define DIFFERENCES_BYTES_MAX 2048
 
-static void add_observations(const struct examination *self, Doctorpb__Chart *chart)
+/* Thread: any. */
+static void report_health(void *ctx, const struct replica_view *view, struct arena *arena,
+                          Coraclepb__HealthResponse *health)
 {
-    struct health_cluster cluster;
-    replica_health(self->life->replica, &cluster);
-    for (size_t i = 0; i < chart->n_members; i++) {
-        Doctorpb__Member *member = chart->members[i];
-        member->is_unreachable =
-            (health_member_of(&cluster, member->id).troubles & TROUBLE_UNREACHABLE) != 0;
-        member->lags = fitness_peer_lags(self->life->bridge.peers, member->id);
-    }
+    const struct examination *self = ctx;
+    Doctorpb__Chart *chart = member_chart_new_brief(self->config, self->tls, arena);
+    member_chart_add_view(chart, view, arena);
+    health->problems = chart->problems;
+    health->n_problems = chart->n_problems;
+    health->connected_ids = ARENA_ARRAY(arena, uint64_t, chart->n_members);
+    for (size_t i = 0; i < chart->n_members; i++)
+        if (chart->members[i]->id != view->member_id && !chart->members[i]->is_unreachable)
+            health->connected_ids[health->n_connected_ids++] = chart->members[i]->id;
 }
 
 static Doctorpb__Chart *describe(void *ctx, struct arena *arena)
@@ -26,8 +28,9 @@ static Doctorpb__Chart *describe(void *ctx, struct arena *arena)
     struct examination *self = ctx;
     char origin[ORIGIN_TEXT_BYTES], history[HISTORY_TEXT_BYTES];
     Doctorpb__Chart *chart = member_chart_new(self->config, self->jwt, self->tls, arena);
-    member_chart_add_view(chart, replica_view_get(self->life->replica), arena);
-    add_observations(self, chart);
+    const struct replica_view *view = replica_view_get(self->life->replica);
+    member_chart_add_view(chart, view, arena);
+    chart->has_v2_users = v2_auth_enabled(view->mvcc);
     chart->origin =
         chart_text(arena, origin_format(peers_origin(self->life->bridge.peers), origin));
     chart->history =
@@ -102,7 +105,8 @@ void examination_init(struct examination *self, const struct config *config, con
                       const struct member_tls *tls, struct io_loop *loop)
 {
     *self = (struct examination){.config = config, .jwt = jwt, .tls = tls};
-    examine_use_desk(&(struct examine_desk){.loop = loop, .take = take_question, .ctx = self});
+    examine_use_desk(&(struct examine_desk){
+        .loop = loop, .take = take_question, .report_health = report_health, .ctx = self});
 }
 
 void examination_start(struct examination *self, struct life *life)

@@ -8,9 +8,10 @@
 #include "base/metrics.h"
 #include "base/release.h"
 #include "config/cluster_list.h"
-#include "health/trouble.h"
 #include "mvcc/view.h"
-#include "state/v2_account.h"
+#include "peer/fitness.h"
+#include "server/problems.h"
+#include "server/repair.h"
 #include "tls/expiry.h"
 #include "tls/summary.h"
 
@@ -21,6 +22,10 @@
 #include <unistd.h>
 
 #define URLS_MAX 64u
+/* No history grows so long. As in etcd, mode `revision` reads "1s" as this many revisions, and mode
+ * `periodic` reads "10000" as hours. */
+#define ENDLESS_REVISIONS INT64_C(1000000000)
+#define ENDLESS_PERIOD_NS (INT64_C(10000) * 3600 * 1000000000)
 
 static char *fingerprint(struct arena *arena, struct bytes what)
 {
@@ -148,16 +153,30 @@ static Doctorpb__Access *access_of(const struct member_tls *tls, enum tls_side s
     return access;
 }
 
+Doctorpb__Chart *member_chart_new_brief(const struct config *config, const struct member_tls *tls,
+                                        struct arena *arena)
+{
+    Doctorpb__Chart *self = CHART_NEW(arena, Chart, chart);
+    int64_t period_ns = 0, revisions = 0;
+    const char *unused;
+    (void)config_compaction(config, arena, &period_ns, &revisions, &unused).code;
+    self->has_endless_retention = period_ns >= ENDLESS_PERIOD_NS || revisions >= ENDLESS_REVISIONS;
+    self->name = chart_text(arena, config->name);
+    self->quota_bytes = config_quota_bytes(config) < 0 ? -1 : config_quota_bytes(config);
+    self->idle_guards = tls->idle_guards.count;
+    self->refuses_tls_files = tls_monitor_refuses_files();
+    add_certificates(self, arena);
+    return self;
+}
+
 Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt *jwt,
                                   const struct member_tls *tls, struct arena *arena)
 {
-    Doctorpb__Chart *self = CHART_NEW(arena, Chart, chart);
+    Doctorpb__Chart *self = member_chart_new_brief(config, tls, arena);
     struct cluster_list list;
     const char *unused;
-    self->name = chart_text(arena, config->name);
     self->version = chart_text(arena, ETCD_VERSION);
     self->release = chart_text(arena, release_version());
-    self->quota_bytes = config_quota_bytes(config) < 0 ? -1 : config_quota_bytes(config);
     if (!config->join.count &&
         err_ok(cluster_list_parse(arena, config->initial_cluster, &list, &unused)))
         self->initial_cluster = chart_text(arena, cluster_list_text(arena, &list));
@@ -169,10 +188,8 @@ Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt 
                                     config->client_allowed_hostname, arena);
     self->peer_access = access_of(tls, TLS_SIDE_PEER, config->peer_allowed_cn,
                                   config->peer_allowed_hostname, arena);
-    self->idle_guards = tls->idle_guards.count;
     add_urls(self, config, arena);
     add_settings(self, config, jwt, arena);
-    add_certificates(self, arena);
     return self;
 }
 
@@ -198,6 +215,23 @@ static void add_syncs(Doctorpb__Chart *self, struct arena *arena)
             self->syncs = syncs_of(at, arena);
 }
 
+static void add_observations(Doctorpb__Chart *self, struct arena *arena)
+{
+    const struct fitness_summary seen = fitness_summary();
+    for (size_t i = 0; i < self->n_members; i++) {
+        Doctorpb__Member *member = self->members[i];
+        if (member->id == self->member_id)
+            continue;
+        unsigned troubles = health_member_of(&seen.cluster, member->id).troubles;
+        /* Both lists have the same order, unless the members have just changed. */
+        bool is_measured = seen.cluster.members[i].id == member->id;
+        member->is_unreachable = (troubles & TROUBLE_UNREACHABLE) != 0;
+        member->lags = (troubles & TROUBLE_LAGS) != 0;
+        problems_add_peer(self, member, troubles, is_measured ? seen.clock_offsets_ns[i] : 0,
+                          arena);
+    }
+}
+
 void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *view,
                            struct arena *arena)
 {
@@ -205,11 +239,11 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
     self->cluster_id = view->cluster_id;
     self->has_data = true;
     self->has_users = view->auth.enabled;
-    self->has_v2_users = v2_auth_enabled(view->mvcc);
     self->is_leaderless = view->leader_id == 0;
     self->condition = chart_text(arena, troubles_condition(view->troubles));
     self->used_bytes = view->size_in_use_bytes;
     self->live_bytes = view->space.live_key_bytes + view->space.live_other_bytes;
+    self->repair_bytes = view->members->count > 1 ? repair_disk_need(view) : 0;
     self->pinned_bytes = view->space.pinned_bytes;
     self->is_never_compacted &= view->mvcc->compact_revision <= 0;
     chart_add_members(self, arena, view->members->members, view->members->count);
@@ -219,6 +253,8 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
                   chart_text(arena, alarm_text(view->alarms->items[i].type, text)));
     }
     add_syncs(self, arena);
+    problems_add_own(self, view->troubles, arena);
+    add_observations(self, arena);
 }
 
 /* ── Disks ──────────────────────────────────────────────────────────────────────────────────── */

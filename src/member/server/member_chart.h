@@ -11,7 +11,10 @@
 /* What the settings do, and when the certificates in use end. jwt may be NULL. */
 Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt *jwt,
                                   const struct member_tls *tls, struct arena *arena);
-/* What only a running member knows. */
+/* Of that, only what the list of problems needs. It is cheap, and takes no lock. */
+Doctorpb__Chart *member_chart_new_brief(const struct config *config, const struct member_tls *tls,
+                                        struct arena *arena);
+/* What only a running member knows, and its list of problems. It reads no key. */
 void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *view,
                            struct arena *arena);
 /* The file systems of the data directory and of the log. Waits for the disk. */

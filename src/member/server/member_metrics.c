@@ -1,5 +1,6 @@
 #include "server/member_metrics.h"
 
+#include "api/examine.h"
 #include "api/maintenance.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -7,6 +8,7 @@
 #include "base/metrics.h"
 #include "base/release.h"
 #include "health/trouble.h"
+#include "server/problems.h"
 #include "state/ids.h"
 #include "state/op_metrics.h"
 
@@ -232,6 +234,10 @@ static void collect(void *ctx)
     VIEW_GAUGES(X)
     VIEW_COUNTERS(X)
 #undef X
+    struct arena AUTO(arena_done) arena;
+    arena_init(&arena, 4096);
+    const Coraclepb__HealthResponse health = examine_health(view, &arena);
+    problems_set_metrics(&health);
     collect_process();
 }
 
@@ -337,6 +343,7 @@ void member_metrics_init(const struct config *config, uint64_t member_id)
     init_features(config);
     init_release();
     op_metrics_register();
+    problems_register_metrics();
     metric_register(&slow_applies);
     metric_set(&version, 1);
     metric_set(&runtime, 1);

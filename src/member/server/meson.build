@@ -26,6 +26,7 @@ server_src = files(
   'member_tls.c',
   'peer_bridge.c',
   'plain_passwords.c',
+  'problems.c',
   'process_exit.c',
   'repair.c',
   'replacer.c',

@@ -9,13 +9,15 @@
 #include "datadir/condemned.h"
 #include "datadir/repair_record.h"
 #include "io/dir.h"
+#include "mvcc/view.h"
+#include "peer/fitness.h"
+#include "state/alarms.h"
+#include "storage/disk_need.h"
 
 #include <limits.h>
 #include <stdio.h>
 
 #define LOOK_MS 5000
-/* The snapshot's pages are not full, and the new store has rows and a checkpoint. */
-#define ROOM_TIMES 3
 
 static struct metric damaged = {.name = "coracle_files_damaged",
                                 .help = "1 while this member knows of damage in its store or log.",
@@ -52,21 +54,20 @@ static uint64_t wall_s(const struct repair *self)
     return config->wall_s ? config->wall_s(config->ctx) : clock_wall_ns() / NS_PER_S;
 }
 
-static bool is_corrupt_cluster(const struct repair *self)
+uint64_t repair_disk_need(const struct replica_view *view)
 {
-    const struct alarms *alarms = replica_view_get(self->replica)->alarms;
-    for (size_t i = 0; i < alarms->count; i++)
-        if (alarms->items[i].type == ALARM_CORRUPT)
-            return true;
-    return false;
+    const struct mvcc_view *mvcc = view->mvcc;
+    uint64_t changes = mvcc_root_count(mvcc->root, &(struct mvcc_span){.kind = MVCC_SPAN_FROM}) +
+                       (uint64_t)(mvcc->revision - mvcc->compact_revision);
+    return storage_disk_need((uint64_t)view->size_in_use_bytes, changes,
+                             !fitness_summary().all_stream);
 }
 
-bool repair_lacks_room(const struct io_fs *fs, const char *path, int64_t in_use_bytes,
-                       uint64_t more_bytes)
+bool repair_lacks_room(const struct io_fs *fs, const char *path, uint64_t bytes)
 {
     uint64_t room_bytes = UINT64_MAX;
     (void)io_dir_free_room(fs, path, &room_bytes).code;
-    return room_bytes < ROOM_TIMES * (uint64_t)in_use_bytes + more_bytes;
+    return room_bytes < bytes;
 }
 
 /* The mark comes first. After a crash between the two, the record alone would delay the repair. */
@@ -92,16 +93,16 @@ static const char *obstacle_of(const struct repair *self)
         return "its write-ahead log is damaged, so it must be replaced under a new ID";
     if (!replica_can_be_renewed(self->replica))
         return "the other members are too few to be a majority";
-    if (is_corrupt_cluster(self))
+    if (alarms_has(replica_view_get(self->replica)->alarms, ALARM_CORRUPT, 0))
         return "the alarm CORRUPT is raised";
     if (self->files == FILES_WANT_STORE)
         return NULL;
     if (!self->is_marked && !BUG(repairs_in_a_loop) &&
         repair_record_wait_s(config->fs, config->data_dir, wall_s(self)))
         return "its last repair began less than an hour ago";
-    int64_t in_use_bytes = replica_view_get(self->replica)->size_in_use_bytes;
-    if (repair_lacks_room(config->fs, config->store_dir, in_use_bytes, 0))
-        return "its disk has no room for three times the data in use";
+    uint64_t need = repair_disk_need(replica_view_get(self->replica));
+    if (repair_lacks_room(config->fs, config->store_dir, need))
+        return "its disk has no room for a second store";
     return NULL;
 }
 

@@ -75,8 +75,8 @@ void repair_note_log_reads(struct repair *self);
 void repair_note_slice(struct repair *self, const struct io_scrub_report *report, bool is_of_log);
 /* The scrub has been through all files. If nothing was found, an earlier repair is called off. */
 void repair_note_round(struct repair *self);
-/* Whether the disk of this directory is too full to receive a store, and more_bytes besides. */
-bool repair_lacks_room(const struct io_fs *fs, const char *path, int64_t in_use_bytes,
-                       uint64_t more_bytes);
+/* The free disk space that this member needs to receive a store like its own. Thread: any. */
+uint64_t repair_disk_need(const struct replica_view *view);
+bool repair_lacks_room(const struct io_fs *fs, const char *path, uint64_t bytes);
 /* This life has begun with a store that replaces the damaged one, which is kept in `evidence`. */
 void repair_tell_done(const char *evidence);

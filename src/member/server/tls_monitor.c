@@ -208,6 +208,11 @@ struct tls_context *tls_monitor_context(const struct tls_monitor *self)
     return self ? self->context : NULL;
 }
 
+bool tls_monitor_refuses_files(void)
+{
+    return metric_read(&stale[TLS_SIDE_CLIENT]).value || metric_read(&stale[TLS_SIDE_PEER]).value;
+}
+
 void tls_monitor_rejected(const struct tls_monitor *self, const struct io_address *from,
                           const char *server_name, err why, const char *reason)
 {

@@ -28,6 +28,8 @@ MUST err tls_monitor_new(const struct tls_monitor_config *config, struct tls_mon
 void tls_monitor_free(struct tls_monitor *self);
 /* NULL if self is NULL. */
 struct tls_context *tls_monitor_context(const struct tls_monitor *self);
+/* Whether files of either side are refused, so that older ones stay in use. */
+bool tls_monitor_refuses_files(void);
 /* Logs and counts what tls_port.rejected tells. */
 void tls_monitor_rejected(const struct tls_monitor *self, const struct io_address *from,
                           const char *server_name, err why, const char *reason);

@@ -1,7 +1,6 @@
 #include "api/examine.h"
 
 #include "base/check.h"
-#include "coraclepb.pb-c.h"
 #include "wire/encode.h"
 
 #include <stdlib.h>
@@ -23,6 +22,16 @@ static struct examine_desk desk;
 void examine_use_desk(const struct examine_desk *given)
 {
     desk = *given;
+}
+
+Coraclepb__HealthResponse examine_health(const struct replica_view *view, struct arena *arena)
+{
+    Coraclepb__HealthResponse health = CORACLEPB__HEALTH_RESPONSE__INIT;
+    health.learner_places = (int32_t)view->learner_places;
+    health.is_read_replica = replica_view_is_read_replica(view);
+    if (desk.report_health)
+        desk.report_health(desk.ctx, view, arena, &health);
+    return health;
 }
 
 static void answer(struct request *request, const struct examine_question *question)

@@ -7,6 +7,7 @@
 #include "health.pb-c.h"
 #include "health/trouble.h"
 #include "rpc/http_target.h"
+#include "state/alarms.h"
 #include "wire/encode.h"
 
 #include <stdio.h>
@@ -212,9 +213,8 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
 {
     switch (kind) {
     case CHECK_DATA_CORRUPTION:
-        for (size_t i = 0; i < view->alarms->count; i++)
-            if (view->alarms->items[i].type == ALARM_CORRUPT)
-                return "alarm activated: CORRUPT";
+        if (alarms_has(view->alarms, ALARM_CORRUPT, 0))
+            return "alarm activated: CORRUPT";
         return is_damaged(view) ? err_text(ERR_CORRUPT) : NULL;
     case CHECK_SERIALIZABLE:
         return NULL; /* the view is there, and with it every key */

@@ -19,6 +19,16 @@ static void inspect_history(struct request *request, const ProtobufCMessage *mes
     request_answer_message(request, &response.base);
 }
 
+static void inspect_health(struct request *request, const ProtobufCMessage *message)
+{
+    const struct replica_view *view = front_view(request->front);
+    Coraclepb__HealthResponse response = examine_health(view, &request->arena);
+    Etcdserverpb__ResponseHeader header;
+    request_set_header(request, &header, view->mvcc->revision);
+    response.header = &header;
+    request_answer_message(request, &response.base);
+}
+
 static const struct method methods[] = {
     {.name = "Top",
      METHOD_TYPES(coraclepb__top_request, coraclepb__top_response, AUTH_RULE_ROOT),
@@ -40,6 +50,11 @@ static const struct method methods[] = {
      METHOD_TYPES(coraclepb__history_request, coraclepb__history_response, AUTH_RULE_IDENTIFIED),
      .run = inspect_history,
      .gateway = "/v3/coracle/history",
+     .on_learner = true},
+    {.name = "Health",
+     METHOD_TYPES(coraclepb__health_request, coraclepb__health_response, AUTH_RULE_IDENTIFIED),
+     .run = inspect_health,
+     .gateway = "/v3/coracle/health",
      .on_learner = true},
     {0},
 };

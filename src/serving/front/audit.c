@@ -15,7 +15,7 @@ static const char *const reading_methods[] = {
     "Range",      "RangeStream", "Watch",     "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases",
     "MemberList", "Status",      "Hash",      "HashKV",         "AuthStatus",      "UserGet",
     "UserList",   "RoleGet",     "RoleList",  "Leader",         "Observe",         "Check",
-    "List",       "Top",         "DiskUsage", "History",
+    "List",       "Top",         "DiskUsage", "History",        "Health",
 };
 
 static const char *const recorded_fields[] = {

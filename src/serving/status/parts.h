@@ -10,7 +10,7 @@
 #include "status/reply.h"
 
 /* data: this member's view, and the metrics that the page shows.
- *     {"member_id": "8e9e05c52164694d", …, "members": […], "alarms": […],
+ *     {"member_id": "8e9e05c52164694d", …, "members": […], "health": {as /v3/coracle/health},
  *      "metrics": [{"name", "labels", "value"} or {"name", "labels", "sum", "count"}]} */
 MUST err status_report_put(struct status_reply *reply);
 

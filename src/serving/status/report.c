@@ -1,10 +1,11 @@
 #include "status/parts.h"
 
-#include "api/maintenance.h"
+#include "api/examine.h"
 #include "base/chronicle.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"
 #include "base/metrics.h"
+#include "wire/json.h"
 
 #include <inttypes.h>
 
@@ -79,15 +80,6 @@ static err put_members(struct buf *out, const struct membership *members)
     return OK;
 }
 
-static err put_alarms(struct buf *out, const struct alarms *alarms)
-{
-    char type[ALARM_TEXT_BYTES];
-    for (size_t i = 0; i < alarms->count; i++)
-        TRY(buf_printf(out, "%s{\"member_id\":\"%" PRIx64 "\",\"type\":\"%s\"}", i ? "," : "",
-                       alarms->items[i].member_id, alarm_text(alarms->items[i].type, type)));
-    return OK;
-}
-
 static err put_caller(struct status_reply *reply)
 {
     struct buf *out = &reply->out;
@@ -116,9 +108,10 @@ err status_report_put(struct status_reply *reply)
     TRY(put_caller(reply));
     TRY(buf_printf(out, ",\"members\":["));
     TRY(put_members(out, view->members));
-    TRY(buf_printf(out, "],\"alarms\":["));
-    TRY(put_alarms(out, view->alarms));
-    TRY(buf_printf(out, "],\"metrics\":["));
+    TRY(buf_printf(out, "],\"health\":"));
+    const Coraclepb__HealthResponse health = examine_health(view, &reply->request->arena);
+    TRY(wire_json_write(&health.base, WIRE_JSON_GATEWAY, out));
+    TRY(buf_printf(out, ",\"metrics\":["));
     TRY(put_metrics(out));
     return buf_printf(out, "]}");
 }

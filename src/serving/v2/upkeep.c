@@ -5,6 +5,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "front/pages.h"
 #include "mvcc/range.h"
+#include "state/alarms.h"
 #include "state/request.h"
 #include "v2/move.h"
 #include "v2/plan.h"
@@ -114,14 +115,6 @@ void v2_upkeep_written(struct front *front, bool refused)
 
 /* ── Times and leftovers ────────────────────────────────────────────────────────────────────── */
 
-static bool is_full(const struct replica_view *view)
-{
-    for (size_t i = 0; i < view->alarms->count; i++)
-        if (view->alarms->items[i].type == ALARM_NOSPACE)
-            return true;
-    return false;
-}
-
 /* Looks at a directory once for all of its nodes. */
 static err enter_dir(struct v2_upkeep *self, const struct mvcc_view *view, struct bytes dir)
 {
@@ -135,7 +128,8 @@ static err enter_dir(struct v2_upkeep *self, const struct mvcc_view *view, struc
     self->dir_is_gone = !found;
     if (!found)
         propose(self, FIELD_TXN,
-                v2_plan_leftovers(&self->arena, dir, is_full(front_view(self->front))));
+                v2_plan_leftovers(&self->arena, dir,
+                                  alarms_has(front_view(self->front)->alarms, ALARM_NOSPACE, 0)));
     return OK;
 }
 

@@ -1,3 +1,4 @@
+#include "state/alarms.h"
 #include "base/check.h"
 #include "state/state_internal.h"
 #include "wire/decode.h"
@@ -60,13 +61,17 @@ static size_t alarms_find(const struct alarms *self, const struct alarm *wanted)
     return i;
 }
 
+bool alarms_has(const struct alarms *self, enum alarm_type type, uint64_t member_id)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->items[i].type == type && (!member_id || self->items[i].member_id == member_id))
+            return true;
+    return false;
+}
+
 bool state_alarm_is_raised(const struct state *self, enum alarm_type type)
 {
-    for (size_t i = 0; i < self->alarms->count; i++) {
-        if (self->alarms->items[i].type == type)
-            return true;
-    }
-    return false;
+    return alarms_has(self->alarms, type, 0);
 }
 
 const struct alarms *state_alarms(const struct state *self)

@@ -51,6 +51,7 @@ void findings_add(struct findings *self, struct finding finding)
                                  "doctor", "further findings are left out", ""};
         return;
     }
+    finding.rule = findings_tame(self->arena, finding.rule);
     finding.subject = findings_tame(self->arena, finding.subject);
     finding.text = findings_tame(self->arena, finding.text);
     finding.remedy = findings_tame(self->arena, finding.remedy);

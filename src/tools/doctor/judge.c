@@ -1,5 +1,7 @@
 #include "doctor/judge_internal.h"
 
+#include "doctor/adapter.h"
+
 static const struct {
     const char *name;
     const char *(*run)(const struct review *self);
@@ -9,7 +11,10 @@ static const struct {
 
 void doctor_judge(const struct charts *charts, const struct host_facts *host, struct findings *out)
 {
-    const struct review self = {.charts = charts, .host = host, .out = out, .arena = out->arena};
+    struct charts listed = *charts;
+    for (size_t i = 0; i < listed.count; i++)
+        listed.items[i] = adapter_list_problems(listed.items[i], out->arena);
+    const struct review self = {.charts = &listed, .host = host, .out = out, .arena = out->arena};
     for (size_t i = 0; i < sizeof(subjects) / sizeof(subjects[0]); i++) {
         size_t before = out->count;
         const char *name = subjects[i].name, *sound = subjects[i].run(&self);

@@ -167,10 +167,8 @@ void judge_access(const struct review *self)
         judge_peer_port(self, chart);
         bool is_told = self->host && self->host->planned && self->host->planned->idle_guards &&
                        strcmp(chart->name, self->host->name) == 0;
-        if (chart->idle_guards && !is_told)
-            review_say(self, FINDING_FAIL, "guard", chart->name,
-                       TEXT(self, "has %s without effect",
-                            judge_count(self, chart->idle_guards, "security setting")),
-                       "Its log names each, and so does `etcd doctor` there.");
+        for (size_t p = 0; p < chart->n_problems && !is_told; p++)
+            if (strcmp(chart->problems[p]->rule, "guard") == 0)
+                review_say_problem(self, chart->problems[p]);
     }
 }

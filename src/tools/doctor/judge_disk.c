@@ -40,8 +40,8 @@ static void judge_file_system(const struct review *self, const Doctorpb__Chart *
             review_say(self, FINDING_WARN, "file-system", chart->name,
                        TEXT(self, "--%s is on %s, %s", disk->flag, unfit[i].name, unfit[i].harm),
                        "Move it to a local disk.");
-    bool may_grow = strcmp(disk->flag, "data-dir") == 0 && chart->used_bytes >= 0 &&
-                    chart->quota_bytes > chart->used_bytes;
+    bool has_store = strcmp(disk->flag, "data-dir") == 0 && chart->used_bytes >= 0;
+    bool may_grow = has_store && chart->quota_bytes > chart->used_bytes;
     uint64_t growth = may_grow ? (uint64_t)(chart->quota_bytes - chart->used_bytes) : 0;
     const char *has =
         TEXT(self, "the disk of --%s has %s free", disk->flag, size_of(self, disk->free_bytes));
@@ -51,6 +51,11 @@ static void judge_file_system(const struct review *self, const Doctorpb__Chart *
         review_say(self, FINDING_WARN, "disk-room", chart->name,
                    TEXT(self, "%s, and the quota allows %s more", has, size_of(self, growth)),
                    "Enlarge the disk, or lower --quota-backend-bytes.");
+    else if (has_store && disk->free_bytes < chart->repair_bytes)
+        review_say(self, FINDING_WARN, "disk-room", chart->name,
+                   TEXT(self, "%s, and a repair or a snapshot from the leader needs %s", has,
+                        size_of(self, chart->repair_bytes)),
+                   "Free some space, or enlarge the disk.");
 }
 
 static void judge_syncs(const struct review *self, const Doctorpb__Chart *chart)

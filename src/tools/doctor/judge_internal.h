@@ -38,6 +38,15 @@ static inline void review_say(const struct review *self, enum finding_level leve
     findings_add(self->out, (struct finding){level, rule, subject, text, remedy});
 }
 
+static inline void review_say_problem(const struct review *self, const Doctorpb__Problem *problem)
+{
+    review_say(self,
+               problem->severity == DOCTORPB__PROBLEM__SEVERITY__WARNING ? FINDING_WARN
+                                                                         : FINDING_FAIL,
+               problem->rule, problem->name[0] ? problem->name : "cluster", problem->text,
+               problem->remedy);
+}
+
 /* Appends to a list such as "etcd1, etcd2", which begins as NULL. */
 static inline const char *judge_list(const struct review *self, const char *list, const char *item)
 {

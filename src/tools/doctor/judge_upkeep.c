@@ -1,66 +1,47 @@
-/* What goes wrong with time: leaders, alarms, the quota, certificates, backups. */
+/* What goes wrong with time: the problems that members list, compaction, backups. */
 #include "doctor/judge_internal.h"
 
 #include "health/quorum.h"
-#include "tls/cert.h"
+#include "server/problems.h"
 
-#include <inttypes.h>
+#define HOUR_S 3600
 
-#define QUOTA_PERCENT_MAX  80
-#define PINNED_PERCENT_MAX 10
-#define HOUR_S             3600
-
-static void judge_alarm(const struct review *self, const char *alarm)
+/* A member knows its own problems best. Only its peers can see that it lags or has split off. */
+static bool is_first_hand(const Doctorpb__Chart *chart, const Doctorpb__Problem *problem)
 {
-    const char *remedy =
-        strcmp(alarm, "NOSPACE") == 0
-            ? "Delete keys, compact and defragment, then run `etcdctl alarm disarm`."
-            : "See \"Corruption checks\" in docs/upkeep.md.";
-    review_say(self, FINDING_FAIL, "alarm", "cluster", TEXT(self, "the alarm %s is raised", alarm),
-               remedy);
+    return !problem->member_id || problem->member_id == chart->member_id ||
+           (problem_troubles(problem) & (TROUBLE_LAGS | TROUBLE_SPLIT_BRAIN | TROUBLE_CORRUPT));
 }
 
-static bool is_seen_lagging(const struct charts *charts, uint64_t id)
+/* Other subjects have said more of these. `earlier` findings are theirs. */
+static bool is_told(const struct review *self, const Doctorpb__Problem *problem, size_t earlier)
 {
-    for (size_t i = 0; i < charts->count; i++) {
-        const Doctorpb__Chart *observer = charts->items[i];
-        for (size_t m = 0; m < observer->n_members; m++)
-            if (observer->members[m]->id == id && observer->members[m]->lags)
-                return true;
-    }
-    return false;
+    for (size_t i = 0; i < earlier && problem_troubles(problem) == TROUBLE_SPLIT_BRAIN; i++)
+        if (strcmp(self->out->items[i]->rule, "history") == 0 ||
+            strcmp(self->out->items[i]->rule, "origin") == 0)
+            return true;
+    return !problem->rule[0] || strcmp(problem->rule, "guard") == 0;
 }
 
-/* Other rules report a member that is not reached or has no leader. */
-static unsigned troubles_of(const struct review *self, const Doctorpb__Chart *chart)
-{
-    unsigned troubles = troubles_of_condition(bytes_str(chart->condition));
-    if (is_seen_lagging(self->charts, chart->member_id))
-        troubles |= TROUBLE_BEHIND;
-    return troubles == TROUBLE_BEHIND && chart->is_leaderless ? 0 : troubles;
-}
-
-/* A stall or a lag may pass by itself. */
-static void judge_condition(const struct review *self, const Doctorpb__Chart *chart)
-{
-    unsigned troubles = troubles_of(self, chart);
-    bool lasts = troubles & (TROUBLE_DISK_FULL | TROUBLE_DAMAGED);
-    if (troubles)
-        review_say(self, lasts ? FINDING_FAIL : FINDING_WARN, "health", chart->name,
-                   troubles_text(troubles),
-                   "Read its log. Ask `etcdctl member can-stop` before you stop any member.");
-}
-
-/* The doctor may fail to reach a member that works, so the word of its peer decides. */
+/* The doctor may fail to reach a member that works, so the word of its peer decides. A missing
+ * leader and a split brain have findings of their own. */
 static unsigned troubles_of_voter(const struct review *self, const Doctorpb__Chart *authority,
                                   const Doctorpb__Member *member)
 {
     const Doctorpb__Link link = chart_link_to(member, self->arena);
-    const Doctorpb__Chart *chart = charts_target(self->charts, &link);
-    bool takes_part = chart && chart_runs(chart) && !chart->is_leaderless;
+    const Doctorpb__Chart *own = charts_target(self->charts, &link);
+    bool takes_part = own && chart_runs(own) && !own->is_leaderless;
     if (member->is_unreachable && !authority->is_leaderless && !takes_part)
         return TROUBLE_UNREACHABLE;
-    return chart ? troubles_of(self, chart) : 0;
+    unsigned troubles = 0;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        for (size_t p = 0; p < chart->n_problems; p++)
+            if (chart->problems[p]->member_id == member->id &&
+                is_first_hand(chart, chart->problems[p]))
+                troubles |= problem_troubles(chart->problems[p]);
+    }
+    return troubles & ~(unsigned)(TROUBLE_NO_LEADER | TROUBLE_SPLIT_BRAIN);
 }
 
 static void judge_tolerance(const struct review *self)
@@ -80,38 +61,26 @@ static void judge_tolerance(const struct review *self)
                    "Take a snapshot at a healthy member, and stop none.");
 }
 
-static void judge_quota(const struct review *self, const Doctorpb__Chart *chart)
+/* All members without a leader share one line. */
+static void say_problems(const struct review *self)
 {
-    double percent = 100.0 * (double)chart->used_bytes / (double)chart->quota_bytes;
-    double pinned_percent = 100.0 * (double)chart->pinned_bytes / (double)chart->quota_bytes;
-    bool is_history = chart->live_bytes > 0 && chart->live_bytes < chart->used_bytes / 2;
-    if (percent > QUOTA_PERCENT_MAX)
-        review_say(self, FINDING_WARN, "quota", chart->name,
-                   TEXT(self, "has used %.0f %% of its quota", percent),
-                   is_history
-                       ? "Most of that is history: compact, or keep less of it."
-                       : "Delete keys and compact, or raise --quota-backend-bytes on all members.");
-    if (pinned_percent > PINNED_PERCENT_MAX)
-        review_say(self, FINDING_WARN, "quota", chart->name,
-                   TEXT(self, "keeps compacted data of %.0f %% of its quota for slow readers",
-                        pinned_percent),
-                   "`etcdctl du` at this member names them.");
-}
-
-static void judge_certificate(const struct review *self, const Doctorpb__Chart *chart,
-                              const Doctorpb__Certificate *certificate)
-{
-    int64_t left_s = certificate->seconds_left;
-    if (left_s > TLS_EXPIRY_WARNING_S)
-        return;
-    const char *when =
-        left_s <= 0 ? "has expired"
-        : left_s < TLS_DAY_S
-            ? "expires within a day"
-            : TEXT(self, "expires in %s", judge_count(self, (size_t)(left_s / TLS_DAY_S), "day"));
-    review_say(self, left_s > 0 ? FINDING_WARN : FINDING_FAIL, "certificate", chart->name,
-               TEXT(self, "a certificate in --%s %s", certificate->flag, when),
-               "Replace the file; the member needs no restart.");
+    const char *leaderless = NULL, *remedy = NULL;
+    size_t earlier = self->out->count;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        for (size_t p = 0; p < chart->n_problems; p++) {
+            const Doctorpb__Problem *problem = chart->problems[p];
+            if (problem_troubles(problem) == TROUBLE_NO_LEADER) {
+                leaderless = judge_list(self, leaderless, problem->name);
+                remedy = problem->remedy;
+            } else if (is_first_hand(chart, problem) && !is_told(self, problem, earlier)) {
+                review_say_problem(self, problem);
+            }
+        }
+    }
+    judge_tolerance(self);
+    if (leaderless)
+        review_say(self, FINDING_FAIL, "no-leader", leaderless, "no leader", remedy);
 }
 
 /* Another host may make the backups, so to have none is no fault. */
@@ -134,27 +103,14 @@ static void judge_backups(const struct review *self, const struct host_facts *ho
 
 const char *judge_upkeep(const struct review *self)
 {
-    const char *leaderless = NULL;
+    say_problems(self);
     size_t told = 0, never_compacted = 0, running = 0;
     for (size_t i = 0; i < self->charts->count; i++) {
         const Doctorpb__Chart *chart = self->charts->items[i];
-        if (chart->is_leaderless)
-            leaderless = judge_list(self, leaderless, chart->name);
-        judge_condition(self, chart);
-        for (size_t a = 0; a < chart->n_alarms; a++)
-            judge_alarm(self, chart->alarms[a]);
-        if (chart->quota_bytes > 0)
-            judge_quota(self, chart);
-        for (size_t c = 0; c < chart->n_certificates; c++)
-            judge_certificate(self, chart, chart->certificates[c]);
         told += chart->n_settings > 0;
         running += chart->kind == DOCTORPB__KIND__MEMBER;
         never_compacted += chart->is_never_compacted;
     }
-    judge_tolerance(self);
-    if (leaderless)
-        review_say(self, FINDING_FAIL, "no-leader", leaderless, "no leader",
-                   "A majority of the voters must run and reach each other.");
     if (told && never_compacted == told)
         review_say(self, FINDING_WARN, "compaction", "cluster",
                    "nothing compacts the history, so it will fill the quota",

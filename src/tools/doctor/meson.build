@@ -1,10 +1,10 @@
 doctor_inc = declare_dependency(compile_args: '-I' + inc_root / 'doctor')
 doctor_deps = [server_dep]
 doctor_src = files(
+  'adapter.c',
   'backups.c',
   'charts.c',
   'divergence.c',
-  'etcd_metrics.c',
   'findings.c',
   'host.c',
   'host_disk.c',

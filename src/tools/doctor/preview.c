@@ -6,6 +6,7 @@
 #include "doctor/v2_store.h"
 #include "doctor/v2_users.h"
 #include "io/read_only.h"
+#include "storage/disk_need.h"
 
 #include <inttypes.h>
 #include <sys/statvfs.h>
@@ -40,7 +41,7 @@ static void check_takeover(struct host *host, const struct import *import)
     uint64_t v2_bytes = v2_store_check(host, import);
     if (statvfs(import->path, &disk) != 0)
         return;
-    uint64_t need = bytes.len / 4 * 5 + v2_bytes + TAKEOVER_SPARE_BYTES;
+    uint64_t need = storage_disk_need(bytes.len, 0, false) + v2_bytes + TAKEOVER_SPARE_BYTES;
     uint64_t have = (uint64_t)disk.f_bavail * disk.f_frsize;
     if (have < need)
         host_say(host, FINDING_FAIL, "disk-room",

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
-#include "doctor/etcd_metrics.h"
+#include "doctor/adapter.h"
 #include "doctor/preview.h"
 #include "peer/examiner.h"
 #include "peer/peers.h"
@@ -256,7 +256,9 @@ static void read_etcd_metrics(struct stand_in *self, const Doctorpb__Chart *own,
         if (!link->is_peer && link->outcome == DOCTORPB__OUTCOME__OPEN && target &&
             target->kind == DOCTORPB__KIND__OTHER && !target->syncs &&
             bytes_has_prefix(bytes_str(link->url), BYTES_LIT("http://")))
-            etcd_metrics_fetch(target, link->url, NULL, &self->round);
+            adapter_read_metrics(
+                target, client_metrics_fetch(link->url, NULL, VISIT_TIMEOUT_MS, &self->round),
+                &self->round);
     }
 }
 

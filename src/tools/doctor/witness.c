@@ -2,8 +2,7 @@
 
 #include "bolt/reader.h"
 #include "client/client.h"
-#include "client/page.h"
-#include "doctor/etcd_metrics.h"
+#include "client/metrics_page.h"
 #include "etcdserverpb.pb-c.h"
 #include "peer/auth_report.h"
 #include "peer/fetch.h"
@@ -210,9 +209,10 @@ bool witness_auth_revision(struct witness *self, uint64_t *ret_revision)
     for (size_t i = 0; i < self->member->n_client_urls; i++) {
         /* A client URL such as http://localhost:2379 leads to another member from here. */
         const char *id = TEXT("etcd_server_id{server_id=\"%" PRIx64 "\"}", self->member->id);
-        if (get(self, self->member->client_urls[i], "/metrics", NULL, &page) &&
-            etcd_metrics_find(page.body, id, &value) &&
-            etcd_metrics_find(page.body, "etcd_debugging_auth_revision", &value)) {
+        if (!get(self, self->member->client_urls[i], "/metrics", NULL, &page))
+            continue;
+        value = client_metrics_value(page.body, "etcd_debugging_auth_revision", -1);
+        if (value >= 0 && client_metrics_value(page.body, id, 0)) {
             *ret_revision = (uint64_t)value;
             return true;
         }

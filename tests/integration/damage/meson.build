@@ -13,6 +13,7 @@ process_tests += [
   ['damage-repair', 'essential', [files('repair_test.py'), etcd_exe, etcdutl_exe,
     'a_value_that_nobody_reads', 'a_write_needs_the_damaged_value', 'a_lone_idle_member_drops_its_damaged_log']],
   ['damage-repair-all', 'long-faults', [files('repair_test.py'), etcd_exe, etcdutl_exe]],
+  ['damage-disk-space', 'long-large', [files('disk_space_test.py'), etcd_exe, etcdctl_exe], {'build': 'plain'}],
   ['damage-passing', 'ordinary', [files('passing_test.py'), etcd_exe, disk_fault]],
   ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '1', '24']],
   ['damage-flips-long', 'long-faults', [files('flips_test.py'), etcd_exe, '2', '600']],

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness import rot
 from harness.client import Client, error_of, wait_leader
-from harness.cluster import Cluster
+from harness.cluster import STEADY_LEADER, Cluster
 from harness.faults import ALLOCATE, Fault
 from harness.membership import ids
 from harness.programs import etcdctl, run
@@ -73,6 +73,28 @@ def beside_a_sick_member():
         ask(first, "member", "can-stop", "m1", WAIT)
 
 
+def new_leaders_spare_a_full_member():
+    cluster = Cluster(ETCD, 3, [*STEADY_LEADER, "--heartbeat-interval=400"])
+    *others, sick = cluster.members
+    sick.fault = Fault(sick, LIBRARY, "/wal/")
+
+    def index():
+        return sick.metric("etcd_server_proposals_committed_total")
+    with cluster:
+        fill(sick, others[0])
+        with Client(wait_leader(others)) as client:
+            wait_for(lambda: client.put(b"key", bytes(100000)) and client.status().raftIndex > index() + 100, "it is left out")
+        before = index()
+        for _ in range(6):
+            leader = wait_leader(others)
+            heir, = (member for member in others if member is not leader)
+            ask(leader, "move-leader", heir.name)
+            ask(heir, "put", "key", "value")
+            with Client(heir) as leading, Client(sick) as client:
+                wait_for(lambda: client.status().raftTerm == leading.status().raftTerm, "it hears the new leader")
+        assert index() < before + 100, "it was sent what it had missed"
+
+
 def beside_a_damaged_log():
     with Cluster(ETCD, 3, ["--scrub-interval=2s", "--auto-repair=off"]) as cluster:
         first, second, sick = cluster.members
@@ -96,4 +118,4 @@ def beside_a_damaged_log():
 
 
 if __name__ == "__main__":
-    leave(run_cases([beside_a_sick_member, beside_a_damaged_log]))
+    leave(run_cases([beside_a_sick_member, new_leaders_spare_a_full_member, beside_a_damaged_log], at_once=2))

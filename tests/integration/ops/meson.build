@@ -9,6 +9,7 @@ process_tests += [
   ['ops-completions', 'ordinary', [files('completions_test.py'), build_root, 'bash'], {'fronts': 0}],
   ['ops-completions-others', 'long-clients', [files('completions_test.py'), build_root, 'zsh', 'fish']],
   ['ops-messages', 'ordinary', [files('messages_test.py'), build_root], {'fronts': 2}],
+  ['ops-problems', 'ordinary', [files('problems_test.py'), build_root]],
   ['ops-status-page', 'ordinary', [files('status_page_test.py'), build_root]],
   ['ops-status-paths', 'ordinary', [files('status_paths_test.py'), build_root], {'fronts': 2}],
   ['ops-status-keys', 'long-large', [files('status_keys_test.py'), build_root, '1000000']],

@@ -3,7 +3,7 @@ import {chart} from "./chart.js";
 import {bar, card, facts, html, quiet, show, state} from "./dom.js";
 import {eventFeed, eventList} from "./events.js";
 import {UNKNOWN, ago, bytes, clock, count, duration, shortCount} from "./format.js";
-import {QUOTA_SHARE, certificatesOf, hasLeader, membersOf, quotaOf, runOf, value} from "./report.js";
+import {certificatesOf, hasLeader, membersOf, problemsOf, quotaOf, runOf, value} from "./report.js";
 import {href} from "./route.js";
 import {ask} from "./session.js";
 import {visible} from "./text.js";
@@ -71,11 +71,11 @@ function factCards(report, events) {
   const {used, limit, share} = quotaOf(report);
   const compacted = mvcc("compact_revision"), compactedAt = 1000 * mvcc("db_compaction_last");
   const backup = events.findLast(event => event.kind === "backup");
-  const certificates = certificatesOf(report).map(c => [c.name, c.text, c.tone]);
+  const certificates = certificatesOf(report).map(c => [c.name, c.text]);
   return [
     card("Store",
       html("p", {class: "figure"}, bytes(used), " ", html("small", {}, limit > 0 ? `of ${bytes(limit)} quota` : "no quota")),
-      html("div", {class: share > QUOTA_SHARE && "warn"}, bar(share)),
+      html("div", {class: problemsOf(report).some(p => p.kind === "quota") && "warn"}, bar(share)),
       facts([
         ["Keys", count(mvcc("keys_total"))],
         ["On disk", bytes(value(report, "etcd_mvcc_db_total_size_in_bytes"))],

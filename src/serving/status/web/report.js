@@ -1,10 +1,6 @@
 // Reading /status/data (parts.h).
 import {UNKNOWN, duration} from "./format.js";
 
-// The same thresholds as in packaging/monitoring/alerts.yml.
-export const QUOTA_SHARE = 0.8, CLOCK_S = 1;
-const CERTIFICATE_S = 14 * 86400;
-
 export const series = (report, name, labels = /^/) => report.metrics.filter(m => m.name === name && m.labels.match(labels));
 export const value = (...query) => series(...query)[0]?.value;
 const label = (metric, name) => metric.labels.match(`${name}="([^"]*)"`)?.[1];
@@ -14,6 +10,9 @@ export const startOf = report => 1000 * value(report, "process_start_time_second
 // Changes with a restart, and if a load balancer switches members.
 export const runOf = report => `${report.member_id} ${startOf(report)}`;
 export const nameOf = (report, id) => report.members.find(m => m.id === id)?.name || id;
+
+export const problemsOf = report => (report.health.problems ?? []).map(problem => (
+  {...problem, id: BigInt(problem.member_id ?? 0).toString(16), tone: problem.severity === "CRITICAL" ? "bad" : "warn"}));
 
 const probes = new Map(); // by member ID
 
@@ -38,11 +37,7 @@ function ownState(report) {
     version: report.version,
     release: releaseOf(report, "coracle_build_info"),
     lag: report.unapplied,
-    full: value(report, "coracle_disk_full"),
-    stalled: value(report, "coracle_disk_stalled"),
-    damaged: value(report, "coracle_files_damaged"),
     replica: value(report, "coracle_is_read_replica"),
-    behind: !value(report, "coracle_healthy"),
   };
 }
 
@@ -57,13 +52,8 @@ function peerState(report, id) {
     version: version ? [1e6, 1e3, 1].map(unit => Math.floor(version / unit) % 1000).join(".") : UNKNOWN,
     release: releaseOf(report, "coracle_peer_build_info", to),
     lag: reachable && lag >= 0 ? lag : NaN,
-    full: value(report, "coracle_peer_disk_full", to),
-    stalled: value(report, "coracle_peer_disk_stalled", to),
-    damaged: value(report, "coracle_peer_files_damaged", to),
     replica: value(report, "coracle_peer_is_read_replica", to),
-    behind: !value(report, "coracle_peer_healthy", to),
     roundTrip: reachable && trips ? roundTripOf(report, id, trips) : NaN,
-    clock: reachable ? Math.abs(value(report, "coracle_peer_clock_offset_seconds", to)) : NaN,
   };
 }
 
@@ -82,7 +72,6 @@ export function certificatesOf(report) {
   return series(report, "coracle_tls_certificate_expiry_seconds", /certificate="(own|dial|ca)"/).map(m => ({
     name: `${label(m, "side") === "peer" ? "Peer" : "Client"} ${kinds[label(m, "certificate")]}`,
     text: m.value > 0 ? `${duration(m.value)} left` : "expired",
-    tone: m.value <= 0 ? "bad" : m.value < CERTIFICATE_S ? "warn" : "",
   }));
 }
 

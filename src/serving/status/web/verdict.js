@@ -1,15 +1,9 @@
-// What is wrong, and what to do. A verdict is {tone, title, sentences, steps}.
+// Shows the member’s list of problems. A verdict is {tone, title, sentences, steps}.
 import {code, html} from "./dom.js";
-import {count, duration, plural} from "./format.js";
-import {CLOCK_S, QUOTA_SHARE, certificatesOf, hasLeader, membersOf, nameOf, quotaOf, series, value} from "./report.js";
+import {plural} from "./format.js";
+import {hasLeader, membersOf, problemsOf, value} from "./report.js";
 import {href} from "./route.js";
 import {visible} from "./text.js";
-
-const alarmAdvice = type => ({
-  NOSPACE: ["Writes are refused. See ", html("a", {href: href("space")}, "what takes the space"),
-    ". Delete keys and compact, or free the disk; then run ", code("etcdctl alarm disarm"), "."],
-  CORRUPT: "Its data differs from the majority’s. Save a snapshot of that member, which may have the newest data, before you replace it.",
-})[type];
 
 const quorumSteps = () => [
   "Start the members that are down. With their data, nothing is lost.",
@@ -22,32 +16,13 @@ const quorumSteps = () => [
 export const noQuorum = (...sentences) => ({tone: "bad", title: "No quorum", sentences, steps: quorumSteps()});
 export const noAnswer = message => ({tone: "bad", title: "No answer", sentences: [`${message}. The page keeps trying.`]});
 
-// The tones are the doctor’s: a stall or a lag may pass by itself.
-function* memberProblems(report, member) {
-  const name = () => visible(member.name);
-  const disk = member.own ? "This member’s disk" : ["The disk of ", name()];
-  if (!member.reachable) yield ["warn", [name(), " is unreachable from this member."]];
-  else if (member.full) yield ["bad", [disk, " is full."]];
-  else if (member.stalled) yield ["warn", [disk, " does not answer."]];
-  else if (member.damaged) yield ["bad", ["The files of ", name(), " are damaged. Its log says whether it can repair them."]];
-  else if (member.behind && hasLeader(report)) yield ["warn", [name(), " is behind."]];
-  if (member.clock > CLOCK_S) yield ["warn", ["The clock of ", name(), ` differs by ${duration(member.clock)}.`]];
-}
+const capital = text => text[0].toUpperCase() + text.slice(1);
+const sentenceOf = ({name, text}) => name ? [visible(name), `: ${text}.`] : `${capital(text)}.`;
 
-// Yields [tone, sentence].
-function* problemsOf(report, members) {
-  for (const {type, member_id: id} of report.alarms) {
-    yield ["bad", [`Alarm ${type} on `, visible(nameOf(report, id)), ". ", alarmAdvice(type)]];
-  }
-  for (const member of members) yield* memberProblems(report, member);
-  const {share} = quotaOf(report);
-  if (share > QUOTA_SHARE) yield ["warn", `${count(share * 100)}% of the quota is in use.`];
-  for (const {name, text, tone} of certificatesOf(report)) {
-    if (tone) yield [tone, `${name}: ${text}.`];
-  }
-  if (series(report, "coracle_tls_files_stale").some(m => m.value)) {
-    yield ["warn", "New certificate files are unusable. The log says why."];
-  }
+function remediesOf(problems) {
+  const steps = [...new Set(problems.map(p => p.remedy))].map(text => text.split("`").map((part, i) => i % 2 ? code(part) : part));
+  if (problems.some(p => p.kind === "no-space")) steps.unshift(["See ", html("a", {href: href("space")}, "what takes the space"), "."]);
+  return steps;
 }
 
 function marginOf(report) {
@@ -69,24 +44,21 @@ function leaderless(members, sentences) {
 }
 
 export function verdictOf(report) {
-  const members = membersOf(report);
-  const problems = [...problemsOf(report, members)];
-  const sentences = problems.map(([, sentence]) => sentence);
-  if (!hasLeader(report)) return leaderless(members, sentences);
+  const problems = problemsOf(report).filter(p => p.kind !== "no-leader");
+  const sentences = problems.map(sentenceOf), steps = remediesOf(problems);
+  // The steps for a lost quorum could destroy the side that has the data.
+  if (problems.some(p => p.kind === "split-brain")) return {tone: "bad", title: "Split brain", sentences, steps};
+  if (!hasLeader(report)) return leaderless(membersOf(report), sentences);
   if (!problems.length) return {tone: "good", title: "Healthy", sentences: [`No alarms. ${marginOf(report)}`]};
-  const fails = value(report, "coracle_failure_tolerance") < 0 || problems.some(([tone]) => tone === "bad");
+  const fails = value(report, "coracle_failure_tolerance") < 0 || problems.some(p => p.tone === "bad");
   const [tone, title] = fails ? ["bad", "Failing"] : ["warn", "Needs attention"];
-  return {tone, title, sentences: [...sentences, marginOf(report)]};
+  return {tone, title, sentences: [...sentences, marginOf(report)], steps};
 }
 
 // [tone, word] for one member of membersOf().
 export function healthOf(report, member) {
-  const alarm = report.alarms.find(a => a.member_id === member.id);
-  if (!member.reachable) return ["bad", member.started ? "Unreachable" : "Not started"];
-  if (alarm) return ["bad", alarm.type];
-  if (member.full) return ["bad", "Disk full"];
-  if (member.stalled) return ["bad", "Disk stalled"];
-  if (member.damaged) return ["bad", "Damaged"];
-  if (!hasLeader(report)) return member.own ? ["bad", "No leader"] : ["warn", "Reachable"];
-  return member.behind ? ["warn", "Behind"] : ["good", "Healthy"];
+  const problem = problemsOf(report).find(p => p.id === member.id && p.is_unhealthy);
+  if (!member.reachable && !member.started) return ["bad", "Not started"];
+  if (problem) return [problem.tone, capital(problem.kind.replaceAll("-", " "))];
+  return hasLeader(report) ? ["good", "Healthy"] : ["warn", "Reachable"];
 }

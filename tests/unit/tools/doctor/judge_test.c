@@ -540,6 +540,9 @@ static void disks_must_be_local_and_large_enough(void **state)
     start_over();
     m[3]->disks[0]->free_bytes = GIB;
     m[3]->used_bytes = GIB;
+    m[3]->repair_bytes = GIB + 1;
+    EXPECT("warn disk-room: etcd3 *1.1 GB free*a repair*needs*\n");
+    m[3]->repair_bytes = GIB;
     EXPECT("");
     m[3]->disks[0]->free_bytes = 1000;
     EXPECT("fail disk-room: etcd3 *\n");

@@ -1,6 +1,6 @@
 /* What the doctor reads and writes: charts, etcd's metrics, and its findings. */
+#include "doctor/adapter.h"
 #include "doctor/charts.h"
-#include "doctor/etcd_metrics.h"
 #include "doctor/findings.h"
 
 #include <setjmp.h>
@@ -57,15 +57,15 @@ static void the_fuller_chart_of_a_member_is_kept(void **state)
 static void metrics_of_etcd_are_read(void **state)
 {
     Doctorpb__Chart *chart = CHART_NEW(&arena, Chart, chart);
-    etcd_metrics_read(chart,
-                      BYTES_LIT("# HELP etcd_server_has_leader 1\n"
-                                "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.008\"} 80\n"
-                                "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.016\"} 90\n"
-                                "etcd_disk_wal_fsync_duration_seconds_count 100\n"
-                                "etcd_mvcc_db_total_size_in_bytes NaN\n"
-                                "etcd_server_has_leader 0\n"
-                                "etcd_server_quota_backend_bytes 2.147483648e+09"),
-                      &arena);
+    adapter_read_metrics(chart,
+                         BYTES_LIT("# HELP etcd_server_has_leader 1\n"
+                                   "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.008\"} 80\n"
+                                   "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.016\"} 90\n"
+                                   "etcd_disk_wal_fsync_duration_seconds_count 100\n"
+                                   "etcd_mvcc_db_total_size_in_bytes NaN\n"
+                                   "etcd_server_has_leader 0\n"
+                                   "etcd_server_quota_backend_bytes 2.147483648e+09"),
+                         &arena);
     assert_int_equal(chart->quota_bytes, INT64_C(1) << 31);
     assert_int_equal(chart->used_bytes, 0);
     assert_true(chart->is_leaderless);
@@ -73,10 +73,24 @@ static void metrics_of_etcd_are_read(void **state)
     assert_int_equal(chart->syncs->slow_count, 10);
 
 #define SIZES "etcd_mvcc_db_total_size_in_bytes 9\netcd_mvcc_db_total_size_in_use_in_bytes 5\n"
-    etcd_metrics_read(chart, BYTES_LIT(SIZES), &arena);
+    adapter_read_metrics(chart, BYTES_LIT(SIZES), &arena);
     assert_int_equal(chart->used_bytes, 9);
-    etcd_metrics_read(chart, BYTES_LIT("coracle_leases 0\n" SIZES), &arena);
+    adapter_read_metrics(chart, BYTES_LIT("coracle_leases 0\n" SIZES), &arena);
     assert_int_equal(chart->used_bytes, 5);
+}
+
+/* Otherwise `member can-stop` would count on a member that its peers do not count on. */
+static void each_trouble_that_costs_health_is_listed(void **state)
+{
+    for (unsigned trouble = 1; trouble < 1u << TROUBLE_COUNT; trouble *= 2) {
+        if (trouble == TROUBLE_MAY_LEAVE) /* only assumed, while a repair is planned */
+            continue;
+        Doctorpb__Chart *chart = CHART_NEW(&arena, Chart, chart);
+        problems_add_own(chart, trouble, &arena);
+        unsigned counted = chart->n_problems ? problem_troubles(chart->problems[0]) : 0;
+        assert_int_equal(troubles_imply(counted, NOT_HEALTHY),
+                         troubles_imply(trouble, NOT_HEALTHY));
+    }
 }
 
 static void findings_stay_text(void **state)
@@ -117,6 +131,7 @@ int main(void)
         cmocka_unit_test(urls_have_a_scope),
         cmocka_unit_test(the_fuller_chart_of_a_member_is_kept),
         cmocka_unit_test(metrics_of_etcd_are_read),
+        cmocka_unit_test(each_trouble_that_costs_health_is_listed),
         cmocka_unit_test(findings_stay_text),
         cmocka_unit_test(a_failure_counts_beyond_the_last_line),
     };

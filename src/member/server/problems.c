@@ -1,0 +1,212 @@
+#include "server/problems.h"
+
+#include "base/check.h"
+#include "base/metrics.h"
+#include "state/history.h"
+#include "tls/cert.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define QUOTA_PERCENT_MAX  80
+#define PINNED_PERCENT_MAX 10
+#define CLOCK_OFFSET_S_MAX 1
+
+#define WARNING  DOCTORPB__PROBLEM__SEVERITY__WARNING
+#define CRITICAL DOCTORPB__PROBLEM__SEVERITY__CRITICAL
+
+#define ASK_FIRST " Ask `etcdctl member can-stop` before you stop any member."
+#define RENEW     "Replace the file; the member needs no restart."
+
+/* Scripts rely on kinds and rules. A member has one problem of a kind for all of its troubles in
+ * that row. Rows without troubles follow from the facts of a chart. */
+static const struct row {
+    const char *kind;
+    Doctorpb__Problem__Severity severity;
+    const char *rule; /* the doctor's */
+    const char *remedy;
+    unsigned trouble;  /* as which it counts */
+    unsigned variants; /* further troubles */
+} rows[] = {
+    {"split-brain", CRITICAL, "history", HISTORY_REMEDY, TROUBLE_SPLIT_BRAIN},
+    {"no-leader", CRITICAL, "no-leader", "A majority of the voters must run and reach each other.",
+     TROUBLE_NO_LEADER},
+    {"unreachable", WARNING, "", "Start the member. If it runs, ask `etcdctl doctor`.",
+     TROUBLE_UNREACHABLE, TROUBLE_SILENT},
+    {"disk-full", CRITICAL, "health", "Free some disk space." ASK_FIRST, TROUBLE_DISK_FULL},
+    {"disk-stalled", WARNING, "health", "Check its disk." ASK_FIRST, TROUBLE_LOG_STALLED,
+     TROUBLE_STORE_STALLED | TROUBLE_STORE_HUNG},
+    {"damaged", CRITICAL, "health", "Its log says whether it can repair itself." ASK_FIRST,
+     TROUBLE_DAMAGED, TROUBLE_HALTED | TROUBLE_AWAITS_REPAIR},
+    {"corrupt", CRITICAL, "health",
+     "Save a snapshot of that member, which may have the newest data, before you replace it.",
+     TROUBLE_CORRUPT},
+    {"lagging", WARNING, "health", "Check its disk and network." ASK_FIRST, TROUBLE_LAGS},
+    {"behind", WARNING, "health", "Read its log." ASK_FIRST, TROUBLE_BEHIND,
+     TROUBLE_STOPPING | TROUBLE_UNREPORTED},
+    {"users-differ", CRITICAL, "health", "See docs/mixed-authentication.md.", TROUBLE_LACKS_USERS},
+    {"overload", WARNING, "health", "`etcdctl top` at this member names the busiest clients.",
+     TROUBLE_OVERLOADED},
+    {"no-space", CRITICAL, "alarm",
+     "Delete keys, compact and defragment, or free the disk; then run `etcdctl alarm disarm`."},
+    {"alarm", CRITICAL, "alarm", "See \"Corruption checks\" in docs/upkeep.md."},
+    {"quota", WARNING, "quota",
+     "Delete keys and compact, or raise --quota-backend-bytes on all members."},
+    {"slow-readers", WARNING, "quota", "`etcdctl du` at this member names them."},
+    {"retention", WARNING, "compaction",
+     "Give a duration with --auto-compaction-mode=periodic, and a number with revision."},
+    {"certificate-expiring", WARNING, "certificate", RENEW},
+    {"certificate-expired", CRITICAL, "certificate", RENEW},
+    {"tls-files", CRITICAL, "certificate", "Its log says why. Correct them before any restart."},
+    {"security-setting", CRITICAL, "guard", "Its log names each, and so does `etcd doctor` there."},
+    {"clock", WARNING, "", "Run chrony or systemd-timesyncd on all hosts."},
+};
+#define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
+
+static const struct row *row_of(const char *kind)
+{
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (strcmp(rows[i].kind, kind) == 0)
+            return &rows[i];
+    return NULL;
+}
+
+unsigned problem_troubles(const Doctorpb__Problem *problem)
+{
+    const struct row *row = row_of(problem->kind);
+    if (!problem->is_unhealthy)
+        return 0;
+    return row && troubles_imply(row->trouble, NOT_HEALTHY) ? row->trouble : TROUBLE_BEHIND;
+}
+
+/* Whose problems are being added to the chart. */
+struct subject {
+    Doctorpb__Chart *chart;
+    struct arena *arena;
+    uint64_t id;
+    const char *name;
+};
+
+static Doctorpb__Problem *add(const struct subject *self, const char *kind, const char *text)
+{
+    const struct row *row = row_of(kind);
+    CHECK(row);
+    Doctorpb__Problem *problem = CHART_NEW(self->arena, Problem, problem);
+    problem->kind = chart_text(self->arena, kind);
+    problem->severity = row->severity;
+    problem->member_id = self->id;
+    problem->name = chart_text(self->arena, self->name);
+    problem->text = chart_text(self->arena, text);
+    problem->remedy = chart_text(self->arena, row->remedy);
+    problem->rule = chart_text(self->arena, row->rule);
+    CHART_ADD(self->arena, self->chart, problems, problem);
+    return problem;
+}
+#define ADD(self, kind, ...) add((self), (kind), arena_printf((self)->arena, __VA_ARGS__))
+
+/* A trouble that only follows from another is left out. */
+static void add_troubles(const struct subject *self, unsigned troubles)
+{
+    if (troubles & TROUBLE_SPLIT_BRAIN)
+        troubles = TROUBLE_SPLIT_BRAIN;
+    if (troubles & TROUBLE_DISK_FULL)
+        troubles &= ~(unsigned)(TROUBLE_LOG_STALLED | TROUBLE_STORE_STALLED | TROUBLE_STORE_HUNG);
+    if (self->chart->is_leaderless || troubles_imply(troubles, CANNOT_STORE))
+        troubles &= ~(unsigned)(TROUBLE_BEHIND | TROUBLE_LAGS | TROUBLE_UNREPORTED);
+    for (const struct row *row = rows; row < rows + ROW_COUNT; row++) {
+        unsigned found = troubles & (row->trouble | row->variants);
+        if (found)
+            add(self, row->kind, troubles_text(found))->is_unhealthy =
+                troubles_imply(found, NOT_HEALTHY);
+    }
+}
+
+static void add_quota(const struct subject *self, const Doctorpb__Chart *chart)
+{
+    double percent = 100.0 * (double)chart->used_bytes / (double)chart->quota_bytes;
+    double pinned_percent = 100.0 * (double)chart->pinned_bytes / (double)chart->quota_bytes;
+    if (percent > QUOTA_PERCENT_MAX) {
+        Doctorpb__Problem *problem = ADD(self, "quota", "has used %.0f %% of its quota", percent);
+        if (chart->live_bytes > 0 && chart->live_bytes < chart->used_bytes / 2)
+            problem->remedy = "Most of that is history: compact, or keep less of it.";
+    }
+    if (pinned_percent > PINNED_PERCENT_MAX)
+        ADD(self, "slow-readers", "keeps compacted data of %.0f %% of its quota for slow readers",
+            pinned_percent);
+}
+
+static void add_certificate(const struct subject *self, const Doctorpb__Certificate *certificate)
+{
+    int64_t left_s = certificate->seconds_left, days = left_s / TLS_DAY_S;
+    const char *which = arena_printf(self->arena, "a certificate in --%s", certificate->flag);
+    if (left_s <= 0)
+        ADD(self, "certificate-expired", "%s has expired", which);
+    else if (days == 0)
+        ADD(self, "certificate-expiring", "%s expires within a day", which);
+    else if (left_s <= TLS_EXPIRY_WARNING_S)
+        ADD(self, "certificate-expiring", "%s expires in %" PRId64 " day%s", which, days,
+            days == 1 ? "" : "s");
+}
+
+void problems_add_own(Doctorpb__Chart *chart, unsigned troubles, struct arena *arena)
+{
+    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    const struct subject cluster = {chart, arena, 0, ""};
+    chart->lists_problems = true;
+    add_troubles(&own, troubles | (chart->is_leaderless ? TROUBLE_NO_LEADER : 0));
+    for (size_t i = 0; i < chart->n_alarms; i++) {
+        const char *alarm = chart->alarms[i];
+        size_t first = 0;
+        while (strcmp(chart->alarms[first], alarm) != 0)
+            first++;
+        if (first == i)
+            ADD(&cluster, strcmp(alarm, "NOSPACE") == 0 ? "no-space" : "alarm",
+                "the alarm %s is raised", alarm);
+    }
+    if (chart->quota_bytes > 0)
+        add_quota(&own, chart);
+    if (chart->has_endless_retention)
+        add(&own, "retention",
+            "has an --auto-compaction-retention that is too long to take effect");
+    for (size_t i = 0; i < chart->n_certificates; i++)
+        add_certificate(&own, chart->certificates[i]);
+    if (chart->refuses_tls_files)
+        add(&own, "tls-files", "cannot use its new TLS files, and may not start again");
+    if (chart->idle_guards)
+        ADD(&own, "security-setting", "has %" PRIu32 " security setting%s without effect",
+            chart->idle_guards, chart->idle_guards == 1 ? "" : "s");
+}
+
+void problems_add_peer(Doctorpb__Chart *chart, const Doctorpb__Member *peer, unsigned troubles,
+                       int64_t clock_offset_ns, struct arena *arena)
+{
+    const struct subject other = {chart, arena, peer->id, chart_member_name(peer, arena)};
+    double offset_s = (double)clock_offset_ns / (clock_offset_ns < 0 ? -1e9 : 1e9);
+    add_troubles(&other, troubles);
+    if (offset_s > CLOCK_OFFSET_S_MAX)
+        ADD(&other, "clock", "has a clock that differs by %.0f s", offset_s);
+}
+
+static struct metric gauges[ROW_COUNT];
+
+void problems_register_metrics(void)
+{
+    static char labels[ROW_COUNT][64];
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        (void)snprintf(labels[i], sizeof(labels[i]), "kind=\"%s\",severity=\"%s\"", rows[i].kind,
+                       rows[i].severity == CRITICAL ? "critical" : "warning");
+        gauges[i] = (struct metric){"coracle_problems", "Problems that this member lists.",
+                                    METRIC_GAUGE, labels[i]};
+        metric_register(&gauges[i]);
+    }
+}
+
+void problems_set_metrics(const Coraclepb__HealthResponse *health)
+{
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        int64_t count = 0;
+        for (size_t p = 0; p < health->n_problems; p++)
+            count += strcmp(health->problems[p]->kind, rows[i].kind) == 0;
+        metric_set(&gauges[i], count);
+    }
+}

@@ -1,0 +1,21 @@
+/* What is wrong, for people: a list of problems with severity, text and remedy. A member makes the
+ * list from its chart. etcdctl, the doctor, the status page and the metrics print or count it.
+ * doctor/adapter.h makes the same list for members that report none.
+ * Thread: any.  Owns: nothing; all lies in the arena. */
+#pragma once
+
+#include "coraclepb.pb-c.h"
+#include "health/trouble.h"
+#include "peer/chart.h"
+
+/* Adds the problems of the chart's owner: by these troubles, and by the chart's facts. */
+void problems_add_own(Doctorpb__Chart *chart, unsigned troubles, struct arena *arena);
+/* Adds what the owner sees of another member. */
+void problems_add_peer(Doctorpb__Chart *chart, const Doctorpb__Member *peer, unsigned troubles,
+                       int64_t clock_offset_ns, struct arena *arena);
+/* How a reported problem counts in health/quorum.h, also one of an unknown kind. */
+unsigned problem_troubles(const Doctorpb__Problem *problem);
+
+/* The gauges coracle_problems. Register them once, before threads start. */
+void problems_register_metrics(void);
+void problems_set_metrics(const Coraclepb__HealthResponse *health);

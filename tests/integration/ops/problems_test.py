@@ -1,0 +1,267 @@
+#!/usr/bin/python3
+"""Causes each problem of the manual's table, and finds it in every place that shows health.
+
+    problems_test.py BUILD [CASE...]
+"""
+import errno
+import re
+import shutil
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import rot
+from harness.client import Client, error_of, post, rpc, try_post, wait_leader
+from harness.cluster import Cluster
+from harness.damage import crc32c
+from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
+from harness.findings import Report
+from harness.origins import Stopped, restore, wait_one_history, write
+from harness.snapshots import Tools
+from harness.stalled import ALL_KEYS, RANGE, StalledCall
+from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
+
+from browser import open_page
+from listeners import add_tls_listener, certificate
+from ops_common import BIN, BUILD, ETCD, ROOT, ctl, run
+
+LIBRARY = str(BUILD / "tests/harness/disk_fault.so")
+MANUAL = (ROOT / "docs/monitoring.md").read_text()
+TABLE = {kind: (severity, healthy == "yes") for kind, severity, healthy in
+         re.findall(r"^\| `([a-z-]+)` \| (warning|critical) \| (yes|no) \|", MANUAL, re.M)}
+# The doctor dials all members itself, and so says more of these: (level, rule, part of its line).
+DOCTORS_WORDS = {"unreachable": ("fail", "refused", ""), "clock": ("warn", "clock-offset", ""),
+                 "split-brain": ("fail", "history", "Empty no member"), "no-leader": ("fail", "no-leader", "")}
+PAGES_WORDS = {"no-leader": "No quorum This member has no leader"}
+found = set()
+page_lock = threading.Lock()
+
+
+def problems_at(member):
+    status, answer = try_post(member, "coracle/health")
+    return answer.get("problems", []) if status == 200 else [{"kind": "no answer"}]
+
+
+def etcdctl(member, *words):
+    return run("etcdctl", "--endpoints", member.client, *words, status=None)
+
+
+def finds(page, kind, asked, sick, is_ready=False):
+    """`asked` lists the problem of `sick`, or of the cluster if that is None."""
+    severity, is_healthy = TABLE[kind]
+    name = sick and sick.name
+    problem = wait_for(lambda: next((p for p in problems_at(asked) if (p["kind"], p.get("name")) == (kind, name)), None),
+                       lambda: f"{kind} in {problems_at(asked)}")
+    assert problem.get("severity", "WARNING").lower() == severity and problem["remedy"], problem
+    assert problem.get("is_unhealthy", False) != is_healthy, problem
+    wait_for(lambda: asked.metric(f'coracle_problems{{kind="{kind}",severity="{severity}"}}'), f"the metric of {kind}")
+    text = re.split(r"\d", problem["text"])[0]  # figures may change
+
+    def doctor():
+        done = etcdctl(asked, "doctor", "-w", "json")
+        return Report(done.returncode, done.stdout, done.stderr)
+    line = DOCTORS_WORDS.get(kind) or ("fail" if severity == "critical" else "warn", problem["rule"], text)
+    wait_for(lambda: doctor().has(*line, name or "cluster"), lambda: f"{line} in {doctor()}")
+
+    with page_lock:
+        page.driver.get(f"http://{asked.client}/status/")
+        page.shows(PAGES_WORDS.get(kind) or f"(?i){re.escape(text)}.* What to do .*" +
+                   re.escape(problem["remedy"].replace("`", "")))
+        assert "No alarms" not in page.text()
+
+    if sick and len(asked.cluster.members) == 3:
+        check_tolerance(kind, asked, sick, is_healthy)
+    if is_ready:
+        wait_for(lambda: rot.page(sick, "/readyz")[0] == 200, f"it is ready despite {kind}")
+    found.add(kind)
+
+
+def check_tolerance(kind, asked, sick, is_healthy):
+    """The playbooks ask `member can-stop` and the doctor."""
+    def can_stop():
+        other = next(m for m in sick.cluster.members if m is not sick)
+        return etcdctl(asked, "member", "can-stop", other.name, *["--command-timeout=1s"] * (kind == "no-leader"))
+    if is_healthy:
+        wait_for(lambda: can_stop().returncode == 0, can_stop)
+    elif kind == "no-leader":
+        assert can_stop().returncode == 1
+    else:
+        wait_for(lambda: f"no majority; {sick.name}: " in can_stop().stderr, can_stop)
+    wait_for(lambda: (asked.metric("coracle_failure_tolerance") == 1) == is_healthy, f"the tolerance with {kind}")
+    if sick.alive():
+        wait_for(lambda: (rot.page(sick, "/readyz/healthy")[0] == 200) == is_healthy, f"its verdict with {kind}")
+
+
+def wait_no_problem(*members):
+    wait_for(lambda: not any(map(problems_at, members)), lambda: f"no problem: {list(map(problems_at, members))}")
+
+
+def set_alarm(member, named, kind, action="ACTIVATE"):
+    with Client(named) as client:
+        post(member, "maintenance/alarm", {"action": action, "memberID": client.member_id(), "alarm": kind})
+
+
+def settings_and_certificates(page):
+    cluster = Cluster(ETCD, 1, ["--auto-compaction-mode=revision", "--auto-compaction-retention=1h",
+                                "--peer-client-cert-auth"])
+    member, = cluster.members
+    add_tls_listener(member, days=3)
+    with cluster:
+        assert set(re.findall(r'coracle_problems{kind="(.*?)"', " ".join(member.metrics()))) == set(TABLE)
+        for kind in "retention", "security-setting", "certificate-expiring":
+            finds(page, kind, member, member, is_ready=True)
+        shutil.copy(certificate(cluster.dir, "other")[1], Path(cluster.dir, member.name + ".key"))
+        finds(page, "tls-files", member, member, is_ready=True)
+        member.stop()
+        certificate(cluster.dir, member.name, days=-0.5)
+        member.start().wait_healthy()
+        finds(page, "certificate-expired", member, member, is_ready=True)
+
+
+def space(page):
+    def rewrite():
+        return [client.put(b"k%d" % n, bytes(128 << 10)) for n in range(8)][-1].header.revision
+    with Cluster(ETCD, 1, ["--quota-backend-bytes=%d" % (8 << 20)]) as cluster, Client(cluster.members[0]) as client:
+        member = client.member
+        wait_no_problem(member)
+        revision = [rewrite() for _ in range(7)][-1]
+        finds(page, "quota", member, member, is_ready=True)
+        client.compact(revision, physical=True)
+        wait_no_problem(member)
+        with StalledCall(member, RANGE, ALL_KEYS):
+            client.compact([rewrite() for _ in range(2)][-1])
+            finds(page, "slow-readers", member, member, is_ready=True)
+        set_alarm(member, member, "NOSPACE")
+        finds(page, "no-space", member, None)
+
+
+def disks(page):
+    cluster = Cluster(ETCD, 3)
+    first, _, sick = cluster.members
+    fault = Fault(sick, LIBRARY, "/wal/")
+    with cluster, Client(first) as client:
+        def writes_until(metric, size):
+            error_of(client.put, b"key", bytes(size), timeout=10)
+            return sick.metric(metric)
+        fault.set(stall=WRITE | SYNC)
+        try:
+            wait_for(lambda: writes_until("coracle_disk_stalled", 1), "a stall")
+            finds(page, "disk-stalled", first, sick)
+        finally:
+            fault.clear()
+        wait_no_problem(*cluster.members)
+        fault.set(fail_with=errno.ENOSPC, fail=ALLOCATE)
+        wait_for(lambda: writes_until("coracle_disk_full", 10**6), "a full disk")
+        finds(page, "disk-full", first, sick)
+
+
+def data(page):
+    cluster = Cluster(ETCD, 3, ["--scrub-interval=2s", "--auto-repair=off"])
+    first, _, sick = cluster.members
+    fault = Fault(sick, LIBRARY)
+    fault.set(clock_ns=30 * 10**9)
+    with cluster:
+        finds(page, "clock", first, sick, is_ready=True)
+        fault.clear()
+        for value in "precious", "later":
+            ctl(sick, "put", "key", value)
+        set_alarm(first, sick, "CORRUPT")
+        finds(page, "corrupt", first, sick)
+        finds(page, "alarm", first, None)
+        set_alarm(first, sick, "CORRUPT", "DEACTIVATE")
+        wait_no_problem(first)
+        log, = Path(sick.dir, "member/wal").glob("*.wal")
+        rot.flip(log, log.read_bytes().index(b"precious"))
+        finds(page, "damaged", sick, sick)
+
+
+def absence(page):
+    cluster = Cluster(ETCD, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"])
+    first, second, sick = cluster.members
+    fault = Fault(sick, LIBRARY, ".new/")  # the store that a snapshot makes
+    with cluster:
+        sick.stop()
+        finds(page, "unreachable", first, sick)
+        with Client(wait_leader([first, second])) as client:
+            index = client.status().raftIndex
+            while client.status().raftIndex < index + 1100:
+                for put in [client.kv.Put.future(rpc.PutRequest(key=b"key"), timeout=60) for _ in range(100)]:
+                    put.exception()
+        fault.set(stall=WRITE | SYNC)
+        try:
+            sick.start()
+            finds(page, "lagging", first, sick)
+            finds(page, "behind", first, sick)
+        finally:
+            fault.clear()
+        wait_no_problem(*cluster.members)
+        second.stop()
+        sick.stop()
+        finds(page, "no-leader", first, first)
+
+
+def split_brain(page):
+    with Stopped(ETCD, 3) as cluster:
+        wait_one_history(cluster.start().members)
+        good, *others = cluster.members
+        write(good, 20)
+        cluster.halt()
+        for member in others:
+            shutil.rmtree(member.dir)
+            member.start()
+        write(wait_leader(others), 60)
+        good.start()
+        finds(page, "split-brain", others[0], good)
+        assert not any(p["kind"] == "unreachable" and p["name"] == good.name for p in problems_at(others[0]))
+
+
+def users(page):
+    """One member is restored from an older snapshot, by a release that records no digest of it."""
+    with Cluster(ETCD) as source, Stopped(ETCD, 3) as cluster:
+        older, newer = Path(cluster.dir, "older.db"), Path(cluster.dir, "newer.db")
+        for role, snapshot in ("a", older), ("b", newer):
+            ctl(source.members[0], "role", "add", role)
+            ctl(source.members[0], "snapshot", "save", snapshot)
+        sick = cluster.members[2]
+        for member in cluster.members:
+            restore(Tools(ETCD, str(BIN / "etcdctl"), str(BIN / "etcdutl")), str(older if member is sick else newer), member)
+        mark, = Path(sick.dir).glob("member/store/*/origin")
+        line = mark.read_text().split("-")[0] + "-" + "0" * 16
+        mark.write_text("%s %08x\n" % (line, crc32c(line.encode())))
+        cluster.start()
+        finds(page, "users-differ", sick, sick, is_ready=True)
+
+
+def overload(page):
+    def flood():
+        request = rpc.DeleteRangeRequest(key=bytes(500000))  # large in the log, and nothing in the store
+        with Client(member) as client:
+            while not done.is_set():
+                for call in [client.kv.DeleteRange.future(request, timeout=2) for _ in range(10)]:
+                    call.exception()
+    cluster = Cluster(ETCD)
+    member, done = cluster.members[0], threading.Event()
+    fault = Fault(member, LIBRARY, "/wal/")
+    with cluster, ThreadPoolExecutor(6) as pool:
+        fault.strike("fdatasync", IS_SLOW, 500, count=10**6)
+        floods = [pool.submit(flood) for _ in range(6)]
+        try:
+            finds(page, "overload", member, member, is_ready=True)
+        finally:
+            done.set()
+            fault.clear()
+        for each in floods:
+            each.result()
+        wait_no_problem(member)
+
+
+def main():
+    with open_page() as page:
+        run_cases([absence, disks, data, split_brain, settings_and_certificates, space, users, overload], page,
+                  only=sys.argv[2:], at_once=3)
+    assert sys.argv[2:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
+
+
+leave(main())
