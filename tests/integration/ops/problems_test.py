@@ -1,8 +1,11 @@
 #!/usr/bin/python3
 """Causes each problem of the manual's table, and finds it in every place that shows health.
 
-    problems_test.py BUILD [CASE...]
+    problems_test.py BUILD data|browser [CASE...]
+
+With `data` it reads what the status page is given, and with `browser` also what Chromium shows.
 """
+import contextlib
 import errno
 import re
 import shutil
@@ -65,11 +68,13 @@ def finds(page, kind, asked, sick, is_ready=False):
     line = DOCTORS_WORDS.get(kind) or ("fail" if severity == "critical" else "warn", problem["rule"], text)
     wait_for(lambda: doctor().has(*line, name or "cluster"), lambda: f"{line} in {doctor()}")
 
-    with page_lock:
-        page.driver.get(f"http://{asked.client}/status/")
-        page.shows(PAGES_WORDS.get(kind) or f"(?i){re.escape(text)}.* What to do .*" +
-                   re.escape(problem["remedy"].replace("`", "")))
-        assert "No alarms" not in page.text()
+    wait_for(lambda: f'"kind":"{kind}"' in rot.page(asked, "/status/data")[1], f"the page is given {kind}")
+    if page:
+        with page_lock:
+            page.driver.get(f"http://{asked.client}/status/")
+            page.shows(PAGES_WORDS.get(kind) or f"(?i){re.escape(text)}.* What to do .*" +
+                       re.escape(problem["remedy"].replace("`", "")))
+            assert "No alarms" not in page.text()
 
     if sick and len(asked.cluster.members) == 3:
         check_tolerance(kind, asked, sick, is_healthy)
@@ -258,10 +263,10 @@ def overload(page):
 
 
 def main():
-    with open_page() as page:
+    with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
         run_cases([absence, disks, data, split_brain, settings_and_certificates, space, users, overload], page,
-                  only=sys.argv[2:], at_once=3)
-    assert sys.argv[2:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
+                  only=sys.argv[3:], at_once=3)
+    assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 
 
 leave(main())
