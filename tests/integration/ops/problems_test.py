@@ -11,16 +11,16 @@ import re
 import shutil
 import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import rot
 from harness.client import Client, error_of, post, rpc, try_post, wait_leader
 from harness.cluster import Cluster
 from harness.damage import crc32c
-from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
+from harness.faults import ALLOCATE, SYNC, WRITE, Fault
 from harness.findings import Report
 from harness.origins import Stopped, restore, wait_one_history, write
+from harness.overload import overloaded
 from harness.snapshots import Tools
 from harness.stalled import ALL_KEYS, RANGE, StalledCall
 from harness.verdict import leave, run_cases
@@ -240,25 +240,12 @@ def users(page):
 
 
 def overload(page):
-    def flood():
-        request = rpc.DeleteRangeRequest(key=bytes(500000))  # large in the log, and nothing in the store
-        with Client(member) as client:
-            while not done.is_set():
-                for call in [client.kv.DeleteRange.future(request, timeout=2) for _ in range(10)]:
-                    call.exception()
     cluster = Cluster(ETCD)
-    member, done = cluster.members[0], threading.Event()
+    member, = cluster.members
     fault = Fault(member, LIBRARY, "/wal/")
-    with cluster, ThreadPoolExecutor(6) as pool:
-        fault.strike("fdatasync", IS_SLOW, 500, count=10**6)
-        floods = [pool.submit(flood) for _ in range(6)]
-        try:
+    with cluster:
+        with overloaded(member, fault):
             finds(page, "overload", member, member, is_ready=True)
-        finally:
-            done.set()
-            fault.clear()
-        for each in floods:
-            each.result()
         wait_no_problem(member)
 
 
