@@ -43,6 +43,13 @@ def a_needed_member_stops_at_once(row):
             len(other.members) <= row.story.size // 2 < len({*stop.members, *other.members})]
 
 
+def a_removed_member_ends_its_calls(row, call):
+    """For a client with other endpoints too."""
+    return "server stopped" in call.error and any(
+        command.target in row.caller.members and not other.error and other.began <= call.ended <= other.ended + SETTLE_S
+        for command, other in row.other_commands("remove"))
+
+
 def is_refusal(call):
     return "unhealthy cluster" in call.error or "not enough started members" in call.error
 
@@ -89,8 +96,8 @@ def no_lease_is_renewed_without_a_quorum(row, call):
         t.at < call.began < t.end + SETTLE_S for t in row.story.troubles)
 
 
-CALL_RULES = (a_risky_change_is_refused, both_say_no_leader, another_learner_came_first, a_hung_leader_has_handed_over,
-              no_lease_is_renewed_without_a_quorum)
+CALL_RULES = (a_removed_member_ends_its_calls, a_risky_change_is_refused, both_say_no_leader, another_learner_came_first,
+              a_hung_leader_has_handed_over, no_lease_is_renewed_without_a_quorum)
 
 
 def excused_times(row):

@@ -60,6 +60,7 @@ def perform(args, name, server, turn, folder, flags):
             came_late = Journal((folder / "journal").read_text()).late_s > LATE_S_MAX
             if not came_late:
                 return
+        say("%s, %s is discarded: %s" % (name, folder.name, done.stderr[-200:] if done.returncode else "events came late"))
     raise Starved if came_late else broken
 
 
