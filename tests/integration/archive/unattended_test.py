@@ -94,7 +94,7 @@ def checks_list_only_new_objects():
         content = mock.objects[names(mock, "changes")[-1]].content
         frame = content[76 + struct.unpack_from("<I", content, 72)[0]:-32]
         archived_put(follower, client)
-        copies = {}
+        copies, mock.page_size = {}, 10000  # the mock sorts all names for each page
         for number in range(int(OBJECTS)):
             name = "%s%016x" % (model[:-16], number)
             body = content[:72] + struct.pack("<I", len(name)) + name.encode() + frame
