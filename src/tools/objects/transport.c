@@ -35,7 +35,7 @@ void transport_configure(CURL *curl, const char *url, const char *ca_bundle,
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, reason);
+    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, &reason[0]);
 }
 
 bool transport_may_pass(CURLcode code)
