@@ -152,11 +152,10 @@ void access_refuse(struct request *request, const ProtobufCMessage *message, err
     if (request->method->refuse)
         request->method->refuse(request, message, why);
     else if (request->method->rule == AUTH_RULE_WHOLE_STORE && err_is(why, ERR_PERMISSION_DENIED) &&
-             !front_view(request->front)
-                  ->auth.enabled) /* our client logs in again at this ending */
+             !front_view(request->front)->auth.enabled)
         request_fail_text(request, GRPC_PERMISSION_DENIED,
-                          BYTES_LIT("v2 authentication is on, so this call needs --user root with "
-                                    "the v2 password: etcdserver: permission denied"));
+                          BYTES_LIT("etcdserver: permission denied: v2 authentication is on, so "
+                                    "this call needs --user root with the v2 password"));
     else
         request_fail(request, why);
 }

@@ -116,6 +116,10 @@ def obstacles(host):
     data.served_by("3.4")
     host.sh("etcdctl user add root:pw && etcdctl auth enable", ETCDCTL_API="2")
     host.sh(INSTALL)
+    host.write("/etc/etcd/backup.conf", "BACKUP_ARCHIVE=/backups/archive\n")
+    code, out, _ = host.try_sh("etcd doctor --preflight")
+    assert code and "Set ETCDCTL_USER" in out, out
+    host.sh("echo ETCDCTL_USER=root:pw >>/etc/etcd/backup.conf && etcd doctor --preflight && etcd-backup")
     data.ask("ETCDCTL_API=2 etcdctl -u root:pw auth disable")
     data.served_by("3.7")
 
