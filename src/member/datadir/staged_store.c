@@ -77,6 +77,29 @@ static err members_put(const struct staging *self, struct mvcc_store *store)
     return snapshot_load_members(&members, store);
 }
 
+err staged_store_replay(const struct staged_store *what, struct state *state, unsigned batch,
+                        err (*trim)(void *ctx), void *ctx)
+{
+    err e = OK;
+    for (uint64_t index = what->v2_store_index + 1; err_ok(e) && index <= what->build.index;
+         index++) {
+        e = what->lag && index > what->lag->held
+                ? index_lag_replay(what->lag, what->log, index, state)
+                : log_replay_entry(what->log, index, LOG_REPLAY_OUTSIDE_BACKEND, state);
+        if (e.code || index % batch)
+            continue;
+        (void)state_publish(state);
+        state_retire(state);
+        e = trim(ctx);
+    }
+    return e;
+}
+
+static err spill(void *build)
+{
+    return storage_build_spill(build);
+}
+
 /* Brings the members and the v2 tree up to the file's index. */
 static err replay(struct staging *self, struct storage_build *build,
                   struct raft_conf_state *ret_conf)
@@ -87,18 +110,7 @@ static err replay(struct staging *self, struct storage_build *build,
     config.epoch = storage_build_epoch(build);
     struct state *state;
     TRY(state_new(&config, &state));
-    err e = OK;
-    for (uint64_t index = what->v2_store_index + 1; err_ok(e) && index <= what->build.index;
-         index++) {
-        e = what->lag && index > what->lag->held
-                ? index_lag_replay(what->lag, what->log, index, state)
-                : log_replay_entry(what->log, index, LOG_REPLAY_OUTSIDE_BACKEND, state);
-        if (e.code || index % REPLAY_BATCH)
-            continue;
-        (void)state_publish(state);
-        state_retire(state);
-        e = storage_build_spill(build);
-    }
+    err e = staged_store_replay(what, state, REPLAY_BATCH, spill, build);
     struct raft_conf_state conf = conf_state_of_members(state_members(state));
     state_free_keeping_store(state);
     TRY(e);

@@ -1,6 +1,6 @@
 #include "doctor/v2_store.h"
 
-#include "datadir/log_replay.h"
+#include "datadir/staged_store.h"
 #include "doctor/v2_users.h"
 #include "mvcc/store_import.h"
 #include "state/members_v2.h"
@@ -45,14 +45,13 @@ static void scratch_done(struct scratch *self)
     tail_free(self->tail);
 }
 
-/* Frees what entries have replaced. */
-static void scratch_publish(struct scratch *self)
+static err scratch_trim(void *scratch)
 {
-    (void)state_publish(self->state);
-    state_retire(self->state);
+    struct scratch *self = scratch;
     tail_trim(self->tail, tail_last(self->tail));
     while (epoch_reclaim(&self->epoch, UINT_MAX))
         ;
+    return OK;
 }
 
 static err scratch_fill(struct scratch *self, const struct import *import)
@@ -67,12 +66,12 @@ static err scratch_fill(struct scratch *self, const struct import *import)
         io_unmap(import->build.fs, (void *)(uintptr_t)file.data, file.len);
         TRY(e);
     }
-    scratch_publish(self);
-    for (uint64_t index = snapshot.index + 1; index <= import->recovery->last_index; index++) {
-        TRY(log_replay_entry(import->log, index, LOG_REPLAY_OUTSIDE_BACKEND, self->state));
-        scratch_publish(self);
-    }
-    return OK;
+    (void)state_publish(self->state);
+    state_retire(self->state);
+    const struct staged_store all = {.log = import->log,
+                                     .v2_store_index = snapshot.index,
+                                     .build.index = import->recovery->last_index};
+    return staged_store_replay(&all, self->state, 1, scratch_trim, self);
 }
 
 /* With the history of events. */
