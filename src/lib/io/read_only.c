@@ -4,8 +4,8 @@
 #include <string.h>
 
 /* A member truncates the files that it has unlinked, unless they are locked (bulk.c). This lock
- * lasts as long as the descriptor or a mapping. On the log it would keep the member from starting.
- */
+ * lasts as long as the descriptor or a mapping. The log gets none, because that would keep the
+ * member from starting. */
 static void keep_whole(int file, const char *name)
 {
     const char *suffix = strrchr(name, '.');

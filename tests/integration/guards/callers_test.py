@@ -98,6 +98,19 @@ def status_page_needs_a_user():
         assert status_for("ann") == "401"
 
 
+def v2_root_by_certificate():
+    """It counts only with --client-cert-auth, and never at the gateway."""
+    for checks in "true", "false":
+        with Server(client_cert_auth=checks, trusted_ca_file=CA.file, enable_v2="true", bcrypt_cost=4, **pair()) as server:
+            curl, url = ("curl", "-s", *identity(Cert("root", CA))), "https://" + server.at["client"]
+            output_of(*curl, "-XPUT", url + "/v2/auth/users/root", "-d", '{"user":"root","password":"two"}')
+            output_of(*curl, "-XPUT", url + "/v2/auth/enable")
+            for name in "root", "ann":
+                seen = rpc.KVStub(holder(server, name)).Range(rpc.RangeRequest(key=b"\0", range_end=b"\0"), timeout=PATIENCE_S)
+                assert bool(seen.count) == ((name, checks) == ("root", "true")), (name, checks, seen)
+            assert json.loads(output_of(*curl, url + "/v3/kv/range", "-d", '{"key":"AA==","range_end":"AA=="}')).keys() == {"header"}
+
+
 def put_many(member, count):
     kv = rpc.KVStub(grpc.insecure_channel(member.client))
     for call in [kv.Put.future(rpc.PutRequest(key=b"%0300d" % i), timeout=PATIENCE_S) for i in range(count)]:
@@ -172,4 +185,4 @@ def authority_without_basic_constraints():
 
 if __name__ == "__main__":
     main(certificate_and_password, forged_tokens_behind_a_proxy, refused_status_page, audit_log_on_standard_output,
-         status_page_needs_a_user, lost_revocation_list, authority_without_basic_constraints)
+         status_page_needs_a_user, v2_root_by_certificate, lost_revocation_list, authority_without_basic_constraints)
