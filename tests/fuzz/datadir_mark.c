@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const char *text = replacement_mark_format(&mark, &arena);
         CHECK(err_ok(replacement_mark_parse(bytes_str(text), &arena, &again)));
         CHECK(strcmp(text, replacement_mark_format(&again, &arena)) == 0);
-        CHECK((mark.step == REPLACEMENT_DOUBTED) == (mark.new_id == 0));
+        CHECK((mark.step < REPLACEMENT_CLEARED) == (mark.new_id == 0));
     }
     arena_done(&arena);
     return 0;

@@ -3,16 +3,19 @@ import hashlib
 import json
 import os
 import shutil
+import signal
+import subprocess
 from pathlib import Path
 
 from harness import foreign, membership
-from harness.client import Client, post
+from harness.client import Client, post, wait_leader, wait_same
 from harness.cluster import Cluster, Member
 from harness.snapshots import Tools
 from harness.waiting import wait_for
 
 FAST = ["--heartbeat-interval=20", "--election-timeout=400"]
 MISMATCH = "members began with different data"
+ROLLED_BACK = "this member was rolled back"
 OTHER_HISTORY = "members hold different histories"
 
 
@@ -127,3 +130,46 @@ def wait_one_history(members):
     wait_for(lambda: all(history_of(member) for member in members), "all know their history")
     known, = {history_of(member) for member in members}
     return known
+
+
+def copy_live(member):
+    """As a snapshot of its volume. It replaces the copy for roll_back."""
+    shutil.rmtree(member.dir + ".copy", ignore_errors=True)
+    freeze(member)
+    subprocess.run(["cp", "-a", "--sparse=always", member.dir, member.dir + ".copy"], check=True)
+    member.signal(signal.SIGCONT)
+
+
+def freeze(member):
+    member.signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, member.process.pid, os.WSTOPPED | os.WNOWAIT)
+
+
+def is_marked(member):
+    return os.path.exists(os.path.join(member.dir, "member/replacing"))
+
+
+def wait_whole(members):
+    """All serve the same keys, and none is marked. Returns their revision."""
+    for member in members:
+        member.wait_healthy()
+    wait_for(lambda: not any(map(is_marked, members)), "all count in full again")
+    return wait_same(members)
+
+
+def revert_followers(cluster, count):
+    """Takes followers back by some writes, unnoticed by the leader, which is left frozen. Returns the leader, the
+    stopped followers and the newest revision."""
+    leader = wait_leader(cluster.members)
+    reverted = [member for member in cluster.members if member is not leader and not member.theirs][:count]
+    for member in reverted:
+        write(member, 1)
+        copy_live(member)
+    for member in reverted:  # so that it has acknowledged them
+        revision = write(member, 10)
+    wait_same(cluster.members)
+    freeze(leader)
+    for member in reverted:
+        member.kill()
+        roll_back(member)
+    return leader, reverted, revision

@@ -14,6 +14,7 @@ fi
 case $1 in
 restored_* | origins_*) kind=--restores ;;
 histories_*) kind="--profile histories" ;;
+rollback_*) kind="--profile rollbacks" ;;
 torn_changes_*) kind="--profile torn" ;;
 link_handover_*) kind="--profile links" ;;
 replace_*) kind="--profile losses" ;;

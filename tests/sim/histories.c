@@ -8,7 +8,7 @@
  * their hashes agree at the lower revision. No check relies on what members say of their histories.
  *
  *  1. no verdict falls before a disk was touched;
- *  2. a member that has recorded a loss never runs again with that disk and ID;
+ *  2. a member that has recorded the loss of its cluster never runs again with that disk and ID;
  *  3. a member that has met another history keeps its own, and a successor keeps the old store;
  *  4. in the end, any two members that hold different histories refuse each other. */
 #include "histories.h"
@@ -18,6 +18,7 @@
 #include "io/dir.h"
 #include "losses.h"
 #include "member_internal.h"
+#include "rollbacks.h"
 
 #include <stdlib.h>
 
@@ -25,9 +26,10 @@
 
 struct host {
     struct disk *copy;
-    const char *url;        /* the list that a change of members borrows */
-    const char *caller_url; /* of the member that has proved a loss */
-    bool is_touched, is_out;
+    const char *url;            /* the list that a change of members borrows */
+    const char *caller_url;     /* of the member that has proved a loss */
+    enum replacement_step step; /* that it records */
+    bool is_touched, is_out, needs_mark;
     int64_t kept_revision; /* what it held when it first met another history; 0: none */
     uint32_t kept_hash;
 };
@@ -57,6 +59,10 @@ err histories_open(struct node *member, struct startup_config *startup, const ch
 {
     struct sim *sim = member->sim;
     struct host *host = host_of(member);
+    *ret_reason = "cannot mark the copy";
+    if (host->needs_mark)
+        TRY(rollbacks_mark(member));
+    host->needs_mark = false;
     TRY(losses_open(member, startup, ret_reason));
     uint64_t id = member->life->boot.member_id;
     if (host->is_out && id == member->id)
@@ -81,8 +87,8 @@ static void record_loss(void *ctx)
 {
     struct node *member = ctx;
     struct host *host = host_of(member);
-    losses_write_doubt(member, bytes_str(host->caller_url));
-    host->is_out = true;
+    losses_write_doubt(member, host->step, bytes_str(host->caller_url));
+    host->is_out = host->step == REPLACEMENT_LOST;
     member->sim->counts->losses_proved++;
 }
 
@@ -90,14 +96,17 @@ void histories_judged(struct node *member, const struct node *peer, enum replica
 {
     struct sim *sim = member->sim;
     struct host *host = host_of(member);
-    if (!sim->histories->is_touched)
+    if (!sim->histories->is_touched ||
+        (sim->plan.profile == PROFILE_rollbacks && verdict != VERDICT_ROLLED_BACK))
         sim_fail(sim, "m%u has verdict %d in a healthy cluster", member->at, (int)verdict);
     if (verdict != VERDICT_OTHER_HISTORY) {
         host->caller_url = peer->url;
         sim_say(sim, "m%u has forgotten something, as m%u shows", member->at, peer->at);
         if (!host->is_touched)
             sim_fail(sim, "m%u takes itself for an older copy, and is none", member->at);
-        if (member_inside(member, record_loss, member))
+        host->step = verdict == VERDICT_ROLLED_BACK ? REPLACEMENT_DOUBTED : REPLACEMENT_LOST;
+        if (verdict == VERDICT_FORMER_LEADER ||
+            (member_inside(member, record_loss, member) && host->is_out))
             member_end(member, sim_chance(sim, 500));
     } else if (!host->kept_revision) {
         host->kept_revision = member_revision(member);
@@ -172,6 +181,30 @@ static void lose_disks(struct sim *sim)
     }
 }
 
+static void copy_or_roll_back(struct sim *sim, struct node *asked)
+{
+    struct host *host = host_of(asked);
+    if (rollbacks_may_copy(asked) && sim_chance(sim, host->copy ? 20 : 300)) {
+        if (host->copy)
+            disk_free(host->copy);
+        host->copy = member_disk_copy(asked);
+    }
+    if (grow(sim, asked) || sim->healed || !sim_chance(sim, 80))
+        return;
+    struct node *survivor = rollbacks_survivor(sim);
+    for (unsigned i = 0; survivor && i < sim->plan.members; i++) {
+        struct node *member = sim->members[i];
+        if (member != survivor && host_of(member)->copy && sim_chance(sim, 600)) {
+            lose_disk(member, true);
+            host_of(member)->needs_mark = true;
+            sim->counts->rolled_back++;
+        } else if (sim_chance(sim, 300)) {
+            member_end(member, sim_chance(sim, 500));
+            member->away_until_us = sim->now_us + sim_below(sim, 5 * SECOND);
+        }
+    }
+}
+
 /* ---- checks ---------------------------------------------------------------------------------- */
 
 static void check_kept(struct node *member)
@@ -190,6 +223,8 @@ static bool hold_one_history(struct node *a, struct node *b)
 
 void histories_check_last(struct sim *sim)
 {
+    if (sim->plan.profile == PROFILE_rollbacks)
+        rollbacks_check_last(sim);
     for (unsigned i = 0; i < sim->plan.members; i++) {
         struct node *a = sim->members[i];
         if (a->state != MEMBER_UP)
@@ -217,7 +252,9 @@ void histories_event(struct sim *sim)
         return;
     check_kept(member);
     member_put_unique(member, ++sim->histories->tokens);
-    if (sim_chance(sim, 30))
+    if (sim->plan.profile == PROFILE_rollbacks)
+        copy_or_roll_back(sim, member);
+    else if (sim_chance(sim, 30))
         copy_disks(sim);
     else if (!grow(sim, member) && !sim->healed && sim->histories->losses_left &&
              member_revision(member) > 1 && sim_chance(sim, 30))

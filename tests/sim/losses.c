@@ -365,7 +365,7 @@ void losses_look(struct node *member)
     }
     /* The view is the core's own, and the file call may end the process. */
     replacement_finish(&host_of(member)->replacement, disk_fs(member->disk), DATA,
-                       replica_view_get(member_replica(member)));
+                       member_replica(member));
 }
 
 /* ---- losses ---------------------------------------------------------------------------------- */
@@ -431,15 +431,15 @@ static void lose(struct node *member, enum loss loss)
     host->segments = loss == LOSS_DISK || loss == LOSS_LOG ? 0 : 1;
 }
 
-void losses_write_doubt(struct node *member, struct bytes caller_urls)
+void losses_write_doubt(struct node *member, enum replacement_step step, struct bytes caller_urls)
 {
-    CHECK(err_ok(replacement_doubt(&host_of(member)->replacement, disk_fs(member->disk), DATA,
+    CHECK(err_ok(replacement_doubt(&host_of(member)->replacement, step, disk_fs(member->disk), DATA,
                                    replica_view_get(member_replica(member)), caller_urls)));
 }
 
 static void write_doubt(void *member)
 {
-    losses_write_doubt(member, BYTES_NONE);
+    losses_write_doubt(member, REPLACEMENT_LOST, BYTES_NONE);
 }
 
 static void check_majority_stays(const struct node *leaving)

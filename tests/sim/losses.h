@@ -3,6 +3,7 @@
 #pragma once
 
 #include "datadir/replacement.h"
+#include "datadir/replacement_mark.h"
 #include "datadir/startup.h"
 #include "sim.h"
 
@@ -14,7 +15,7 @@ void losses_event(struct sim *sim);
 /* The part of that event in which asked members work on claims. */
 void losses_run_claims(struct sim *sim);
 /* As the server, when it finds that its log cannot be trusted. */
-void losses_write_doubt(struct node *member, struct bytes caller_urls);
+void losses_write_doubt(struct node *member, enum replacement_step step, struct bytes caller_urls);
 /* Connected members tell each other of their files. */
 void losses_probe(struct sim *sim);
 void losses_check_last(struct sim *sim);

@@ -3,7 +3,7 @@ sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbr
   input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c', 'member.c',
   'member_boot.c', 'member_join.c', 'member_ask.c', 'member_look.c', 'forced.c', 'losses.c', 'upkeep.c', 'change.c',
-  'learners.c', 'histories.c', 'member_history.c', 'lag.c', 'roster.c', 'quorum.c', 'space.c', 'cold.c', 'torn.c',
+  'learners.c', 'histories.c', 'rollbacks.c', 'member_history.c', 'lag.c', 'roster.c', 'quorum.c', 'space.c', 'cold.c', 'torn.c',
   'reckless.c', 'network.c', 'failover.c', 'tls_links.c', 'snapshot.c', 'client.c', 'client_lease.c', 'client_life.c', 'client_list.c', 'client_watch.c',
   'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep, doubles_dep])
@@ -32,6 +32,8 @@ foreach t : [
   ['histories-connected', ['ordinary'], 120, ['--quiet', '--profile', 'histories', '--from', '448', '--seeds', '1']],
   # A member has stored the first entries of a second history, and not applied them.
   ['histories-unapplied', ['ordinary'], 120, ['--quiet', '--profile', 'histories', '--from', '415', '--seeds', '1']],
+  ['rollbacks', ['ordinary'], 300, ['--quiet', '--profile', 'rollbacks', '--from', '1', '--seeds', is_plain ? '20' : '3']],
+  ['rollbacks-many', ['long-seeds', 'plain'], 600, ['--quiet', '--profile', 'rollbacks', '--from', '21', '--seeds', '200']],
   ['torn', ['ordinary'], 120, ['--quiet', '--profile', 'torn', '--from', '1', '--seeds', is_plain ? '30' : '3']],
   ['reckless', ['ordinary'], 120, ['--quiet', '--profile', 'reckless', '--from', '1', '--seeds', is_plain ? '40' : '4']],
   ['reckless-many', ['long-seeds', 'plain'], 600, ['--quiet', '--profile', 'reckless', '--from', '41', '--seeds', '260']],

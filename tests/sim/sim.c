@@ -192,6 +192,8 @@ static void end_step(struct sim *sim, unsigned step)
 static void start(struct sim *sim)
 {
     nemesis_plan(sim);
+    bool has_histories =
+        sim->plan.profile == PROFILE_histories || sim->plan.profile == PROFILE_rollbacks;
     if (sim->options.crash.on)
         crash_plan(sim);
     if (sim->plan.profile == PROFILE_learners)
@@ -206,7 +208,7 @@ static void start(struct sim *sim)
         upkeep_plan(sim);
     if (sim->plan.profile == PROFILE_links)
         failover_plan(sim);
-    if (sim->plan.profile == PROFILE_histories)
+    if (has_histories)
         histories_plan(sim);
     if (sim->plan.profile == PROFILE_torn)
         torn_plan(sim);
@@ -225,9 +227,9 @@ static void start(struct sim *sim)
     }
     sim->clients = clients_new(sim);
     changes_start(sim);
-    if (sim->plan.profile == PROFILE_losses || sim->plan.profile == PROFILE_histories)
+    if (sim->plan.profile == PROFILE_losses || has_histories)
         losses_start(sim);
-    if (sim->plan.profile == PROFILE_histories)
+    if (has_histories)
         histories_start(sim);
     if (sim->options.restores)
         restores_start(sim);

@@ -180,6 +180,7 @@
     X(old_logs_left)     \
     X(origins_refused)   \
     X(histories_met)     \
+    X(rolled_back)       \
     X(losses_proved)     \
     X(changes_torn)      \
     X(networks_calmed)   \
@@ -336,6 +337,7 @@ struct sim_crash {
     X(forced)    /* only if asked for: see forced.c */                                           \
     X(torn)      /* only if asked for: see torn.c */                                             \
     X(histories) /* only if asked for: see histories.c */                                        \
+    X(rollbacks) /* only if asked for: see rollbacks.c */                                        \
     X(reckless)  /* only if asked for: see reckless.c */
 enum sim_profile {
 #define X(name) PROFILE_##name,

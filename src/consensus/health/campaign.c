@@ -7,8 +7,10 @@
 
 enum {
     FAST_START_MS = 5000,
-    TURN_MS_MIN = 15,  /* between two voters' campaigns, */
-    TURN_PERCENT = 15, /* or so much of a heartbeat interval */
+    AWAIT_ABSENT_MS = 1000,
+    AWAIT_CONNECTED_ELECTIONS = 5, /* a former leader needs two to step down, and two to campaign */
+    TURN_MS_MIN = 15,              /* between two voters' campaigns, */
+    TURN_PERCENT = 15,             /* or so much of a heartbeat interval */
     REPEAT_TURNS = 2,
     SPLIT_HEARTBEATS = 3, /* without a winner, until a vote counts as split */
     HASTE_TERMS_MAX = 2,
@@ -20,6 +22,8 @@ void campaign_init(struct campaign *self, const struct judge *judge, uint64_t al
     uint64_t now_ms = judge_now_ms(judge);
     *self = (struct campaign){
         .judge = judge, .start_ms = now_ms, .alone_after_ms = now_ms + alone_wait_ms};
+    /* After a bootstrap or a restore all logs are equal, and of term 1. */
+    self->awaits_all = raft_term(judge->raft) > 1;
 }
 
 void campaign_tick(struct campaign *self)
@@ -73,6 +77,29 @@ static void hasten_first_election(struct campaign *self)
     self->first_hastened = true;
     for (unsigned i = 0; i + 2 < judge->election_ticks; i++)
         raft_tick(judge->raft);
+}
+
+static void await_voters(struct campaign *self)
+{
+    const struct judge *judge = self->judge;
+    const struct raft_id_set *voters = &raft_conf(judge->raft)->voters;
+    uint64_t now_ms = judge_now_ms(judge);
+    struct raft_id_set awaited = {0};
+    self->awaits_all = raft_leader(judge->raft) == RAFT_NONE;
+    self->quorum_ms = judge_quorum_connected_since(judge, now_ms) ? self->quorum_ms ?: now_ms : 0;
+    uint64_t begin_ms = self->quorum_ms ?: self->start_ms;
+    uint64_t end_ms = (begin_ms > self->outdone_ms ? begin_ms : self->outdone_ms) +
+                      AWAIT_CONNECTED_ELECTIONS * judge_election_ms(judge);
+    /* Members take turns, or those that have waited together would split the vote. */
+    begin_ms += judge_heartbeats_ms(judge, campaign_rank(self, RAFT_NONE, RAFT_NONE));
+    for (uint32_t i = 0; self->awaits_all && i < voters->count; i++) {
+        uint64_t id = voters->ids[i];
+        if (id != judge->member_id &&
+            (now_ms < begin_ms + AWAIT_ABSENT_MS ||
+             (now_ms < end_ms && judge_connected_since(judge, id, now_ms))))
+            awaited.ids[awaited.count++] = id;
+    }
+    raft_await_pre_votes(judge->raft, &awaited);
 }
 
 /* --- a missing leader -------------------------------------------------------------------- */
@@ -201,6 +228,9 @@ void campaign_heard(struct campaign *self, const struct raft_message *message)
 {
     if (message->type == RAFT_MSG_VOTE || message->type == RAFT_MSG_VOTE_RESP)
         note_vote(self, message);
+    if (message->type == RAFT_MSG_PRE_VOTE_RESP &&
+        message->commit > raft_last_index(self->judge->raft))
+        self->outdone_ms = judge_now_ms(self->judge);
     if (message->type == RAFT_MSG_PRE_VOTE && self->state == CAMPAIGN_HASTE && haste_is_young(self))
         give_way(self, message);
     if ((message->type != RAFT_MSG_HEARTBEAT && message->type != RAFT_MSG_APP) ||
@@ -251,6 +281,8 @@ static void run_haste(struct campaign *self)
 
 void campaign_run(struct campaign *self, bool has_replayed)
 {
+    if (self->awaits_all)
+        await_voters(self);
     if (has_replayed)
         hasten_first_election(self);
     if (judge_now_ms(self->judge) >= silence_end_ms(self))

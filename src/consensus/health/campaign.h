@@ -24,6 +24,11 @@
  *    votes may wait for a slow disk elsewhere. Its other waits grow with the syncs and round trips
  *    that this member has measured.
  *
+ * Disks that were copied at different moments let a majority lack committed entries. So until a
+ * restarted member has known a leader, its pre-vote must convince all voters, and the newest log
+ * wins. It waits a second for voters that are not connected, and a few election timeouts for the
+ * others. A member that has lost its leader waits for nobody.
+ *
  * Thread: one at a time. */
 #pragma once
 
@@ -34,12 +39,15 @@ struct campaign {
     uint64_t start_ms, tick_count;
     enum { CAMPAIGN_IDLE, CAMPAIGN_FOLLOWING, CAMPAIGN_HASTE } state;
     bool first_hastened;
-    uint64_t alone_after_ms;            /* a lone voter's first election is not hastened before */
-    uint64_t leader, leader_term;       /* that was heard last, */
-    uint64_t heard_ms, heard_tick;      /* and when */
-    uint64_t begin_ms;                  /* of the haste */
-    uint64_t next_ms;                   /* of this member's next pre-vote */
-    uint64_t term;                      /* raft's, when next_ms was chosen */
+    bool awaits_all;               /* in the first election after a restart */
+    uint64_t quorum_ms;            /* since when a quorum is connected for it; 0: none is */
+    uint64_t outdone_ms;           /* when a voter last told of committed entries beyond our log */
+    uint64_t alone_after_ms;       /* a lone voter's first election is not hastened before */
+    uint64_t leader, leader_term;  /* that was heard last, */
+    uint64_t heard_ms, heard_tick; /* and when */
+    uint64_t begin_ms;             /* of the haste */
+    uint64_t next_ms;              /* of this member's next pre-vote */
+    uint64_t term;                 /* raft's, when next_ms was chosen */
     uint64_t candidate, candidate_term; /* the first other one in that term */
     uint64_t contested_term;            /* the last with a rival or a rejection */
 };

@@ -35,9 +35,11 @@ enum trouble {
     TROUBLE_HALTED = 1 << 17,        /* it applies nothing until it has a new store */
     TROUBLE_LACKS_USERS = 1 << 18,
     TROUBLE_STOPPING = 1 << 19,
-    TROUBLE_OVERLOADED = 1 << 20, /* it refuses writes that would wait too long */
+    TROUBLE_OVERLOADED = 1 << 20,   /* it refuses writes that would wait too long */
+    TROUBLE_ROLLED_BACK = 1 << 21,  /* replica/rollback.h; it reports this to its peers */
+    TROUBLE_OTHER_CALLER = 1 << 22, /* replica_sees_split_brain */
 };
-#define TROUBLE_COUNT 21
+#define TROUBLE_COUNT 23
 /* A member that lacks more is behind, as in packaging/monitoring/alerts.yml. */
 #define TROUBLE_LAG_ENTRIES 1000
 

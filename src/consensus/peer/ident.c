@@ -102,11 +102,11 @@ static bool history_differs(struct peers *self, struct introduction said,
 /* NULL if the peer may hold our data; else the text that refuses it. */
 static const char *compare_data(struct peers *self, struct introduction said)
 {
-    struct history theirs;
+    struct history theirs = {0};
+    (void)history_parse(said.history, &theirs).code; /* etcd tells none */
     struct origin their_origin = origin_parse(said.origin);
     bool other_origin = origins_differ(self->origin, their_origin);
-    bool other_history = self->handler.history && err_ok(history_parse(said.history, &theirs)) &&
-                         history_differs(self, said, &theirs);
+    bool other_history = self->handler.history && history_differs(self, said, &theirs);
     note_comparison(self, said, other_origin || other_history);
     if (other_origin) {
         peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_ORIGIN_MISMATCH,

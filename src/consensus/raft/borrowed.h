@@ -16,6 +16,9 @@
  *     MsgHeartbeatResp         reject        the sender's disk is full
  *     MsgHeartbeatResp         index         1: the sender should not be handed the leadership
  *     MsgHeartbeatResp         log_term      microseconds in which the sender reaches a quorum
+ *     MsgHeartbeatResp         commit        the sender was rolled back, and needs entries from here
+ *     MsgAppResp               commit        it consents to the entries up to here (rollback.c)
+ *     a refused (pre-)vote     index         1: it consents to the candidate
  *     MsgTimeoutNow            reject        an operator has chosen the receiver
  *     MsgHeartbeat(Resp)       reject_hint   must stay 0: an earlier release takes it as a pause
  *                                            between heartbeats, or as consent to one */
@@ -142,4 +145,34 @@ static inline bool raft_timeout_now_by_operator(const struct raft_message *m)
 static inline void raft_timeout_now_set_by_operator(struct raft_message *m, bool by_operator)
 {
     m->reject = by_operator;
+}
+
+static inline uint64_t raft_heartbeat_answer_resume_at(const struct raft_message *m)
+{
+    return m->commit;
+}
+
+static inline void raft_heartbeat_answer_set_resume_at(struct raft_message *m, uint64_t index)
+{
+    m->commit = index;
+}
+
+static inline uint64_t raft_append_answer_consent(const struct raft_message *m)
+{
+    return m->commit;
+}
+
+static inline void raft_append_answer_set_consent(struct raft_message *m, uint64_t index)
+{
+    m->commit = index;
+}
+
+static inline bool raft_vote_answer_consents(const struct raft_message *m)
+{
+    return m->reject && m->index == 1;
+}
+
+static inline void raft_vote_answer_set_consents(struct raft_message *m)
+{
+    m->index = 1;
 }

@@ -152,7 +152,8 @@ void raft_hup(struct raft *self, enum raft_campaign kind)
 err raft_recv_hup(struct raft *self, const struct raft_message *m)
 {
     (void)m;
-    raft_hup(self, self->config.pre_vote ? RAFT_CAMPAIGN_PRE : RAFT_CAMPAIGN_ELECTION);
+    bool asks_first = self->config.pre_vote || self->awaited.count;
+    raft_hup(self, asks_first ? RAFT_CAMPAIGN_PRE : RAFT_CAMPAIGN_ELECTION);
     return OK;
 }
 
@@ -227,12 +228,46 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+/* True also for one that is no member. */
+static bool agrees(const struct raft *self, uint64_t id)
+{
+    const struct raft_progress *peer = raft_tracker_peek(&self->tracker, id);
+    return !peer || peer->ballot == RAFT_BALLOT_YES || peer->consents;
+}
+
+/* Rule 1 of rollback.c. A pending change may have added a voter whose log is newer. */
+static bool is_unanimous(struct raft *self)
+{
+    RAFT_TRACKER_FOREACH(peer, &self->tracker)
+    {
+        if (!peer->is_learner && !agrees(self, peer->id))
+            return false;
+    }
+    return !raft_has_pending_change(self);
+}
+
+static void end_won_pre_vote(struct raft *self)
+{
+    for (uint32_t i = 0; i < self->awaited.count; i++)
+        if (!agrees(self, self->awaited.ids[i]))
+            return;
+    campaign(self, RAFT_CAMPAIGN_ELECTION);
+}
+
+/* The pre-vote is repeated, because the votes so far may be old, and so may the list of voters. */
+void raft_await_pre_votes(struct raft *self, const struct raft_id_set *voters)
+{
+    bool are_fewer = voters->count < self->awaited.count;
+    self->awaited = *voters;
+    if (are_fewer && self->role == RAFT_PRE_CANDIDATE)
+        raft_hup(self, RAFT_CAMPAIGN_PRE);
+}
+
 /* A candidate leads only once its own vote, and so its term, is durable. Otherwise it could crash,
  * win the same term again with the same votes, and write different entries at the same indexes. */
 static bool own_vote_is_in(const struct raft *self)
 {
-    const struct raft_progress *own = raft_tracker_peek(&self->tracker, self->config.id);
-    return !own || own->ballot == RAFT_BALLOT_YES || BUG(leads_before_durable);
+    return agrees(self, self->config.id) || BUG(leads_before_durable);
 }
 
 /* Counts the answer. A won pre-vote begins the election. The winner of that sends an empty entry at
@@ -245,17 +280,23 @@ err raft_recv_vote_answer(struct raft *self, const struct raft_message *m)
     hear_commit(self, m);
     if (self->role != role)
         return OK;
-    raft_tracker_record_ballot(&self->tracker, m->from, !m->reject);
+    struct raft_progress *voter = raft_tracker_get(&self->tracker, m->from);
+    if (voter && raft_vote_answer_consents(m))
+        voter->consents = true;
+    else
+        raft_tracker_record_ballot(&self->tracker, m->from, !m->reject);
     uint32_t granted;
     uint32_t rejected;
     enum raft_vote_result result = raft_tracker_tally(&self->tracker, &granted, &rejected);
+    if (result == RAFT_VOTE_PENDING && is_unanimous(self))
+        result = RAFT_VOTE_WON;
     raft_trace(self, RAFT_TRACE_INFO,
                "%" PRIx64 " has %u votes and %u rejections of its %s, the last from %" PRIx64,
                self->config.id, granted, rejected, raft_message_type_text(m->type), m->from);
     switch (result) {
     case RAFT_VOTE_WON:
         if (self->role == RAFT_PRE_CANDIDATE) {
-            campaign(self, RAFT_CAMPAIGN_ELECTION);
+            end_won_pre_vote(self);
         } else if (own_vote_is_in(self)) {
             raft_become_leader(self);
             raft_broadcast_append(self);

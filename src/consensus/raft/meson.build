@@ -22,6 +22,7 @@ raft_src = files(
   'recv_snapshot.c',
   'replication.c',
   'role.c',
+  'rollback.c',
   'status.c',
   'step.c',
   'tracker.c',

@@ -172,6 +172,7 @@ void raft_tick(struct raft *self)
         return;
     }
     raft_acknowledge_due(self);
+    self->stale_match_ticks += self->stale_match_ticks > 0;
     self->election_elapsed++;
     if (raft_promotable(self) && self->election_elapsed >= self->randomized_election_ticks) {
         self->election_elapsed = 0;

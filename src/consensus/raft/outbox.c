@@ -111,7 +111,8 @@ static bool type_is_vote(enum raft_message_type type)
 static bool merge_acknowledgement(struct raft *self, const struct raft_message *message)
 {
     if (!self->config.group_appends || self->vouching.count == 0 ||
-        message->type != RAFT_MSG_APP_RESP || message->reject)
+        message->type != RAFT_MSG_APP_RESP || message->reject ||
+        raft_append_answer_consent(message))
         return false;
     struct raft_message *before = &self->vouching.messages[self->vouching.count - 1];
     if (before->type != RAFT_MSG_APP_RESP || before->reject || before->to != message->to ||
@@ -134,6 +135,8 @@ void raft_send(struct raft *self, struct raft_message message)
         CHECK(message.term == 0);
         message.term = self->term;
     }
+    if (self->is_rolled_back)
+        raft_weaken_answer(self, &message);
     /* An answer that vouches for log, term or vote must wait until these are durable, or a crash
      * could break its promise. A rejection vouches for the term. */
     bool early = (BUG(vote_before_durable) && message.type == RAFT_MSG_VOTE_RESP) ||

@@ -27,10 +27,12 @@ struct raft_progress {
     /* The highest commit index sent. If that message was lost, the next answer shows it. */
     uint64_t sent_commit;
     uint64_t pending_snapshot;
-    uint64_t read_acked; /* position of the last read round that it confirmed */
-    uint64_t renews_at;  /* of two voters: its snapshot goes once this entry is applied; 0: none */
+    uint64_t consent_index; /* it holds the entries up to here, but was rolled back (rollback.c) */
+    uint64_t read_acked;    /* position of the last read round that it confirmed */
+    uint64_t renews_at; /* of two voters: its snapshot goes once this entry is applied; 0: none */
     enum raft_progress_state state;
     enum raft_ballot ballot;
+    bool consents; /* to our campaign, in place of a ballot */
     /* A snapshot has reached it, and it has accepted nothing since: the quorum checks that it may
      * still miss while it opens the new store. */
     uint8_t install_checks;
@@ -39,10 +41,11 @@ struct raft_progress {
     bool recent_active;     /* heard from since the last quorum check */
     bool was_active;        /* heard from in the period before that */
     bool flow_paused;
-    bool probe_out; /* a probe with entries was sent, and nothing has come back */
-    bool unfit;     /* its last heartbeat answer asked not to be handed the leadership */
-    bool no_room;   /* its last heartbeat answer reported a full disk */
-    bool renews;    /* see raft_renew_peer; until its snapshot has arrived */
+    bool probe_out;      /* a probe with entries was sent, and nothing has come back */
+    bool unfit;          /* its last heartbeat answer asked not to be handed the leadership */
+    bool no_room;        /* its last heartbeat answer reported a full disk */
+    bool renews;         /* see raft_renew_peer; until its snapshot has arrived */
+    bool is_rolled_back; /* by its last heartbeat answer */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
     bool append_due_empty; /* even without entries */

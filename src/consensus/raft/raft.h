@@ -27,7 +27,7 @@
  *   R3  logs that hold an entry with the same index and term are equal up to it
  *   R4  a committed entry is in the log of each later leader
  *   I1  applied <= applying <= committed <= last index; none of them ever falls
- *   I2  of each member: match < next; match only rises within a leadership
+ *   I2  of each member: match < next; match only rises within a leadership, except after a rollback
  *   I3  entries at unstable.offset and above are in memory, below it in the storage
  *
  * Peers may be hostile: whatever a message says, raft_step either does what Raft says or refuses
@@ -165,6 +165,17 @@ void raft_tick(struct raft *self);
 void raft_campaign(struct raft *self);
 /* A pre-candidate becomes a follower again, so that answers to its pre-vote start no election. */
 void raft_withdraw(struct raft *self);
+/* A pre-vote succeeds only if these members grant it too, so none of them has a newer log. While
+ * there are any, a campaign begins with a pre-vote whatever the config says. */
+void raft_await_pre_votes(struct raft *self, const struct raft_id_set *voters);
+/* Becomes a follower without a leader, in the same term. */
+void raft_step_down(struct raft *self);
+/* Tells another voter to campaign at once. */
+void raft_send_timeout_now(struct raft *self, uint64_t to);
+/* While set, this member takes entries but counts towards no majority. rollback.c has the rules,
+ * and says when the caller may clear it. It must be set again after a restart. */
+void raft_set_rolled_back(struct raft *self, bool is_rolled_back);
+bool raft_is_rolled_back(const struct raft *self);
 /* Compares our log with that of a member that asks for a vote or pre-vote. Positive if ours is
  * more up to date, 0 if both end alike. */
 int raft_compare_log(const struct raft *self, const struct raft_message *request);
@@ -172,7 +183,8 @@ int raft_compare_log(const struct raft *self, const struct raft_message *request
 /* A message from another member, whose identity the caller has proved to be message->from.
  * Fails: ERR_MISMATCH  not for us, not from a member, or not what Raft allows: refused, nothing
  *                      of it was done (a higher term may have been taken over)
- *        ERR_CORRUPT   a heartbeat shows that our log has lost entries that we acknowledged
+ *        ERR_CORRUPT   a heartbeat shows that our log has lost entries that we acknowledged,
+ *                      and raft_set_rolled_back has not been called
  *        ERR_NOT_FOUND an answer from someone who is no member
  *        ERR_PROPOSAL_DROPPED, ERR_NO_LEADER, ERR_LIMIT  a proposal or a read that a member
  *                      forwarded, as raft_propose and raft_read_index. */
@@ -239,6 +251,9 @@ uint64_t raft_applied_index(const struct raft *self);
 uint64_t raft_last_index(const struct raft *self);
 /* The term of an entry; 0 if the log cannot tell. */
 uint64_t raft_term_at(struct raft *self, uint64_t index);
+/* One entry of the log, with a reference that the caller owns. False if the log does not have it,
+ * or would have to wait for the disk. */
+bool raft_entry_at(struct raft *self, uint64_t index, struct raft_entry *ret_entry);
 /* True if the log holds a membership change that is not applied, or cannot be read now. */
 bool raft_has_pending_change(struct raft *self);
 /* The index of a received snapshot that is not installed yet; 0: none. */

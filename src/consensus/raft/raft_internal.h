@@ -10,6 +10,7 @@
  *   recv_snapshot.c ... and snapshots
  *   read_index.c    linearizable reads
  *   transfer.c      handing over and forgetting leadership
+ *   rollback.c      a member that has forgotten votes and entries
  *   membership.c    applying membership changes
  *   outbox.c        messages and the memory they live in
  *   ready.c         what there is to do
@@ -63,6 +64,9 @@ struct raft {
     uint32_t election_elapsed;
     uint32_t heartbeat_elapsed;
     uint32_t randomized_election_ticks;
+    struct raft_id_set awaited; /* raft_await_pre_votes */
+    uint64_t stale_match_ticks; /* since the leader first named entries that we have lost; or 0 */
+    bool is_rolled_back;
     bool first_entry_withheld;
     bool elections_held;
     bool unfit;                /* to lead */
@@ -177,7 +181,16 @@ err raft_recv_transfer(struct raft *self, const struct raft_message *m);
 err raft_forward_transfer(struct raft *self, const struct raft_message *m);
 err raft_recv_timeout_now(struct raft *self, const struct raft_message *m);
 err raft_recv_forget_leader(struct raft *self, const struct raft_message *m);
-void raft_send_timeout_now(struct raft *self, uint64_t to);
+
+/* rollback.c */
+/* Rules 1 to 4, for each message of a member that was rolled back. */
+void raft_weaken_answer(const struct raft *self, struct raft_message *m);
+/* Rule 4, at that member. Returns false if it has ended the term. */
+bool raft_outwait_stale_match(struct raft *self, const struct raft_message *heartbeat);
+/* Rules 4 and 2 at the leader, for an answer to a heartbeat and to an append. */
+void raft_forget_stale_match(struct raft_progress *peer, const struct raft_message *answer);
+void raft_take_consent(struct raft *self, struct raft_progress *peer,
+                       const struct raft_message *answer);
 
 /* membership.c */
 /* Switches to a configuration that has passed raft_conf_check. */

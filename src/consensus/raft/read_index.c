@@ -34,7 +34,7 @@ void raft_answer_confirmed_reads(struct raft *self)
     if (!raft_may_answer_reads(self))
         return;
     struct raft_progress *own = raft_tracker_get(&self->tracker, self->config.id);
-    if (own)
+    if (own && !self->is_rolled_back)
         own->read_acked = UINT64_MAX;
     uint64_t confirmed =
         BUG(read_unconfirmed) ? UINT64_MAX : raft_tracker_read_confirmed(&self->tracker);
@@ -71,7 +71,7 @@ static enum raft_ballot is_sender_or_receiver(const void *ctx, uint64_t id)
  * may have begun after it was sent. */
 static bool confirms_itself(const struct raft *self, const struct raft_message *m)
 {
-    return raft_read_sender_term(m) == self->term &&
+    return raft_read_sender_term(m) == self->term && !self->is_rolled_back &&
            raft_joint_vote(&self->tracker.conf, is_sender_or_receiver, m) == RAFT_VOTE_WON;
 }
 
@@ -111,7 +111,8 @@ err raft_forward_read_index(struct raft *self, const struct raft_message *m)
     if (m->entries[0].data.len > RAFT_CONTEXT_BYTES_MAX)
         return ERR_LIMIT;
     /* Our term says nothing of another member whose request we only pass on. */
-    bool names_term = self->config.term_in_reads && m->from == self->config.id;
+    bool names_term =
+        self->config.term_in_reads && m->from == self->config.id && !self->is_rolled_back;
     struct raft_message request = {
         .type = RAFT_MSG_READ_INDEX,
         .to = self->leader,

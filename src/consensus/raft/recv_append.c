@@ -92,7 +92,8 @@ err raft_recv_append(struct raft *self, const struct raft_message *m)
     err e = raft_log_try_append(&self->log, m->index, m->log_term, m->entries, m->entry_count,
                                 m->commit, &last);
     if (err_is(e, ERR_NOT_FOUND)) {
-        reject_append(self, m);
+        if (!self->stale_match_ticks) /* else the leader would repeat this append without pause */
+            reject_append(self, m);
         return OK;
     }
     if (!err_ok(e)) {
@@ -110,7 +111,7 @@ err raft_recv_append(struct raft *self, const struct raft_message *m)
  * acknowledged. The answer returns the context, which confirms reads (thesis 6.4). */
 err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
 {
-    if (m->commit > raft_log_last_index(&self->log)) {
+    if (m->commit > raft_log_last_index(&self->log) && !self->is_rolled_back) {
         /* The leader believes that we hold more than we do. Either it is faulty, or our log has
          * lost acknowledged entries. */
         raft_trace(self, RAFT_TRACE_ERROR,
@@ -120,7 +121,10 @@ err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
         return ERR_CORRUPT;
     }
     TRY(raft_follow(self, m));
-    raft_log_commit_to(&self->log, m->commit);
+    if (!self->is_rolled_back)
+        raft_log_commit_to(&self->log, m->commit);
+    else if (!raft_outwait_stale_match(self, m))
+        return OK;
     struct raft_message answer = {.type = RAFT_MSG_HEARTBEAT_RESP,
                                   .to = m->from,
                                   .context = raft_keep_bytes(self, m->context)};

@@ -269,6 +269,9 @@ err raft_recv_beat(struct raft *self, const struct raft_message *m)
 err raft_recv_check_quorum(struct raft *self, const struct raft_message *m)
 {
     (void)m;
+    struct raft_progress *own = raft_tracker_get(&self->tracker, self->config.id);
+    if (own)
+        own->is_rolled_back = self->is_rolled_back;
     if (!raft_tracker_quorum_active(&self->tracker)) {
         raft_trace(self, RAFT_TRACE_WARN, "%" PRIx64 " steps down: a quorum is silent",
                    self->config.id);
@@ -372,6 +375,7 @@ err raft_recv_append_answer(struct raft *self, const struct raft_message *m)
     /* A member that is probed although it is up to date must also return to replicating. */
     if (news || (peer->match == m->index && peer->state == RAFT_PROBE))
         append_accepted(self, peer, m->index);
+    raft_take_consent(self, peer, m);
     return OK;
 }
 
@@ -383,6 +387,7 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
     peer->recent_active = true;
     peer->no_room = raft_heartbeat_answer_no_room(m);
     peer->unfit = raft_heartbeat_answer_unfit(m);
+    raft_forget_stale_match(peer, m);
     peer->flow_paused = false;
     /* Each heartbeat answer unblocks a probe or a full ring; an empty append is enough for that. */
     if (peer->match < raft_log_last_index(&self->log) || peer->state == RAFT_PROBE)

@@ -38,6 +38,7 @@ static void reset(struct raft *self, uint64_t term)
     self->transferee = RAFT_NONE;
     self->election_elapsed = 0;
     self->heartbeat_elapsed = 0;
+    self->stale_match_ticks = 0;
     reset_randomized_timeout(self);
     uint64_t last = raft_log_last_index(&self->log);
     raft_tracker_reset(&self->tracker, last + 1);
@@ -58,6 +59,11 @@ void raft_become_follower(struct raft *self, uint64_t term, uint64_t leader)
     self->role = RAFT_FOLLOWER;
     raft_trace(self, RAFT_TRACE_NOTICE, "%" PRIx64 " became follower at term %" PRIu64,
                self->config.id, self->term);
+}
+
+void raft_step_down(struct raft *self)
+{
+    raft_become_follower(self, self->term, RAFT_NONE);
 }
 
 void raft_become_pre_candidate(struct raft *self)

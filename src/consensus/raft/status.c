@@ -52,6 +52,19 @@ uint64_t raft_term_at(struct raft *self, uint64_t index)
     return err_ok(raft_log_term(&self->log, index, &term)) ? term : 0;
 }
 
+bool raft_entry_at(struct raft *self, uint64_t index, struct raft_entry *ret_entry)
+{
+    const struct raft_storage *storage = &self->log.storage;
+    const struct raft_entry *entries;
+    size_t count;
+    if (index < raft_log_first_index(&self->log) || index > raft_log_last_index(&self->log) ||
+        (storage->prefetch && !storage->prefetch(storage->ctx, index, 1)) ||
+        raft_log_slice(&self->log, index, index + 1, UINT64_MAX, &entries, &count).code)
+        return false;
+    *ret_entry = entries[0];
+    return true;
+}
+
 uint64_t raft_last_index(const struct raft *self)
 {
     return raft_log_last_index(&self->log);

@@ -175,6 +175,7 @@ static void entry_finish(struct replica *self, const struct raft_entry *entry)
     self->applied_index = entry->index;
     self->applied_term = entry->term;
     own_history_applied(self, entry);
+    rollback_applied(self, entry);
     self->published.stale = true;
     close_changes(self);
     self->flush.next.index = entry->index - BUG(frame_index_behind);

@@ -22,6 +22,7 @@ replica_src = files(
   'relief.c',
   'renewal.c',
   'replica.c',
+  'rollback.c',
   'slow_readers.c',
   'snapshots.c',
   'stop.c',

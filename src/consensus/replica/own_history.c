@@ -1,9 +1,11 @@
 #include "base/prng.h"
 #include "replica/replica_internal.h"
+#include "state/v2_history.h"
 #include "wire/splice.h"
 
 #define FIELD_HISTORY_ID 20000 /* far above the fields of InternalRaftRequest */
 #define NEW_MS           60000 /* members that run have called a new founder by then */
+#define CALLS_MS         15000 /* a member that runs calls again within this time */
 
 /* --- the log ----------------------------------------------------------------------------- */
 
@@ -15,6 +17,12 @@ void own_history_logged(struct replica *self, const struct raft_entry *entries, 
         uint64_t prior_term = i ? entries[i - 1].term : raft_term_at(self->raft, entry->index - 1);
         own->wants_probe |=
             history_note_logged(&own->known, entry->index, entry->term, prior_term, entry->data);
+        if (entry->index <= own->known.disputed.index && entry->term > own->known.disputed.term) {
+            own->known.disputed = (struct entry_digest){0}; /* that entry is replaced */
+            own->version++;
+        }
+        if (i + 1 == count)
+            own->known.newest = entry_digest_of(entry->index, entry->term, entry->data);
     }
 }
 
@@ -57,6 +65,9 @@ static void read_logged(struct replica *self)
         read_logged_entry(self, starts[i % HISTORY_LOGGED_MAX]);
         read_logged_entry(self, starts[i % HISTORY_LOGGED_MAX] + 1);
     }
+    self->history.known.newest = (struct entry_digest){
+        .index = self->log.last, .term = raft_term_at(self->raft, self->log.last)};
+    read_logged_entry(self, self->log.last);
 }
 
 void own_history_init(struct replica *self, const struct replica_config *config)
@@ -76,6 +87,7 @@ void own_history_init(struct replica *self, const struct replica_config *config)
     own->has_seen_all = start->skip_until <= start->applied_index &&
                         (!start->applied_index || own->known.term == HISTORY_FIRST_TERM);
     own->known.has_leader = false;
+    own->known.is_rolled_back = start->is_rolled_back;
     if (start->hard_state.term == HISTORY_FIRST_TERM)
         own->new_until_ms = config->now_ms + NEW_MS;
     read_logged(self);
@@ -167,6 +179,7 @@ void own_history_tick(struct replica *self)
 {
     struct own_history *own = &self->history;
     own->known.has_leader = has_leader(self);
+    own->known.is_rolled_back = replica_is_rolled_back(self);
     bool asks = lacks_id(self) && !own->has_seen_all && own->asked_term != own->known.term;
     if (asks)
         own->asked_term = own->known.term;
@@ -185,8 +198,8 @@ static bool is_alone(struct replica *self)
 }
 
 /* A member that has been alone since its bootstrap has every entry of its history. A caller with
- * its cluster ID must therefore have been added in a history that this member has forgotten. After
- * a restore or a forcing, the operator has chosen to forget. */
+ * its cluster ID was therefore added to a clone, or in a history that this member has forgotten.
+ * After a restore or a forcing, the operator has chosen to forget. */
 static bool has_always_been_alone(struct replica *self)
 {
     return self->history.began_empty && !self->history.known.is_forced &&
@@ -200,21 +213,86 @@ static bool is_newly_restored(struct replica *self)
            raft_term_at(self->raft, raft_last_index(self->raft)) == HISTORY_FIRST_TERM;
 }
 
+bool replica_state_has_client_data(struct state *state)
+{
+    struct mvcc_store *store = state_store(state);
+    return mvcc_store_revision(store) > 1 || lease_table_count(state_leases(state)) ||
+           state_auth(state).revision > 1 || v2_history_shows_clients(mvcc_store_view(store));
+}
+
+/* After a restart the data may still be in the log alone. */
+static bool may_hold_client_data(struct replica *self)
+{
+    return replica_state_has_client_data(self->state) ||
+           (!self->history.new_until_ms && self->applied_index < raft_last_index(self->raft));
+}
+
+/* Returns true if another stranger calls too. */
+static bool note_stranger(struct replica *self, uint64_t id)
+{
+    struct stranger *strangers = self->history.strangers;
+    if (!id)
+        return false;
+    if (strangers[0].id != id)
+        strangers[1] = strangers[0];
+    strangers[0] = (struct stranger){id, self->now_ms};
+    return strangers[1].id && self->now_ms < strangers[1].called_ms + CALLS_MS;
+}
+
+bool replica_sees_split_brain(const struct replica *self)
+{
+    return self->now_ms < self->history.split_until_ms;
+}
+
+static enum replica_verdict refuse_and_alert(struct replica *self)
+{
+    self->history.split_until_ms = self->now_ms + CALLS_MS;
+    return VERDICT_OTHER_HISTORY;
+}
+
+/* A stranger takes this lone member for its follower. It may run etcd, which tells no history, so
+ * nothing shows whether it leads a clone. */
+static enum replica_verdict judge_strange_leader(struct replica *self, uint64_t id)
+{
+    if (may_hold_client_data(self))
+        return note_stranger(self, id) ? VERDICT_FORMER_LEADER : refuse_and_alert(self);
+    return self->history.began_empty && !self->history.known.is_forced ? VERDICT_LOST_CLUSTER
+                                                                       : VERDICT_FORMER_LEADER;
+}
+
+/* A stranger calls a member that has always been alone. One old host that is switched on must not
+ * stop a cluster that was bootstrapped anew on purpose, nor may a clone stop its original. */
+static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
+                                           const struct history *theirs)
+{
+    const struct own_history *own = &self->history;
+    bool is_lost = theirs->has_leader || self->now_ms < own->new_until_ms;
+    if (is_lost && may_hold_client_data(self)) {
+        bool may_replay_our_log =
+            theirs->index <= raft_last_index(self->raft) && !histories_differ(&own->known, theirs);
+        is_lost = !may_replay_our_log && !histories_are_related(&own->known, theirs) &&
+                  note_stranger(self, id);
+    }
+    return is_lost ? VERDICT_LOST_CLUSTER : refuse_and_alert(self);
+}
+
 enum replica_verdict own_history_judge(struct replica *self, const struct raft_message *message)
 {
-    bool is_heartbeat = message->type == RAFT_MSG_HEARTBEAT;
-    if (!message->term || message->commit > RAFT_NUMBER_MAX)
+    if (!message->term || message->term > RAFT_NUMBER_MAX || message->commit > RAFT_NUMBER_MAX)
         return VERDICT_NONE; /* raft refuses it */
-    if ((is_heartbeat || message->type == RAFT_MSG_APP) && is_alone(self) &&
+    if ((message->type == RAFT_MSG_HEARTBEAT || message->type == RAFT_MSG_APP) && is_alone(self) &&
         !membership_was_removed(state_members(self->state), message->from))
-        return self->history.began_empty && !self->history.known.is_forced ? VERDICT_LOST_CLUSTER
-                                                                           : VERDICT_FORMER_LEADER;
-    /* A heartbeat commits only what this member has acknowledged. That holds in a past term too,
-     * whose messages raft ignores. */
-    if (is_heartbeat && message->commit > raft_last_index(self->raft))
-        return is_newly_restored(self) ? VERDICT_FORMER_LEADER : VERDICT_LOST_ENTRIES;
-    /* The follower has committed entries that its leader lacks. That does not tell which of the two
-     * is on the wrong branch, so neither exits. Their histories will keep them apart. */
+        return judge_strange_leader(self, message->from);
+    if (rollback_refuses(self, message))
+        return refuse_and_alert(self);
+    if (!replica_is_rolled_back(self) && rollback_is_shown_by(self, message)) {
+        if (is_newly_restored(self))
+            return VERDICT_FORMER_LEADER;
+        rollback_begin(self, message->commit);
+        replica_fell_behind(self);
+        return VERDICT_ROLLED_BACK;
+    }
+    /* The follower has committed entries that its leader lacks. Its history will tell more. */
     if (message->type == RAFT_MSG_APP_RESP && !message->reject &&
         message->index > raft_last_index(self->raft))
         self->history.wants_probe = true;
@@ -235,17 +313,21 @@ enum replica_verdict replica_peer_history(struct replica *self, uint64_t id,
     /* A member that a forcing has removed must still get the answer that makes it exit. */
     if (id == self->member_id || membership_was_removed(members, id))
         return VERDICT_NONE;
-    /* One old host that is switched on must not stop a cluster that was founded anew on purpose. */
     if (theirs->index && has_always_been_alone(self))
-        return theirs->has_leader || self->now_ms < own->new_until_ms ? VERDICT_LOST_CLUSTER
-                                                                      : VERDICT_OTHER_HISTORY;
+        return judge_stranger(self, id, theirs);
+    if (!theirs->index && is_alone(self))
+        (void)note_stranger(self, id);
     if (histories_differ(&own->known, theirs)) {
         own->version += history_dispute(&own->known, theirs);
         return VERDICT_OTHER_HISTORY;
     }
-    if (membership_find(members, id))
+    if (rollback_disputes(self, theirs->disputed) || rollback_disputes(self, theirs->newest))
+        return VERDICT_OTHER_HISTORY;
+    if (membership_find(members, id)) {
         peer_health_of(self, id)->term_without_id =
             theirs->id || !theirs->has_leader ? 0 : theirs->term;
+        rollback_compare_ends(self, id, theirs);
+    }
     if (theirs->id && lacks_id(self) && theirs->term == own->known.term &&
         replicates_with(self, id))
         set_id(own, theirs->id);

@@ -18,17 +18,24 @@
 
 #include "replica/replica.h"
 
+/* A caller with our cluster ID, while this member is the only one. */
+struct stranger {
+    uint64_t id, called_ms;
+};
+
 struct own_history {
     struct history known;
-    uint64_t version;      /* rises when `known` should be stored */
-    uint64_t told_version; /* at the last probe */
-    uint64_t drawn_id;     /* what this member would propose */
-    uint64_t drawn_term;   /* in which it has done so */
-    uint64_t pending_id;   /* rule 3 */
-    uint64_t replay_index; /* the commit index at the start */
-    uint64_t asked_term;   /* in which it has asked the others for their ID */
-    uint64_t new_until_ms; /* 0 unless the cluster began with this run */
-    bool has_seen_all;     /* rule 1, and no entry had an ID */
+    uint64_t version;             /* rises when `known` should be stored */
+    uint64_t told_version;        /* at the last probe */
+    uint64_t drawn_id;            /* what this member would propose */
+    uint64_t drawn_term;          /* in which it has done so */
+    uint64_t pending_id;          /* rule 3 */
+    uint64_t replay_index;        /* the commit index at the start */
+    uint64_t asked_term;          /* in which it has asked the others for their ID */
+    uint64_t new_until_ms;        /* 0 unless the cluster began with this run */
+    struct stranger strangers[2]; /* the last one that may be of our lost cluster, and another */
+    uint64_t split_until_ms;      /* replica_sees_split_brain */
+    bool has_seen_all;            /* rule 1, and no entry had an ID */
     bool began_empty;
     bool wants_probe;
 };

@@ -192,6 +192,8 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     }
     judge_start(self, config);
     own_history_init(self, config);
+    if (config->start.is_rolled_back && !BUG(rollback_forgotten))
+        rollback_begin(self, 0);
     state_watch_leases(self->state, leases_on_removed, self);
     self->published.stale = true;
     publish_view(self);
@@ -366,6 +368,7 @@ static void pass_tick(struct replica *self)
     campaign_tick(&self->campaign);
     self->effects.probe_peers |= links_tick(&self->links);
     cluster_tick(self);
+    rollback_tick(self);
     own_history_tick(self);
     compactor_tick(self);
     auth_peers_tick(self);

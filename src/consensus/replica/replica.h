@@ -58,6 +58,7 @@ struct replica_start {
     uint64_t last_index;     /* of the log; snapshot_index where it is empty */
     uint64_t recorded_index; /* of the log's newest snapshot record */
     bool lacks_store;        /* the state is empty, and not that of applied_index (renewal.h) */
+    bool is_rolled_back;     /* VERDICT_ROLLED_BACK was recorded, and still holds */
     struct mvcc_space space;
     const struct raft_entry *entries; /* the newest ones, ascending, ending at last_index; */
     size_t entry_count;               /* referenced by the replica */
@@ -140,16 +141,26 @@ void replica_free(struct replica *self);
 
 /* --- events ------------------------------------------------------------------------------ */
 
-/* What a peer has proved. After the last two, this member must exit and never vote again. */
+/* What a peer has proved. */
 enum replica_verdict {
     VERDICT_NONE,
     VERDICT_OTHER_HISTORY, /* nothing may pass between the two members */
-    VERDICT_FORMER_LEADER, /* it leads the cluster from before a restore or forcing: exit */
-    VERDICT_LOST_ENTRIES,  /* this member's log has lost entries that it acknowledged */
-    VERDICT_LOST_CLUSTER,  /* this member takes itself for the only one, and its cluster calls */
+    VERDICT_FORMER_LEADER, /* it leads a cluster that this member has left or forgotten: exit */
+    /* This member has lost entries that it acknowledged. The caller records that durably before the
+     * next pass, and keeps the record for as long as replica_is_rolled_back. */
+    VERDICT_ROLLED_BACK,
+    /* This member was emptied and has bootstrapped alone. It must exit and never vote again. */
+    VERDICT_LOST_CLUSTER,
 };
 
-/* A peer of this cluster ID has told its history. It need not be a member. */
+/* True while this member catches up after a rollback, and counts towards no majority. */
+bool replica_is_rolled_back(const struct replica *self);
+/* True if this member has lately refused a leader, or a caller that is none of its members. */
+bool replica_sees_split_brain(const struct replica *self);
+/* False if no client has ever written a key, and there is no lease or user. */
+bool replica_state_has_client_data(struct state *state);
+
+/* A peer of this cluster ID has told its history, or a zeroed one. It need not be a member. */
 enum replica_verdict replica_peer_history(struct replica *self, uint64_t id,
                                           const struct history *theirs);
 /* This member's history. The caller stores it whenever a view has a new history_version, and need

@@ -27,6 +27,7 @@
 #include "replica/publish.h"
 #include "replica/relief.h"
 #include "replica/replica.h"
+#include "replica/rollback.h"
 #include "replica/slow_readers.h"
 #include "replica/snapshots.h"
 #include "replica/stop.h"
@@ -110,6 +111,7 @@ struct replica {
     struct flushing flush;
     struct cluster cluster;
     struct own_history history;
+    struct rollback rollback;
     struct peer_health peers;
     struct disk_health disk;
     struct judge judge;

@@ -30,6 +30,8 @@ unsigned troubles_own(const struct replica *self)
            when(self->leader == RAFT_NONE || barriers_is_behind(self), TROUBLE_BEHIND) |
            when(auth_peers_standing(self).differs, TROUBLE_LACKS_USERS) |
            when(flow_is_overloaded(&self->proposals.flow, self->now_ms), TROUBLE_OVERLOADED) |
+           when(replica_is_rolled_back(self), TROUBLE_ROLLED_BACK) |
+           when(replica_sees_split_brain(self), TROUBLE_OTHER_CALLER) |
            when(self->stop.resigned, TROUBLE_STOPPING);
 }
 

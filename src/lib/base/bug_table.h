@@ -9,6 +9,8 @@ X(votes_without_commit,
   "strands the rest")
 X(torn_changes_uncommitted, "after a torn append a member campaigns with voters two changes old")
 X(vote_for_short_log, "a vote is given to a candidate whose log is behind")
+X(rollback_votes, "the vote of a member that was rolled back counts towards a majority")
+X(rollback_forgotten, "a restart makes a member forget that it was rolled back")
 X(append_over_conflict, "a follower keeps its own entry where the leader has another")
 X(commit_old_term, "a leader counts acknowledgements of entries of older terms")
 X(commit_beyond_match, "a heartbeat tells a follower of a commit that it may not hold")

@@ -8,6 +8,7 @@
 #include "datadir/import.h"
 #include "datadir/lineage.h"
 #include "datadir/log_metadata.h"
+#include "datadir/replacement_mark.h"
 #include "raft/codec.h"
 
 #include <limits.h>
@@ -368,6 +369,18 @@ err boot_prepare(struct boot *self, const struct boot_config *config, const char
     return OK;
 }
 
+static err recall_rollback(struct boot *self, const struct boot_config *config,
+                           const char **ret_reason)
+{
+    struct replacement_mark mark;
+    err e = replacement_mark_read(config->fs, config->settings.data_dir, &self->arena, &mark);
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        return boot_refuse(self, ret_reason, e, "cannot read " REPLACEMENT_MARK_NAME " in",
+                           self->member_dir);
+    self->start.is_rolled_back = err_ok(e) && mark.step != REPLACEMENT_JOINED;
+    return OK;
+}
+
 /* The old store is not loaded: it may be the damaged one. */
 err boot_reopen(struct boot *self, const struct boot_config *config, const char **ret_reason)
 {
@@ -387,6 +400,7 @@ err boot_reopen(struct boot *self, const struct boot_config *config, const char 
     TRY(load_store(self, config, ret_reason));
     TRY(boot_fit(self, config, &fit, ret_reason));
     TRY(boot_prepare(self, config, ret_reason));
+    TRY(recall_rollback(self, config, ret_reason));
     return boot_fill_start(self, ret_reason);
 }
 

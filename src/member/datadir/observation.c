@@ -81,7 +81,8 @@ static err find_parts(struct observation *self, bool *ret_has_log, const char **
 
 static err read_marker(struct observation *self)
 {
-    static const enum start_marker markers[] = {MARKER_DOUBTED, MARKER_CLEARED, MARKER_JOINED};
+    static const enum start_marker markers[] = {MARKER_DOUBTED, MARKER_LOST, MARKER_CLEARED,
+                                                MARKER_JOINED};
     const struct startup_config *config = self->config;
     const char *path = FORMAT("%s/" REPLACEMENT_MARK_NAME, self->boot->member_dir);
     err e = replacement_mark_read(config->boot.fs, config->config->data_dir, &self->boot->arena,
@@ -94,7 +95,7 @@ static err read_marker(struct observation *self)
     }
     self->facts.marker = markers[self->mark.step];
     self->cause.reason =
-        self->facts.marker == MARKER_DOUBTED
+        self->mark.step < REPLACEMENT_CLEARED
             ? FORMAT(
                   "this member cannot trust its log, and must not vote again (%s); put the newest "
                   "directories back, or " REMEDY_REPLACE
@@ -237,6 +238,14 @@ static err check_settings(struct observation *self, const char **ret_reason)
     return forces ? force_mark_check(boot, &self->config->boot, ret_reason) : OK;
 }
 
+/* 0.3.0 has marked any lone member that a stranger called, and has left out its ID. */
+static bool is_emptied_founder(const struct observation *self)
+{
+    struct state *state = self->boot->store.state;
+    return !self->mark.old_id &&
+           (!state || (state_members(state)->count <= 1 && !replica_state_has_client_data(state)));
+}
+
 /* Stops at the first finding that makes the later ones meaningless. */
 static err read_parts(struct observation *self, const char *etcd_db)
 {
@@ -246,11 +255,13 @@ static err read_parts(struct observation *self, const char *etcd_db)
     boot_load(boot, &self->config->boot, &log, &store);
     (void)judge(self, &facts->store, store).code;
     TRY(judge(self, &facts->log, log));
+    if (facts->marker == MARKER_DOUBTED && is_emptied_founder(self))
+        facts->marker = MARKER_LOST;
     if (facts->marker == MARKER_CLEARED && boot->member_id != self->mark.new_id)
         facts->log = PART_FOREIGN;
     if (facts->marker == MARKER_CLEARED || facts->store == PART_FOREIGN ||
         facts->store == PART_UNREADABLE ||
-        (facts->marker == MARKER_DOUBTED && !(facts->flags & FACT_FORCES)))
+        (facts->marker == MARKER_LOST && !(facts->flags & FACT_FORCES)))
         return OK;
     if (facts->store != PART_DAMAGED)
         TRY(find_import(self));
@@ -279,7 +290,8 @@ static void observe_files(struct observation *self)
     if (e.code || read_marker(self).code)
         return;
     const char *db = FORMAT("%s/snap/db", boot->member_dir);
-    bool is_etcds = !boot->has_store && facts->marker != MARKER_DOUBTED &&
+    bool is_etcds = !boot->has_store && facts->marker != MARKER_LOST &&
+                    facts->marker != MARKER_DOUBTED &&
                     !err_is(marker_find(fs, boot->member_dir, "snap/db"), ERR_NOT_FOUND) &&
                     !placeholder_is_at(fs, db);
     if (has_log) {
@@ -289,6 +301,8 @@ static void observe_files(struct observation *self)
         e = self->cause.error;
         is_etcds |= err_is(e, ERR_MISMATCH);
     }
+    if (facts->marker == MARKER_DOUBTED && facts->log != PART_INTACT)
+        facts->marker = MARKER_LOST;
     /* A directory of etcd that cannot be taken over is left to its owner. */
     if (e.code && is_etcds && !(facts->flags & FACT_ERROR_MAY_PASS))
         facts->store = PART_FOREIGN;
@@ -393,8 +407,7 @@ static enum start_peers ask_as_member(struct observation *self)
     const struct replacement_mark *mark = &self->mark;
     const struct membership *stored = boot->store.state ? state_members(boot->store.state) : NULL;
     /* The IDs in a damaged log may be the damage, unless the store has the same. */
-    bool has_ids =
-        (stored || boot->log_recovery.metadata.len) && self->facts.marker != MARKER_DOUBTED;
+    bool has_ids = (stored || boot->log_recovery.metadata.len) && self->facts.marker != MARKER_LOST;
     survey->cluster_id = has_ids ? boot->cluster_id : mark->cluster_id;
     survey->member_id = has_ids ? boot->member_id : mark->new_id ?: mark->old_id;
     (void)read_list(self, &self->objection.reason).code;
@@ -443,7 +456,7 @@ static bool repaired_lately(struct observation *self)
     bool goes_on =
         boot->has_store
             ? condemned_is_marked(config->boot.fs, boot_store_dir(boot, boot->store_index))
-            : self->facts.log == PART_INTACT && self->facts.marker != MARKER_DOUBTED;
+            : self->facts.log == PART_INTACT && self->facts.marker != MARKER_LOST;
     return !goes_on && !BUG(replace_unpaced) &&
            repair_record_wait_s(config->boot.fs, config->config->data_dir, config->now_s);
 }

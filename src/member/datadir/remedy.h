@@ -8,11 +8,18 @@
 #define REMEDY_TOO_NEW                                              \
     "the data is of a newer version of etcd than " ETCD_API_VERSION \
     "; downgrade the cluster with that etcd first"
+#define REMEDY_FIND_NEWEST "`etcd doctor` on the hosts finds it"
 /* For a member whose own files cannot be used any more. */
-#define REMEDY_REPLACE                                                                           \
-    "replace this member (etcdctl member replace NAME; start it with empty data and WAL "        \
-    "directories and --join); if the other members have no majority, restore a snapshot on all " \
-    "of them"
+#define REMEDY_REPLACE                                                                        \
+    "replace this member (etcdctl member replace NAME; start it with empty data and WAL "     \
+    "directories and --join); if the other members have no majority, start the one with the " \
+    "newest data once with --force-new-cluster (" REMEDY_FIND_NEWEST                          \
+    "), or restore a snapshot "                                                               \
+    "on all of them"
+/* For a member that was rolled back, and cannot catch up. */
+#define REMEDY_ROLLED_BACK                                                                     \
+    "Start all other members. If one is gone for good, stop the rest, and start the one with " \
+    "the newest data once with --force-new-cluster: " REMEDY_FIND_NEWEST "."
 
 #define REMEDY_UNLISTED                                                                         \
     "the cluster does not list this member, or somebody else has changed it; it stays out. To " \

@@ -127,7 +127,7 @@ err replacement_quarantine(struct replacement *self, const struct observation *s
     struct boot *boot = seen->boot;
     const char *evidence =
         evidence_path(&boot->arena, seen->config->config->data_dir, self->mark.old_id);
-    TRY(replacement_note(self, REPLACEMENT_DOUBTED, seen, ret_reason));
+    TRY(replacement_note(self, REPLACEMENT_LOST, seen, ret_reason));
     err e = evidence_keep(boot, &seen->config->boot, self->mark.old_id);
     if (e.code)
         return boot_refuse(boot, ret_reason, e, "cannot move the damaged files to", evidence);
@@ -156,14 +156,16 @@ err replacement_add(struct replacement *self, struct observation *seen, const ch
         return OK;
     self->mark.old_id = successor->id;
     self->mark.new_id = 0;
-    TRY(replacement_note(self, REPLACEMENT_DOUBTED, seen, ret_reason));
+    TRY(replacement_note(self, REPLACEMENT_LOST, seen, ret_reason));
     return wait_for("the data directory is an older copy, and its successor has run", ret_reason);
 }
 
 void replacement_opened(struct replacement *self, const struct observation *seen)
 {
-    self->is_successor =
-        seen->facts.marker == MARKER_JOINED && seen->boot->member_id == seen->mark.new_id;
+    self->is_doubted = seen->boot->start.is_rolled_back;
+    self->is_successor = self->is_doubted ? seen->mark.votes
+                                          : seen->facts.marker == MARKER_JOINED &&
+                                                seen->boot->member_id == seen->mark.new_id;
     self->log_id = seen->boot->log_id;
     self->mark = (struct replacement_mark){.old_id = seen->mark.old_id,
                                            .votes = seen->mark.votes && self->is_successor,
@@ -178,8 +180,19 @@ bool replacement_wants_vote(const struct replacement *self)
 }
 
 void replacement_finish(struct replacement *self, const struct io_fs *fs, const char *data_dir,
-                        const struct replica_view *view)
+                        const struct replica *replica)
 {
+    const struct replica_view *view = replica_view_get(replica);
+    if (replica_is_rolled_back(replica))
+        return;
+    if (self->is_doubted) {
+        if (!self->is_successor)
+            (void)replacement_mark_remove(fs, data_dir)
+                .code; /* else the next start catches up again */
+        self->is_doubted = false;
+        CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "this member has caught up after its rollback",
+                  LOG_HEX("local-member-id", view->member_id));
+    }
     if (!self->is_successor || !view->is_published || (view->is_learner && self->mark.votes))
         return;
     (void)replacement_mark_remove(fs, data_dir).code; /* else the next start tries again */
@@ -203,21 +216,25 @@ static bool was_restored(const struct replacement *self, const struct io_fs *fs,
     return err_ok(store_mark_read(fs, dir, &mark)) && mark.log_id != self->log_id;
 }
 
-err replacement_doubt(struct replacement *self, const struct io_fs *fs, const char *data_dir,
-                      const struct replica_view *view, struct bytes caller_urls)
+err replacement_doubt(struct replacement *self, enum replacement_step step, const struct io_fs *fs,
+                      const char *data_dir, const struct replica_view *view,
+                      struct bytes caller_urls)
 {
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 1024);
     if (was_restored(self, fs, data_dir, &arena))
         return ERR_MISMATCH;
     struct replacement_mark mark = self->mark;
+    mark.step = step;
+    mark.votes &= self->is_successor || step == REPLACEMENT_LOST;
     mark.cluster_id = view->cluster_id;
     /* The cluster may know a lone founder under a later ID, which its peer URLs will show. */
-    mark.old_id = view->members->count == 1 ? 0 : view->member_id;
+    mark.old_id = view->members->count == 1 && step == REPLACEMENT_LOST ? 0 : view->member_id;
     if (view->members->count > 1)
         mark.peers = membership_urls_of_others(view->members, view->member_id, &arena);
     if (!mark.peers.count)
         (void)member_urls_parse(caller_urls, &arena, &mark.peers).code;
-    self->is_successor = false;
+    self->is_doubted = step == REPLACEMENT_DOUBTED;
+    self->is_successor &= self->is_doubted;
     return replacement_mark_write(fs, data_dir, &mark);
 }

@@ -3,7 +3,7 @@
  * reasons.
  *
  *     claim        a member checks that the old ID can be replaced
- *     quarantine   mark `doubted`, old files moved away, mark `cleared`
+ *     quarantine   mark `lost`, old files moved away, mark `cleared`
  *     rejoin       the old ID is removed and the new one added; a new log; mark `joined`
  *     it votes     the mark is removed
  *
@@ -26,6 +26,7 @@ struct replacement {
     err (*open_lobby)(void *ctx, const char **ret_reason);
     void *ctx;
     bool is_successor; /* until it is what its predecessor was */
+    bool is_doubted;   /* the mark on the disk records a rollback */
     uint64_t log_id;   /* of the running member */
     struct prng prng;
     struct arena arena;
@@ -55,11 +56,13 @@ void replacement_opened(struct replacement *self, const struct observation *seen
 
 /* The member must ask for its promotion, whatever --learner-role says. */
 bool replacement_wants_vote(const struct replacement *self);
-/* Removes the mark once the member is what its predecessor was. */
+/* Removes the mark once the member has caught up after a rollback, and is what its predecessor was.
+ */
 void replacement_finish(struct replacement *self, const struct io_fs *fs, const char *data_dir,
-                        const struct replica_view *view);
-/* Durably notes that the log is in doubt, so that this ID never runs again. A member that knows no
+                        const struct replica *replica);
+/* Durably marks the log as REPLACEMENT_DOUBTED or REPLACEMENT_LOST. A member that knows no
  * other will ask at caller_urls, which are joined by commas and may be empty.
  * Fails: ERR_MISMATCH if a restore has taken the place of its files; errors of files. */
-MUST err replacement_doubt(struct replacement *self, const struct io_fs *fs, const char *data_dir,
+MUST err replacement_doubt(struct replacement *self, enum replacement_step step,
+                           const struct io_fs *fs, const char *data_dir,
                            const struct replica_view *view, struct bytes caller_urls);

@@ -8,7 +8,7 @@
 
 #define MARK_BYTES_MAX ((size_t)256 << 10)
 
-static const char *const step_names[REPLACEMENT_STEPS] = {"doubted", "cleared", "joined"};
+static const char *const step_names[REPLACEMENT_STEPS] = {"doubted", "lost", "cleared", "joined"};
 
 const char *replacement_mark_format(const struct replacement_mark *self, struct arena *arena)
 {
@@ -60,7 +60,7 @@ static err take_all(struct bytes text, struct arena *arena, struct replacement_m
     TRY(take_urls(&text, "urls ", arena, &mark->urls));
     TRY(take_urls(&text, "peers ", arena, &mark->peers));
     mark->votes = votes;
-    bool is_whole = mark->step == REPLACEMENT_DOUBTED
+    bool is_whole = mark->step < REPLACEMENT_CLEARED
                         ? !mark->new_id
                         : mark->cluster_id && mark->old_id && mark->new_id && mark->urls.count;
     return is_whole && mark->step < REPLACEMENT_STEPS && votes <= 1 && !text.len ? OK : ERR_SYNTAX;
@@ -96,7 +96,7 @@ err replacement_mark_write(const struct io_fs *fs, const char *data_dir,
     arena_init(&arena, 1024);
     const char *dir = arena_printf(&arena, "%s/member", data_dir), *name = REPLACEMENT_MARK_NAME;
     err e = marker_write(fs, dir, name, bytes_str(replacement_mark_format(mark, &arena)));
-    bool may_be_empty = err_is(e, ERR_DISK_FULL) && mark->step == REPLACEMENT_DOUBTED;
+    bool may_be_empty = err_is(e, ERR_DISK_FULL) && mark->step < REPLACEMENT_CLEARED;
     return may_be_empty ? marker_write(fs, dir, name, BYTES_NONE) : e;
 }
 

@@ -2,12 +2,12 @@
  * DATA/member/replacing, so an operator who moves `member` away starts afresh. It is replaced in
  * one step, and has seven lines. On a full disk, an empty file stands for the step `doubted`.
  *
- *     step doubted|cleared|joined
+ *     step doubted|lost|cleared|joined
  *     cluster HEX        0: not known yet
  *     old HEX            0: not known yet
- *     new HEX            0 while the step is `doubted`
+ *     new HEX            0 before the step `cleared`
  *     votes 0|1          the successor is to become a voter
- *     urls URL,URL       the old member's peer URLs; may be empty while the step is `doubted`
+ *     urls URL,URL       the old member's peer URLs; may be empty before the step `cleared`
  *     peers URL,URL      where to ask, besides the settings; may be empty
  *
  * Thread: any.  Owns: nothing. */
@@ -19,7 +19,10 @@
 #define REPLACEMENT_MARK_NAME "replacing"
 
 enum replacement_step {
-    REPLACEMENT_DOUBTED, /* the old ID must not run again; its files may still be in place */
+    /* The member was rolled back. It catches up if its log is intact, and then removes the mark.
+     * Releases up to 0.3.0 do not start with it, and also write it in place of the next. */
+    REPLACEMENT_DOUBTED,
+    REPLACEMENT_LOST,    /* the old ID must not run again; its files may still be in place */
     REPLACEMENT_CLEARED, /* they are gone; the cluster may have removed the old ID */
     REPLACEMENT_JOINED,  /* the new ID has its log, and may have used it */
     REPLACEMENT_STEPS

@@ -11,9 +11,10 @@ struct row {
 };
 
 #define IS(value) (1u << (value))
-#define GOOD_LOG  .log = IS(PART_INTACT), .marker = IS(MARKER_NONE) | IS(MARKER_JOINED)
-#define EMPTY     .log = IS(PART_ABSENT), .store = IS(PART_ABSENT), .marker = IS(MARKER_NONE)
-#define CLEARED   .marker = IS(MARKER_CLEARED)
+#define GOOD_LOG \
+    .log = IS(PART_INTACT), .marker = IS(MARKER_NONE) | IS(MARKER_DOUBTED) | IS(MARKER_JOINED)
+#define EMPTY   .log = IS(PART_ABSENT), .store = IS(PART_ABSENT), .marker = IS(MARKER_NONE)
+#define CLEARED .marker = IS(MARKER_CLEARED)
 
 static const char lately[] =
     "this member has repaired itself less than an hour ago; check its disk, and delete "
@@ -87,7 +88,7 @@ struct start_decision start_decide(struct start_facts facts)
 {
     if (facts.flags & FACT_FORCES) { /* the operator has given the others up, and wants this data */
         facts.flags &= ~(unsigned)FACT_MAY_REPLACE;
-        if (facts.marker == MARKER_DOUBTED && facts.log == PART_INTACT)
+        if (facts.marker == MARKER_LOST && facts.log == PART_INTACT)
             facts.marker = MARKER_NONE;
     }
     for (const struct row *row = table;; row++)

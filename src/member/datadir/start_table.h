@@ -1,6 +1,6 @@
 /* What a start does, as a pure function of what it has observed (observation.h).
  *
- *  1. Only an intact log runs under its ID, and a doubted one only if the operator forces it.
+ *  1. Only an intact log runs under its ID, and one that is marked as lost only by force.
  *  2. Nothing is done to files that are foreign or cannot be read.
  *  3. Only an empty directory bootstraps or joins, and never under an ID that is known to have run.
  *  4. A log is moved only after a member with a majority has accepted the claim.
@@ -19,7 +19,14 @@ enum start_part {
 };
 
 /* The step in replacement_mark.h. */
-enum start_marker { MARKER_NONE, MARKER_DOUBTED, MARKER_CLEARED, MARKER_JOINED, MARKER_COUNT };
+enum start_marker {
+    MARKER_NONE,
+    MARKER_DOUBTED,
+    MARKER_LOST,
+    MARKER_CLEARED,
+    MARKER_JOINED,
+    MARKER_COUNT
+};
 
 /* What the survey says about this member. */
 enum start_peers {

@@ -142,7 +142,10 @@ static err run(struct start *self)
                   "--snap-db-placeholder: cannot write snap/db in", boot->member_dir));
     if (settings->force_new_cluster && !boot->is_new)
         TRY(boot_force_new_cluster(boot, files, self->reason));
-    if (self->seen.facts.marker == MARKER_DOUBTED) /* only now has it left the others for good */
+    enum start_marker marker = self->seen.facts.marker;
+    boot->start.is_rolled_back = marker == MARKER_DOUBTED && !settings->force_new_cluster;
+    /* Only now has a forced member left the others for good. */
+    if (settings->force_new_cluster && (marker == MARKER_DOUBTED || marker == MARKER_LOST))
         TRY(check(self, replacement_mark_remove(self->fs, self->data_dir),
                   "cannot remove " REPLACEMENT_MARK_NAME " in", boot->member_dir));
     if (!self->config.is_tool)

@@ -33,7 +33,7 @@ struct life_config {
     void (*stopped)(void *ctx);
     /* As in peer_bridge_config. */
     void (*removed)(void *ctx);
-    void (*lost_entries)(void *ctx, struct bytes caller_urls);
+    err (*lost_entries)(void *ctx, enum replica_verdict verdict, struct bytes caller_urls);
     /* Stored bytes of the log are damaged. */
     void (*log_damaged)(void *ctx);
     /* As repair_config has it. */

@@ -135,7 +135,7 @@ static void view_changed(void *ctx)
     member_watch_view(&self->watch, view, now_ms);
     if (self->watch.no_space && !was_full && !self->stopping)
         log_largest_prefixes(self);
-    replacer_view_changed(&self->replacer, view);
+    replacer_view_changed(&self->replacer);
     bool lacks_vote = replacement_wants_vote(&self->replacer.replacement);
     if (!self->stopping)
         supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, now_ms);
@@ -373,10 +373,10 @@ static void core_installed(void *ctx)
     io_loop_stop(self->loop);
 }
 
-static void lost_entries(void *ctx, struct bytes caller_urls)
+static err lost_entries(void *ctx, enum replica_verdict verdict, struct bytes caller_urls)
 {
     struct member_run *self = ctx;
-    replacer_log_lost_entries(&self->replacer, caller_urls, !self->signal_number);
+    return replacer_record(&self->replacer, verdict, caller_urls, !self->signal_number);
 }
 
 static void log_damaged(void *ctx)

@@ -1,5 +1,6 @@
 #include "server/peer_bridge.h"
 
+#include "base/chronicle.h"
 #include "base/log.h"
 #include "datadir/remedy.h"
 #include "server/event_log.h"
@@ -23,24 +24,35 @@ __attribute__((noreturn)) static void exit_for(const struct peer_bridge *self, c
     _exit(1);
 }
 
-/* This member may also have forgotten votes, so it must not take part in the next election. */
-static void end_as_older_copy(const struct peer_bridge *self, const struct raft_message *heartbeat)
+static void warn_of_rollback(uint64_t member_id)
 {
-    self->lost_entries(self->ctx, peers_urls_of(self->peers, heartbeat->from));
-    char what[640];
-    (void)snprintf(
-        what, sizeof(what),
-        "its directories are an older copy, or their disk has dropped synced data: it has "
-        "acknowledged entry %llu to the leader %llx, and its write-ahead log ends before that; "
-        "put the newest directories back, or " REMEDY_REPLACE,
-        (unsigned long long)heartbeat->commit, (unsigned long long)heartbeat->from);
-    exit_for(self, what, ERR_CORRUPT);
+    CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
+              "this member was rolled back; it counts towards no majority until it has caught up",
+              LOG_HEX("local-member-id", member_id),
+              LOG_STR("cause", "it is an older copy, or its disk has dropped synced data"),
+              LOG_STR("if-it-lasts", REMEDY_ROLLED_BACK));
+}
+
+/* Without the record, a restart would give the member its vote back. */
+static void record_rollback(const struct peer_bridge *self, uint64_t leader)
+{
+    err e = self->lost_entries(self->ctx, VERDICT_ROLLED_BACK, peers_urls_of(self->peers, leader));
+    if (err_ok(e)) {
+        warn_of_rollback(self->member_id);
+        return;
+    }
+    char what[1024];
+    (void)snprintf(what, sizeof(what),
+                   "its directories are an older copy, and it cannot record that; the leader %llx "
+                   "has the newest data. Make them writable, or " REMEDY_REPLACE,
+                   (unsigned long long)leader);
+    exit_for(self, what, e);
 }
 
 static void end_as_lone_founder(const struct peer_bridge *self, uint64_t caller, struct bytes urls)
 {
-    self->lost_entries(self->ctx, urls);
-    char what[768];
+    (void)self->lost_entries(self->ctx, VERDICT_LOST_CLUSTER, urls).code; /* it exits anyway */
+    char what[1024];
     (void)snprintf(
         what, sizeof(what),
         "it has founded a cluster of one, but member %llx of a larger cluster with the same ID "
@@ -54,23 +66,29 @@ static void end_as_lone_founder(const struct peer_bridge *self, uint64_t caller,
 /* This member has forgotten nothing of its own history, so it may start again. */
 static void end_for_former_leader(const struct peer_bridge *self, uint64_t leader)
 {
-    char what[640];
-    (void)snprintf(what, sizeof(what),
-                   "member %llx still leads the cluster from before this member's restore or "
-                   "--force-new-cluster. Stop the members of that cluster, and start this one "
-                   "again. To keep their data instead, " REMEDY_REPLACE,
-                   (unsigned long long)leader);
+    char what[1024];
+    (void)snprintf(
+        what, sizeof(what),
+        "member %llx still leads the cluster from before this member's restore, bootstrap or "
+        "--force-new-cluster. Stop the members of that cluster, and start this one "
+        "again. To keep their data instead, " REMEDY_REPLACE,
+        (unsigned long long)leader);
     exit_for(self, what, ERR_MISMATCH);
 }
 
 static void step(void *ctx, const struct raft_message *message)
 {
     struct peer_bridge *self = ctx;
+    bool was_split = replica_sees_split_brain(self->replica);
     enum replica_verdict verdict = replica_step(self->replica, message, now_ms(self));
+    if (verdict == VERDICT_OTHER_HISTORY && !was_split)
+        LOGE(peer_notice_text(PEER_NOTICE_HISTORY_MISMATCH),
+             LOG_HEX("local-member-id", self->member_id), LOG_HEX("remote-peer-id", message->from),
+             LOG_STR("way-out", HISTORY_REMEDY));
     if (verdict == VERDICT_FORMER_LEADER)
         end_for_former_leader(self, message->from);
-    if (verdict == VERDICT_LOST_ENTRIES)
-        end_as_older_copy(self, message);
+    if (verdict == VERDICT_ROLLED_BACK)
+        record_rollback(self, message->from);
     if (verdict == VERDICT_LOST_CLUSTER)
         end_as_lone_founder(self, message->from, peers_urls_of(self->peers, message->from));
 }
@@ -305,6 +323,8 @@ err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *
                                  .removed = config->removed,
                                  .lost_entries = config->lost_entries,
                                  .ctx = config->ctx};
+    if (replica_is_rolled_back(config->replica))
+        warn_of_rollback(config->member_id);
     identity_init(&self->identity, config->identity, config->token_cache_bytes);
     snapshot_sender_init(&self->snapshot_sender, config->replica, config->epoch, config->pins);
     self->snapshot_receiver = snapshot_receiver_new(

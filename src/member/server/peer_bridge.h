@@ -23,7 +23,7 @@ struct peer_bridge {
     unsigned front; /* peers' questions use this front number in their tokens */
     const char *data_dir;
     void (*removed)(void *ctx);
-    void (*lost_entries)(void *ctx, struct bytes caller_urls);
+    err (*lost_entries)(void *ctx, enum replica_verdict verdict, struct bytes caller_urls);
     void *ctx;
 };
 
@@ -45,8 +45,8 @@ struct peer_bridge_config {
     /* A peer reports that this member has been removed from the cluster. */
     void (*removed)(void *ctx);
     /* The log has lost entries that this member acknowledged, as the peer at these URLs has shown.
-     * If it returns, the process ends. */
-    void (*lost_entries)(void *ctx, struct bytes caller_urls);
+     * Records the verdict durably. */
+    err (*lost_entries)(void *ctx, enum replica_verdict verdict, struct bytes caller_urls);
     void *ctx;
 };
 

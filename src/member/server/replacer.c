@@ -85,9 +85,10 @@ void replacer_opened(struct replacer *self)
 
 /* ── While the member runs ──────────────────────────────────────────────────────────────────── */
 
-void replacer_view_changed(struct replacer *self, const struct replica_view *view)
+void replacer_view_changed(struct replacer *self)
 {
-    replacement_finish(&self->replacement, self->config.fs, self->config.config->data_dir, view);
+    replacement_finish(&self->replacement, self->config.fs, self->config.config->data_dir,
+                       self->config.replica(self->config.ctx));
 }
 
 /* An operator who forces a cluster has given the others up, and wants this member's own data. */
@@ -96,10 +97,10 @@ static bool may_be_replaced(const struct config *config)
     return config_auto_repair(config) == AUTO_REPAIR_ALL && !config->force_new_cluster;
 }
 
-static err write_doubt(struct replacer *self, struct bytes caller_urls)
+static err write_doubt(struct replacer *self, enum replacement_step step, struct bytes caller_urls)
 {
     const struct replacer_config *config = &self->config;
-    return replacement_doubt(&self->replacement, config->fs, config->config->data_dir,
+    return replacement_doubt(&self->replacement, step, config->fs, config->config->data_dir,
                              replica_view_get(config->replica(config->ctx)), caller_urls);
 }
 
@@ -143,7 +144,7 @@ static void damage_timer_fired(void *ctx)
 {
     struct replacer *self = ctx;
     const char *obstacle = obstacle_of(self);
-    err e = obstacle ? OK : write_doubt(self, BYTES_NONE);
+    err e = obstacle ? OK : write_doubt(self, REPLACEMENT_LOST, BYTES_NONE);
     if (err_is(e, ERR_MISMATCH))
         obstacle = "its data directory holds a restored member now; restart it to run that one";
     else if (e.code)
@@ -168,14 +169,16 @@ void replacer_log_damaged(struct replacer *self)
     io_loop_timer_after(self->config.loop, &self->damage_timer, 0);
 }
 
-void replacer_log_lost_entries(struct replacer *self, struct bytes caller_urls, bool may_restart)
+err replacer_record(struct replacer *self, enum replica_verdict verdict, struct bytes caller_urls,
+                    bool may_restart)
 {
-    err e = write_doubt(self, caller_urls);
+    bool is_lost = verdict == VERDICT_LOST_CLUSTER;
+    err e = write_doubt(self, is_lost ? REPLACEMENT_LOST : REPLACEMENT_DOUBTED, caller_urls);
     if (e.code && !err_is(e, ERR_MISMATCH))
         LOGE("cannot record that this member has lost entries; do not start it again",
              LOG_STR("file", "member/" REPLACEMENT_MARK_NAME), LOG_ERR(e));
-    if (e.code || !may_restart || !may_be_replaced(self->config.config))
-        return;
+    if (e.code || !is_lost || !may_restart || !may_be_replaced(self->config.config))
+        return e;
     LOGW("restarting to be replaced",
          LOG_STR("cause", "the write-ahead log has lost entries that this member acknowledged"));
     log_done();

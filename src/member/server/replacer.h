@@ -2,7 +2,8 @@
  * ends a running member whose log is in doubt.
  *
  *     running ── log damaged ──> serves on ── the others can spare it ──> mark, stop, new process
- *     running ── log has lost entries ──────────────────────────────────> mark, new process
+ *     running ── its lost cluster calls ────────────────────────────────> mark, new process
+ *     running ── it was rolled back ──> mark ── it has caught up ───────> no mark
  *
  * The member's ID is in every front, metric and connection, so a new ID takes a new process.
  * Thread: the core's.  Owns: the replacement, and the lobby while it waits. */
@@ -49,12 +50,12 @@ void replacer_say_waiting(struct replacer *self, const char *reason, const char 
 MUST err replacer_pause(struct replacer *self, const char **ret_reason);
 /* The start has succeeded: the peer port is the member's from here on. */
 void replacer_opened(struct replacer *self);
-void replacer_view_changed(struct replacer *self, const struct replica_view *view);
+void replacer_view_changed(struct replacer *self);
 
 /* Bytes of the running member's log are damaged. What it holds in memory is still right, so it
  * serves until it can be replaced. Does nothing without --auto-repair=all. */
 void replacer_log_damaged(struct replacer *self);
-/* The member has lost entries that it acknowledged, and must not take another step. Records that
- * with every --auto-repair, so that no later start votes. Returns unless the process restarts to be
- * replaced. */
-void replacer_log_lost_entries(struct replacer *self, struct bytes caller_urls, bool may_restart);
+/* Records VERDICT_ROLLED_BACK or VERDICT_LOST_CLUSTER for later starts. After the second, the
+ * process may restart to be replaced. Fails: as replacement_doubt. */
+MUST err replacer_record(struct replacer *self, enum replica_verdict verdict,
+                         struct bytes caller_urls, bool may_restart);

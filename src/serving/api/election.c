@@ -177,8 +177,9 @@ static void leader_found(struct request *request, uint64_t seq)
 
 static void leader_after_barrier(struct request *request, const struct replica_reply *reply)
 {
-    if (reply->result.error.code)
-        request_fail(request, reply->result.error);
+    err e = front_may_read_keys(request->front, reply);
+    if (e.code)
+        request_fail(request, e);
     else
         lock_queue_find_first(request, leader_found);
 }
@@ -325,8 +326,9 @@ static void observe_look(struct request *request)
 
 static void observe_after_barrier(struct request *request, const struct replica_reply *reply)
 {
-    if (reply->result.error.code)
-        request_fail(request, reply->result.error);
+    err e = front_may_read_keys(request->front, reply);
+    if (e.code)
+        request_fail(request, e);
     else
         observe_look(request);
 }

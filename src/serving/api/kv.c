@@ -174,8 +174,9 @@ static void range_read(struct request *request)
 
 static void range_after_barrier(struct request *request, const struct replica_reply *reply)
 {
-    if (reply->result.error.code)
-        request_fail(request, reply->result.error);
+    err e = front_may_read_keys(request->front, reply);
+    if (e.code)
+        request_fail(request, e);
     else
         range_read(request);
 }

@@ -293,8 +293,9 @@ static bool keys_job(struct request *request)
 
 static void keys_begin(struct request *request, const struct replica_reply *reply)
 {
-    if (reply->result.error.code)
-        request_fail(request, reply->result.error);
+    err e = front_may_read_keys(request->front, reply);
+    if (e.code)
+        request_fail(request, e);
     else if (keys_job(request))
         front_add_job(request, keys_job);
 }

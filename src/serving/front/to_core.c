@@ -195,6 +195,17 @@ void front_read_barrier(struct front *self, struct request *request, request_rep
     wait_for_core(request, REPLY_READ, on_reply);
 }
 
+err front_may_read_keys(struct front *self, const struct replica_reply *barrier)
+{
+    TRY(barrier->result.error);
+    const struct replica_view *view = front_view(self);
+    for (size_t i = 0; i < view->alarms->count && view->members->count > 1; i++)
+        if (view->alarms->items[i].type == ALARM_CORRUPT &&
+            view->alarms->items[i].member_id == view->member_id)
+            return ERR_CORRUPT_CLUSTER;
+    return OK;
+}
+
 void front_member_request(struct front *self, struct request *request,
                           const struct front_member_request *what, request_reply_fn *on_reply)
 {

@@ -325,8 +325,9 @@ static bool get_if_permitted(struct request *request)
 
 static void get_after_barrier(struct request *request, const struct replica_reply *reply)
 {
-    if (reply->result.error.code)
-        v2_fail(request, reply->result.error);
+    err e = front_may_read_keys(request->front, reply);
+    if (e.code)
+        v2_fail(request, e);
     else if (get_if_permitted(request))
         front_add_job(request, get_if_permitted);
 }

@@ -8,12 +8,25 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define GROUP_NUMBERS 5 /* between two commas of the text */
+#define GROUP_NUMBERS_MIN 5 /* between two commas of the text */
+#define GROUP_NUMBERS     11
 
-enum { FLAG_FORCED = 1, FLAG_HAS_LEADER = 2 };
+enum { FLAG_FORCED = 1, FLAG_HAS_LEADER = 2, FLAG_ROLLED_BACK = 4 };
 enum { FLAG_DISPUTED = 1, FLAG_LOGGED = 2 };
 
 /* ── Entries ────────────────────────────────────────────────────────────────────────────────── */
+
+struct entry_digest entry_digest_of(uint64_t index, uint64_t term, struct bytes data)
+{
+    return (struct entry_digest){index, term, crc32c(0, data) | 1};
+}
+
+/* Each founder writes the entries of the first term itself, and not always with the same bytes. */
+bool entry_digests_conflict(struct entry_digest a, struct entry_digest b)
+{
+    return a.index == b.index && a.term == b.term && a.term > HISTORY_FIRST_TERM && a.crc &&
+           b.crc && a.crc != b.crc;
+}
 
 static void drop_oldest_start(struct history *self)
 {
@@ -67,6 +80,8 @@ bool history_note_logged(struct history *self, uint64_t index, uint64_t term, ui
 
 void history_truncate(struct history *self, uint64_t last_index)
 {
+    if (self->disputed.index > last_index)
+        self->disputed = (struct entry_digest){0};
     if (self->id_index > last_index)
         self->id = self->id_index = 0;
     while (self->start_count && self->starts[self->start_count - 1].index > last_index)
@@ -122,11 +137,23 @@ bool histories_differ(const struct history *a, const struct history *b)
 {
     if (BUG(histories_not_compared))
         return false;
+    if (entry_digests_conflict(a->disputed, b->disputed))
+        return true;
     for (unsigned i = 0; i < a->logged_count; i++)
         if (has_twin(&a->logged[i], b->logged, b->logged_count))
             return true;
     return (a->id && b->id && a->id != b->id) || first_contradicted(a, b) < a->start_count ||
            first_contradicted(b, a) < b->start_count;
+}
+
+/* A term's second entry has a request's ID, which no other history repeats. */
+bool histories_are_related(const struct history *a, const struct history *b)
+{
+    for (const struct term_start *x = a->starts; x < a->starts + a->start_count; x++)
+        for (const struct term_start *y = b->starts; y < b->starts + b->start_count; y++)
+            if (x->crc > 1 && x->crc == y->crc && x->index == y->index && x->term == y->term)
+                return true;
+    return a->id && a->id == b->id;
 }
 
 bool history_dispute(struct history *self, const struct history *other)
@@ -142,9 +169,15 @@ bool history_dispute(struct history *self, const struct history *other)
 
 const char *history_format(const struct history *self, char text[HISTORY_TEXT_BYTES])
 {
-    int flags = (self->is_forced ? FLAG_FORCED : 0) | (self->has_leader ? FLAG_HAS_LEADER : 0);
+    int flags = (self->is_forced ? FLAG_FORCED : 0) | (self->has_leader ? FLAG_HAS_LEADER : 0) |
+                (self->is_rolled_back ? FLAG_ROLLED_BACK : 0);
     int len = snprintf(text, HISTORY_TEXT_BYTES, "%" PRIx64 "-%" PRIx64 "-%d-%" PRIx64 "-%" PRIx64,
                        self->id, self->id_index, flags, self->index, self->term);
+    const struct entry_digest digests[] = {self->newest, self->disputed};
+    for (unsigned i = 0; i < 2 && (self->newest.index || self->disputed.index); i++)
+        len += snprintf(text + len, (size_t)(HISTORY_TEXT_BYTES - len),
+                        "-%" PRIx64 "-%" PRIx64 "-%" PRIx32, digests[i].index, digests[i].term,
+                        digests[i].crc);
     for (unsigned i = 0; i < self->start_count + self->logged_count; i++) {
         bool is_logged = i >= self->start_count;
         const struct term_start *start =
@@ -167,11 +200,12 @@ static struct bytes take_until(struct bytes *text, char separator)
     return taken;
 }
 
-/* Ignores further numbers, which a later release may add. */
+/* Earlier releases write fewer numbers. Ignores further numbers, which a later release may add. */
 static err take_group(struct bytes *text, uint64_t numbers[GROUP_NUMBERS])
 {
     struct bytes group = take_until(text, ',');
-    for (unsigned i = 0; i < GROUP_NUMBERS; i++)
+    memset(numbers, 0, GROUP_NUMBERS * sizeof(numbers[0]));
+    for (unsigned i = 0; i < GROUP_NUMBERS && (i < GROUP_NUMBERS_MIN || group.len); i++)
         if (id_parse(take_until(&group, '-'), &numbers[i]).code)
             return ERR_SYNTAX;
     return OK;
@@ -186,7 +220,10 @@ err history_parse(struct bytes text, struct history *ret_history)
                            .is_forced = n[2] & FLAG_FORCED,
                            .has_leader = n[2] & FLAG_HAS_LEADER,
                            .index = n[3],
-                           .term = n[4]};
+                           .term = n[4],
+                           .is_rolled_back = n[2] & FLAG_ROLLED_BACK,
+                           .newest = {n[5], n[6], (uint32_t)n[7]},
+                           .disputed = {n[8], n[9], (uint32_t)n[10]}};
     for (struct term_start before = {0}; text.len;) {
         TRY(take_group(&text, n));
         const struct term_start start = {.index = n[0],

@@ -3,7 +3,7 @@
  * Raft assumes that a cluster has only one. But cluster and member IDs depend only on settings, so
  * members that were emptied, rolled back or restored can commit a second sequence under the same
  * IDs, indexes and terms. Raft would mix the two, or overwrite one with a snapshot of the other.
- * Members tell them apart in three ways:
+ * Members tell them apart in four ways:
  *
  *  1. by the ID: a random number that is committed once after each bootstrap, restore and forcing
  *     (replica/own_history.h). It separates histories that began separately.
@@ -11,16 +11,18 @@
  *     Along one history terms never fall, and an index has one entry.
  *  3. by the newest term starts in the log, committed or not. A term has one leader, so it begins
  *     in one way. If two histories have used a term, raft would take their entries for equal.
+ *  4. by the checksums of single entries. A leader whose memory was rolled back goes on in its
+ * term, and writes other entries at indexes that it has used.
  *
  * These facts never become false, and any of them may be unknown. So a member that lags, or
  * has run as etcd for a while, knows less than the others and never contradicts them.
  *
  * The text is stored and sent to peers. All numbers are in hex:
  *
- *     ID-ID_INDEX-FLAGS-INDEX-TERM{,INDEX-TERM-PRIOR_TERM-CRC-FLAGS}
+ *     ID-ID_INDEX-FLAGS-INDEX-TERM[-NEWEST-DISPUTED]{,INDEX-TERM-PRIOR_TERM-CRC-FLAGS}
  *
- * The first flags are 1 for is_forced and 2 for has_leader. Those of a term start are 1 for
- * is_disputed and 2 for one of `logged`.
+ * NEWEST and DISPUTED are INDEX-TERM-CRC. The first flags are 1 for is_forced, 2 for has_leader
+ * and 4 for is_rolled_back. Those of a term start are 1 for is_disputed and 2 for one of `logged`.
  *
  * Thread: any.  Owns: nothing. */
 #pragma once
@@ -30,7 +32,7 @@
 
 #define HISTORY_TERMS_MAX  32
 #define HISTORY_LOGGED_MAX 4
-#define HISTORY_TEXT_BYTES ((HISTORY_TERMS_MAX + HISTORY_LOGGED_MAX + 1) * 72)
+#define HISTORY_TEXT_BYTES ((HISTORY_TERMS_MAX + HISTORY_LOGGED_MAX + 2) * 72)
 #define HISTORY_FIRST_TERM 1 /* of the entries that a bootstrap or a restore writes */
 
 struct term_start {
@@ -40,6 +42,16 @@ struct term_start {
     bool is_disputed;     /* another member has contradicted it */
 };
 
+/* One entry of a log, committed or not. */
+struct entry_digest {
+    uint64_t index, term; /* 0: none */
+    uint32_t crc;         /* 0: not known */
+};
+
+struct entry_digest entry_digest_of(uint64_t index, uint64_t term, struct bytes data);
+/* True if a leader has written two entries at one index. */
+bool entry_digests_conflict(struct entry_digest a, struct entry_digest b);
+
 /* A zeroed struct knows nothing. */
 struct history {
     uint64_t id;          /* 0: not known */
@@ -48,8 +60,11 @@ struct history {
     uint64_t index, term; /* of the newest applied entry; term 0: not known */
     unsigned start_count;
     struct term_start starts[HISTORY_TERMS_MAX]; /* oldest first */
+    struct entry_digest disputed;                /* another member has a conflicting entry */
     /* The rest is for peers, and a start does not take it from the file. */
-    bool has_leader; /* and has applied what was committed when it started */
+    bool has_leader;            /* and has applied what was committed when it started */
+    bool is_rolled_back;        /* replica/rollback.h */
+    struct entry_digest newest; /* the end of the log */
     unsigned logged_count;
     struct term_start logged[HISTORY_LOGGED_MAX];
 };
@@ -64,6 +79,8 @@ void history_truncate(struct history *self, uint64_t last_index);
 
 /* True only if the two are proven to differ. Says nothing about which one is right. */
 bool histories_differ(const struct history *a, const struct history *b);
+/* True only if the two are proven to have begun as one, as those of a member and its clone. */
+bool histories_are_related(const struct history *a, const struct history *b);
 /* Marks our oldest term start that the other history contradicts. Later terms do not displace it,
  * so the proof lasts. Returns true if the mark is new. */
 bool history_dispute(struct history *self, const struct history *other);
@@ -77,7 +94,8 @@ const char *history_describe(const struct history *self, char text[HISTORY_TEXT_
 
 /* For people whose members hold different histories. */
 #define HISTORY_REMEDY                                                                        \
-    "Empty no member yet: the majority may be the side that has lost data. Save a snapshot "  \
+    "Empty no member yet: the majority may be the side that has lost data. `etcd doctor` "    \
+    "shows how far each side has come. Save a snapshot "                                      \
     "of each side, and compare them. Then replace the members of the side that you give up; " \
     "if they are the majority, stop them and start a member of the other side with "          \
     "--force-new-cluster."

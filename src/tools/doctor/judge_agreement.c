@@ -150,8 +150,9 @@ static void judge_other_cluster(const struct review *self, const Doctorpb__Chart
                remedy);
 }
 
-/* One finding for all, which blames no member: the majority may be the side that has lost data. */
-static void judge_histories(const struct review *self)
+/* One finding for all, which blames no member: the majority may be the side that has lost data.
+ * Returns true if histories differ. */
+static bool judge_histories(const struct review *self)
 {
     const struct charts *charts = self->charts;
     const char *names = NULL, *held = NULL;
@@ -175,6 +176,34 @@ static void judge_histories(const struct review *self)
     if (names)
         review_say(self, FINDING_FAIL, "history", names,
                    TEXT(self, "have committed different entries: %s", held), HISTORY_REMEDY);
+    return names;
+}
+
+/* An operator who must force a cluster needs the member that an election would choose. */
+static void judge_newest(const struct review *self)
+{
+    const char *names = NULL, *newest = NULL;
+    struct entry_digest end = {0};
+    bool has_leader = false, has_rollback = false;
+    for (size_t i = 0; i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        struct history history;
+        has_leader |= chart_runs(chart) && !chart->is_leaderless;
+        if (history_parse(bytes_str(chart->history), &history).code || !history.newest.index)
+            continue;
+        has_rollback |= history.is_rolled_back;
+        names = judge_list(self, names, chart->name);
+        if (history.newest.term > end.term ||
+            (history.newest.term == end.term && history.newest.index > end.index)) {
+            end = history.newest;
+            newest = chart->name;
+        }
+    }
+    if (newest && (has_rollback || !has_leader))
+        review_say(self, FINDING_OK, "newest-data", newest,
+                   TEXT(self, "has the newest data among %s: its log ends at term %llu, entry %llu",
+                        names, (unsigned long long)end.term, (unsigned long long)end.index),
+                   NULL);
 }
 
 static void judge_cluster(const struct review *self, const Doctorpb__Chart *chart,
@@ -252,7 +281,8 @@ const char *judge_agreement(const struct review *self)
     const char *releases = difference(self, release_of, NULL);
     if (releases)
         review_say(self, FINDING_WARN, "version", "Coracle", releases, "Finish the upgrade.");
-    judge_histories(self);
+    if (!judge_histories(self))
+        judge_newest(self);
     judge_gaps(self);
     return member_count > 1 ? TEXT(self, "%zu members have the same settings", member_count)
            : member_count   ? "there is one member"

@@ -125,6 +125,16 @@ static const char *report(struct host *host, const struct observation *seen)
     return NULL;
 }
 
+static void report_log_end(struct host *host, const struct observation *seen)
+{
+    const struct wal_log_recovery *log = &seen->boot->log_recovery;
+    if (seen->facts.log == PART_INTACT && !member_runs(host))
+        host_say(host, FINDING_OK, "log-end",
+                 TEXT("its log ends at term %" PRIu64 ", entry %" PRIu64, log->last_term,
+                      log->last_index),
+                 NULL);
+}
+
 static void take_identity(struct host *host, const struct observation *seen)
 {
     host->has_data = !observation_is_empty(seen);
@@ -171,8 +181,10 @@ void preview_start(struct host *host, struct peer_fetch_config fetch)
                      "Try again at a quieter time.");
         else if (is_final)
             host->facts.plan = report(host, &seen);
-        if (is_final)
+        if (is_final) {
+            report_log_end(host, &seen);
             take_identity(host, &seen);
+        }
         last_reason = reason;
         observation_done(&seen);
         boot_done(boot);

@@ -214,25 +214,6 @@ def it_waits_for_a_learners_place():
         assert glob.glob("%s.wal/member.damaged/%s/wal/*.wal" % (lost.dir, old_id))
 
 
-def an_older_copy_restarts_to_be_replaced():
-    with Cluster(ETCD, 3, [ALL, "--election-timeout=4000"]) as cluster, cluster.logs_on_failure():
-        leader = wait_leader(cluster.members)
-        member = next(m for m in cluster.members if m is not leader)
-        old_id = id_at(leader, member)
-        member.stop()
-        shutil.copytree(member.dir, member.dir + ".old")
-        wait_ready(member.start())
-        write_precious(cluster)
-        lose_disk(member)
-        os.rename(member.dir + ".old", member.dir)
-        term = Client(leader).status().raftTerm
-        wait_ready(member.start())
-        if Client(leader).status().raftTerm == term:  # a new leader would not know what it had acknowledged
-            wait_replaced(member, old_id)
-            assert member.log_lines("restarting to be replaced", "has lost entries")
-        assert Client(member).get(b"k").kvs
-
-
 def it_resumes_after_kills():
     """The simulator crashes at every file call. This is the real process, at the steps that a log line shows."""
     with Cluster(ETCD, 3, [ALL]) as cluster, cluster.logs_on_failure():
@@ -367,7 +348,7 @@ CASES = [an_emptied_leader_whose_settings_would_found, a_damaged_log_is_kept_and
          a_running_leader_serves_on_until_it_can_be_spared, two_running_members_leave_one_after_the_other,
          two_of_three_are_emptied,
          a_copied_settings_file_evicts_nobody, a_removed_member_stays_out,
-         it_waits_for_a_learners_place, an_older_copy_restarts_to_be_replaced, it_resumes_after_kills,
+         it_waits_for_a_learners_place, it_resumes_after_kills,
          with_tls_and_users, with_users_it_needs_a_certificate, an_idle_guard_is_no_certificate,
          a_replica_stays_a_replica,
          with_ipv6_and_automatic_tls, beside_etcd, beside_the_last_release, a_lone_member_keeps_its_files]

@@ -25,6 +25,24 @@ def lost_majority(reader):
     reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
 
 
+def volume_snapshots(reader):
+    take, *go_back = blocks("drills.md", "Snapshots of VMs or volumes")
+    for host in reader.members:
+        enter(reader.admin, "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl put moment %s" % (host.address, host.name), repeat=True)
+        reader.run(take, [host])
+    enter(reader.admin, "etcdctl put moment later", repeat=True)
+    for block in go_back:
+        reader.run(block)
+    enter(reader.admin, "etcdctl get moment --print-value-only", "etcd3\n", repeat=True)
+
+
+def clone(reader):
+    reader.follow("drills.md", "Clone a cluster")
+    enter(reader.admin, "env -i etcdctl --endpoints 127.0.0.1:12379 --user root:first get moment --print-value-only",
+          "etcd3\n", repeat=True)
+    reader.admin.sh("systemctl stop etcd-clone")
+
+
 def full_disk(reader):
     reader.hosts["etcd3"].sh("! cat /dev/zero >/var/lib/etcd/old-snapshot.db")
     enter(reader.hosts["admin"], """
@@ -80,8 +98,8 @@ def main(build, shift):
         reader.hosts["etcd3"].sh("mount -t tmpfs -o size=600m,mode=700,uid=etcd,gid=etcd disk /var/lib/etcd")
         reader.set_up_production()
         written = ""
-        for number, drill in enumerate([lost_member, lost_majority, full_disk, expired_certificate, wrong_clock,
-                                        lost_password]):
+        for number, drill in enumerate([lost_member, lost_majority, volume_snapshots, clone, full_disk,
+                                        expired_certificate, wrong_clock, lost_password]):
             enter(reader.hosts["admin"], "etcdctl put /app/%d %s" % (number, drill.__name__), repeat=True)
             written += drill.__name__ + "\n"
             check_whole(reader, written)

@@ -1,36 +1,16 @@
-"""A member that has been shown to have forgotten something stays out, however often it is started.
+"""A lone member that strangers call exits if it is an emptied host of their cluster, and serves on if it may be cloned.
 
-Arguments: etcd, etcdctl, etcdutl, the library of disk faults."""
-import errno
+Arguments: etcd, etcdctl, etcdutl."""
+import os
 import sys
 
-from harness import faults, replacing
-from harness.client import wait_leader, wait_same
-from harness.origins import Stopped, grow, keep_copy, refused, roll_back, shown, write
-from harness.verdict import leave
+from harness import membership, replacing
+from harness.client import wait_leader
+from harness.origins import OTHER_HISTORY, Stopped, copy_live, grow, is_marked, refused, shown, write
+from harness.verdict import leave, run_cases
 
-ETCD, LIBRARY = sys.argv[1], sys.argv[4]
+ETCD = sys.argv[1]
 MARKER = "member/replacing"
-
-
-def older_copy_elects_nobody(disk_is_full):
-    """Its vote could make a leader of a member that lacks the last writes."""
-    with Stopped(ETCD, 3, ["--auto-repair=off"]) as cluster, cluster.logs_on_failure():
-        leader = wait_leader(cluster.start().members)
-        older, other = (m for m in cluster.members if m is not leader)
-        keep_copy(older)
-        revision = write(leader, 20)
-        wait_same(cluster.members)
-        older.stop()
-        roll_back(older)
-        if disk_is_full:
-            faults.Fault(older, LIBRARY, MARKER).set(fail_with=errno.ENOSPC, fail=faults.WRITE)
-        older.start().wait_exit(1)
-        leader.kill()
-        for _ in range(2):
-            refused(older, MARKER)
-        leader.start().wait_healthy()
-        assert write(other, 1) == revision + 1
 
 
 def first_host_loses_its_disk():
@@ -50,7 +30,42 @@ def first_host_loses_its_disk():
         assert shown(first)[0] == revision
 
 
-older_copy_elects_nobody(disk_is_full=False)
-older_copy_elects_nobody(disk_is_full=True)
-first_host_loses_its_disk()
+def emptied_host_has_served_clients():
+    """One caller is not enough, even in the first minute. The second is."""
+    with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
+        first, second, third = grow(cluster, ETCD)
+        cluster.halt()
+        replacing.lose_disk(first)
+        first.start().wait_healthy()
+        write(first, 1)
+        second.start()
+        first.wait_for_log(OTHER_HISTORY)
+        assert write(first, 1) == 3 and not is_marked(first)
+        third.start()
+        first.wait_exit(1)
+        refused(first, MARKER)
+
+
+def members_of_a_clone_call():
+    """The clone is given the peer URL of the original, so both of its new members dial that."""
+    flags = ["--strict-reconfig-check=false"]
+    with Stopped(ETCD, 1) as production, Stopped(ETCD, 1, flags) as staging, production.logs_on_failure():
+        (original,), (clone,) = production.start().members, staging.members
+        revision = write(original, 5)
+        copy_live(original)
+        os.rename(original.dir + ".copy", clone.dir)
+        clone.flags = ["--force-new-cluster"]
+        clone.start().wait_healthy()
+        clone_id = membership.id_of(clone, original)
+        assert membership.ctl(clone, "member", "update", clone_id, "--peer-urls", clone.peer_url)[0] == 0
+        for name in ("second", "third"):
+            membership.wait_voter(membership.add_learner(staging, name, ETCD, "--learner-role=promote").start())
+        assert membership.ctl(clone, "member", "update", clone_id, "--peer-urls", original.peer_url)[0] == 0
+        for joiner in staging.members[1:]:
+            joiner.wait_for_log(OTHER_HISTORY)
+        original.wait_for_log(OTHER_HISTORY)
+        assert write(original, 1) == revision + 1 and not is_marked(original)
+
+
+run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, members_of_a_clone_call], at_once=3)
 leave()

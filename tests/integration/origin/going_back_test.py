@@ -4,15 +4,12 @@ and come again, and never take each other for another history.
 Arguments: etcd, etcdctl, etcdutl."""
 import sys
 
-from harness.client import wait_leader, wait_same
+from harness.client import wait_same
 from harness.origins import (
     OTHER_HISTORY,
     Stopped,
     history_of,
-    keep_copy,
-    refused,
     release_tools,
-    roll_back,
     shown,
     wait_one_history,
     write,
@@ -63,16 +60,4 @@ with Stopped(OLD, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"]) as
     move(first, OLD)
     move(first, NEW)
     assert not any(member.log_lines(OTHER_HISTORY) for member in members)
-
-    # Going back gives no vote to a member that has forgotten something.
-    leader = wait_leader(members)
-    older = next(m for m in members if m is not leader)
-    keep_copy(older)
-    write(older, 5)
-    wait_same(members)
-    older.stop()
-    roll_back(older)
-    older.start().wait_exit(1)
-    older.binary = OLD
-    refused(older, "member/replacing")
 leave()

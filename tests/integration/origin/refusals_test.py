@@ -1,5 +1,4 @@
-"""A start that is refused names cause, file or folder, and remedy, and changes nothing. A member on an older copy of
-its directory says so.
+"""A start that is refused names cause, file or folder, and remedy, and changes nothing.
 
 Arguments: etcd, etcdctl, etcdutl."""
 import contextlib
@@ -9,7 +8,6 @@ import shutil
 import sys
 
 from harness import membership
-from harness.client import wait_leader, wait_same
 from harness.origins import LogApart, Stopped, origin_of, refused, shown, write
 from harness.rot import flip, flipped
 from harness.verdict import leave
@@ -108,28 +106,8 @@ def moved_to_a_removed_members_host():
         assert shown(second)[0] == revision and membership.id_of(second, second) == moved_id
 
 
-def older_copy():
-    with Stopped(ETCD, 3) as cluster:
-        leader = wait_leader(cluster.start().members)
-        member = next(m for m in cluster.members if m is not leader)
-        member.stop()
-        shutil.copytree(member.dir, member.dir + ".copy")
-        member.start().wait_healthy()
-        write(leader, 20)
-        wait_same(cluster.members)
-        member.stop()
-        with without(member.dir):
-            os.rename(member.dir + ".copy", member.dir)
-            member.start().wait_exit(1)
-            assert member.log_lines('"fatal"', "older copy", member.dir, REPLACE), member.log_tail()
-            shutil.rmtree(member.dir)
-        member.start().wait_healthy()
-        wait_same(cluster.members)
-
-
 lost_and_damaged_files()
 directories_of_others()
 copy_for_an_added_member()
 moved_to_a_removed_members_host()
-older_copy()
 leave()

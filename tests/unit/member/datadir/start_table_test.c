@@ -20,7 +20,7 @@ static bool is_empty(struct start_facts f)
 static bool trusts_log(struct start_facts f)
 {
     return f.log == PART_INTACT && f.marker != MARKER_CLEARED &&
-           (f.marker != MARKER_DOUBTED || HAS(FORCES));
+           (f.marker != MARKER_LOST || HAS(FORCES));
 }
 
 static bool is_judged(struct start_facts f)

@@ -1,0 +1,292 @@
+"""Members that go back to snapshots of their disks or VMs return by catching up, and never differ in silence.
+
+Arguments: etcd, etcdctl, etcdutl, the library of disk faults; "releases" for the cases beside etcd and 0.3.0."""
+import errno
+import signal
+import struct
+import subprocess
+import sys
+from pathlib import Path
+
+from harness import faults, foreign, membership, replacing
+from harness.client import Client, error_of, try_post, wait_leader
+from harness.damage import crc32c
+from harness.findings import Report
+from harness.origins import (
+    OTHER_HISTORY,
+    ROLLED_BACK,
+    Stopped,
+    copy_live,
+    grow,
+    is_marked,
+    refused,
+    release_tools,
+    revert_followers,
+    roll_back,
+    shown,
+    wait_whole,
+    write,
+)
+from harness.programs import etcdctl
+from harness.snapshots import Tools
+from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
+
+ETCD, ETCDCTL, LIBRARY = sys.argv[1], sys.argv[2], sys.argv[4]
+OURS = Tools(*sys.argv[1:4])
+STEADY = ["--election-timeout=2000", "--heartbeat-interval=50"]  # only a leader that lasts knows what was acknowledged
+
+
+def thaw_among(leader, reverted):
+    leader.signal(signal.SIGCONT)
+    for member in reverted:
+        member.start()
+
+
+def two_followers(flags=()):
+    with Stopped(ETCD, 3, STEADY + list(flags)) as cluster, cluster.logs_on_failure():
+        leader, reverted, revision = revert_followers(cluster.start(), 2)
+        thaw_among(leader, reverted)
+        assert wait_whole(cluster.members) == revision
+        leader.kill()
+        assert write(wait_leader(reverted), 1) == revision + 1
+
+
+def two_followers_that_need_snapshots():
+    two_followers(["--snapshot-count=2", "--snapshot-catchup-entries=1", replacing.ALL])
+
+
+def hosts_in_turn():
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        for member in cluster.start().members:
+            copy_live(member)
+        revision = write(cluster.members[0], 10)
+        for member in cluster.members:
+            assert wait_whole(cluster.members) == revision
+            member.kill()
+            roll_back(member)
+            member.start()
+        assert wait_whole(cluster.members) == revision
+
+
+def strand_follower(cluster, disk_is_full=False):
+    """A follower learns of its rollback while the other one is down, and has missed the writes."""
+    leader = wait_leader(cluster.start().members)
+    older, other = (m for m in cluster.members if m is not leader)
+    other.kill()
+    copy_live(older)
+    revision = write(older, 10)
+    older.kill()
+    roll_back(older)
+    if disk_is_full:
+        faults.Fault(older, LIBRARY, "member/replacing").set(fail_with=errno.ENOSPC, fail=faults.WRITE)
+    older.start().wait_for_log(ROLLED_BACK, "--force-new-cluster", "etcd doctor")
+    return leader, older, other, revision
+
+
+def it_makes_no_majority():
+    """Not even after a restart, and with a disk that was too full for the text of the mark."""
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        leader, older, other, revision = strand_follower(cluster, disk_is_full=True)
+        leader.kill()
+        older.kill()
+        older.flags = other.flags = ["--election-timeout=250"]
+        since = {member: member.log_size() for member in (older, other)}
+        for member in since:
+            member.start()
+        for member in since:
+            member.wait_for_log("is starting a new election", count=8, since=since[member])
+            assert not member.log_lines("became candidate", since=since[member])
+        leader.start()
+        assert wait_whole(cluster.members) == revision
+
+
+def doctor_at(member):
+    done = subprocess.run([ETCD, "doctor", "-w", "json", *member.args()[1:]], capture_output=True, text=True)
+    return Report(done.returncode, done.stdout, done.stderr)
+
+
+def one_command_ends_the_wait():
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        leader, older, other, revision = strand_follower(cluster)
+        wait_for(lambda: older.metric("etcd_debugging_mvcc_current_revision") == revision, "it has the entries again")
+        assert error_of(Client(leader).get, b"key", timeout=0.5) and is_marked(older)
+        leader.wait_for_log("steps down")
+        leader.kill()
+        other.start()
+        wait_for(lambda: doctor_at(other).has("ok", "newest-data", older.name + "  has the newest data", other.name),
+                 lambda: "the doctor names it:\n%s" % doctor_at(other))
+        cluster.halt()
+        assert doctor_at(older).has("ok", "log-end", "its log ends at term")
+        older.flags = ["--force-new-cluster"]
+        assert wait_whole([older.start()]) == revision
+
+
+def the_newest_copy_leads():
+    """The older two are a majority, and their timers are the faster ones."""
+    with Stopped(ETCD, 3, ["--election-timeout=1000"]) as cluster, cluster.logs_on_failure():
+        for member in cluster.start().members:
+            revision = write(member, 1)
+            copy_live(member)
+        for member in cluster.members:
+            member.kill()
+            roll_back(member)
+        *older, newest = cluster.members
+        newest.flags = ["--election-timeout=2000"]
+        newest.start().wait_for_log("starting local member", count=2)
+        for member in older:
+            member.start()
+        assert wait_whole(cluster.members) == revision
+
+
+def field(number, value):
+    """Of protobuf."""
+    def varint(n):
+        return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
+    return varint(number << 3) + varint(value) if isinstance(value, int) else (
+        varint(number << 3 | 2) + varint(len(value)) + value)
+
+
+def extend_log(member, term, last_index, count):
+    """Adds committed puts to a stopped member's log (wal/format.h), as if its snapshot were later than the leader's."""
+    path = Path(replacing.segments(member)[-1])
+    data, at = path.read_bytes(), 0
+    while head := struct.unpack_from("<Q", data, at)[0]:
+        digits = data[at + 11:at + 16]
+        at += 8 + (head & 0xFFFFFFFF) + (head >> 56 & 7)
+    length = next(i for i, digit in enumerate(digits) if digit < 128) + 1
+    crc = sum((digit & 127) << 7 * i for i, digit in enumerate(digits[:length]))
+    put = field(4, field(1, b"key") + field(2, b"later"))
+    records = [(2, field(1, 0) + field(2, term) + field(3, index) + field(4, put + field(100, field(1, index))))
+               for index in range(last_index + 1, last_index + count + 1)]
+    with open(path, "r+b") as log:
+        log.seek(at)
+        for kind, body in records + [(3, field(1, term) + field(2, 0) + field(3, last_index + count))]:
+            crc = crc32c(body, crc)
+            record = field(1, kind) + field(2, crc) + field(3, body)
+            pad = -len(record) % 8
+            log.write(struct.pack("<Q", len(record) | (128 | pad if pad else 0) << 56) + record + bytes(pad))
+
+
+def put_follower_ahead(cluster):
+    leader = wait_leader(cluster.start().members)
+    ahead = next(m for m in cluster.members if m is not leader and not m.theirs)
+    leader.wait_for_log("cluster version")
+    revision = write(ahead, 1)
+    status = Client(ahead).status()
+    ahead.stop()
+    extend_log(ahead, status.raftTerm, status.raftIndex, 5)
+    return leader, ahead, revision
+
+
+def the_leader_is_only_behind():
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        leader, ahead, revision = put_follower_ahead(cluster)
+        ahead.start()
+        leader.wait_for_log("was rolled back, and steps down")
+        assert wait_whole(cluster.members) == revision + 5
+
+
+def a_fork_within_a_term(writes=2):
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        leader, ahead, revision = put_follower_ahead(cluster)
+        write(leader, writes, b"acknowledged")
+        ahead.start()
+        for member in cluster.members:
+            member.wait_for_log(OTHER_HISTORY)
+        write(wait_leader([m for m in cluster.members if m is not ahead]), 10, b"acknowledged")
+        assert error_of(Client(ahead).get, b"key", timeout=0.5)
+        assert shown(ahead) == (revision + 5, b"later")
+        OURS.save(ahead, ahead.dir + ".snapshot")
+
+
+def a_fork_that_the_leader_has_outgrown():
+    a_fork_within_a_term(writes=20)
+
+
+def named_by_the_alarm():
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        named, other, _ = cluster.start().members
+        revision = write(named, 1)
+        try_post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(named).member_id()})
+        assert "corrupt cluster" in str(error_of(Client(named).get, b"key"))
+        assert Client(other).get(b"key").kvs and shown(named)[0] == revision
+        OURS.save(named, named.dir + ".snapshot")
+        assert membership.ctl(named, "alarm", "disarm")[0] == 0
+        assert Client(named).get(b"key").kvs
+
+
+def old_release():
+    return release_tools("coracle-b46ba1e").etcd
+
+
+def under_a_leader_that_keeps_its_match(binary):
+    with Stopped([ETCD, binary, binary], flags=STEADY) as cluster, cluster.logs_on_failure():
+        ours, *others = cluster.start().members
+        ours.stop()
+        wait_leader(others)
+        ours.start().wait_healthy()
+        leader, reverted, revision = revert_followers(cluster, 1)
+        thaw_among(leader, reverted)
+        ours.wait_for_log("does not send lost entries again")
+        assert wait_whole(cluster.members) == revision
+
+
+def under_etcd():
+    under_a_leader_that_keeps_its_match(foreign.etcd("3.7"))
+
+
+def under_the_old_release():
+    under_a_leader_that_keeps_its_match(old_release())
+
+
+def followers_marked_by_the_old_release():
+    with Stopped(old_release(), 3, STEADY) as cluster, cluster.logs_on_failure():
+        leader, reverted, revision = revert_followers(cluster.start(), 2)
+        thaw_among(leader, reverted)
+        for member in reverted:
+            assert member.wait_exit(1) and is_marked(member)
+        cluster.halt()
+        for member in cluster.members:
+            member.binary = ETCD
+        assert wait_whole(cluster.start().members) == revision
+
+
+def founder_marked_by_the_old_release(writes=1):
+    with Stopped(old_release(), 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
+        first, second, _ = grow(cluster, old_release())
+        cluster.halt()
+        replacing.lose_disk(first)
+        first.start().wait_healthy()
+        if writes:
+            write(first, writes)
+            etcdctl(ETCDCTL, first, "defrag")  # so that the store has the write
+        second.start()
+        assert first.wait_exit(1) and is_marked(first)
+        first.binary = ETCD
+        if writes:
+            assert wait_whole([first.start()]) == 1 + writes
+        else:
+            refused(first, "member/replacing")
+
+
+def empty_founder_marked_by_the_old_release():
+    founder_marked_by_the_old_release(writes=0)
+
+
+def going_back_gives_no_vote():
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        older = strand_follower(cluster)[1]
+        older.kill()
+        older.binary = old_release()
+        refused(older, "member/replacing")
+
+
+if sys.argv[5:] == ["releases"]:
+    run_cases([under_etcd, under_the_old_release, followers_marked_by_the_old_release, founder_marked_by_the_old_release,
+               empty_founder_marked_by_the_old_release, going_back_gives_no_vote], at_once=2)
+else:
+    run_cases([two_followers, two_followers_that_need_snapshots, hosts_in_turn, it_makes_no_majority,
+               one_command_ends_the_wait, the_newest_copy_leads, the_leader_is_only_behind, a_fork_within_a_term,
+               a_fork_that_the_leader_has_outgrown, named_by_the_alarm], only=sys.argv[5:], at_once=3)
+leave()

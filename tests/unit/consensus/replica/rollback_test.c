@@ -1,0 +1,78 @@
+/* What single messages prove about a rollback (replica/rollback.h). */
+#include "world.h"
+
+/* In later terms the histories keep members apart, and this world does not compare them. */
+#define WITHIN_TERM_MS 80
+
+struct pair {
+    struct node *leader, *follower;
+    struct raft_entry last; /* of both logs */
+};
+
+static struct pair begin(struct world *w)
+{
+    world_begin(w, 3, 1);
+    world_boot_all(w);
+    struct node *leader = world_lead(w);
+    world_run(w, 500);
+    world_await(w, node_put(leader, "key", "value"), 1000);
+    world_run(w, 100);
+    return (struct pair){leader, &w->nodes[(leader->at + 1) % 3],
+                         leader->disk.entries[leader->disk.entry_count - 1]};
+}
+
+static enum replica_verdict send_entry(const struct pair *p, struct raft_entry entry)
+{
+    const struct raft_message append = {.type = RAFT_MSG_APP,
+                                        .from = p->leader->id,
+                                        .to = p->follower->id,
+                                        .term = entry.term,
+                                        .index = entry.index - 1,
+                                        .log_term = entry.term,
+                                        .entries = &entry,
+                                        .entry_count = 1};
+    return replica_step(p->follower->replica, &append, p->follower->world->now_ms);
+}
+
+static void a_leader_that_reuses_an_index_confirms_no_more_reads(void **ctx)
+{
+    struct world w;
+    struct pair p = begin(&w);
+    assert_int_equal(send_entry(&p, p.last), VERDICT_NONE);
+    assert_true(err_ok(world_await(&w, node_read(p.follower), WITHIN_TERM_MS)->result.error));
+    p.last.data = BYTES_LIT("other");
+    assert_int_equal(send_entry(&p, p.last), VERDICT_OTHER_HISTORY);
+    assert_true(replica_sees_split_brain(p.follower->replica));
+    uint64_t read = node_read(p.follower);
+    world_run(&w, WITHIN_TERM_MS);
+    assert_null(world_answer(&w, read));
+    world_end(&w);
+}
+
+/* The copy is long enough, but ends in an entry that a later leader has replaced. */
+static void a_forgotten_term_commits_no_old_entry(void **ctx)
+{
+    struct world w;
+    struct replica_status status;
+    struct pair p = begin(&w);
+    const struct raft_entry replaced = {.term = p.last.term, .index = p.last.index + 1};
+    const struct raft_message heartbeat = {.type = RAFT_MSG_HEARTBEAT,
+                                           .from = p.leader->id,
+                                           .to = p.follower->id,
+                                           .term = replaced.term + 1,
+                                           .commit = replaced.index};
+    assert_int_equal(send_entry(&p, replaced), VERDICT_NONE);
+    assert_int_equal(replica_step(p.follower->replica, &heartbeat, w.now_ms), VERDICT_ROLLED_BACK);
+    assert_int_equal(replica_step(p.follower->replica, &heartbeat, w.now_ms), VERDICT_NONE);
+    replica_status_get(p.follower->replica, &status);
+    assert_int_equal(status.commit_index, p.last.index);
+    world_end(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_leader_that_reuses_an_index_confirms_no_more_reads),
+        cmocka_unit_test(a_forgotten_term_commits_no_old_entry)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
