@@ -153,7 +153,7 @@ groups:
           summary: "The data of member {{ $labels.server_id }} differs from the majority's."
 
       - alert: EtcdHistoriesDiffer
-        expr: max by (job) (coracle_peer_other_history{job=~".*etcd.*"}) == 1
+        expr: max by (job) (coracle_peer_other_history{job=~".*etcd.*"} or coracle_problems{job=~".*etcd.*", kind="split-brain"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -16,6 +16,7 @@
 #include "datadir/evidence.h"
 #include "datadir/repair_record.h"
 #include "member_internal.h"
+#include "rollbacks.h"
 #include "roster.h"
 
 #include <stdlib.h>
@@ -359,6 +360,8 @@ void losses_look(struct node *member)
 {
     if (!member->sim->losses)
         return;
+    if (member->sim->plan.profile == PROFILE_rollbacks)
+        rollbacks_look(member);
     if (host_of(member)->resyncs && !member_lacks_store(member)) {
         host_of(member)->resyncs = member->suspect = false;
         member->sim->counts->stores_renewed++;

@@ -16,7 +16,6 @@
 #include "histories.h"
 #include "losses.h"
 #include "member_internal.h"
-#include "rollbacks.h"
 
 #include <stdlib.h>
 
@@ -626,8 +625,6 @@ static void pass(struct node *self)
     if (sim_has_oracle(sim))
         oracle_look(sim->oracle, self);
     member_look_removed(self);
-    if (sim->plan.profile == PROFILE_rollbacks)
-        rollbacks_look(self);
     losses_look(self);
     space_look(self);
     bool again = more || deadline_ms <= member_ms(self);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/metrics.h"
+#include "datadir/remedy.h"
 #include "state/history.h"
 #include "tls/cert.h"
 
@@ -28,7 +29,7 @@ static const struct row {
     unsigned trouble;  /* as which it counts */
     unsigned variants; /* further troubles */
 } rows[] = {
-    {"split-brain", CRITICAL, "history", HISTORY_REMEDY, TROUBLE_SPLIT_BRAIN},
+    {"split-brain", CRITICAL, "history", HISTORY_REMEDY, TROUBLE_SPLIT_BRAIN, TROUBLE_OTHER_CALLER},
     {"no-leader", CRITICAL, "no-leader", "A majority of the voters must run and reach each other.",
      TROUBLE_NO_LEADER},
     {"unreachable", WARNING, "", "Start the member. If it runs, ask `etcdctl doctor`.",
@@ -41,6 +42,7 @@ static const struct row {
     {"corrupt", CRITICAL, "health",
      "Save a snapshot of that member, which may have the newest data, before you replace it.",
      TROUBLE_CORRUPT},
+    {"rolled-back", WARNING, "health", REMEDY_ROLLED_BACK, TROUBLE_ROLLED_BACK},
     {"lagging", WARNING, "health", "Check its disk and network." ASK_FIRST, TROUBLE_LAGS},
     {"behind", WARNING, "health", "Read its log." ASK_FIRST, TROUBLE_BEHIND,
      TROUBLE_STOPPING | TROUBLE_UNREPORTED},

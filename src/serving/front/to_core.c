@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "state/alarms.h"
 #include "state/ids.h"
 
 #include <stdlib.h>
@@ -199,11 +200,8 @@ err front_may_read_keys(struct front *self, const struct replica_reply *barrier)
 {
     TRY(barrier->result.error);
     const struct replica_view *view = front_view(self);
-    for (size_t i = 0; i < view->alarms->count && view->members->count > 1; i++)
-        if (view->alarms->items[i].type == ALARM_CORRUPT &&
-            view->alarms->items[i].member_id == view->member_id)
-            return ERR_CORRUPT_CLUSTER;
-    return OK;
+    bool is_named = alarms_has(view->alarms, ALARM_CORRUPT, view->member_id);
+    return is_named && view->members->count > 1 ? ERR_CORRUPT_CLUSTER : OK;
 }
 
 void front_member_request(struct front *self, struct request *request,

@@ -19,7 +19,7 @@ from harness.cluster import Cluster
 from harness.damage import crc32c
 from harness.faults import ALLOCATE, SYNC, WRITE, Fault
 from harness.findings import Report
-from harness.origins import Stopped, restore, wait_one_history, write
+from harness.origins import ROLLED_BACK, Stopped, restore, wait_one_history, write
 from harness.overload import overloaded
 from harness.snapshots import Tools
 from harness.stalled import ALL_KEYS, RANGE, StalledCall
@@ -222,6 +222,25 @@ def split_brain(page):
         assert not any(p["kind"] == "unreachable" and p["name"] == good.name for p in problems_at(others[0]))
 
 
+def rollback(page):
+    """It has the mark of a rollback, and its log takes no entries with which it could catch up."""
+    cluster = Cluster(ETCD, 3)
+    first, second, sick = cluster.members
+    fault = Fault(sick, LIBRARY, "/wal/")
+    with cluster:
+        for member in cluster.members:
+            member.stop()
+        Path(sick.dir, "member/replacing").touch()
+        sick.start().wait_for_log(ROLLED_BACK)
+        fault.set(stall=WRITE | SYNC)
+        try:
+            wait_leader([first.start(), second.start()])
+            finds(page, "rolled-back", first, sick)
+        finally:
+            fault.clear()
+        wait_no_problem(*cluster.members)
+
+
 def users(page):
     """One member is restored from an older snapshot, by a release that records no digest of it."""
     with Cluster(ETCD) as source, Stopped(ETCD, 3) as cluster:
@@ -251,7 +270,7 @@ def overload(page):
 
 def main():
     with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
-        run_cases([absence, disks, data, split_brain, settings_and_certificates, space, users, overload], page,
+        run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, users, overload], page,
                   only=sys.argv[3:], at_once=3)
     assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 

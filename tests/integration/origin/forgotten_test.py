@@ -8,6 +8,7 @@ from harness import membership, replacing
 from harness.client import wait_leader
 from harness.origins import OTHER_HISTORY, Stopped, copy_live, grow, is_marked, refused, shown, write
 from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
 
 ETCD = sys.argv[1]
 MARKER = "member/replacing"
@@ -64,6 +65,7 @@ def members_of_a_clone_call():
         for joiner in staging.members[1:]:
             joiner.wait_for_log(OTHER_HISTORY)
         original.wait_for_log(OTHER_HISTORY)
+        wait_for(lambda: original.metric('coracle_problems{kind="split-brain",severity="critical"}'), "the alert")
         assert write(original, 1) == revision + 1 and not is_marked(original)
 
 

@@ -10,6 +10,7 @@ const quorumSteps = () => [
   ["If they run, this member may be cut off. Open another member’s page, and run ", code("etcd doctor"),
     " on the hosts."],
   ["Only if a majority is gone for good, restart one survivor with ", code("--force-new-cluster"),
+    " (", code("etcd doctor"), " finds the one with the newest data)",
     ", or restore a backup. Read “A lost majority” in the manual first."],
 ];
 
