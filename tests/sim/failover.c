@@ -86,10 +86,12 @@ void failover_link_down(struct node *member, const struct node *peer)
 void failover_probed(struct node *member, const struct node *peer, uint64_t round_trip_us)
 {
     seen_by(member)->probed_ms[peer->at] = member_ms(member);
-    replica_peer_probed(member_replica(member), peer->id, round_trip_us, member_ms(member));
-    if (peer->state == MEMBER_UP)
-        replica_learner_report(member_replica(member), peer->id,
-                               &replica_view_get(member_replica(peer))->learners);
+    struct probe_report report = {PROBE_ROUND_TRIP, .round_trip_us = round_trip_us};
+    if (peer->state == MEMBER_UP) {
+        report.parts |= PROBE_LEARNERS;
+        report.learners = replica_view_get(member_replica(peer))->learners;
+    }
+    replica_peer_probed(member_replica(member), peer->id, &report, member_ms(member));
 }
 
 void failover_stepped(struct node *member, const struct raft_message *message)

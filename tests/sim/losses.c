@@ -552,9 +552,11 @@ void losses_probe(struct sim *sim)
     for (unsigned a = 0; a < sim->slots; a++) {
         for (unsigned b = 0; b < sim->slots; b++) {
             struct node *from = sim->members[a], *to = sim->members[b];
-            if (sim->linked[a][b] && member_runs(from) && member_runs(to))
-                replica_peer_files(member_replica(from), to->id,
-                                   replica_view_get(member_replica(to))->files);
+            if (!sim->linked[a][b] || !member_runs(from) || !member_runs(to))
+                continue;
+            const struct probe_report report = {
+                PROBE_FILES, .files = replica_view_get(member_replica(to))->files};
+            replica_peer_probed(member_replica(from), to->id, &report, member_ms(from));
         }
     }
 }

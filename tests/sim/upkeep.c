@@ -223,7 +223,8 @@ void upkeep_probe(struct sim *sim)
             if (!sim->linked[a][b] || !member_runs(from) || !member_runs(to))
                 continue;
             enum files_state files = replica_view_get(member_replica(to))->files;
-            replica_peer_files(member_replica(from), to->id, files);
+            const struct probe_report report = {PROBE_FILES, .files = files};
+            replica_peer_probed(member_replica(from), to->id, &report, member_ms(from));
             if (files == FILES_WANT_STORE && to->installs)
                 strike(to, STEP_STAGE);
         }

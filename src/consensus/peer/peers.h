@@ -145,16 +145,9 @@ struct peers_handler {
     bool (*history_differs)(void *ctx, uint64_t peer, struct bytes urls,
                             const struct history *theirs);
     /* As replica_peer_probed. May be NULL. */
-    void (*probed)(void *ctx, uint64_t peer, uint64_t round_trip_ns);
-    /* As replica_peer_files. May be NULL. */
-    void (*files_report)(void *ctx, uint64_t peer, enum files_state state);
-    /* As replica_peer_troubles and replica_health. May be NULL. */
-    void (*troubles_report)(void *ctx, uint64_t peer, unsigned troubles);
+    void (*probed)(void *ctx, uint64_t peer, const struct probe_report *report);
+    /* As replica_health. May be NULL. */
     void (*health)(void *ctx, struct health_cluster *ret_cluster);
-    /* As replica_auth_report. May be NULL. */
-    void (*auth_report)(void *ctx, uint64_t peer, const struct auth_report *report);
-    /* As replica_learner_report. May be NULL. */
-    void (*learner_report)(void *ctx, uint64_t peer, const struct learner_report *report);
     /* A member asks about a lease (keep alive or time to live): peers_lease_reply answers. */
     void (*lease_asked)(void *ctx, uint64_t number, enum replica_lease_kind kind, int64_t lease_id);
     /* As replica_lease_answered. Called in the input stage only. */

@@ -111,9 +111,7 @@ struct probe {
     uint64_t begin_commit_index;
     uint64_t round_trip_ns;
     int64_t difference_ns;
-    struct auth_report auth; /* from the head of the answer */
-    bool is_foreign;         /* as peer_answer_is_foreign, by the same head */
-    uint64_t clock_said_ms;  /* 0: never */
+    uint64_t clock_said_ms; /* 0: never */
 };
 
 struct peer {

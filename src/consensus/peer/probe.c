@@ -40,50 +40,25 @@ static void stop_link(struct probe *self)
     peer_conn_close(TAKE(self->conn));
 }
 
-static void report_learners(struct probe *self, struct bytes header)
-{
-    struct peers *peers = self->peer->peers;
-    const struct learner_report report = learner_report_read(header);
-    if (self->is_foreign)
-        return;
-    const struct member *member =
-        membership_find(peers->handler.view(peers->ctx)->members, self->peer->id);
-    metric_set(&self->peer->metrics->is_replica,
-               member && member->learner && report.role == LEARNER_REPLICA);
-    if (peers->handler.learner_report)
-        peers->handler.learner_report(peers->ctx, self->peer->id, &report);
-}
-
 /* The peer's applied index is compared with the commit index from before the question, so that
  * the round trip does not count as lag. Members of etcd send no index. */
-static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
+static void read_condition(struct probe *self, struct probe_report *report)
 {
-    struct probe *self = ctx;
-    self->auth = auth_report_read(peer_conn_header(conn, AUTH_REPORT_HEADER),
-                                  peer_conn_header(conn, "X-Server-Version"));
-    self->is_foreign = peer_answer_is_foreign(self->peer, conn);
-    if (self->conn != conn || self->step != PROBE_CLOCK)
-        return;
+    const struct peer_conn *conn = self->conn;
     uint64_t applied = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
     uint64_t lag = self->begin_commit_index > applied ? self->begin_commit_index - applied : 0;
     metric_set(&self->peer->metrics->lag, applied ? (int64_t)lag : -1);
     peer_metrics_set_release(self->peer->metrics, peer_conn_header(conn, RELEASE_HEADER));
-    unsigned troubles =
+    report->parts |= PROBE_TROUBLES | PROBE_FILES | PROBE_LEARNERS;
+    report->troubles =
         fitness_troubles(peer_conn_header(conn, CONDITION_HEADER), applied ? lag : 0);
-    if (status == 200)
-        report_learners(self, peer_conn_header(conn, LEARNER_REPORT_HEADER));
-    const struct peers *peers = self->peer->peers;
-    if (peers->handler.files_report && status == 200 && !self->is_foreign)
-        peers->handler.files_report(peers->ctx, self->peer->id,
-                                    fitness_files_parse(peer_conn_header(conn, FILES_HEADER)));
-    if (peers->handler.troubles_report && status == 200 && !self->is_foreign)
-        peers->handler.troubles_report(peers->ctx, self->peer->id, troubles);
-    fitness_update(self->peer->peers);
-    if (troubles)
+    report->files = fitness_files_parse(peer_conn_header(conn, FILES_HEADER));
+    report->learners = learner_report_read(peer_conn_header(conn, LEARNER_REPORT_HEADER));
+    if (report->troubles)
         io_loop_timer_after(self->peer->peers->loop, &self->timer, UNSOUND_MS);
 }
 
-static void clock_answered(struct probe *self)
+static void read_clock(struct probe *self, struct probe_report *report)
 {
     struct peer *peer = self->peer;
     uint64_t took_ns = clock_mono_ns() - self->begin_ns;
@@ -95,8 +70,8 @@ static void clock_answered(struct probe *self)
     }
     self->round_trip_ns = took_ns;
     self->difference_ns = theirs_ns - (int64_t)(self->begin_wall_ns + took_ns / 2);
-    if (peer->peers->handler.probed && !self->is_foreign)
-        peer->peers->handler.probed(peer->peers->ctx, peer->id, took_ns);
+    report->parts |= PROBE_ROUND_TRIP;
+    report->round_trip_us = took_ns / 1000;
     metric_observe_ns(&peer->metrics->round_trip, took_ns);
     metric_set(&peer->metrics->clock_offset, self->difference_ns);
     uint64_t now_ms = io_loop_now_ms(peer->peers->loop);
@@ -112,20 +87,7 @@ static void clock_answered(struct probe *self)
     }
 }
 
-static void report_auth(struct probe *self)
-{
-    struct peers *peers = self->peer->peers;
-    if (!peers->handler.auth_report || self->is_foreign)
-        return;
-    self->auth.version = self->peer->version;
-    peers->handler.auth_report(peers->ctx, self->peer->id, &self->auth);
-    if (self->auth.kind == AUTH_PEER_REPORTING &&
-        (self->auth.incomplete ||
-         self->auth.revision != peers->handler.view(peers->ctx)->auth.revision))
-        io_loop_timer_after(peers->loop, &self->timer, AUTH_DIFFERS_MS);
-}
-
-static void version_answered(struct probe *self)
+static void read_version(struct probe *self, struct probe_report *report)
 {
     struct peer *peer = self->peer;
     struct peer_fetch_result result = {0};
@@ -138,8 +100,27 @@ static void version_answered(struct probe *self)
     peer->version = version;
     peer_metrics_set_version(peer->metrics, result.server_version);
     peer->report_version = true;
-    report_auth(self);
     peers_reports_later(peer->peers);
+    report->parts |= PROBE_AUTH;
+    report->auth = auth_report_read(peer_conn_header(self->conn, AUTH_REPORT_HEADER),
+                                    peer_conn_header(self->conn, "X-Server-Version"));
+    report->auth.version = version;
+}
+
+static void deliver(struct probe *self, const struct probe_report *report)
+{
+    struct peers *peers = self->peer->peers;
+    const struct replica_view *view = peers->handler.view(peers->ctx);
+    const struct member *member = membership_find(view->members, self->peer->id);
+    if (report->parts & PROBE_LEARNERS)
+        metric_set(&self->peer->metrics->is_replica,
+                   member && member->learner && report->learners.role == LEARNER_REPLICA);
+    if (!peers->handler.probed)
+        return;
+    peers->handler.probed(peers->ctx, self->peer->id, report);
+    if (report->auth.kind == AUTH_PEER_REPORTING &&
+        (report->auth.incomplete || report->auth.revision != view->auth.revision))
+        io_loop_timer_after(peers->loop, &self->timer, AUTH_DIFFERS_MS);
 }
 
 static void on_opened(void *ctx, struct peer_conn *conn)
@@ -154,12 +135,19 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
         return; /* closed comes next */
     enum probe_step step = self->step;
     self->step = PROBE_IDLE;
+    bool is_foreign = peer_answer_is_foreign(self->peer, conn);
+    struct probe_report report = {0};
+    if (step == PROBE_CLOCK)
+        read_condition(self, &report);
     if (peer_conn_status(conn) == 200) {
         if (step == PROBE_CLOCK)
-            clock_answered(self);
+            read_clock(self, &report);
         else
-            version_answered(self);
+            read_version(self, &report);
+        if (!is_foreign)
+            deliver(self, &report);
     }
+    fitness_update(self->peer->peers);
     if (!peer_conn_usable(conn))
         stop_link(self);
     else if (step == PROBE_CLOCK)
@@ -180,7 +168,7 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
 }
 
 static const struct peer_conn_owner owner = {
-    .opened = on_opened, .response = on_response, .fetched = on_fetched, .closed = on_closed};
+    .opened = on_opened, .fetched = on_fetched, .closed = on_closed};
 
 static void run(struct probe *self)
 {

@@ -8,23 +8,6 @@ static void note_version(struct auth_standing *standing, struct cluster_version 
     standing->with_etcd_3_4 |= cluster_version_is_decided(version) && version.minor <= 4;
 }
 
-static struct auth_peer *peer_find(struct auth_peers *self, uint64_t id)
-{
-    for (size_t i = 0; i < self->count; i++)
-        if (self->items[i].id == id)
-            return &self->items[i];
-    return NULL;
-}
-
-static void forget_removed(struct auth_peers *self, const struct membership *members)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < self->count; i++)
-        if (membership_find(members, self->items[i].id))
-            self->items[kept++] = self->items[i];
-    self->count = kept;
-}
-
 /* A report from further on in the log proves nothing, so the last finding stands. */
 static void compare(struct auth_peer *peer, const struct replica_view *own)
 {
@@ -42,20 +25,22 @@ static void compare(struct auth_peer *peer, const struct replica_view *own)
     peer->agrees = !report->incomplete && !peer->is_ahead && (peer->agrees || is_equal);
 }
 
-static void update_standing(struct replica *self)
+void auth_peers_update(struct replica *self)
 {
     const struct replica_view *own = replica_view_get(self);
-    struct auth_standing *standing = &self->auth_peers.standing;
+    struct auth_standing *standing = &self->auth_standing;
     size_t voters_ahead = 0;
     bool missed_enabling = false;
     *standing = (struct auth_standing){.may_enable = true};
     for (size_t i = 0; i < own->members->count; i++) {
         const struct member *member = &own->members->members[i];
-        struct auth_peer *peer = peer_find(&self->auth_peers, member->id);
-        if (!peer) { /* a member without a name has never been started */
+        struct replica_peer *known = peer_health_find(self, member->id);
+        if (!known || !known->auth.has_reported) {
+            /* A member without a name has never been started. */
             standing->may_enable &= member->id == own->member_id || !member->name[0];
             continue;
         }
+        struct auth_peer *peer = &known->auth;
         compare(peer, own);
         standing->differs |= peer->is_ahead;
         voters_ahead += peer->is_ahead && !member->learner;
@@ -71,32 +56,11 @@ static void update_standing(struct replica *self)
     standing->serves_nobody = standing->incomplete && missed_enabling;
 }
 
-void replica_auth_report(struct replica *self, uint64_t id, const struct auth_report *report)
-{
-    struct auth_peers *peers = &self->auth_peers;
-    const struct membership *members = replica_view_get(self)->members;
-    if (!membership_find(members, id))
-        return;
-    forget_removed(peers, members);
-    struct auth_peer *peer = peer_find(peers, id);
-    if (!peer) {
-        peer = &peers->items[peers->count++];
-        *peer = (struct auth_peer){.id = id};
-    }
-    peer->report = *report;
-    update_standing(self);
-}
-
 struct auth_standing auth_peers_standing(const struct replica *self)
 {
-    struct auth_standing standing = self->auth_peers.standing;
+    struct auth_standing standing = self->auth_standing;
     if (state_has_missed_users(self->state))
         standing.differs = standing.incomplete = standing.serves_nobody = true;
     note_version(&standing, state_members(self->state)->version);
     return standing;
-}
-
-void auth_peers_tick(struct replica *self)
-{
-    update_standing(self);
 }

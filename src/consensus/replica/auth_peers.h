@@ -47,20 +47,16 @@ struct auth_standing {
     bool with_etcd;     /* likewise, of any version */
 };
 
-void replica_auth_report(struct replica *self, uint64_t peer, const struct auth_report *report);
-
 /* ── For src/consensus/replica ── */
 
-struct auth_peers {
-    struct auth_peer {
-        uint64_t id;
-        struct auth_report report;
-        bool agrees;   /* rule 1 */
-        bool is_ahead; /* rule 2 */
-    } items[MEMBERS_MAX];
-    size_t count;
-    struct auth_standing standing;
+/* A part of struct replica_peer. */
+struct auth_peer {
+    bool has_reported;
+    struct auth_report report;
+    bool agrees;   /* rule 1 */
+    bool is_ahead; /* rule 2 */
 };
 
-void auth_peers_tick(struct replica *self);
+/* After each report and at each tick. */
+void auth_peers_update(struct replica *self);
 struct auth_standing auth_peers_standing(const struct replica *self);

@@ -25,21 +25,12 @@ err learner_role_parse(const char *name, enum learner_role *ret_role)
 
 /* --- reports ----------------------------------------------------------------------------- */
 
-void replica_learner_report(struct replica *self, uint64_t id, const struct learner_report *report)
-{
-    struct replica_peer *peer = peer_health_of(self, id);
-    peer->learners = *report;
-    peer->has_reported = true;
-}
-
 /* NULL if the member has not answered a probe. Its last report stands while it is away. */
 static const struct learner_report *report_of(const struct replica *self, uint64_t id)
 {
-    for (size_t i = 0; i < self->peers.count; i++) {
-        const struct replica_peer *peer = &self->peers.items[i];
-        if (peer->id == id && peer->has_reported)
-            return &peer->learners;
-    }
+    const struct replica_peer *peer = peer_health_peek(self, id);
+    if (peer && peer->has_reported)
+        return &peer->learners;
     return id == self->member_id ? &self->settings.learners : NULL;
 }
 

@@ -41,10 +41,6 @@ struct learner_report {
     unsigned limit; /* --max-learners */
 };
 
-/* Call it for every answer to a probe. */
-void replica_learner_report(struct replica *self, uint64_t peer,
-                            const struct learner_report *report);
-
 /* ── For src/consensus/replica ── */
 
 struct learner_trial {

@@ -96,3 +96,26 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         break;
     }
 }
+
+void replica_peer_probed(struct replica *self, uint64_t id, const struct probe_report *report,
+                         uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    if (report->parts & PROBE_ROUND_TRIP)
+        judge_note_probe(&self->judge, id, report->round_trip_us);
+    if (report->parts & PROBE_TROUBLES)
+        judge_peer_of(&self->judge, id)->troubles = report->troubles;
+    if (report->parts & PROBE_FILES)
+        renewal_note_files(self, id, report->files);
+    if (report->parts & PROBE_LEARNERS) {
+        struct replica_peer *peer = peer_health_of(self, id);
+        peer->learners = report->learners;
+        peer->has_reported = true;
+    }
+    if ((report->parts & PROBE_AUTH) && membership_find(cluster_members(self), id)) {
+        struct auth_peer *peer = &peer_health_of(self, id)->auth;
+        peer->report = report->auth;
+        peer->has_reported = true;
+        auth_peers_update(self);
+    }
+}

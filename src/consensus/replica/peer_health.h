@@ -1,5 +1,5 @@
-/* What the other members have told of their versions, settings and files. Their connections and
- * troubles go to health/judge.h.
+/* One record for each other member: what it has told of its version, settings, files and users.
+ * The record outlasts a connection. What ends with the connection goes to health/judge.h.
  * A part of struct replica; private to this folder. */
 #pragma once
 
@@ -13,6 +13,7 @@ struct replica_peer {
     struct learner_report learners;
     uint64_t term_without_id; /* it has applied an entry of this term, and has no history ID */
     struct renewal_peer renewal;
+    struct auth_peer auth;
 };
 
 struct peer_health {

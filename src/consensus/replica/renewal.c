@@ -21,7 +21,7 @@ void renewal_begin_halted(struct replica *self)
                                      .lacks_store = true};
 }
 
-void replica_peer_files(struct replica *self, uint64_t id, enum files_state state)
+void renewal_note_files(struct replica *self, uint64_t id, enum files_state state)
 {
     if (!membership_find(cluster_members(self), id))
         return;

@@ -32,8 +32,6 @@ enum files_state {
 };
 
 void replica_set_files(struct replica *self, enum files_state state);
-/* A peer has answered a probe. */
-void replica_peer_files(struct replica *self, uint64_t id, enum files_state state);
 /* False if the other voters can never be a quorum, as in a cluster of one or two. */
 bool replica_can_be_renewed(const struct replica *self);
 /* Rule 6. The next pass may end the member, unless it wants a store by then. */
@@ -61,3 +59,5 @@ void renewal_begin_halted(struct replica *self);
 void renewal_tick(struct replica *self);
 /* Applying or sweeping has failed. Halts this member (rule 6), or else makes it end. */
 void renewal_halt_or_fail(struct replica *self, err e);
+/* A peer has answered a probe. */
+void renewal_note_files(struct replica *self, uint64_t id, enum files_state state);

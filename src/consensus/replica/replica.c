@@ -371,7 +371,7 @@ static void pass_tick(struct replica *self)
     rollback_tick(self);
     own_history_tick(self);
     compactor_tick(self);
-    auth_peers_tick(self);
+    auth_peers_update(self);
     leases_tick(self);
     learners_tick(self);
     renewal_tick(self);

@@ -36,6 +36,7 @@
 #include "raft/log_cache.h"
 #include "raft/raft.h"
 #include "replica/effects.h"
+#include "replica/probe_report.h"
 #include "replica/view.h"
 #include "state/history.h"
 #include "state/state.h"
@@ -306,11 +307,6 @@ enum replica_peer_event {
 };
 void replica_peer_report(struct replica *self, uint64_t peer, enum replica_peer_event event,
                          struct cluster_version version, uint64_t now_ms);
-/* The peer has answered a probe: a periodic one, or one that effects.probe_peers asked for. */
-void replica_peer_probed(struct replica *self, uint64_t id, uint64_t round_trip_us,
-                         uint64_t now_ms);
-/* What that answer says of the peer (health/trouble.h). It stands until the connection ends. */
-void replica_peer_troubles(struct replica *self, uint64_t id, unsigned troubles);
 
 /* Hands leadership over and stands for no election any more, but goes on serving. */
 void replica_resign(struct replica *self, uint64_t now_ms);

@@ -78,7 +78,7 @@ struct replica {
     struct epoch *epoch;
     struct raft *raft;
     struct state *state;
-    struct auth_peers auth_peers;
+    struct auth_standing auth_standing; /* read it through auth_peers_standing */
     struct tail *tail;
     struct log_cache log;
 

@@ -35,17 +35,6 @@ unsigned troubles_own(const struct replica *self)
            when(self->stop.resigned, TROUBLE_STOPPING);
 }
 
-void replica_peer_troubles(struct replica *self, uint64_t id, unsigned troubles)
-{
-    judge_peer_of(&self->judge, id)->troubles = troubles;
-}
-
-void replica_peer_probed(struct replica *self, uint64_t id, uint64_t round_trip_us, uint64_t now_ms)
-{
-    self->now_ms = now_ms;
-    judge_note_probe(&self->judge, id, round_trip_us);
-}
-
 void replica_health(const struct replica *self, struct health_cluster *ret_cluster)
 {
     const struct membership *members = cluster_members(self);

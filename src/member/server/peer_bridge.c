@@ -116,40 +116,16 @@ static void report(void *ctx, uint64_t peer, enum replica_peer_event event,
     replica_peer_report(self->replica, peer, event, version, now_ms(self));
 }
 
-static void probed(void *ctx, uint64_t peer, uint64_t round_trip_ns)
+static void probed(void *ctx, uint64_t peer, const struct probe_report *what)
 {
     struct peer_bridge *self = ctx;
-    replica_peer_probed(self->replica, peer, round_trip_ns / 1000, now_ms(self));
-}
-
-static void files_report(void *ctx, uint64_t peer, enum files_state state)
-{
-    struct peer_bridge *self = ctx;
-    replica_peer_files(self->replica, peer, state);
-}
-
-static void troubles_report(void *ctx, uint64_t peer, unsigned troubles)
-{
-    struct peer_bridge *self = ctx;
-    replica_peer_troubles(self->replica, peer, troubles);
+    replica_peer_probed(self->replica, peer, what, now_ms(self));
 }
 
 static void health(void *ctx, struct health_cluster *ret_cluster)
 {
     const struct peer_bridge *self = ctx;
     replica_health(self->replica, ret_cluster);
-}
-
-static void auth_report(void *ctx, uint64_t peer, const struct auth_report *what)
-{
-    struct peer_bridge *self = ctx;
-    replica_auth_report(self->replica, peer, what);
-}
-
-static void learner_report(void *ctx, uint64_t peer, const struct learner_report *what)
-{
-    struct peer_bridge *self = ctx;
-    replica_learner_report(self->replica, peer, what);
 }
 
 static const struct replica_view *view(void *ctx)
@@ -292,11 +268,7 @@ static const struct peers_handler handler = {.step = step,
                                              .history = history,
                                              .history_differs = history_differs,
                                              .probed = probed,
-                                             .files_report = files_report,
-                                             .troubles_report = troubles_report,
                                              .health = health,
-                                             .auth_report = auth_report,
-                                             .learner_report = learner_report,
                                              .lease_asked = lease_asked,
                                              .lease_answered = lease_answered,
                                              .promotion_asked = promotion_asked,

@@ -503,8 +503,8 @@ static void a_damaged_member_stays_while_another_is_full(void **ctx)
     for (unsigned i = 0; i < 2; i++) {
         other->disk_full = i == 0;
         world_run(&w, 4500);
-        replica_peer_files(damaged->replica, leader->id, FILES_SOUND);
-        replica_peer_files(damaged->replica, other->id, FILES_SOUND);
+        node_hears_of_files(damaged, leader, FILES_SOUND);
+        node_hears_of_files(damaged, other, FILES_SOUND);
         assert_int_equal(replica_may_stop_for_repair(damaged->replica, damaged_ms),
                          !other->disk_full);
     }

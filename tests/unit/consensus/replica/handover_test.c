@@ -264,7 +264,7 @@ static void a_member_without_room_delays_no_new_store_for_another(void **ctx)
     replica_peer_report(leader->replica, full->id, PEER_UNREACHABLE, (struct cluster_version){0, 0},
                         w.now_ms);
     world_run(&w, 1000);
-    replica_peer_files(leader->replica, damaged->id, FILES_WANT_STORE);
+    node_hears_of_files(leader, damaged, FILES_WANT_STORE);
     world_run(&w, 2000);
     assert_int_equal(damaged->installs, 1);
     world_end(&w);
@@ -284,7 +284,7 @@ static void writes_go_on_while_a_new_store_must_wait(struct world *w, struct nod
 {
     struct node *damaged = &w->nodes[(leader->at + 2) % 3];
     world_run(w, 1000);
-    replica_peer_files(leader->replica, damaged->id, FILES_WANT_STORE);
+    node_hears_of_files(leader, damaged, FILES_WANT_STORE);
     world_run(w, 200);
     const struct answer *answer = world_await(w, node_put(leader, "k", "v"), 2000);
     assert_true(err_ok(answer->result.error));

@@ -177,7 +177,7 @@ static void a_late_acknowledgement_does_not_undo_a_renewal(void **ctx)
     damaged->hold_log = true;
     (void)world_await(&w, node_put(leader, "k", "v"), 900);
     w.links[leader->at][damaged->at].way_ms = 60;
-    replica_peer_files(leader->replica, damaged->id, FILES_WANT_STORE);
+    node_hears_of_files(leader, damaged, FILES_WANT_STORE);
     world_run(&w, 100); /* the snapshot is on its way */
     w.links[leader->at][damaged->at].way_ms = 0;
     damaged->hold_log = false;

@@ -227,8 +227,11 @@ err world_try(struct world *w, unsigned at)
         replica_peer_report(n->replica, o->id, PEER_VERSION, v, w->now_ms);
         replica_peer_report(o->replica, n->id, PEER_ACTIVE, v, w->now_ms);
         replica_peer_report(o->replica, n->id, PEER_VERSION, v, w->now_ms);
-        replica_learner_report(n->replica, o->id, &replica_view_get(o->replica)->learners);
-        replica_learner_report(o->replica, n->id, &replica_view_get(n->replica)->learners);
+        struct probe_report report = {PROBE_LEARNERS,
+                                      .learners = replica_view_get(o->replica)->learners};
+        replica_peer_probed(n->replica, o->id, &report, w->now_ms);
+        report.learners = replica_view_get(n->replica)->learners;
+        replica_peer_probed(o->replica, n->id, &report, w->now_ms);
     }
     return OK;
 }
@@ -557,10 +560,18 @@ static void node_probe(struct node *n)
             w->links[i][n->at].cut)
             continue;
         uint64_t ms = 2 * w->way_ms + w->links[n->at][i].way_ms + w->links[i][n->at].way_ms;
-        replica_peer_probed(n->replica, o->id, 1000 * (ms + 1), w->now_ms);
         const char *condition = troubles_condition(replica_view_get(o->replica)->troubles);
-        replica_peer_troubles(n->replica, o->id, troubles_of_condition(bytes_str(condition)));
+        const struct probe_report report = {
+            PROBE_ROUND_TRIP | PROBE_TROUBLES, .round_trip_us = 1000 * (ms + 1),
+            .troubles = troubles_of_condition(bytes_str(condition))};
+        replica_peer_probed(n->replica, o->id, &report, w->now_ms);
     }
+}
+
+void node_hears_of_files(struct node *n, const struct node *peer, enum files_state files)
+{
+    const struct probe_report report = {PROBE_FILES, .files = files};
+    replica_peer_probed(n->replica, peer->id, &report, n->world->now_ms);
 }
 
 void world_step(struct world *w)

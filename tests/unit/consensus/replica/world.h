@@ -208,3 +208,5 @@ const struct answer *world_await(struct world *w, uint64_t token, uint64_t ms);
 void node_get(struct node *n, const char *key, char *ret_value, size_t size, int64_t *ret_mod);
 uint32_t node_hash(struct node *n);
 uint64_t node_applied(struct node *n);
+/* The peer answers a probe with this state of its files. */
+void node_hears_of_files(struct node *n, const struct node *peer, enum files_state files);
