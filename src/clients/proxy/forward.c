@@ -12,6 +12,7 @@
 #include "wire/binary.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
+#include "wire/txn.h"
 
 #include <stdlib.h>
 
@@ -263,14 +264,6 @@ static void pass_on(struct forward *self)
     count_relayed(self, 1);
 }
 
-static bool only_ranges(Etcdserverpb__RequestOp **ops, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
-            return false;
-    return true;
-}
-
 /* The prepare_ functions return false if they have ended the call. */
 
 static bool prepare_range(struct forward *self, const Etcdserverpb__RangeRequest *range)
@@ -319,8 +312,7 @@ static bool prepare_known(struct forward *self)
     if (type == &etcdserverpb__range_response__descriptor && !prepare_range(self, request))
         return false;
     const Etcdserverpb__TxnRequest *txn = request;
-    if (type == &etcdserverpb__txn_response__descriptor &&
-        only_ranges(txn->success, txn->n_success) && only_ranges(txn->failure, txn->n_failure)) {
+    if (type == &etcdserverpb__txn_response__descriptor && wire_txn_is_read_only(txn)) {
         self->flags = PROXY_READS;
         self->revision_min = proxy->config.ordered_reads ? proxy->newest_revision : 0;
     }

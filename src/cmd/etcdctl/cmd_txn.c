@@ -1,6 +1,7 @@
 #include "etcdctl/cluster.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/txn_text.h"
+#include "wire/txn.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -156,14 +157,6 @@ static int txn_read(struct ctl *ctl, const struct txn_options *options,
     return ops_read(ctl, &txn->failure, &txn->n_failure);
 }
 
-static bool reads_only(Etcdserverpb__RequestOp **ops, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
-            return false;
-    return true;
-}
-
 int command_run_txn(struct ctl *ctl, const void *options, struct strings args)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -181,7 +174,7 @@ int command_run_txn(struct ctl *ctl, const void *options, struct strings args)
         .message = &txn.base,
         .timeout_ms = CLIENT_NO_TIMEOUT,
         .endpoint = CLIENT_ANY_ENDPOINT,
-        .read = reads_only(txn.success, txn.n_success) && reads_only(txn.failure, txn.n_failure),
+        .read = wire_txn_is_read_only(&txn),
     };
     code = ctl_request(ctl, &request, &response);
     return code ? code : print_txn(ctl, (const Etcdserverpb__TxnResponse *)response);

@@ -3,20 +3,11 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/number.h"
+#include "wire/utf8.h"
 
 #include <string.h>
 
 /* ---- Go's strings ----------------------------------------------------------------------- */
-
-static void put_rune(struct buf *out, uint32_t rune)
-{
-    uint8_t bytes[4];
-    size_t len = rune < 0x80 ? 1 : rune < 0x800 ? 2 : rune < 0x10000 ? 3 : 4;
-    for (size_t i = len; i-- > 1; rune >>= 6)
-        bytes[i] = (uint8_t)(0x80 | (rune & 0x3f));
-    bytes[0] = (uint8_t)(len == 1 ? rune : (0xf00U >> len & 0xff) | rune);
-    CHECK(err_ok(buf_append(out, bytes_of(bytes, len))));
-}
 
 /* One escape behind its backslash; moves *at behind it. False: none of Go's. */
 static bool unescape(const char **at, struct buf *out)
@@ -39,8 +30,8 @@ static bool unescape(const char **at, struct buf *out)
     if (digits > 3) {
         if (value > 0x10ffff || (value >= 0xd800 && value < 0xe000))
             return false;
-        put_rune(out, (uint32_t)value);
-        return true;
+        uint8_t utf8[4];
+        return err_ok(buf_append(out, bytes_of(utf8, utf8_put(utf8, (uint32_t)value))));
     }
     uint8_t byte = (uint8_t)value;
     return value <= 0xff && err_ok(buf_append(out, bytes_of(&byte, 1)));

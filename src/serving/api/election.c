@@ -17,14 +17,6 @@ static void fail_text(struct request *request, const char *text)
     request_fail_text(request, GRPC_UNKNOWN, bytes_str(text));
 }
 
-static void answer_header(struct request *request, int64_t revision)
-{
-    struct wire_header header = request_header(request, front_view(request->front), revision);
-    uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX];
-    struct bytes part = bytes_of(bytes, (size_t)(wire_put_header_field(bytes, &header) - bytes));
-    request_answer(request, &part, 1);
-}
-
 /* ── Campaign ───────────────────────────────────────────────────────────────────────────────── */
 
 static void elected(struct request *request)
@@ -101,7 +93,7 @@ static void proclaimed(struct request *request)
 {
     struct contender *self = request->data;
     if (self->changed)
-        answer_header(request, self->revision);
+        kv_answer_header(request, self->revision);
     else
         fail_text(request, NOT_LEADER);
 }
@@ -127,7 +119,7 @@ static void election_proclaim(struct request *request, const ProtobufCMessage *m
 static void resigned(struct request *request)
 {
     struct contender *self = request->data;
-    answer_header(request, self->revision); /* in either case, the caller no longer leads */
+    kv_answer_header(request, self->revision); /* in either case, the caller no longer leads */
 }
 
 static void election_resign(struct request *request, const ProtobufCMessage *message)

@@ -208,7 +208,7 @@ static void compose_put(struct answer *answer, void *ctx)
         answer_splice(answer, self->walk);
 }
 
-static void answer_header(struct request *request, int64_t revision)
+void kv_answer_header(struct request *request, int64_t revision)
 {
     struct wire_header header = request_header(request, front_view(request->front), revision);
     uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX];
@@ -225,7 +225,7 @@ static void put_done(struct request *request, const struct replica_reply *reply)
         return;
     }
     if (!span) {
-        answer_header(request, result->revision);
+        kv_answer_header(request, result->revision);
         return;
     }
     struct walk_answer *ctx = ARENA_NEW(&request->arena, struct walk_answer);
@@ -315,7 +315,7 @@ static void compact_done(struct request *request, const struct replica_reply *re
     if (reply->result.error.code)
         request_fail(request, reply->result.error);
     else
-        answer_header(request, reply->result.revision);
+        kv_answer_header(request, reply->result.revision);
 }
 
 static void kv_compact(struct request *request, const ProtobufCMessage *message)

@@ -15,8 +15,6 @@ MUST err kv_check_put(const Etcdserverpb__PutRequest *put);
 MUST err kv_check_delete(const Etcdserverpb__DeleteRangeRequest *del);
 /* Checks the number of operations, their keys, and that no key is changed twice. */
 MUST err kv_check_txn(struct arena *arena, const Etcdserverpb__TxnRequest *txn, uint64_t ops_max);
-/* Nothing but ranges, and no nested transaction: it need not enter the log. */
-bool kv_txn_is_read_only(const Etcdserverpb__TxnRequest *txn);
 /* All its ranges are serializable (true if there is none): it needs no barrier. */
 bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn);
 
@@ -33,6 +31,9 @@ struct mvcc_range_options kv_range_options(struct front *front,
 /* If a DeleteRangeRequest or TxnRequest would delete the nodes of the v2 API along with other keys,
  * narrows it to spare them. Changes message and request->raw. */
 void kv_spare_v2(struct request *request, ProtobufCMessage *message);
+
+/* Answers with a response that holds only its header. */
+void kv_answer_header(struct request *request, int64_t revision);
 
 /* Handlers that have files of their own. */
 void kv_range_stream(struct request *request, const ProtobufCMessage *message);

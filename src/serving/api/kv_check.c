@@ -283,20 +283,6 @@ err kv_check_txn(struct arena *arena, const Etcdserverpb__TxnRequest *txn, uint6
     return branch_changes(arena, txn->failure, txn->n_failure, &unused);
 }
 
-static bool ops_are_ranges(request_op *const *ops, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
-            return false;
-    return true;
-}
-
-bool kv_txn_is_read_only(const Etcdserverpb__TxnRequest *txn)
-{
-    return ops_are_ranges(txn->success, txn->n_success) &&
-           ops_are_ranges(txn->failure, txn->n_failure);
-}
-
 static bool ops_are_serializable(request_op *const *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++)

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "front/answer.h"
 #include "state/txn.h"
+#include "wire/txn.h"
 
 enum { FIELD_TXN = 6 };
 /* Fields of ResponseOp's oneof. */
@@ -306,7 +307,7 @@ void kv_txn(struct request *request, const ProtobufCMessage *message)
     if (!quota_admits(request, txn_cost(txn)))
         return;
     err e = kv_check_txn(&request->arena, txn, request->front->config.max_txn_ops);
-    request->only_reads = !e.code && kv_txn_is_read_only(txn);
+    request->only_reads = !e.code && wire_txn_is_read_only(txn);
     if (e.code)
         request_fail(request, e);
     else if (!request->only_reads)

@@ -1,6 +1,7 @@
 #include "api/tracing.h"
 
 #include "api/kv.h"
+#include "wire/txn.h"
 
 static void describe_range(struct span *span, const void *message)
 {
@@ -23,14 +24,6 @@ static void describe_delete(struct span *span, const void *message)
     const Etcdserverpb__DeleteRangeRequest *del = message;
     span_set_text(span, "range_begin", bytes_of_field(del->key));
     span_set_text(span, "range_end", bytes_of_field(del->range_end));
-}
-
-static bool only_ranges(Etcdserverpb__RequestOp *const *ops, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
-            return false;
-    return true;
 }
 
 static void describe_first_success(struct span *span, const Etcdserverpb__TxnRequest *txn)
@@ -67,9 +60,7 @@ static void describe_txn(struct span *span, const void *message)
     span_set_int(span, "compare_len", (int64_t)txn->n_compare);
     span_set_int(span, "success_len", (int64_t)txn->n_success);
     span_set_int(span, "failure_len", (int64_t)txn->n_failure);
-    span_set_bool(span, "read_only",
-                  only_ranges(txn->success, txn->n_success) &&
-                      only_ranges(txn->failure, txn->n_failure));
+    span_set_bool(span, "read_only", wire_txn_is_read_only(txn));
 }
 
 static void describe_compact(struct span *span, const void *message)
