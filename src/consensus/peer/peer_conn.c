@@ -158,8 +158,8 @@ static void address_failed(struct peer_conn *self, err why)
     io_dial_next(&self->dial, why);
 }
 
-/* A refusal shows that the member is gone. An address that this host cannot try must not hide it.
- */
+/* A refusal shows that the member is gone. A later address that this host cannot even try must
+ * not hide that. */
 static void dial_failed(void *ctx, err why)
 {
     struct peer_conn *self = ctx;

@@ -1,6 +1,6 @@
 /* From a host to a connection: looks the name up, and tries one address after another.
  *
- *     io_dial_start ─> [lookup] ─> connect ─> the socket fails ─> io_dial_next ─> connect, or failed
+ *     io_dial_start ─> [lookup] ─> connect ─> it fails ─> io_dial_next ─> connect, or failed
  *
  * The holder owns the socket and says when an address has failed, so a handshake can be a part of
  * the attempt. A dial that is started again begins with the address at which it stood. If no name
