@@ -37,12 +37,11 @@ static void raise_to(uint64_t *index, uint64_t to)
     *index = *index < to ? to : *index;
 }
 
-static bool adds_member_by_force(const struct raft_entry *entry)
+static bool is_forced(const struct raft_entry *entry)
 {
     struct raft_conf_change change;
     return entry->type == RAFT_ENTRY_CONF_CHANGE &&
-           err_ok(raft_conf_change_decode(entry->type, entry->data, &change)) && change.id == 0 &&
-           change.changes[0].type == RAFT_ADD_NODE;
+           err_ok(raft_conf_change_decode(entry->type, entry->data, &change)) && change.id == 0;
 }
 
 /* An alarm, or the absence of a lease: what makes etcd refuse a write that would succeed later. */
@@ -71,29 +70,29 @@ static struct obstacle obstacle_of(struct entry *entry)
                                  ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE};
 }
 
-/* Rule 2: if an obstacle was there at `held` and is not in the db, the db holds the first entry
- * since then that ends it. */
+/* Rule 2: if an obstacle has come or gone between `held` and the db, the db holds the first entry
+ * since then that has this effect. */
 static err note_obstacle(struct index_lag *self, const struct bolt_file *db, struct wal_log *log,
-                         struct entry *end)
+                         struct entry *entry)
 {
-    const struct obstacle ended = obstacle_of(end);
+    const struct obstacle now = obstacle_of(entry);
+    bool adds_record = now.ends == now.is_lease;
     struct bytes unused;
-    if (!ended.ends ||
-        bolt_bucket_find(db, bytes_str(ended.bucket), ended.key, &unused) != ended.is_lease)
+    if (!now.bucket || bolt_bucket_find(db, bytes_str(now.bucket), now.key, &unused) != adds_record)
         return OK;
-    bool was_there = ended.is_lease && wal_log_first_index(log) == 1;
-    for (uint64_t index = end->raft.index - 1; index >= wal_log_first_index(log); index--) {
-        AUTO(entry_done) struct entry entry = {0};
-        TRY(entry_read(&entry, log, index));
-        const struct obstacle earlier = obstacle_of(&entry);
-        if (earlier.bucket && earlier.is_lease == ended.is_lease &&
-            bytes_equal(earlier.key, ended.key) && (earlier.ends || index <= self->held)) {
-            was_there = !earlier.ends;
+    bool was_otherwise = adds_record && wal_log_first_index(log) == 1;
+    for (uint64_t index = entry->raft.index - 1; index >= wal_log_first_index(log); index--) {
+        AUTO(entry_done) struct entry earlier = {0};
+        TRY(entry_read(&earlier, log, index));
+        const struct obstacle then = obstacle_of(&earlier);
+        if (then.bucket && then.is_lease == now.is_lease && bytes_equal(then.key, now.key) &&
+            (then.ends == now.ends || index <= self->held)) {
+            was_otherwise = then.ends != now.ends;
             break;
         }
     }
-    if (was_there)
-        self->held = end->raft.index;
+    if (was_otherwise)
+        self->held = entry->raft.index;
     return OK;
 }
 
@@ -120,7 +119,7 @@ err index_lag_find(struct index_lag *self, const struct bolt_file *db, uint64_t 
     for (uint64_t index = stored + 1; index <= last; index++) {
         AUTO(entry_done) struct entry entry = {0};
         TRY(entry_read(&entry, log, index));
-        if (stored && index <= commit && adds_member_by_force(&entry.raft))
+        if (stored && index <= commit && is_forced(&entry.raft))
             raise_to(&self->index, index);
         if (!entry.request)
             continue;

@@ -8,7 +8,7 @@
  *
  *  1. It holds the changes of users up to the last one whose effect it shows, if it lacks no
  *     earlier one (stored_users.h). Those are skipped.
- *  2. It holds all entries up to one that has disabled authentication or lifted an alarm or
+ *  2. It holds all entries up to one that has disabled authentication, switched an alarm or
  *     granted a lease, if the log proves that it was otherwise before. Those are skipped.
  *  3. Other entries are applied again, which changes nothing if the db holds them. One that does
  *     change keys disproves all that was concluded from it onward. So a guess never drops a write.

@@ -10,7 +10,11 @@
  * Entries have no author while authentication is off. Then nothing tells whether the db holds a
  * last change that only repeats what was so before. It counts as held, as after any clean stop.
  *
- * Thread: any one; it may check passwords, which takes long.  Borrows: the db. */
+ * Each change costs a walk over the db's users or roles, and over the later changes if the db lacks
+ * it. A change of a password costs one bcrypt hash. There are only the changes since the last write
+ * of a key, and at most --snapshot-count.
+ *
+ * Thread: any one, which may block.  Borrows: the db. */
 #pragma once
 
 #include "base/arena.h"

@@ -30,9 +30,8 @@ struct superseded {
     const struct io_fs *fs;
     const struct config *config;
     struct io_timer timer;
-    int64_t begin_ms; /* by the wall clock, as backup jobs are scheduled */
-    bool
-        has_served; /* until then the files may be the way back, so nobody is told to remove them */
+    int64_t begin_ms;      /* by the wall clock, as backup jobs are scheduled */
+    bool has_served;       /* until then, nobody is told to remove the files */
     uint64_t oldest_index; /* of the files that still have their names; UINT64_MAX: none */
 };
 
