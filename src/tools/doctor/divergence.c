@@ -113,7 +113,7 @@ static void report_gap(struct comparison *self, const struct witness *witness, c
     host_say(self->host, FINDING_UNKNOWN, "diverged",
              TEXT("the %s of %s is not compared: %s", witness->is_silent ? "data" : subject,
                   witness->member->name, witness->failure),
-             witness->needs_root ? "Set ETCDCTL_USER=root:PASSWORD for this check." : NULL);
+             witness->remedy);
 }
 
 static void compare(struct comparison *self, const char *subject,

@@ -7,6 +7,7 @@
 #include "peer/auth_report.h"
 #include "peer/fetch.h"
 #include "peer/visit.h"
+#include "tls/context.h"
 #include "wire/binary.h"
 
 #include <inttypes.h>
@@ -16,12 +17,20 @@
 #define SNAPSHOT_BYTES_MAX     (256 << 20) /* it is held in memory */
 #define USER_AGENT             "coracle-doctor"
 
+#define REMEDY_ROOT "Set ETCDCTL_USER=root:PASSWORD for this check."
+#define REMEDY_TLS  "Set ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY for this check."
+
 #define TEXT(...) arena_printf(self->arena, __VA_ARGS__)
 
 static bool fail(struct witness *self, const char *why)
 {
     self->failure = why;
     return false;
+}
+
+static struct tls_context *tls_for(const struct witness *self, const char *url)
+{
+    return url != self->url && self->client_tls ? self->client_tls : self->tls;
 }
 
 /* ── Pages ──────────────────────────────────────────────────────────────────────────────────── */
@@ -36,7 +45,7 @@ static bool get(struct witness *self, const char *url, const char *path, const c
                                                 .content_type = body ? "application/json" : NULL,
                                                 .body = body ? bytes_str(body) : BYTES_NONE,
                                                 .user_agent = USER_AGENT,
-                                                .tls = self->tls,
+                                                .tls = tls_for(self, url),
                                                 .timeout_ms = body ? WHOLE_STORE_TIMEOUT_MS
                                                                    : VISIT_TIMEOUT_MS,
                                                 .header = "x-coracle-auth"};
@@ -44,6 +53,8 @@ static bool get(struct witness *self, const char *url, const char *path, const c
     if (self->is_silent)
         return false;
     err e = client_page_fetch(&request, self->arena, page);
+    if (e.code && self->url && url != self->url && strncmp(url, "https:", 6) == 0)
+        self->remedy = self->remedy ?: REMEDY_TLS;
     if (e.code)
         return fail(self, page->failure ?: err_text(e));
     if (page->status == 200)
@@ -57,7 +68,7 @@ void witness_init(struct witness *self, const Doctorpb__Member *member, struct t
 {
     struct client_page page = {0};
     struct peer_fetch_result told = {0};
-    *self = (struct witness){member, tls, arena, .failure = "it has no peer URL"};
+    *self = (struct witness){member, tls, .arena = arena, .failure = "it has no peer URL"};
     for (size_t i = 0; i < member->n_peer_urls && !self->url; i++)
         if (get(self, member->peer_urls[i], "/version", NULL, &page))
             self->url = member->peer_urls[i];
@@ -65,15 +76,23 @@ void witness_init(struct witness *self, const Doctorpb__Member *member, struct t
     if (self->url)
         (void)peer_version_parse(page.body, &told).code;
     self->version = TEXT("%s", told.server_version);
+    const struct tls_settings files = {.ca_file = getenv("ETCDCTL_CACERT"),
+                                       .cert_file = getenv("ETCDCTL_CERT"),
+                                       .key_file = getenv("ETCDCTL_KEY")};
+    struct tls_refusal refusal;
+    if ((files.ca_file || files.cert_file) &&
+        tls_context_new(&files, &self->client_tls, &refusal).code)
+        self->remedy = TEXT("%s.", refusal.reason.text);
 }
 
 void witness_done(struct witness *self)
 {
     client_free(self->client);
-    if (!self->loop)
-        return;
-    io_loop_run_once(self->loop, 0);
-    io_loop_free(self->loop);
+    if (self->loop) {
+        io_loop_run_once(self->loop, 0);
+        io_loop_free(self->loop);
+    }
+    tls_context_free(self->client_tls);
 }
 
 /* ── gRPC ───────────────────────────────────────────────────────────────────────────────────── */
@@ -86,12 +105,16 @@ static err open_client(struct witness *self)
         *colon = '\0';
         password = colon + 1;
     }
-    const struct client_config config = {.endpoints = &self->url,
+    /* The peer port serves gRPC too, but not with TLS. */
+    const char *url = strncmp(self->url, "https:", 6) == 0 ? self->client_url : self->url;
+    if (!url)
+        return ERR_UNREACHABLE;
+    const struct client_config config = {.endpoints = &url,
                                          .endpoint_count = 1,
                                          .user = user,
                                          .password = password,
                                          .user_agent = USER_AGENT,
-                                         .tls = self->tls,
+                                         .tls = tls_for(self, url),
                                          .fail_if_refused = true};
     if (!self->loop)
         TRY(io_loop_new(&self->loop));
@@ -103,11 +126,12 @@ static bool call(struct witness *self, struct client_request request, const void
 {
     err e = open_client(self);
     if (e.code)
-        return fail(self, err_text(e));
+        return fail(self, "its client port cannot be asked");
     request.arena = self->arena;
     struct client_result result = client_call_wait(self->client, &request);
-    self->needs_root |= result.status == GRPC_PERMISSION_DENIED ||
-                        (result.text.len && memmem(result.text.data, result.text.len, "user", 4));
+    if (result.status == GRPC_PERMISSION_DENIED ||
+        (result.text.len && memmem(result.text.data, result.text.len, "user", 4)))
+        self->remedy = REMEDY_ROOT;
     if (result.status != GRPC_OK)
         return fail(self, arena_copy_str(self->arena, result.text));
     *ret_response = result.response;
@@ -209,10 +233,12 @@ bool witness_auth_revision(struct witness *self, uint64_t *ret_revision)
     for (size_t i = 0; i < self->member->n_client_urls; i++) {
         /* A client URL such as http://localhost:2379 leads to another member from here. */
         const char *id = TEXT("etcd_server_id{server_id=\"%" PRIx64 "\"}", self->member->id);
-        if (!get(self, self->member->client_urls[i], "/metrics", NULL, &page))
+        if (!get(self, self->member->client_urls[i], "/metrics", NULL, &page) ||
+            !client_metrics_value(page.body, id, 0))
             continue;
+        self->client_url = self->member->client_urls[i];
         value = client_metrics_value(page.body, "etcd_debugging_auth_revision", -1);
-        if (value >= 0 && client_metrics_value(page.body, id, 0)) {
+        if (value >= 0) {
             *ret_revision = (uint64_t)value;
             return true;
         }
@@ -260,7 +286,7 @@ bool witness_hash(struct witness *self, int64_t revision, struct peer_hash *ret_
         return true;
     /* Older etcd hashes the revision of the last compaction only as "the newest". */
     const char *why = self->failure;
-    if (!strstr(why, "compacted") || !hash_at(self, 0, &newest) || newest.revision != revision)
+    if (!hash_at(self, 0, &newest) || newest.revision != revision)
         return fail(self, why);
     *ret_hash = newest;
     return true;

@@ -1,10 +1,11 @@
 /* Asks one running member, of etcd 3.3 to 3.7 or of ours, what it holds.
  *
  * A member's settings hold a peer's certificate and no password, so the pages of the peer port come
- * first. Early releases of etcd 3.3 and 3.4 lack them, but serve gRPC there. With authentication on
- * they answer only root, whose password is taken from ETCDCTL_USER or ETCDCTL_PASSWORD.
+ * first. Early releases of etcd 3.3 and 3.4 lack them, and are asked by gRPC. With authentication
+ * on they answer only root. etcdctl's variables give the password, and a certificate for client
+ * ports.
  *
- * Thread: the main one; each call blocks.  Owns: its client. */
+ * Thread: the main one; each call blocks.  Owns: its client and client_tls. */
 #pragma once
 
 #include "peer/chart.h"
@@ -13,12 +14,14 @@
 struct witness {
     const Doctorpb__Member *member;
     struct tls_context *tls;
+    struct tls_context *client_tls; /* NULL: client ports are tried with the peer's */
     struct arena *arena;
-    const char *url;     /* the peer URL that has answered */
-    const char *version; /* of its program */
-    const char *failure; /* why the last question got no answer */
-    bool is_silent;      /* it is not asked again */
-    bool needs_root;
+    const char *url;        /* the peer URL that has answered */
+    const char *client_url; /* likewise, after witness_auth_revision; may be NULL */
+    const char *version;    /* of its program */
+    const char *failure;    /* why the last question got no answer */
+    bool is_silent;         /* it is not asked again */
+    const char *remedy;     /* NULL: none is known */
     struct io_loop *loop;
     struct client *client;
 };

@@ -19,7 +19,7 @@ process_tests += [
   ['moving-v2-beside-3.6', 'long-versions', [files('v2_beside_3_6_test.py'), moving_programs, '3.5']],
   ['moving-backups-3.3', 'long-versions', [files('backups_test.py'), moving_programs, '3.3']],
   ['moving-backups-3.4', 'long-versions', [files('backups_test.py'), moving_programs, '3.4']],
-  ['moving-pasts', 'ordinary', [files('pasts_test.py'), moving_programs, '1', '4'], {'fronts': 2}],
+  ['moving-pasts', 'ordinary', [files('pasts_test.py'), moving_programs, '1', '12', '17'], {'fronts': 2}],
   ['moving-takeover-3.3', 'long-versions', [files('takeover_test.py'), moving_programs, '3.3']],
   ['moving-takeover-3.4', 'long-versions', [files('takeover_test.py'), moving_programs, '3.4']],
   ['moving-wrong-member', 'ordinary', [files('takeover_test.py'), moving_programs, '3.4', 'one_member_is_wrong']],

@@ -240,8 +240,11 @@ class MovingCluster(Cluster):
         new.start()
         if as_learner:
             leader.call("cluster/member/promote", "only promote a learner member'", ID=new_id)
-        new.revision()
+        self.await_joined(new)
         return new
+
+    def await_joined(self, member):
+        member.revision()
 
     def remove(self, member):
         member_id = self.id_of(member)

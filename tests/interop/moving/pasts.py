@@ -41,6 +41,12 @@ class Past(MovingCluster):
         self.await_version(self.minor)
         return self
 
+    def await_joined(self, member):
+        """Old etcd that learns of authentication from a snapshot accepts no token until it restarts."""
+        if not member.call("kv/range", "invalid auth token", key=b64("k")):
+            member.stop()
+            member.start().revision()
+
     def attempt(self, path, **request):
         with contextlib.suppress(Refused):
             self.members[0].once(path, **request)
@@ -257,7 +263,7 @@ class Past(MovingCluster):
                 for login in (None, "app:app") for key in V2_KEYS
                 for method, query in (("GET", "?quorum=true"), ("PUT", "?prevValue=never&value=x"))}
 
-    def preflight(self, member, *flags, login=ROOT):
+    def preflight(self, member, *flags, login=ROOT, **variables):
         done = run(self.ours, "doctor", "--preflight", "-w", "json", *member.args()[1:], *flags, status=None,
-                   environment={"ETCDCTL_USER": login})
+                   environment={"ETCDCTL_USER": login, **variables})
         return Report(done.returncode, done.stdout, done.stderr)

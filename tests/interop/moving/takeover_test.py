@@ -55,6 +55,10 @@ def db_ends_anywhere(args):
                      lambda: cluster.alarm("DEACTIVATE"),
                      lambda: ask("kv/put", key=b64("refused"), lease=7),
                      lambda: ask("lease/grant", ID=7, TTL=5000),
+                     lambda: ask("kv/lease/revoke", ID=7),
+                     lambda: ask("lease/grant", ID=7, TTL=5000),
+                     lambda: cluster.alarm("ACTIVATE"),
+                     lambda: cluster.alarm("DEACTIVATE"),
                      cluster.enable_authentication,
                      lambda: cluster.grant("app", "a"),
                      lambda: cluster.allows(member, None, "auth/user/delete", name="ann"),
@@ -133,11 +137,17 @@ def a_value_or_a_member_differs(args):
         cluster.settle()
         wrong.stop()
         report = cluster.preflight(good)
-        assert not report.of("fail") and report.has("unknown", "diverged", "data of m2"), report
+        assert not report.has("fail", "diverged") and report.has("unknown", "diverged", "data of m2"), report
         db = Path(wrong.dir, "member/snap/db")
         db.write_bytes(db.read_bytes().replace(b"the right value", b"the wrong value"))
+        wrong.flags = ["--advertise-client-urls=https://" + wrong.secure_client]
         wrong.start().revision()
+        cluster.settle()
         report = cluster.preflight(good)
+        assert report.has("unknown", "diverged", "users of m2", "ETCDCTL_CERT"), report
+        report = cluster.preflight(good, ETCDCTL_CACERT=cluster.tls + "/ca.crt", ETCDCTL_CERT=cluster.tls + "/root.crt",
+                                   ETCDCTL_KEY=cluster.tls + "/root.key")
+        assert not report.of("unknown"), report
         assert report.has("fail", "diverged", "hash of keys"), report
         wrong.stop()
         shutil.rmtree(wrong.dir)

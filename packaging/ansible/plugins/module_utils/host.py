@@ -103,7 +103,7 @@ class Host:
             return ""
         findings = self.run(program, "doctor", "--preflight", *flags)
         for line in findings.splitlines():
-            if line.startswith("warn"):
+            if line.startswith("warn") or "is not compared" in line:
                 self.module.warn(line)
         return findings
 
