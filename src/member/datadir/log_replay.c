@@ -27,8 +27,7 @@ static bool changes_one_member(const struct raft_entry *entry, struct raft_conf_
 }
 
 /* A change that is refused has no effect, here as on a running member. A change without a request
- * ID comes from --force-new-cluster, with which etcd 3.3 removes the last voter before it adds one.
- */
+ * ID comes from --force-new-cluster, where etcd 3.3 removes the last voter before it adds one. */
 static void apply_conf_change(const struct raft_entry *entry, struct state *state)
 {
     struct raft_conf_change change;
