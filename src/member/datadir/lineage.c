@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "datadir/import.h"
 #include "datadir/staged_store.h"
+#include "state/ids.h"
 #include "state/snapshot_load.h"
 #include "storage/origin_mark.h"
 #include "wal/snap_file.h"
@@ -78,6 +79,17 @@ static const char *db_path(struct boot *self, const struct boot_config *config)
     return arena_printf(&self->arena, "%s/member/snap/db", config->settings.data_dir);
 }
 
+/* v2's `etcdctl backup` gives member and cluster two new IDs in a row, and keeps the .snap file of
+ * an earlier restore. The db lists that member once etcd has run on the backup. */
+static bool has_run_as_backup(const struct boot *self, const struct bolt_file *db)
+{
+    char id[ID_TEXT_MAX];
+    struct bytes unused;
+    return self->cluster_id == self->member_id + 1 &&
+           bolt_bucket_find(db, BYTES_LIT("members"), bytes_str(id_text(self->member_id, id)),
+                            &unused);
+}
+
 /* A db that cannot be read is left to the takeover, which says why. */
 static struct fresh fresh_db(struct boot *self, const struct boot_config *config)
 {
@@ -93,6 +105,8 @@ static struct fresh fresh_db(struct boot *self, const struct boot_config *config
         if (db.cluster_id && err_ok(bolt_file_check(&file, NULL)) &&
             err_ok(origin_of_file(&file, 0, &db.origin)))
             db.index = facts.index;
+        if (has_run_as_backup(self, &file))
+            db.cluster_id = self->cluster_id;
     }
     io_unmap(config->fs, (void *)(uintptr_t)bytes.data, bytes.len);
     /* etcd 3.4 changes leases and alarms without raising the db's index. */

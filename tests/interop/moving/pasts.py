@@ -246,7 +246,7 @@ class Past(MovingCluster):
                     break
         for caller, token in tokens.items():
             for key in KEYS:
-                idle_write = [{"request_delete_range": {"key": b64(key)}}]
+                idle_write = [{"request_put": {"key": b64(key)}}]
                 rights[caller, key] = (bool(self.allows(member, token, "kv/range", key=b64(key))),
                                        bool(self.allows(member, token, "kv/txn", failure=idle_write)))
         if self.has_v2_users():
