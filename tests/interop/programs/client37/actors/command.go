@@ -23,7 +23,20 @@ type command struct {
 	PeerURL      string
 
 	etcd   *clientv3.Client
+	each   []clientv3.Maintenance // by member, for move-leader
 	serial atomic.Int64
+}
+
+// A new connection logs in, which waits for etcd's disks. The move would then begin after the trouble.
+func (c *command) prepare() {
+	c.etcd = connect(c.Name, "root", c.Members)
+	if c.Kind != "move-leader" {
+		return
+	}
+	for _, endpoint := range plan.Endpoints {
+		remote := clientv3.RetryMaintenanceClient(c.etcd, must(c.etcd.Dial(endpoint)))
+		c.each = append(c.each, clientv3.NewMaintenanceFromMaintenanceClient(remote, c.etcd))
+	}
 }
 
 func (c *command) play() {
@@ -84,21 +97,14 @@ func (c *command) grow(ctx context.Context) error {
 
 // moveLeader asks the target who leads, because only the leader takes the command.
 func (c *command) moveLeader(ctx context.Context) error {
-	status, err := c.etcd.Status(ctx, plan.Endpoints[c.Target])
+	status, err := c.each[c.Target].Status(ctx, plan.Endpoints[c.Target])
 	if err != nil {
 		return err
 	}
 	for member, id := range plan.IDs {
-		if id != status.Leader {
-			continue
+		if id == status.Leader {
+			return errorOf(c.each[member].MoveLeader(ctx, plan.IDs[c.Target]))
 		}
-		conn, err := c.etcd.Dial(plan.Endpoints[member])
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		leader := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c.etcd, conn), c.etcd)
-		return errorOf(leader.MoveLeader(ctx, plan.IDs[c.Target]))
 	}
 	return fmt.Errorf("member %d knows no leader", c.Target)
 }

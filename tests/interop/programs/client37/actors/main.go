@@ -156,7 +156,7 @@ func main() {
 		c.prepare()
 	}
 	for _, c := range plan.Commands {
-		c.etcd = connect(c.Name, "root", c.Members)
+		c.prepare()
 	}
 	fmt.Println("ready")
 	input := bufio.NewReader(os.Stdin)
