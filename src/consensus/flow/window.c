@@ -10,6 +10,7 @@ enum {
     WIDE_MS = 3000,
     DEADLINE_MS = 5000, /* of most clients */
     PERIOD_MS = 4000,
+    BACKLOG_MS = 8000, /* a burst, or the backlog after a stall, is gone sooner */
 };
 
 static uint64_t narrow_ms(const struct flow_window *self)
@@ -17,12 +18,11 @@ static uint64_t narrow_ms(const struct flow_window *self)
     return QUEUE_MS + 4 * self->base_ms;
 }
 
-/* A burst gets time to end. A drain needs answers, so its margin grows until they come in time. */
+/* A drain needs answers, so its margin grows until they come in time. */
 bool flow_window_is_too_late(const struct flow_window *self, uint64_t due_ms, uint64_t now_ms)
 {
     uint64_t drained_ms = self->drain_from_ms ? now_ms - self->drain_from_ms : 0;
-    return now_ms >= self->narrow_from_ms + WIDE_MS &&
-           now_ms + MAX(2 * narrow_ms(self), drained_ms) >= due_ms;
+    return now_ms + MAX(2 * narrow_ms(self), drained_ms) >= due_ms;
 }
 
 size_t flow_window_bytes(const struct flow_window *self)
@@ -57,7 +57,7 @@ void flow_window_review(struct flow_window *self, const struct flow_write *oldes
         return;
     self->least_ms = UINT64_MAX;
     if (!self->narrow_from_ms) {
-        if (flow_write_has_used(oldest, 2, now_ms) && now_ms >= self->free_at_ms + PERIOD_MS / 2)
+        if (flow_write_has_used(oldest, 2, now_ms) && now_ms >= self->free_at_ms + BACKLOG_MS)
             self->narrow_from_ms = self->drain_from_ms = now_ms;
         self->had_excess = true;
     } else if (now_ms >= self->period_from_ms + PERIOD_MS + 4 * self->base_ms) {

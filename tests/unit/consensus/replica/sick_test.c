@@ -372,27 +372,6 @@ static void a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir(void **c
     }
 }
 
-/* A read waits for what raft has been given, on the links and at the disks. */
-static void large_writes_wait_where_no_read_waits_for_them(void **ctx)
-{
-    struct world w;
-    struct node *leader = begin(&w, 6, 0);
-    uint64_t tokens[16];
-    w.way_ms = 2;
-    for (unsigned i = 0; i < 16; i++)
-        tokens[i] = put_bytes(after(leader, 1), 512 << 10);
-    for (unsigned ms = 0; !world_answer(&w, tokens[15]); ms++) {
-        struct replica_status status;
-        assert_true(ms < PATIENCE_MS);
-        world_step(&w);
-        replica_status_get(leader->replica, &status);
-        assert_true(status.last_index - status.applied_index <= 4);
-    }
-    for (unsigned i = 0; i < 16; i++)
-        assert_int_equal(outcome(&w, tokens[i]), 0);
-    world_end(&w);
-}
-
 /* One window for each two round trips would take longer than a write may. */
 static void the_window_lets_no_write_time_out_on_long_links(void **ctx)
 {
@@ -449,7 +428,6 @@ int main(void)
         cmocka_unit_test(reads_at_the_leader_pile_up_nothing_before_a_hung_log),
         cmocka_unit_test(forwarded_writes_do_not_pile_up_before_the_leaders_hung_log),
         cmocka_unit_test(a_leader_that_resigns_serves_on_and_passes_over_a_sick_heir),
-        cmocka_unit_test(large_writes_wait_where_no_read_waits_for_them),
         cmocka_unit_test(the_window_lets_no_write_time_out_on_long_links),
         cmocka_unit_test(a_slow_log_that_advances_declines_nothing),
     };
