@@ -283,8 +283,12 @@ static bool waits_for_store(const struct replica *self)
  * voters, the other can elect itself only if it still knows of the commit after a power cut. */
 static bool waits_for_log(const struct replica *self)
 {
-    return self->applying.committed[self->applying.committed_at].type != RAFT_ENTRY_NORMAL &&
-           raft_conf(self->raft)->voters.count == 2 && appends_change_is_unsynced(self);
+    const struct raft_entry *entry = &self->applying.committed[self->applying.committed_at];
+    struct raft_conf_change change;
+    return entry->type == RAFT_ENTRY_CONF_CHANGE && raft_conf(self->raft)->voters.count == 2 &&
+           appends_change_is_unsynced(self) &&
+           err_ok(raft_conf_change_decode(entry->type, entry->data, &change)) &&
+           change.changes[0].type == RAFT_REMOVE_NODE;
 }
 
 static bool may_apply(const struct replica *self)
