@@ -93,7 +93,7 @@ def compare(story, rounds):
     found = {}
     for name in sorted({name for ours, _ in rounds for name in [*ours.calls, *ours.requests]}):
         for ours, theirs in rounds:
-            our_row, their_measures = Row(story, name, ours, theirs), measures(Row(story, name, theirs, ours))
+            our_row, their_measures = Row(story, name, ours, theirs), measures(Row(story, name, theirs))
             for measure, (our_figure, _) in measures(our_row).items():
                 their_figure, allowed = their_measures[measure]
                 comparison = found.setdefault((name, measure), Comparison(name + ", " + measure))

@@ -1,7 +1,7 @@
 """Differences that we accept. docs/differences.md lists them under "Under trouble", with their reasons.
 
-A rule names single calls, or a span of time, and never a whole row. The rules apply to both servers, so that etcd's
-share of these failures does not make room for others of ours.
+A rule names single calls, or a span of time, and never a whole row. The spans apply to both servers, so that etcd's
+failures in them do not make room for others of ours.
 """
 import itertools
 import math
@@ -15,9 +15,9 @@ SICKNESSES = (*OUTAGES, "deaf", "cut-link", "hung-disk", "full-disk")
 
 
 class Row:
-    """One kind of call of one client in one play. `twin` is the other server's journal."""
+    """One kind of call of one client in one play. If the play is ours, `twin` is etcd's journal."""
 
-    def __init__(self, story, name, journal, twin):
+    def __init__(self, story, name, journal, twin=None):
         self.story, self.name, self.journal, self.twin = story, name, journal, twin
         caller, self.kind = name.split()
         self.caller = ({client.name: client for client in story.clients} | story.operators)[caller]
@@ -107,4 +107,4 @@ def excused_times(row):
 
 def is_excused(row, call):
     return (any(first <= call.ended and call.began <= last for first, last in excused_times(row)) or
-            any(rule(row, call) for rule in CALL_RULES))
+            (row.twin is not None and any(rule(row, call) for rule in CALL_RULES)))

@@ -78,6 +78,11 @@ def only_a_risk_excuses_a_refusal():
     assert not is_excused(3, (), add, ("add-learner", 0))
 
 
+def a_refusal_by_etcd_is_a_failure():
+    story = Story(3, (Trouble("dead", (0, 1), 1, 5),), WRITER, (Command("add-voter", ALL, 2),))
+    assert not worse(story, journal(story, [], ["timeout"]), journal(story, [], ["unhealthy cluster"]))
+
+
 if __name__ == "__main__":
-    run_cases([faults_are_found_and_luck_is_not, a_bad_trouble_hides_no_later_failure,
+    run_cases([faults_are_found_and_luck_is_not, a_bad_trouble_hides_no_later_failure, a_refusal_by_etcd_is_a_failure,
                a_removal_excuses_only_the_time_after_it, a_stop_excuses_one_second, only_a_risk_excuses_a_refusal])
