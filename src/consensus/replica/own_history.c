@@ -260,6 +260,14 @@ static enum replica_verdict judge_strange_leader(struct replica *self, uint64_t 
                                                                        : VERDICT_FORMER_LEADER;
 }
 
+/* Forcing gives a clone another ID. A working cluster that has our ID, and calls our address, has
+ * grown from this member, which is then an older copy. */
+static bool may_be_clone(const struct history *ours, const struct history *theirs)
+{
+    bool is_our_cluster = ours->id && ours->id == theirs->id && theirs->has_leader;
+    return histories_are_related(ours, theirs) && !is_our_cluster;
+}
+
 /* A stranger calls a member that has always been alone. One old host that is switched on must not
  * stop a cluster that was bootstrapped anew on purpose, nor may a clone stop its original. */
 static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
@@ -270,8 +278,8 @@ static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
     if (is_lost && may_hold_client_data(self)) {
         bool may_replay_our_log =
             theirs->index <= raft_last_index(self->raft) && !histories_differ(&own->known, theirs);
-        is_lost = !may_replay_our_log && !histories_are_related(&own->known, theirs) &&
-                  note_stranger(self, id);
+        is_lost =
+            !may_replay_our_log && !may_be_clone(&own->known, theirs) && note_stranger(self, id);
     }
     return is_lost ? VERDICT_LOST_CLUSTER : refuse_and_alert(self);
 }

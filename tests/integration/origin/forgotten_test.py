@@ -6,7 +6,18 @@ import sys
 
 from harness import membership, replacing
 from harness.client import wait_leader
-from harness.origins import OTHER_HISTORY, Stopped, copy_live, grow, is_marked, refused, shown, write
+from harness.origins import (
+    OTHER_HISTORY,
+    Stopped,
+    copy_live,
+    grow,
+    is_marked,
+    refused,
+    roll_back,
+    shown,
+    wait_one_history,
+    write,
+)
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
@@ -47,6 +58,22 @@ def emptied_host_has_served_clients():
         refused(first, MARKER)
 
 
+def first_host_goes_back_to_when_it_was_alone():
+    with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
+        first, = cluster.start().members
+        wait_one_history([first])
+        write(first, 3)
+        copy_live(first)
+        first.stop()
+        _, *others = grow(cluster, ETCD)
+        wait_one_history(cluster.members)
+        first.kill()
+        write(wait_leader(others), 1)
+        roll_back(first)
+        first.start().wait_exit(1)
+        refused(first, MARKER)
+
+
 def members_of_a_clone_call():
     """The clone is given the peer URL of the original, so both of its new members dial that."""
     flags = ["--strict-reconfig-check=false"]
@@ -69,5 +96,6 @@ def members_of_a_clone_call():
         assert write(original, 1) == revision + 1 and not is_marked(original)
 
 
-run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, members_of_a_clone_call], at_once=3)
+run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, first_host_goes_back_to_when_it_was_alone,
+           members_of_a_clone_call], at_once=3)
 leave()
