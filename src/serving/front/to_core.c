@@ -196,12 +196,23 @@ void front_read_barrier(struct front *self, struct request *request, request_rep
     wait_for_core(request, REPLY_READ, on_reply);
 }
 
+/* A leader that runs etcd names whoever differs from itself, without asking for a majority. */
+static bool is_outvoted(const struct replica_view *view)
+{
+    if (!alarms_has(view->alarms, ALARM_CORRUPT, view->member_id))
+        return false;
+    size_t unnamed = 0;
+    for (size_t i = 0; i < view->members->count; i++) {
+        const struct member *member = &view->members->members[i];
+        unnamed += !member->learner && !alarms_has(view->alarms, ALARM_CORRUPT, member->id);
+    }
+    return unnamed > membership_voter_count(view->members) / 2;
+}
+
 err front_may_read_keys(struct front *self, const struct replica_reply *barrier)
 {
     TRY(barrier->result.error);
-    const struct replica_view *view = front_view(self);
-    bool is_named = alarms_has(view->alarms, ALARM_CORRUPT, view->member_id);
-    return is_named && view->members->count > 1 ? ERR_CORRUPT_CLUSTER : OK;
+    return is_outvoted(front_view(self)) ? ERR_CORRUPT_CLUSTER : OK;
 }
 
 void front_member_request(struct front *self, struct request *request,

@@ -182,15 +182,18 @@ static bool judge_histories(const struct review *self)
 /* An operator who must force a cluster needs the member that an election would choose. */
 static void judge_newest(const struct review *self)
 {
-    const char *names = NULL, *newest = NULL;
+    const char *names = NULL, *newest = NULL, *untold = NULL;
     struct entry_digest end = {0};
     bool has_leader = false, has_rollback = false;
     for (size_t i = 0; i < self->charts->count; i++) {
         const Doctorpb__Chart *chart = self->charts->items[i];
         struct history history;
         has_leader |= chart_runs(chart) && !chart->is_leaderless;
-        if (history_parse(bytes_str(chart->history), &history).code || !history.newest.index)
+        if (history_parse(bytes_str(chart->history), &history).code || !history.newest.index) {
+            if (chart_runs(chart))
+                untold = judge_list(self, untold, chart->name);
             continue;
+        }
         has_rollback |= history.is_rolled_back;
         names = judge_list(self, names, chart->name);
         if (history.newest.term > end.term ||
@@ -199,11 +202,19 @@ static void judge_newest(const struct review *self)
             newest = chart->name;
         }
     }
-    if (newest && (has_rollback || !has_leader))
+    if (!newest || (has_leader && !has_rollback))
+        return;
+    const char *ends = TEXT(self, "ends at term %llu, entry %llu", (unsigned long long)end.term,
+                            (unsigned long long)end.index);
+    if (untold) /* etcd and earlier releases */
+        review_say(
+            self, FINDING_UNKNOWN, "newest-data", untold,
+            TEXT(self, "may have the newest data; the newest other log, on %s, %s", newest, ends),
+            "Before you force a member, upgrade these, or compare their RAFT INDEX in `etcdctl "
+            "endpoint status`.");
+    else
         review_say(self, FINDING_OK, "newest-data", newest,
-                   TEXT(self, "has the newest data among %s: its log ends at term %llu, entry %llu",
-                        names, (unsigned long long)end.term, (unsigned long long)end.index),
-                   NULL);
+                   TEXT(self, "has the newest data among %s: its log %s", names, ends), NULL);
 }
 
 static void judge_cluster(const struct review *self, const Doctorpb__Chart *chart,

@@ -212,6 +212,9 @@ def named_by_the_alarm():
         assert "corrupt cluster" in str(error_of(Client(named).get, b"key"))
         assert Client(other).get(b"key").kvs and shown(named)[0] == revision
         OURS.save(named, named.dir + ".snapshot")
+        # As by a leader of etcd that is itself the one that differs.
+        try_post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(other).member_id()})
+        assert Client(named).get(b"key").kvs and Client(other).get(b"key").kvs
         assert membership.ctl(named, "alarm", "disarm")[0] == 0
         assert Client(named).get(b"key").kvs
 
@@ -238,6 +241,22 @@ def under_etcd():
 
 def under_the_old_release():
     under_a_leader_that_keeps_its_match(old_release())
+
+
+def only_the_old_release_has_the_newest_data():
+    with Stopped([old_release(), ETCD, ETCD], flags=STEADY) as cluster, cluster.logs_on_failure():
+        old = cluster.start().members[0]
+        assert membership.ctl(wait_leader(cluster.members), "move-leader", membership.id_of(old, old))[0] == 0
+        leader, reverted, revision = revert_followers(cluster, 2)
+        thaw_among(leader, reverted)
+        for member in reverted:
+            member.wait_for_log(ROLLED_BACK)
+        wait_for(lambda: doctor_at(reverted[0]).has("unknown", "newest-data", old.name + "  may have the newest data"),
+                 lambda: "the doctor names no older member:\n%s" % doctor_at(reverted[0]))
+        old.stop()
+        old.binary = ETCD
+        old.start()
+        assert wait_whole(cluster.members) == revision
 
 
 def followers_marked_by_the_old_release():
@@ -284,7 +303,8 @@ def going_back_gives_no_vote():
 
 if sys.argv[5:] == ["releases"]:
     run_cases([under_etcd, under_the_old_release, followers_marked_by_the_old_release, founder_marked_by_the_old_release,
-               empty_founder_marked_by_the_old_release, going_back_gives_no_vote], at_once=2)
+               empty_founder_marked_by_the_old_release, going_back_gives_no_vote, only_the_old_release_has_the_newest_data],
+              at_once=2)
 else:
     run_cases([two_followers, two_followers_that_need_snapshots, hosts_in_turn, it_makes_no_majority,
                one_command_ends_the_wait, the_newest_copy_leads, the_leader_is_only_behind, a_fork_within_a_term,
