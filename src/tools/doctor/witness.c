@@ -279,15 +279,18 @@ static bool hash_at(struct witness *self, int64_t revision, struct peer_hash *re
            (lacks_page && call_hash(self, revision, ret_hash));
 }
 
+/* Older etcd hashes the revision of its last compaction only as "the newest". And etcd 3.4 does not
+ * answer if it lacks a revision, so the newest hash first shows which revisions it has. */
 bool witness_hash(struct witness *self, int64_t revision, struct peer_hash *ret_hash)
 {
     struct peer_hash newest = {0};
-    if (hash_at(self, revision, ret_hash))
+    if (!hash_at(self, 0, &newest))
+        return false;
+    if (newest.revision == revision) {
+        *ret_hash = newest;
         return true;
-    /* Older etcd hashes the revision of the last compaction only as "the newest". */
-    const char *why = self->failure;
-    if (!hash_at(self, 0, &newest) || newest.revision != revision)
-        return fail(self, why);
-    *ret_hash = newest;
-    return true;
+    }
+    if (revision > newest.revision || revision <= newest.compact_revision)
+        return fail(self, TEXT("it does not have revision %" PRId64, revision));
+    return hash_at(self, revision, ret_hash);
 }
