@@ -46,6 +46,7 @@ struct raft_progress {
     bool no_room;        /* its last heartbeat answer reported a full disk */
     bool renews;         /* see raft_renew_peer; until its snapshot has arrived */
     bool is_rolled_back; /* by its last heartbeat answer */
+    bool has_consented;  /* to an entry, over its present connection */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
     bool append_due_empty; /* even without entries */

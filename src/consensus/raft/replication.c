@@ -426,6 +426,7 @@ err raft_recv_unreachable(struct raft *self, const struct raft_message *m)
     struct raft_progress *peer = raft_tracker_get(&self->tracker, m->from);
     if (!peer)
         return OK;
+    peer->has_consented = false; /* it may return from another rollback */
     /* The appends in flight are probably lost. */
     if (peer->state == RAFT_REPLICATE)
         raft_progress_become_probe(peer);

@@ -81,6 +81,7 @@ void raft_forget_stale_match(struct raft_progress *peer, const struct raft_messa
         return;
     peer->match = resume_at - 1;
     peer->consent_index = 0;
+    peer->has_consented = false;
     if (peer->state != RAFT_SNAPSHOT)
         raft_progress_become_probe(peer);
 }
@@ -91,6 +92,14 @@ void raft_take_consent(struct raft *self, struct raft_progress *peer,
     uint64_t index = raft_append_answer_consent(answer);
     if (!index || index > raft_log_last_index(&self->log))
         return;
+    /* Earlier consents may be older than this member's rollback, and their senders may have
+     * followed it into a later term since. They are given again after the next heartbeat. */
+    RAFT_TRACKER_FOREACH(other, &self->tracker)
+    {
+        if (!peer->has_consented && other->id != self->config.id)
+            other->consent_index = 0;
+    }
+    peer->has_consented = true;
     if (index > peer->consent_index)
         peer->consent_index = index;
     raft_inflights_free_to(&peer->inflights, index);

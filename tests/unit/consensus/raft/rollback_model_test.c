@@ -5,9 +5,7 @@
  * earlier term and any prefix of its log, and erases its vote. A candidate asks only once, so a
  * request from before a rollback does not arrive after it. Voters are fixed.
  *
- * Assumed: the member knows of its rollback. And the last committed entry survives each rollback,
- * in the older copy or at a member that counts in full. Without that an entry can be lost: its last
- * holder may have consented to a deposed leader before it got the entry back.
+ * Assumed: the member knows of its rollback, and some member still holds the last committed entry.
  *
  * Checked: no term has two leaders, and no leader commits a log that lacks a committed entry.
  * With any argument, the bounds are wider. */
@@ -45,6 +43,7 @@ struct member {
     /* Of a leader, for each entry of its term: who has acknowledged it, who holds it, and who has
      * proposed it after a rollback. */
     uint8_t acked[ENTRIES_MAX], held[ENTRIES_MAX], proves[ENTRIES_MAX];
+    uint8_t consenters; /* since their last rollback, which breaks the connection */
     uint8_t commit;
 };
 
@@ -184,6 +183,11 @@ static void replicate(struct search *self, struct state s, unsigned from, unsign
     for (unsigned i = leader->commit; i < leader->log.count; i++) {
         if (leader->log.terms[i] != leader->term)
             continue;
+        if (m->is_rolled_back && !(leader->consenters & BIT(to))) {
+            leader->consenters |= BIT(to);
+            for (unsigned j = 0; j < ENTRIES_MAX; j++)
+                leader->held[j] &= leader->acked[j] | BIT(from);
+        }
         leader->held[i] |= BIT(to);
         if (!m->is_rolled_back)
             leader->acked[i] |= BIT(to);
@@ -214,8 +218,8 @@ static void roll_back(struct search *self, struct state s, unsigned at, unsigned
                                     .floor = has_floor ? s.committed.count : 0};
     s.rollbacks++;
     for (unsigned i = 0; i < self->members; i++) {
-        survives |=
-            contains(&s.members[i].log, &s.committed) && (i == at || !s.members[i].is_rolled_back);
+        survives |= contains(&s.members[i].log, &s.committed);
+        s.members[i].consenters &= (uint8_t)~BIT(at);
         if (s.members[i].role == CANDIDATE)
             s.members[i].missed |= BIT(at);
         for (unsigned j = 0; j < ENTRIES_MAX; j++)
