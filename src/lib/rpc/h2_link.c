@@ -159,8 +159,6 @@ void h2_link_pump(struct h2_link *self)
     if (self->failed || self->pumping)
         return;
     self->pumping = true;
-    if (self->round_frames > self->stream_count) /* new streams must not prolong a round for ever */
-        (void)begin_round(self);
     while (self->out->bytes < self->pool->limits.slice_bytes) {
         const uint8_t *data;
         ssize_t n = nghttp2_session_mem_send(self->session, &data);
@@ -187,9 +185,14 @@ void h2_link_pump(struct h2_link *self)
 
 /* ---- streams ---------------------------------------------------------------------------- */
 
+/* A new stream joins a round only during its first frames. Older versions of nghttp2 prefer new
+ * streams, so short calls that fill the link would otherwise starve watches and keep-alives. */
+#define ROUND_OPEN_FRAMES 64
+
 void h2_stream_init(struct h2_stream *self, struct h2_link *link, int32_t id)
 {
-    *self = (struct h2_stream){.link = link, .id = id, .sent_round = link->round - 1};
+    uint32_t sent_round = link->round_frames < ROUND_OPEN_FRAMES ? link->round - 1 : link->round;
+    *self = (struct h2_stream){.link = link, .id = id, .sent_round = sent_round};
     link->stream_count++;
     list_init(&self->turn);
     list_init(&self->work);

@@ -119,6 +119,37 @@ static void test_streams_take_turns(void **state)
     }
 }
 
+/* As at a proxy: many watches are idle, short calls fill the link, and a lease is kept alive. */
+static void test_short_calls_do_not_starve_a_stream(void **state)
+{
+    enum { IDLE = 2000, SHORT = 2000, AT_ONCE = 50, STEP_BYTES = 20000 };
+    static struct reply idle[IDLE], shorts[SHORT], echoes;
+    const struct bytes hello = BYTES_LIT("hello"), size = BYTES_LIT("10000");
+    for (unsigned i = 0; i < IDLE; i++) {
+        (void)pair_start(&pair, "/test.Echo/Stream", UINT64_MAX, &idle[i]);
+        pair_run(&pair);
+    }
+    struct rpc_client_call *stream = pair_start(&pair, "/test.Echo/Stream", UINT64_MAX, &echoes);
+    for (unsigned i = 0, sent = 0; i < SHORT; i++) {
+        if (echoes.messages == sent) {
+            rpc_client_call_send(stream, &hello, 1, false);
+            sent++;
+        }
+        rpc_client_call_send(pair_start(&pair, "/test.Echo/List", UINT64_MAX, &shorts[i]), &size, 1,
+                             true);
+        while (i >= AT_ONCE && !shorts[i - AT_ONCE].closed)
+            assert_true(pair_to_server(&pair, SIZE_MAX) + pair_to_client(&pair, STEP_BYTES) > 0);
+    }
+    unsigned echoed = echoes.messages;
+    pair_run(&pair);
+    reply_done(&echoes);
+    for (unsigned i = 0; i < SHORT; i++) {
+        check_reply(&shorts[i], GRPC_OK, "");
+        reply_done(&shorts[i]);
+    }
+    assert_in_range(echoed, SHORT / AT_ONCE / 4, SHORT);
+}
+
 /* Each answer crosses its call's reset on the wire, as after a timeout. */
 static void test_late_answers_spare_other_calls(void **state)
 {
@@ -686,6 +717,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_unary, setup, teardown),
         cmocka_unit_test_setup_teardown(test_calls_survive_quiet_times, setup, teardown),
         cmocka_unit_test_setup_teardown(test_streams_take_turns, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_short_calls_do_not_starve_a_stream, setup, teardown),
         cmocka_unit_test_setup_teardown(test_late_answers_spare_other_calls, setup, teardown),
         cmocka_unit_test_setup_teardown(test_byte_at_a_time, setup, teardown),
         cmocka_unit_test_setup_teardown(test_parts, setup, teardown),
