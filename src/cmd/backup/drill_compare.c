@@ -62,6 +62,12 @@ static err read_keys(struct drill_reference *self, struct link *link)
         const struct client_request request =
             link_request(link, &client_kv_range, &range.base, &arena);
         const struct client_result result = client_call_wait(link->ctl.client, &request);
+        /* A page that has grown on small values may meet large ones. */
+        if (range.limit > 1 &&
+            (result.status == GRPC_DEADLINE_EXCEEDED || result.status == GRPC_RESOURCE_EXHAUSTED)) {
+            range.limit = 1;
+            continue;
+        }
         if (result.status != GRPC_OK)
             return link_fail_call(link, "read", &result);
         const Etcdserverpb__RangeResponse *page = (const void *)result.response;

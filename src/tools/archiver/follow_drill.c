@@ -7,6 +7,7 @@
 #include "archiver/follow_metrics.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/seed.h"
 #include "io/background.h"
 
 #define RETRY_MS_MIN 1000
@@ -80,7 +81,8 @@ static void drill(struct driller *self, uint64_t epoch, uint32_t timeline)
     if (outcome != FOLLOW_DRILL_PASSED && (rests_fully || self->failures == 2))
         (void)follow_complain_of_archive(&self->complaints, read_back(self),
                                          "cannot read the archive back", &self->archive);
-    self->next_ms = clock_mono_ms() + self->pause_ms;
+    /* Archivers that began together must not load the disks of all members at once. */
+    self->next_ms = clock_mono_ms() + self->pause_ms - seed_new() % (self->pause_ms / 8 + 1);
 }
 
 void *follow_driller_main(void *follow)

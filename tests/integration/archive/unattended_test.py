@@ -83,6 +83,17 @@ def red_until_a_drill_passes():
         follower.stop()
 
 
+def large_values_after_small_ones():
+    """The drill's pages have grown when they meet the large values. A slow link's timeout does what this limit does."""
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        for number in range(32):
+            client.put(b"%02d" % number, bytes(200000 if number >= 16 else 1))
+        follower = Archive(BACKUP).follow(cluster.endpoints(), "--max-recv-bytes=2000000")
+        follower.wait_for_log("a drill has")
+        assert follower.log_lines("a drill has passed", "32 keys"), follower.log_text()
+        follower.stop()
+
+
 def checks_list_only_new_objects():
     """Copies of one object under other IDs, as further archivers would write them, stand for a day's objects."""
     mock, archive = in_bucket()
@@ -195,6 +206,6 @@ def the_root_record_expires():
 
 if __name__ == "__main__":
     quick = [silent_decay, red_until_a_drill_passes, checks_list_only_new_objects, one_takes_each_base, pages_out_of_order,
-             the_root_record_expires]
+             the_root_record_expires, large_values_after_small_ones]
     run_cases([*quick, the_winner_dies] if CASES else quick, only=CASES)
     leave()
