@@ -61,6 +61,7 @@ def cluster_of_etcd(site):
         host.sh("systemctl start etcd")
     site.admin.sh("etcdctl --endpoints %s:2379 put kept 'by etcd'" % host.address)
     site.admin.sh("ETCDCTL_API=2 etcdctl --endpoints http://%s:2379 set /kept only-in-v2" % host.address)
+    site.admin.sh("etcdctl --endpoints %s:2379 role add app" % host.address)
     site.offer()
     offer_rpms(site)
 
@@ -83,6 +84,7 @@ def upgrade(site):
     for host in site.hosts.values():
         assert "Coracle" in host.sh("/proc/%d/exe --version" % host.main_pid())
         assert host.sh("etcdctl --endpoints %s:2379 get kept" % host.address) == "kept\nby etcd\n"
+    assert "coracle-before-upgrade" in host.sh("etcdctl --endpoints %s:2379 get c --prefix --rev=3" % host.address)
     copies = [host.sh("grep -rls only-in-v2 /var/backups/etcd-before-upgrade-*/member || true") for host in site.hosts.values()]
     assert sum(map(bool, copies)) == 1, copies
     assert "Coracle" not in site.hosts["etcd3"].sh("/usr/local/bin/etcd~ --version")

@@ -3,6 +3,10 @@
 - name: Back up etcd's v2 keys before the first member moves
   when: item == coracle_upgrade.due[0] and 'v2' in hostvars[item].coracle_checked
   block:
+    - name: Make a restart of etcd safe for its users
+      coracle.etcd.cluster:
+        step: store_index
+
     - name: Wait until the copy may stop {{ item }}
       coracle.etcd.cluster:
         step: wait_until_spare

@@ -19,6 +19,7 @@ STEPS: dict[str, Callable[..., Result | None]] = {
     "remove": steps.remove,
     "revoke": steps.revoke,
     "snapshot": steps.snapshot,
+    "store_index": steps.store_index,
     "renew": steps.renew,
     "next_rotation_stage": steps.next_rotation_stage,
     "finish": steps.finish,

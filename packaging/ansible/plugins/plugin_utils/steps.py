@@ -164,6 +164,14 @@ def snapshot(cluster: Cluster) -> Result:
     return {"due": due}
 
 
+def store_index(cluster: Cluster) -> None:
+    """Early etcd 3.3 and 3.4 repeat at a restart all changes of users since the last write, and then drop writes."""
+    if cluster.ask("user", "list").strip() or cluster.ask("role", "list").strip():
+        key = "coracle-before-upgrade-" + cluster.plan["label"]
+        cluster.change("put", key, "1")
+        cluster.change("del", key)
+
+
 # ---- Certificates ----
 
 
