@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "base/units.h"
 #include "systemd/environment_file.h"
+#include "tls/files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -81,6 +82,16 @@ static void find_newest_in_child(struct host_backups *self, struct arena *arena)
     (void)close(ends[0]);
 }
 
+static bool is_roots_certificate(const char *path)
+{
+    AUTO(tls_contents_done) struct tls_contents contents = {0};
+    AUTO(buf_done) struct buf name = {0};
+    struct tls_reason unused = {0};
+    if (*path && err_ok(tls_contents_load(&contents, path, NULL, &unused)))
+        tls_cert_common_name(sk_X509_value(contents.certs, 0), &name);
+    return bytes_equal(buf_bytes(&name), BYTES_LIT("root"));
+}
+
 struct host_backups backups_look(const char *settings_path, struct arena *arena)
 {
     struct bytes text = BYTES_NONE;
@@ -95,6 +106,7 @@ struct host_backups backups_look(const char *settings_path, struct arena *arena)
     find_newest_in_child(&self, arena);
     bool is_used = (self.has_snapshot && self.age_s <= self.age_max_s) ||
                    *environment_file_value(variables, "BACKUP_ARCHIVE", "");
-    self.lack_user = is_used && !*environment_file_value(variables, "ETCDCTL_USER", "");
+    self.lack_user = is_used && !*environment_file_value(variables, "ETCDCTL_USER", "") &&
+                     !is_roots_certificate(environment_file_value(variables, "ETCDCTL_CERT", ""));
     return self;
 }

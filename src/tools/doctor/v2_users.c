@@ -8,7 +8,7 @@ void v2_users_check(struct host *host, const struct mvcc_view *view)
     if (!v2_auth_enabled(view) ||
         (running && running->has_users)) /* backups are a root's already */
         return;
-    if (host->facts.backups.lack_user)
+    if (running && host->facts.backups.lack_user) /* a stopped member may have v3 users */
         host_say(host, FINDING_FAIL, "v2-users",
                  "v2 authentication is on, so only root gets a backup; this host's have no user",
                  "Set ETCDCTL_USER='root:PASSWORD' in /etc/etcd/backup.conf, and restart "

@@ -119,6 +119,9 @@ def obstacles(host):
     host.write("/etc/etcd/backup.conf", "BACKUP_ARCHIVE=/backups/archive\n")
     code, out, _ = host.try_sh("etcd doctor --preflight")
     assert code and "Set ETCDCTL_USER" in out, out
+    host.sh("etcdutl cert create /root/pki m=127.0.0.1 --clients root")
+    host.sh("echo ETCDCTL_CERT=/root/pki/root.crt >>/etc/etcd/backup.conf && etcd doctor --preflight && "
+            "sed -i '$d' /etc/etcd/backup.conf")
     host.sh("echo ETCDCTL_USER=root:pw >>/etc/etcd/backup.conf && etcd doctor --preflight && etcd-backup")
     data.ask("ETCDCTL_API=2 etcdctl -u root:pw auth disable")
     data.served_by("3.7")
