@@ -155,6 +155,9 @@ static enum effect effect_of(const struct stored_users *self, const struct user_
 static bool explains(const struct user_change *later, const struct user_change *change)
 {
     bool same_user = same(later->user, change->user), same_role = same(later->role, change->role);
+    if (later->subject == USERS_ROLE && later->adds && same(later->role, AUTH_ROOT) &&
+        same(later->user, change->author))
+        return true;
     if (later->subject == USER || (later->subject == USERS_ROLE && change->subject == ENABLED))
         return same_user;
     if (later->subject == ROLE)

@@ -23,6 +23,21 @@ static bool member_runs(const struct host *host)
     return host->facts.is_log_locked || host->facts.running;
 }
 
+/* The settings of a cluster's first host name no other member, and a stopped etcd tells none. */
+static void check_others_are_known(struct host *host, const struct bolt_file *db)
+{
+    struct bolt_cursor at;
+    struct bytes key, value;
+    bool found = err_ok(bolt_cursor_open(&at, db, BYTES_LIT("members"), NULL));
+    for (unsigned i = 0; i < 2 && found; i++)
+        if (bolt_cursor_next(&at, &key, &value, &found, NULL).code)
+            return;
+    if (found && !host->facts.running && host->expected->n_members < 2)
+        host_say(host, FINDING_UNKNOWN, "diverged",
+                 "the members are not compared, because the settings name no other",
+                 "Run the preflight beside a running member.");
+}
+
 /* What only the takeover itself would find out. A running etcd rewrites the pages of its file. */
 static void check_takeover(struct host *host, const struct import *import)
 {
@@ -37,6 +52,8 @@ static void check_takeover(struct host *host, const struct import *import)
         host_say(host, FINDING_FAIL, "start",
                  TEXT("would not start: %s is damaged: %s", import->path, fault.what),
                  "Replace the member: see docs/drills.md.");
+    else if (err_ok(bolt_file_open(&file, bytes, NULL)))
+        check_others_are_known(host, &file);
     io_unmap(import->build.fs, (void *)(uintptr_t)bytes.data, bytes.len);
     uint64_t v2_bytes = v2_store_check(host, import);
     if (statvfs(import->path, &disk) != 0)

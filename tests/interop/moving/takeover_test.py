@@ -78,6 +78,21 @@ def db_ends_anywhere(args):
             shutil.rmtree(member.dir)
 
 
+def refused_author_becomes_root(args):
+    with Past(args, args.version, 1) as cluster:
+        member, = cluster.members
+        for name in ("ann", "bob"):
+            member.call("auth/user/add", "already exists", name=name, password="one")
+        cluster.enable_authentication()
+        member.put("k")
+        token = cluster.allows(member, None, "auth/authenticate", name="ann", password="one")["token"]
+        assert not cluster.allows(member, token, "auth/user/delete", name="bob")
+        member.call("auth/user/grant", user="ann", role="root")
+        expected = cluster.state(member)
+        member.stop()
+        take_over(cluster, member, expected)
+
+
 def forced_from_a_backup(args):
     """The .snap file still names the former member. The db's index lies before or after that member's removal."""
     for writes in (False, True):
@@ -138,6 +153,8 @@ def a_value_or_a_member_differs(args):
         wrong.stop()
         report = cluster.preflight(good)
         assert not report.has("fail", "diverged") and report.has("unknown", "diverged", "data of m2"), report
+        report = cluster.preflight(wrong, "--initial-cluster=m2=" + wrong.peer_url)
+        assert report.has("unknown", "diverged", "name no other"), report
         db = Path(wrong.dir, "member/snap/db")
         db.write_bytes(db.read_bytes().replace(b"the right value", b"the wrong value"))
         wrong.flags = ["--advertise-client-urls=https://" + wrong.secure_client]
@@ -176,4 +193,4 @@ def young_member_without_a_leader(args):
 
 if __name__ == "__main__":
     run_named(grant_is_the_last_write, db_ends_anywhere, forced_from_a_backup, one_member_is_wrong,
-              a_value_or_a_member_differs, young_member_without_a_leader)
+              a_value_or_a_member_differs, young_member_without_a_leader, refused_author_becomes_root)
