@@ -72,7 +72,11 @@ static int64_t step_save(const void *ctx)
     umask(077);
     if (!nightly_save(self, &saved))
         return -1;
-    return !self->copy_to || nightly_copy(self, saved) ? 0 : -1;
+    if (saved.lacks_v2)
+        backup_say(0,
+                   "the snapshot lacks the v2 keys, because etcd has sent it; name a member of "
+                   "Coracle first in ETCDCTL_ENDPOINTS");
+    return (!self->copy_to || nightly_copy(self, saved)) && !saved.lacks_v2 ? 0 : -1;
 }
 
 static int64_t step_check(const void *ctx)

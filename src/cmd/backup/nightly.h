@@ -23,6 +23,7 @@ struct nightly_snapshot {
     const char *path;
     int64_t revision;
     struct link_size size; /* of the member that sent it */
+    bool lacks_v2;
 };
 
 /* Each of these has said why it returns false. */

@@ -173,7 +173,7 @@ static bool make_space(const struct nightly *self, const struct space *space, ui
 enum standing { STANDING_SILENT, STANDING_LEADERLESS, STANDING_GOOD };
 
 static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
-                                  struct link_size *ret_size)
+                                  struct nightly_snapshot *saved)
 {
     const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const ProtobufCMessage *response;
@@ -183,7 +183,8 @@ static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
         backup_say(0, "no status from %s", endpoint.items[0]);
         return STANDING_SILENT;
     }
-    *ret_size = link_size_of((const void *)response);
+    saved->size = link_size_of((const void *)response);
+    saved->lacks_v2 = link_is_etcd_with_v2(ctl, endpoint.items[0], (const void *)response);
     if (((const Etcdserverpb__StatusResponse *)response)->leader)
         return STANDING_GOOD;
     backup_say(0, "%s has no leader", endpoint.items[0]);
@@ -227,7 +228,7 @@ static bool fetch(const struct nightly *self, struct nightly_snapshot *saved)
         const char **alone = ARENA_ARRAY(&ctl->arena, const char *, 2);
         alone[0] = all.items[i];
         const struct strings endpoint = {alone, 1};
-        enum standing standing = ask_standing(ctl, endpoint, &saved->size);
+        enum standing standing = ask_standing(ctl, endpoint, saved);
         if (standing == STANDING_GOOD && fetch_from(self, endpoint, saved))
             return true;
         if (standing == STANDING_LEADERLESS)
@@ -358,7 +359,7 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved
         return backup_say(false, "cannot save %s: %s", path, err_text(result));
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
-    *ret_saved = (struct nightly_snapshot){path, revision, saved.size};
+    *ret_saved = (struct nightly_snapshot){path, revision, saved.size, saved.lacks_v2};
     return remove_oldest(self, path) && remove_superseded(self);
 }
 

@@ -2,6 +2,7 @@
 
 #include "archive/object.h"
 #include "base/clock.h"
+#include "client/metrics_page.h"
 #include "coraclepb.pb-c.h"
 #include "etcdserverpb.pb-c.h"
 
@@ -77,6 +78,32 @@ struct link_size link_size_of(const Etcdserverpb__StatusResponse *status)
                                                                    : store_bytes};
 }
 
+static bool contains(struct bytes text, const char *part)
+{
+    return text.len && memmem(text.data, text.len, part, strlen(part));
+}
+
+bool link_is_etcd_with_v2(const struct ctl *ctl, const char *endpoint,
+                          const Etcdserverpb__StatusResponse *status)
+{
+    const struct client_page_request request = {.base = endpoint,
+                                                .path = "/v2/keys/",
+                                                .method = "GET",
+                                                .user_agent = "etcd-backup",
+                                                .tls = ctl->tls,
+                                                .timeout_ms = ctl_timeout_ms(ctl)};
+    struct client_page page;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    if (strverscmp(status->version, "3.6") >= 0)
+        return false;
+    struct bytes metrics = client_metrics_fetch(endpoint, ctl->tls, request.timeout_ms, &arena);
+    if (!metrics.len || contains(metrics, "\ncoracle_") ||
+        client_page_fetch(&request, &arena, &page).code)
+        return false;
+    return page.status == 401 || (page.status == 200 && contains(page.body, "\"nodes\":"));
+}
+
 err link_probe(struct link *self, struct link_probe *ret_probe)
 {
     static uint8_t first_key[1];
@@ -101,8 +128,13 @@ err link_probe(struct link *self, struct link_probe *ret_probe)
     if (result.status != GRPC_OK)
         return link_fail_call(self, "get the status", &result);
     uint64_t history_id = 0;
-    if (!self->lacks_history)
+    if (!self->lacks_history) {
         TRY(ask_history(self, &arena, &history_id));
+        if (self->lacks_history)
+            self->lacks_v2 = link_is_etcd_with_v2(
+                &self->ctl, client_endpoint(self->ctl.client, (unsigned)self->endpoint),
+                (const void *)result.response);
+    }
     *ret_probe = (struct link_probe){
         .cluster_id = header->cluster_id,
         .history_id = history_id,

@@ -12,7 +12,7 @@
 
 #define LINK_LACKS_V2                                                                              \
     "changes of v2 keys are not archived while the cluster version is below 3.6; finish the move " \
-    "from etcd and remove --cluster-version-max, or rely on snapshots"
+    "from etcd and remove --cluster-version-max, or rely on snapshots from Coracle"
 
 struct link {
     struct ctl ctl;
@@ -29,6 +29,10 @@ struct link_size {
 };
 
 struct link_size link_size_of(const Etcdserverpb__StatusResponse *status);
+/* Whether that member is an etcd that shows v2 keys or guards them. Its snapshots and watches leave
+ * them out. False also if it does not answer. */
+bool link_is_etcd_with_v2(const struct ctl *ctl, const char *endpoint,
+                          const Etcdserverpb__StatusResponse *status);
 
 /* Where the cluster stands, by a linearizable read. */
 struct link_probe {

@@ -1,9 +1,15 @@
 #include "doctor/v2_store.h"
 
+#include "auth/v2_keys.h"
+#include "base/crc.h"
+#include "base/map.h"
+#include "bolt/reader.h"
 #include "datadir/staged_store.h"
 #include "doctor/v2_users.h"
 #include "mvcc/store_import.h"
+#include "revlog/revision_key.h"
 #include "state/members_v2.h"
+#include "state/v2_account.h"
 #include "state/v2_tree.h"
 #include "wal/snap_file.h"
 
@@ -121,6 +127,57 @@ static void check_size(struct host *host, const struct mvcc_view *view,
                  "Move the last member at a quiet time.");
 }
 
+/* The db is not checked, so only rising revisions make the walk end. */
+static err find_reserved_keys(struct bytes db, struct map *live)
+{
+    struct bolt_file file;
+    struct bolt_cursor at;
+    AUTO(buf_done) struct buf previous = {.limit = REVISION_KEY_BYTES_MAX};
+    TRY(bolt_file_open(&file, db, NULL));
+    TRY(bolt_cursor_open(&at, &file, BYTES_LIT("key"), NULL));
+    for (;;) {
+        struct bytes revision, value;
+        struct mvcc_kv kv;
+        bool found;
+        TRY(bolt_cursor_next(&at, &revision, &value, &found, NULL));
+        if (!found)
+            return OK;
+        if (bytes_compare(buf_bytes(&previous), revision) >= 0)
+            return ERR_CORRUPT;
+        previous.len = 0;
+        TRY(buf_append(&previous, revision));
+        TRY(mvcc_kv_decode(value, &kv));
+        if (!bytes_has_prefix(kv.key, V2_KEYS_BEGIN))
+            continue;
+        if (revision.len == REVISION_KEY_BYTES_MAX) /* a tombstone */
+            map_remove(live, crc32c(0, kv.key));
+        else
+            map_put(live, crc32c(0, kv.key), live);
+    }
+}
+
+/* To etcd they are ordinary v3 keys. After the move they are nodes and users, and win over those of
+ * the v2 store, unless an export has marked them as stale. */
+static void check_reserved_keys(struct host *host, const struct mvcc_view *view,
+                                const struct import *import)
+{
+    AUTO(map_done) struct map live = {0};
+    struct bytes db;
+    if (v2_tree_has(view, V2_TREE_EXPORTED) ||
+        io_map_path(import->build.fs, IO_CWD, import->path, &db).code)
+        return;
+    err e = find_reserved_keys(db, &live);
+    io_unmap(import->build.fs, (void *)(uintptr_t)db.data, db.len);
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        host_say(host, FINDING_UNKNOWN, "v2-store",
+                 "etcd's db could not be searched for v3 keys below \\0v2/",
+                 "Try again at a quieter time.");
+    else if (live.count)
+        host_say(host, v2_auth_enabled(view) ? FINDING_FAIL : FINDING_WARN, "v2-store",
+                 "has v3 keys below \\0v2/, which would replace v2 keys and users",
+                 "Delete them first: see docs/internals/details/mixed-clusters.md.");
+}
+
 uint64_t v2_store_check(struct host *host, const struct import *import)
 {
     if (!import->has_v2_store)
@@ -141,6 +198,7 @@ uint64_t v2_store_check(struct host *host, const struct import *import)
     } else if (v2_tree_has_nodes(view)) {
         check_quota(host, view, import->path);
         check_size(host, view, state_members(scratch.state));
+        check_reserved_keys(host, view, import);
         v2_users_check(host, view);
         host_say(host, FINDING_WARN, "v2-backup", "has v2 keys, which a snapshot from etcd lacks",
                  "Before the first member moves, copy the directory of a stopped member: see "

@@ -7,8 +7,8 @@ from pathlib import Path
 from harness import foreign, v2
 from harness.archives import Archive
 from harness.client import b64, post, try_post
-from harness.cluster import http_get
-from harness.programs import Live
+from harness.cluster import debian_etcdctl, http_get
+from harness.programs import Live, run
 from harness.proxies import Proxy
 from harness.waiting import wait_for
 
@@ -211,6 +211,44 @@ def upgrade(args):
         check_protected(first)
 
 
+def backups_from_etcd(args):
+    with MovingCluster(args, args.version, 1) as cluster:
+        member, = cluster.members
+        cluster.await_version(cluster.minor)
+
+        def nightly(status):
+            return run(cluster.ours + "-backup", status=status, environment={
+                "BACKUP_DIR": cluster.dir + "/backups", "ETCDCTL_ENDPOINTS": member.client, "ETCDCTL_USER": "root:two",
+                "ETCDCTL_DIAL_TIMEOUT": "60s", "ETCDCTL_COMMAND_TIMEOUT": "60s"})
+        nightly(0)
+        for change in write, protect:
+            change(member)
+            done = nightly(1)
+            assert "lacks the v2 keys" in done.stderr and "Snapshot saved" in done.stdout, done
+        follower = Archive(cluster.ours + "-backup").follow(member.client, "--command-timeout=60s")
+        follower.wait_for_log("v2 keys are not archived")
+        follower.stop()
+        move(cluster, cluster.minor)
+        nightly(0)
+
+
+def reserved_key_in_etcd(args):
+    """After the move, this v3 key would turn v2 authentication off."""
+    with MovingCluster(args, args.version, 1) as cluster:
+        member, = cluster.members
+        cluster.await_version(cluster.minor)
+        protect(member)
+        member.put("\0v2/\0enabled", "false")
+        member.call("maintenance/defragment")  # commits the db
+        assert "would replace v2 keys" in run(cluster.ours, "doctor", "--preflight", *member.args()[1:], status=1).stdout
+        run(debian_etcdctl(), "--endpoints", member.client, "--dial-timeout=60s", "--command-timeout=60s", "txn",
+            stdin='\ndel "\\x00v2/" "\\x00v20"\n\n\n')
+        member.call("maintenance/defragment")
+        assert "v3 keys below" not in preflight(member)
+        move(cluster, "3.7")
+        check_protected(member)
+
+
 def backup_before_a_move(args):
     """As in docs/mixed-clusters.md."""
     with MovingCluster(args, args.version, 3) as cluster:
@@ -229,4 +267,4 @@ def backup_before_a_move(args):
 
 
 if __name__ == "__main__":
-    run_named(strangers, archive, upgrade, backup_before_a_move)
+    run_named(strangers, archive, upgrade, backups_from_etcd, reserved_key_in_etcd, backup_before_a_move)
