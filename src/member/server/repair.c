@@ -58,7 +58,7 @@ uint64_t repair_disk_need(const struct replica_view *view)
 {
     const struct mvcc_view *mvcc = view->mvcc;
     uint64_t changes = mvcc_root_count(mvcc->root, &(struct mvcc_span){.kind = MVCC_SPAN_FROM}) +
-                       (uint64_t)(mvcc->revision - mvcc->compact_revision);
+                       (mvcc->seq - mvcc->compact_seq);
     return storage_disk_need((uint64_t)view->size_in_use_bytes, changes,
                              !fitness_summary().all_stream);
 }

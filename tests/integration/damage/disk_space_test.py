@@ -7,7 +7,7 @@ import shutil
 import sys
 
 from harness import rot
-from harness.client import Client, error_of, wait_same
+from harness.client import Client, error_of, post, rpc, wait_same
 from harness.cluster import Cluster
 from harness.disks import hide_mounts, must, run
 from harness.programs import etcdctl
@@ -42,6 +42,18 @@ def check(cluster, member):
     assert not member.log_lines("failed to receive database snapshot")
 
 
+def check_transactions(member):
+    """A small change takes about 190 bytes while a store is built, also if it shares its revision with others."""
+    def need():
+        return int(post(member, "coracle/examine")["charts"][0]["repair_bytes"])
+    before = need()
+    puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=b"key%d" % i, value=b"12345678")) for i in range(100)]
+    with Client(member) as client:
+        for _ in range(50):
+            client.txn(*puts)
+    wait_for(lambda: need() - before >= 5000 * 190, lambda: f"more than {need() - before} bytes for 5,000 changes")
+
+
 def main():
     if not hide_mounts():
         skip("no tmpfs can be mounted here")
@@ -53,6 +65,7 @@ def main():
     with cluster, cluster.logs_on_failure():
         try:
             check(cluster, member)
+            check_transactions(cluster.members[1])
         finally:
             member.finish()
             run("umount", "--lazy", member.dir)
