@@ -43,7 +43,7 @@ def main() -> None:
     folders: dict[str, list[bool]] = collections.defaultdict(list)
     stretches = []
     for path, lines in sorted(files.items()):
-        folders[path.parts[0]] += lines.values()
+        folders["cmd" if path.parts[0] == "cmd" else path.parts[1]] += lines.values()
         for has_run, group in itertools.groupby(sorted(lines), key=lines.__getitem__):
             numbers = list(group)
             if not has_run:
