@@ -1,5 +1,6 @@
 #include "wire/json_scan.h"
 
+#include "base/number.h"
 #include "wire/utf8.h"
 
 #define REPLACEMENT 0xFFFD
@@ -170,19 +171,11 @@ err json_integer(struct bytes text, bool *ret_negative, uint64_t *ret_magnitude)
 
 static err hex_rune(const uint8_t **at, const uint8_t *end, uint32_t *ret_rune)
 {
-    uint32_t rune = 0;
-    for (unsigned i = 0; i < 4; i++) {
-        if (*at == end)
-            return ERR_SYNTAX;
-        uint8_t c = *(*at)++;
-        if (c >= '0' && c <= '9')
-            rune = rune << 4 | (c - '0');
-        else if ((c | 0x20) >= 'a' && (c | 0x20) <= 'f')
-            rune = rune << 4 | ((c | 0x20) - 'a' + 10U);
-        else
-            return ERR_SYNTAX;
-    }
-    *ret_rune = rune;
+    uint64_t rune;
+    if (end - *at < 4 || !number_from_bytes(bytes_of(*at, 4), 16, UINT16_MAX, &rune))
+        return ERR_SYNTAX;
+    *at += 4;
+    *ret_rune = (uint32_t)rune;
     return OK;
 }
 

@@ -26,7 +26,6 @@ static const char not_started[] = "the member has not published its name and cli
 #define STATUS_POLL_MS 1000
 
 struct health {
-    bool is_health; /* /health: JSON of its own */
     bool wanted[CHECK_COUNT];
     bool serializable; /* /health?serializable=true */
     bool verbose;

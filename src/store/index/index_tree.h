@@ -121,8 +121,6 @@ void tree_load_done(struct tree *self);
 uint64_t tree_cursor_word(const struct mvcc_cursor *cursor);
 /* Calls visit for each word of a root. */
 void tree_visit(const struct tree_node *root, void (*visit)(void *ctx, uint64_t word), void *ctx);
-/* Checks the invariants of a whole root; in tests. */
-bool tree_is_sound(const struct tree_node *root);
 
 /* ── Inside a node (index_tree.c, index_tree_edit.c, index_load.c) ──────────────────────────── */
 

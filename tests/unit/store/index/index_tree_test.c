@@ -5,6 +5,7 @@
 #include "index/index_tree.h"
 
 #include "base/prng.h"
+#include "tree_check.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

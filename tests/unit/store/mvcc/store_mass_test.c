@@ -3,6 +3,7 @@
  * long, so that the index has several levels and markers nest. */
 #include "index/index_tree.h"
 #include "store_fixture.h"
+#include "tree_check.h"
 
 #define KEY_BYTES_MAX 3000
 
