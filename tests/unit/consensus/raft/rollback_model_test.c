@@ -186,7 +186,7 @@ static void replicate(struct search *self, struct state s, unsigned from, unsign
         if (m->is_rolled_back && !(leader->consenters & BIT(to))) {
             leader->consenters |= BIT(to);
             for (unsigned j = 0; j < ENTRIES_MAX; j++)
-                leader->held[j] &= leader->acked[j] | BIT(from);
+                leader->held[j] &= (uint8_t)(leader->acked[j] | BIT(from));
         }
         leader->held[i] |= BIT(to);
         if (!m->is_rolled_back)
