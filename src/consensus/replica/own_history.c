@@ -260,12 +260,28 @@ static enum replica_verdict judge_strange_leader(struct replica *self, uint64_t 
                                                                        : VERDICT_FORMER_LEADER;
 }
 
-/* Forcing gives a clone another ID. A working cluster that has our ID, and calls our address, has
- * grown from this member, which is then an older copy. */
-static bool may_be_clone(const struct history *ours, const struct history *theirs)
+/* True if the caller has our present term, which a lone member begins anew at each start. */
+static bool was_cloned_in_this_run(const struct own_history *own, const struct history *theirs)
 {
-    bool is_our_cluster = ours->id && ours->id == theirs->id && theirs->has_leader;
-    return histories_are_related(ours, theirs) && !is_our_cluster;
+    if (!own->known.start_count)
+        return false;
+    const struct history run = {.start_count = 1,
+                                .starts = {own->known.starts[own->known.start_count - 1]}};
+    return run.starts[0].index > own->replay_index && histories_are_related(&run, theirs);
+}
+
+/* A clone that was not forced keeps our ID, too. But an older copy is called as soon as it starts,
+ * by a working cluster that holds all that the copy has started with. */
+static bool is_older_copy_of(struct replica *self, const struct history *theirs)
+{
+    struct history at_start = self->history.known;
+    history_truncate(&at_start, self->history.replay_index);
+    at_start.logged_count = 0;
+    at_start.index = self->history.replay_index;
+    at_start.term = raft_term_at(self->raft, at_start.index);
+    return self->tick_count * self->settings.heartbeat_ms < NEW_MS && theirs->has_leader &&
+           theirs->id && theirs->id == self->history.known.id && theirs->index > at_start.index &&
+           !histories_differ(&at_start, theirs) && !was_cloned_in_this_run(&self->history, theirs);
 }
 
 /* A stranger calls a member that has always been alone. One old host that is switched on must not
@@ -278,8 +294,9 @@ static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
     if (is_lost && may_hold_client_data(self)) {
         bool may_replay_our_log =
             theirs->index <= raft_last_index(self->raft) && !histories_differ(&own->known, theirs);
-        is_lost =
-            !may_replay_our_log && !may_be_clone(&own->known, theirs) && note_stranger(self, id);
+        bool may_be_clone =
+            histories_are_related(&own->known, theirs) && !is_older_copy_of(self, theirs);
+        is_lost = !may_replay_our_log && !may_be_clone && note_stranger(self, id);
     }
     return is_lost ? VERDICT_LOST_CLUSTER : refuse_and_alert(self);
 }

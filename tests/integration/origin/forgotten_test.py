@@ -74,15 +74,17 @@ def first_host_goes_back_to_when_it_was_alone():
         refused(first, MARKER)
 
 
-def members_of_a_clone_call():
+def members_of_a_clone_call(is_forced=True):
     """The clone is given the peer URL of the original, so both of its new members dial that."""
     flags = ["--strict-reconfig-check=false"]
     with Stopped(ETCD, 1) as production, Stopped(ETCD, 1, flags) as staging, production.logs_on_failure():
         (original,), (clone,) = production.start().members, staging.members
-        revision = write(original, 5)
+        wait_one_history([original])
+        write(original, 5)
         copy_live(original)
         os.rename(original.dir + ".copy", clone.dir)
-        clone.flags = ["--force-new-cluster"]
+        revision = write(original, 2)
+        clone.flags = ["--force-new-cluster"] if is_forced else []
         clone.start().wait_healthy()
         clone_id = membership.id_of(clone, original)
         assert membership.ctl(clone, "member", "update", clone_id, "--peer-urls", clone.peer_url)[0] == 0
@@ -92,10 +94,21 @@ def members_of_a_clone_call():
         for joiner in staging.members[1:]:
             joiner.wait_for_log(OTHER_HISTORY)
         original.wait_for_log(OTHER_HISTORY)
+        clone.kill()
+        write(wait_leader(staging.members[1:]), 1)
+        original.stop()  # a restart must not make it look like an older copy
+        since = original.log_size()
+        original.start()
+        for joiner in staging.members[1:]:
+            original.wait_for_log(OTHER_HISTORY, membership.id_of(joiner, joiner), since=since)
         wait_for(lambda: original.metric('coracle_problems{kind="split-brain",severity="critical"}'), "the alert")
         assert write(original, 1) == revision + 1 and not is_marked(original)
 
 
+def members_of_an_unforced_clone_call():
+    members_of_a_clone_call(is_forced=False)
+
+
 run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, first_host_goes_back_to_when_it_was_alone,
-           members_of_a_clone_call], at_once=3)
+           members_of_a_clone_call, members_of_an_unforced_clone_call], at_once=3)
 leave()
