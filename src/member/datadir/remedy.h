@@ -9,6 +9,10 @@
     "the data is of a newer version of etcd than " ETCD_API_VERSION \
     "; downgrade the cluster with that etcd first"
 #define REMEDY_FIND_NEWEST "`etcd doctor` on the hosts finds it"
+/* For a member that runs, and whose data differ from the majority's. */
+#define REMEDY_DIFFERS                                                                          \
+    "Save a snapshot of the member that differs before you replace it: it may have the newest " \
+    "data. `etcdctl endpoint status --cluster` shows how far each has come."
 /* For a member whose own files cannot be used any more. */
 #define REMEDY_REPLACE                                                                        \
     "replace this member (etcdctl member replace NAME; start it with empty data and WAL "     \

@@ -21,7 +21,8 @@ static const char lately[] =
     "last-repair in its data directory, or in member/ there, to go on at once";
 static const char other_history[] =
     "members began with different data: restore all of them from one snapshot; to keep the data of "
-    "the others instead, replace this member";
+    "the others instead, replace this member, but keep its directories: it may have the newest "
+    "data (`etcd doctor` on the hosts shows how far each has come)";
 
 static const struct row table[] = {
     {START_REFUSE, .log = IS(PART_FOREIGN)},

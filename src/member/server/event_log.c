@@ -5,6 +5,7 @@
 #include "base/etcd_version.h"
 #include "base/size.h"
 #include "config/cluster_list.h"
+#include "datadir/remedy.h"
 #include "health/trouble.h"
 #include "mvcc/view.h"
 #include "server/member_metrics.h"
@@ -100,9 +101,8 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
         fields[count++] = LOG_STR("remote-origin", origin_describe(notice->their_origin, theirs));
         fields[count++] = LOG_STR("way-out",
                                   "to go back to a snapshot, stop all members and restore each "
-                                  "from the same file with the same --bump-revision; to keep the "
-                                  "data of a running majority, save a snapshot of the member that "
-                                  "differs, which may have the newer data, and replace it");
+                                  "from the same file with the same --bump-revision; or keep the "
+                                  "data of a running majority. " REMEDY_DIFFERS);
     }
     if (notice->index)
         fields[count++] = LOG_UINT("snapshot-index", notice->index);
@@ -354,10 +354,9 @@ static void watch_corrupt(struct member_watch *self, const struct replica_view *
         CHRONICLE_UNLOGGED(CHRONICLE_ALARM, LOG_INFO, "the alarm CORRUPT is over");
     self->corrupt_id = raised_for;
     if (corrupt && !self->corrupt)
-        LOGE(
-            "this member's data differ from those of the others; remove it from the cluster and "
-            "add it anew with an empty data directory",
-            LOG_HEX("local-member-id", self->member_id), LOG_STR("alarm", "CORRUPT"));
+        LOGE("this member's data differ from those of the others",
+             LOG_HEX("local-member-id", self->member_id), LOG_STR("alarm", "CORRUPT"),
+             LOG_STR("way-out", REMEDY_DIFFERS));
     self->corrupt = corrupt;
 }
 

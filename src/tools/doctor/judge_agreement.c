@@ -1,6 +1,7 @@
 /* What must be equal on all members. */
 #include "doctor/judge_internal.h"
 
+#include "datadir/remedy.h"
 #include "state/history.h"
 #include "state/origin.h"
 
@@ -229,8 +230,7 @@ static void judge_cluster(const struct review *self, const Doctorpb__Chart *char
         review_say(self, FINDING_FAIL, "origin", chart->name,
                    TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
                         origin_describe(theirs, b)),
-                   "Restore all members from one file, or replace this member. Save a snapshot of "
-                   "it first: it may have the newest data.");
+                   "Restore all members from one file, or replace this member. " REMEDY_DIFFERS);
 }
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
