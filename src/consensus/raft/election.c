@@ -1,6 +1,7 @@
 /* Elections (Raft paper, sections 5.2 and 5.4.1), with the pre-vote of Ongaro's thesis (section
  * 9.6). R1 to R4 are the invariants in raft.h. */
 #include "base/bug.h"
+#include "raft/conf_codec.h"
 #include "raft/raft_internal.h"
 
 #include <inttypes.h>
@@ -8,16 +9,27 @@
 /* The context of a vote request if the leader itself asked for the election. */
 #define CAMPAIGN_TRANSFER BYTES_LIT("CampaignTransfer")
 
-static bool has_conf_change(const struct raft_entry *entries, size_t count)
+static bool is_conf_change(const struct raft_entry *entry)
 {
-    for (size_t i = 0; i < count; i++)
-        if (entries[i].type != RAFT_ENTRY_NORMAL)
+    return entry->type != RAFT_ENTRY_NORMAL;
+}
+
+static bool may_add_voter(const struct raft_entry *entry)
+{
+    struct raft_conf_change change;
+    if (!is_conf_change(entry))
+        return false;
+    if (!err_ok(raft_conf_change_decode(entry->type, entry->data, &change)))
+        return true;
+    for (uint32_t i = 0; i < change.count; i++)
+        if (change.changes[i].type == RAFT_ADD_NODE)
             return true;
     return false;
 }
 
 /* Also true if the log cannot be read now. */
-static bool has_unapplied_conf_change_up_to(struct raft *self, uint64_t last)
+static bool has_unapplied(struct raft *self, uint64_t last,
+                          bool (*matches)(const struct raft_entry *))
 {
     uint64_t lo = self->log.applied + 1;
     while (lo <= last) {
@@ -27,7 +39,9 @@ static bool has_unapplied_conf_change_up_to(struct raft *self, uint64_t last)
                                &entries, &count);
         if (!err_ok(e))
             return true;
-        bool found = has_conf_change(entries, count);
+        bool found = false;
+        for (size_t i = 0; i < count && !found; i++)
+            found = matches(&entries[i]);
         raft_entries_unref(entries, count);
         if (found)
             return true;
@@ -39,12 +53,12 @@ static bool has_unapplied_conf_change_up_to(struct raft *self, uint64_t last)
 /* True if a committed membership change is not applied yet, so that the voters are not known. */
 static bool has_unapplied_conf_change(struct raft *self)
 {
-    return has_unapplied_conf_change_up_to(self, self->log.committed);
+    return has_unapplied(self, self->log.committed, is_conf_change);
 }
 
 bool raft_has_pending_change(struct raft *self)
 {
-    return has_unapplied_conf_change_up_to(self, raft_log_last_index(&self->log));
+    return has_unapplied(self, raft_log_last_index(&self->log), is_conf_change);
 }
 
 /* Adds this member's commit index to a vote request or answer (see commit_in_votes). */
@@ -243,7 +257,7 @@ static bool is_unanimous(struct raft *self)
         if (!peer->is_learner && !agrees(self, peer->id))
             return false;
     }
-    return !raft_has_pending_change(self);
+    return !has_unapplied(self, raft_log_last_index(&self->log), may_add_voter);
 }
 
 static void end_won_pre_vote(struct raft *self)

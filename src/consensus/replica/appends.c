@@ -73,6 +73,7 @@ void appends_issue(struct replica *self, const struct raft_message *message, boo
 {
     struct append *a = append_new(self, message->entries, message->entry_count);
     own_history_logged(self, message->entries, message->entry_count);
+    rollback_logged(self, message->entries, message->entry_count);
     a->out.must_sync = must_sync;
     a->out.has_hard_state = message->term != 0 || message->vote != 0 || message->commit != 0;
     a->out.hard_state = (struct raft_hard_state){message->term, message->vote, message->commit};

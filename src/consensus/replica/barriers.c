@@ -138,7 +138,8 @@ bool barriers_awaits_leader(const struct replica *self)
 /* `auth enable` needs a user root. If the copy has one, that step may be all that it has missed. */
 bool barriers_is_stranded(const struct replica *self)
 {
-    if (!is_alone(self) || replays(self) || barriers_awaits_leader(self))
+    bool cannot_ask = is_alone(self) || (rollback_awaits_quorum(self) && self->leader == RAFT_NONE);
+    if (!cannot_ask || replays(self) || barriers_awaits_leader(self))
         return false;
     const struct auth_view auth = state_auth(self->state);
     return !auth.enabled && !auth_user_find(&auth, BYTES_LIT(AUTH_ROOT)) &&

@@ -29,7 +29,8 @@ void rollback_begin(struct replica *self, uint64_t lost_index)
         request_alarm(&arena, request_ids_take(self->ids, 1), lost_index, ALARM_NONE, false);
     CHECK(proof.len <= ROLLBACK_PROOF_BYTES_MAX);
     memcpy(self->rollback.proof, proof.data, proof.len);
-    self->rollback.proof_len = proof.len;
+    self->rollback.proof_len = (uint32_t)proof.len;
+    self->rollback.has_logged_proof = false;
     self->rollback.proposed_term = 0;
     raft_set_rolled_back(self->raft, true);
 }
@@ -49,6 +50,17 @@ static void propose_proof(struct replica *self)
         return;
     rollback->proposed_term = raft_term(self->raft);
     rollback->proposed_ms = self->now_ms;
+}
+
+void rollback_logged(struct replica *self, const struct raft_entry *entries, size_t count)
+{
+    for (size_t i = 0; i < count && replica_is_rolled_back(self); i++)
+        self->rollback.has_logged_proof |= bytes_equal(entries[i].data, proof_of(self));
+}
+
+bool rollback_awaits_quorum(const struct replica *self)
+{
+    return replica_is_rolled_back(self) && self->rollback.has_logged_proof;
 }
 
 void rollback_applied(struct replica *self, const struct raft_entry *entry)

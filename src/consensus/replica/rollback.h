@@ -17,7 +17,8 @@
 
 struct rollback {
     uint8_t proof[ROLLBACK_PROOF_BYTES_MAX]; /* rule 1: the entry's data */
-    size_t proof_len;
+    uint32_t proof_len;
+    bool has_logged_proof; /* and so all that a leader had after the rollback */
     uint64_t proposed_ms, proposed_term;
     uint64_t resigned_term; /* rule 2 */
     uint64_t heir, heir_index, heir_ms;
@@ -27,6 +28,9 @@ struct rollback {
 /* lost_index: an entry that the member is known to have lost, or 0. */
 void rollback_begin(struct replica *self, uint64_t lost_index);
 void rollback_tick(struct replica *self);
+void rollback_logged(struct replica *self, const struct raft_entry *entries, size_t count);
+/* True if the member has its entries back, and lacks only a quorum that commits the proof. */
+bool rollback_awaits_quorum(const struct replica *self);
 void rollback_applied(struct replica *self, const struct raft_entry *entry);
 /* Rule 1. */
 bool rollback_is_shown_by(const struct replica *self, const struct raft_message *message);

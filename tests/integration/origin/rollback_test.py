@@ -113,6 +113,8 @@ def one_command_ends_the_wait():
         assert error_of(Client(leader).get, b"key", timeout=0.5) and is_marked(older)
         leader.wait_for_log("steps down")
         leader.kill()
+        assert shown(older)[0] == Client(older).status().header.revision == revision
+        OURS.save(older, older.dir + ".snapshot")
         other.start()
         wait_for(lambda: doctor_at(other).has("ok", "newest-data", older.name + "  has the newest data", other.name),
                  lambda: "the doctor names it:\n%s" % doctor_at(other))
@@ -120,6 +122,41 @@ def one_command_ends_the_wait():
         assert doctor_at(older).has("ok", "log-end", "its log ends at term")
         older.flags = ["--force-new-cluster"]
         assert wait_whole([older.start()]) == revision
+
+
+def a_change_of_members_is_pending():
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+        leader, (first, second), revision = revert_followers(cluster.start(), 2)
+        thaw_among(leader, [first])
+        first.wait_for_log(ROLLED_BACK)
+        first.kill()
+        assert membership.ctl(leader, "--command-timeout=300ms", "member", "update", "%x" % Client(leader).member_id(),
+                              "--peer-urls", leader.peer_url)[0]
+        second.start()
+        leader.wait_for_log("steps down")
+        first.start()
+        assert wait_whole(cluster.members) == revision
+
+
+def a_full_voter_is_not_awaited():
+    """The wait would last five election timeouts, in which each of the others begins three elections or more."""
+    with Stopped(ETCD, 3, ["--election-timeout=2000"]) as cluster, cluster.logs_on_failure():
+        full, *others = cluster.start().members
+        write(full, 1)
+        full.kill()
+        write(wait_leader(others), 1)
+        faults.Fault(full, LIBRARY, "member").set(fail_with=errno.ENOSPC, fail=faults.WRITE)
+
+        def elections_after_a_start():
+            for member in cluster.members:
+                if member.alive():
+                    member.kill()
+            since = {member: member.log_size() for member in others}
+            for member in cluster.members:
+                member.start()
+            wait_leader(others)
+            return min(len(member.log_lines("is starting a new election", since=since[member])) for member in others)
+        assert any(elections_after_a_start() < 3 for _ in range(3))  # a vote may be split
 
 
 def the_newest_copy_leads():
@@ -210,6 +247,7 @@ def named_by_the_alarm():
         revision = write(named, 1)
         try_post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(named).member_id()})
         assert "corrupt cluster" in str(error_of(Client(named).get, b"key"))
+        named.wait_for_log("data differ", "Save a snapshot", "endpoint status --cluster")
         assert Client(other).get(b"key").kvs and shown(named)[0] == revision
         OURS.save(named, named.dir + ".snapshot")
         # As by a leader of etcd that is itself the one that differs.
@@ -308,5 +346,6 @@ if sys.argv[5:] == ["releases"]:
 else:
     run_cases([two_followers, two_followers_that_need_snapshots, hosts_in_turn, it_makes_no_majority,
                one_command_ends_the_wait, the_newest_copy_leads, the_leader_is_only_behind, a_fork_within_a_term,
-               a_fork_that_the_leader_has_outgrown, named_by_the_alarm], only=sys.argv[5:], at_once=3)
+               a_fork_that_the_leader_has_outgrown, named_by_the_alarm, a_change_of_members_is_pending,
+               a_full_voter_is_not_awaited], only=sys.argv[5:], at_once=3)
 leave()
