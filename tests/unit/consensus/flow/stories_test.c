@@ -140,6 +140,7 @@ int main(int argc, char **argv)
 {
     unsigned first = argc == 3 ? (unsigned)strtoul(argv[1], NULL, 10) : 0;
     unsigned end = argc == 3 ? (unsigned)strtoul(argv[2], NULL, 10) : 100;
+    (void)setvbuf(stdout, NULL, _IOLBF, 0); /* 2,000 stories take minutes */
     unsigned worse = 0;
     for (unsigned seed = first; seed < end; seed++) {
         struct story story = story_of(seed);
