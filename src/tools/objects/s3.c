@@ -442,15 +442,16 @@ static err s3_list(struct objects *self, const char *folder, const char *after,
     const struct bucket *bucket = self->state;
     char prefix[2 * (OBJECTS_NAME_BYTES_MAX + 1) + 1];
     snprintf(prefix, sizeof prefix, "%s%s%s", bucket->settings.prefix, folder, *folder ? "/" : "");
-    AUTO(listing_done)
     struct listing listing = {prefix, after, .visit = visit, .ctx = ctx};
     arena_init(&listing.arena, 0);
+    err result;
     do {
-        TRY(list_page(&listing, self, folder));
-        if (self->settings.streams_listings || !listing.token)
-            TRY(visit_held(&listing, self, folder));
-    } while (listing.token);
-    return OK;
+        result = list_page(&listing, self, folder);
+        if (err_ok(result) && (self->settings.streams_listings || !listing.token))
+            result = visit_held(&listing, self, folder);
+    } while (err_ok(result) && listing.token);
+    listing_done(&listing);
+    return result;
 }
 
 const struct objects_kind objects_kind_s3 = {
