@@ -2,6 +2,7 @@ front_inc = declare_dependency(compile_args: '-I' + inc_root / 'front')
 front_deps = [conns_dep, replica_dep, credentials_dep, websocket_dep]
 front_src = files(
   'access.c',
+  'access_token.c',
   'admission.c',
   'answer.c',
   'answer_json.c',
