@@ -14,6 +14,6 @@ render() { # template, file, first line
 }
 
 render members.yaml kubernetes.yaml \
-    "Three members with storage and TLS. docs/containers.md shows how to make the Secret etcd-tls."
+    "Three members with storage and TLS. docs/deploying/containers.md shows how to make the Secret etcd-tls."
 render archive.yaml kubernetes-archive.yaml \
-    "The continuous backup for kubernetes.yaml. docs/containers.md shows how to make the Secret etcd-archive."
+    "The continuous backup for kubernetes.yaml. docs/deploying/containers.md shows how to make the Secret etcd-archive."

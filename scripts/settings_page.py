@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes the tables of docs/configuration.md from the server's tables of settings and feature gates."""
+"""Writes the tables of docs/reference/configuration.md from the server's tables of settings and feature gates."""
 import argparse
 import json
 import pathlib
@@ -8,13 +8,13 @@ import sys
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs/configuration.md"
+PAGE = ROOT / "docs/reference/configuration.md"
 TEXT = r'"(?:[^"\\]|\\.)*"'
 GATES = {
     "AllAlpha": "sets all alpha gates that are not named",
     "AllBeta": "sets all beta gates that are not named",
-    "InitialCorruptCheck": "[compares the data](upkeep.md#corruption-checks) with the other members' before serving",
-    "LeaseCheckpoint": "keeps the remaining time of [leases](leases.md) over a change of leader",
+    "InitialCorruptCheck": "[compares the data](../operating/maintenance.md#corruption-checks) with the other members' before serving",
+    "LeaseCheckpoint": "keeps the remaining time of [leases](../getting-started/leases.md) over a change of leader",
     "LeaseCheckpointPersist": "also stores that time below cluster version 3.6; needs `LeaseCheckpoint`",
     "SetMemberLocalAddr": "dials other members from the advertised peer address",
     "FastLeaseKeepAlive": "renews a lease without waiting until the leader has applied all committed writes",
@@ -23,10 +23,10 @@ GATES = {
 OLD = {
     "debug": "taken as `--log-level=debug`",
     "discovery": "has no effect. A member without data is refused, unless it also has `--initial-cluster` or another "
-                 "[discovery](discovery.md)",
+                 "[discovery](../deploying/discovery.md)",
     "experimental-enable-v2v3": "refused, unless it is empty. Read the keys with the v3 API, or use "
                                 "[`--enable-v2`](v2.md)",
-    "proxy": "refused, unless it is `off`. Use [`etcd gateway` or `etcd grpc-proxy`](proxies.md)",
+    "proxy": "refused, unless it is `off`. Use [`etcd gateway` or `etcd grpc-proxy`](../deploying/proxies.md)",
 }
 OLD_INTRO = """
 ## Settings of older releases
@@ -97,7 +97,7 @@ def main() -> None:
     if not parser.parse_args().check:
         PAGE.write_text(new)
     elif new != old:
-        sys.exit("docs/configuration.md is out of date: run scripts/settings_page.py")
+        sys.exit("docs/reference/configuration.md is out of date: run scripts/settings_page.py")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# Three members with storage and TLS. docs/containers.md shows how to make the Secret etcd-tls.
+# Three members with storage and TLS. docs/deploying/containers.md shows how to make the Secret etcd-tls.
 # scripts/manifests.sh makes this file from the Helm chart.
 ---
 apiVersion: policy/v1

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/monitoring.md says what to do when one fires.
+# Alert rules for Prometheus. docs/operating/monitoring.md says what to do when one fires.
 # They expect one job for each cluster, with "etcd" in its name.
 groups:
   - name: coracle

@@ -52,6 +52,6 @@ Install them, with their development files, and try again. The usual names are:
     dnf install$dnf
 
 If your system lacks a library or has an older one, build it and name its folder in PKG_CONFIG_PATH.
-Or make the static programs on Debian 12: they run on any Linux (docs/install.md).
+Or make the static programs on Debian 12: they run on any Linux (docs/getting-started/install.md).
 END
 exit 1

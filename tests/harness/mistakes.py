@@ -1,6 +1,6 @@
 """Mistakes in setting up a cluster, for the doctor to find on three hosts (hosts.py) that run the packaged service.
 
-They are the pitfalls of docs/cluster.md and docs/troubleshooting.md, and what people report of etcd: closed ports,
+They are the pitfalls of docs/getting-started/cluster.md and docs/operating/troubleshooting.md, and what people report of etcd: closed ports,
 loopback listeners, cluster ID mismatches, certificates for other addresses. Each function plants one mistake, and
 says what the doctor must answer. A firewall is a routing rule, because the hosts have no packet filter.
 """

@@ -1,4 +1,4 @@
-# The objects are named after the release. docs/helm.md explains the tasks.
+# The objects are named after the release. docs/deploying/helm.md explains the tasks.
 
 image:
   repository: localhost/coracle

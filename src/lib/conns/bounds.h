@@ -1,4 +1,4 @@
-/* Bounds on the memory and time that clients can take (docs/limits.md).
+/* Bounds on the memory and time that clients can take (docs/reference/limits.md).
  *
  * The bounds on memory hold for the process, and shrink to fit half of a container's limit. Where a
  * bound makes clients wait, each front gets an equal part, so no front has to wake another. Where a

@@ -47,13 +47,13 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
     if (view->auth_standing.differs && !self->said_differs)
         LOGW(
             "another member has applied more changes of users and roles than this one, so they may "
-            "disagree about writes: see docs/mixed-authentication.md",
+            "disagree about writes: see docs/deploying/mixed-authentication.md",
             LOG_UINT("auth-revision", view->auth.revision),
             LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody));
     if (view->auth.disputed_index && !self->said_disputed)
         LOGW(
             "refused an entry that older releases of etcd apply; if this cluster has or had such a "
-            "member, their data differ: see docs/mixed-authentication.md",
+            "member, their data differ: see docs/deploying/mixed-authentication.md",
             LOG_UINT("entry-index", view->auth.disputed_index));
     self->said_disputed = view->auth.disputed_index != 0;
     self->said_enabled = view->auth.enabled;

@@ -18,7 +18,7 @@
  * Beside members of etcd 3.5 or older, the nodes are in etcd's own v2 store instead (home.h).
  *
  * Thread: the front's.
- * See docs/v2.md. */
+ * See docs/getting-started/v2.md. */
 #pragma once
 
 #include "front/service.h"

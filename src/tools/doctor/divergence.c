@@ -133,7 +133,7 @@ static void compare(struct comparison *self, const char *subject,
         host_say(self->host, FINDING_FAIL, "diverged",
                  TEXT("the members already differ in the %s: %s", subject, now),
                  "Let a member that lags catch up. Otherwise save a snapshot of each, and replace "
-                 "the wrong one before the move: see docs/mixed-clusters.md.");
+                 "the wrong one before the move: see docs/deploying/migration.md.");
     else if (now)
         host_say(self->host, FINDING_UNKNOWN, "diverged",
                  TEXT("the %s kept changing: %s", subject, now), "Try again.");

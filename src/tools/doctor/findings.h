@@ -14,7 +14,7 @@ enum finding_level {
 
 struct finding {
     enum finding_level level;
-    const char *rule; /* for scripts, which rely on it; docs/doctor.md lists them */
+    const char *rule; /* for scripts, which rely on it; docs/operating/doctor.md lists them */
     const char *subject;
     const char *text;
     const char *remedy; /* NULL: none */

@@ -136,7 +136,7 @@ static const char *tls_remedy(const struct review *self, const struct fault *fau
         return "Renew the certificate, or set the clock.";
     if (strstr(detail, "http://") || strstr(detail, "no peer TLS"))
         return "Use the same scheme, http or https, on both ends.";
-    return "Compare the TLS settings of both ends: see docs/security.md.";
+    return "Compare the TLS settings of both ends: see docs/deploying/security.md.";
 }
 
 static const char *closed_remedy(const struct review *self, const struct fault *fault)

@@ -51,7 +51,7 @@ static void check_takeover(struct host *host, const struct import *import)
         (bolt_file_open(&file, bytes, &fault).code || bolt_file_check(&file, &fault).code))
         host_say(host, FINDING_FAIL, "start",
                  TEXT("would not start: %s is damaged: %s", import->path, fault.what),
-                 "Replace the member: see docs/drills.md.");
+                 "Replace the member: see docs/operating/disaster-recovery.md.");
     else if (err_ok(bolt_file_open(&file, bytes, NULL)))
         check_others_are_known(host, &file);
     io_unmap(import->build.fs, (void *)(uintptr_t)bytes.data, bytes.len);
@@ -80,7 +80,7 @@ static void report_refusal(struct host *host, const struct observation *seen, co
         host_say(host, FINDING_FAIL, "lost-data",
                  TEXT("%s, and %s is empty", text, host->config.data_dir),
                  "Check --data-dir, and that its disk is mounted. Put its data back, or replace "
-                 "the member: see docs/drills.md.");
+                 "the member: see docs/operating/disaster-recovery.md.");
     else if (!seen->survey.newest)
         host_say(host, FINDING_FAIL, "join", TEXT("%s; no running member answers", text),
                  "Start the others. For a first start, set --initial-cluster-state to new.");

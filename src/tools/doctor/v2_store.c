@@ -175,7 +175,7 @@ static void check_reserved_keys(struct host *host, const struct mvcc_view *view,
     else if (live.count)
         host_say(host, v2_auth_enabled(view) ? FINDING_FAIL : FINDING_WARN, "v2-store",
                  "has v3 keys below \\0v2/, which would replace v2 keys and users",
-                 "Delete them first: see docs/internals/details/mixed-clusters.md.");
+                 "Delete them first: see docs/reference/mixed-clusters.md.");
 }
 
 uint64_t v2_store_check(struct host *host, const struct import *import)
@@ -202,7 +202,7 @@ uint64_t v2_store_check(struct host *host, const struct import *import)
         v2_users_check(host, view);
         host_say(host, FINDING_WARN, "v2-backup", "has v2 keys, which a snapshot from etcd lacks",
                  "Before the first member moves, copy the directory of a stopped member: see "
-                 "docs/mixed-clusters.md.");
+                 "docs/deploying/migration.md.");
     }
     return tail_appended_bytes(scratch.tail);
 }

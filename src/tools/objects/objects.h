@@ -60,7 +60,7 @@ bool objects_name_is_valid(const char *name);
 bool objects_place_is_url(const char *place);
 
 /* `place` is a path, or s3://BUCKET[/PATH]. S3's endpoint, credentials and encryption come from
- * the environment (docs/s3.md). Touches nothing before objects_open. */
+ * the environment (docs/operating/s3.md). Touches nothing before objects_open. */
 struct objects *objects_new(const char *place, const struct objects_settings *settings);
 void objects_free(struct objects *self);
 /* Comes before all calls below, and may be repeated after a failure. It sends no request to S3.

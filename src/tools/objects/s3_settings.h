@@ -1,5 +1,5 @@
 /* Where a bucket is and who asks, from the variables and the two files that AWS's tools read
- * (docs/s3.md). Nothing here touches the network.
+ * (docs/operating/s3.md). Nothing here touches the network.
  * Thread: any, while nobody changes the environment. Texts lie in the arena.
  * Fails: ERR_USAGE, with a reason that holds no secret. */
 #pragma once

@@ -110,7 +110,7 @@ def set_to(host, **settings):
 
 
 def folders(host):
-    """Elsewhere, by the two ways that docs/install.md names."""
+    """Elsewhere, by the two ways that docs/getting-started/install.md names."""
     original = host.read(CONF)
     host.sh("mkdir -p /var/lib/etcd.data/data && chown -R etcd:etcd /var/lib/etcd.data")
     host.sh("mkdir -p /data/etcd && chown etcd:etcd /data/etcd && chmod 700 /data/etcd")

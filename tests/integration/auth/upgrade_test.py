@@ -20,7 +20,7 @@ from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up
 
 
 def repair(cluster, complete):
-    """docs/mixed-authentication.md"""
+    """docs/deploying/mixed-authentication.md"""
     lacking = [member for member in cluster.members if member is not complete]
     for member in lacking:
         member.wait_for_log("another member has applied more changes of users")

@@ -29,7 +29,7 @@ ROOT = Path(__file__).resolve().parents[3]
 
 def example(page, key, tag):
     """The block of the manual that begins with this key."""
-    text, = re.findall(r"```yaml\n(%s:.*?)```" % key, (ROOT / "docs" / page).read_text(), re.S)
+    text, = re.findall(r"```yaml\n(%s:.*?)```" % key, (ROOT / "docs/deploying" / page).read_text(), re.S)
     return yaml.safe_load(text.replace("REGISTRY", "localhost").replace("TAG", tag))
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The formula of docs/requirements.md holds through a restart, snapshots, a repair and a compaction, under a real cap.
+"""The formula of docs/deploying/requirements.md holds through a restart, snapshots, a repair and a compaction, under a real cap.
 
     memory_formula_test.py ETCD ETCD-BENCH KEYS
 """

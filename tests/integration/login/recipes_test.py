@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Adds the users of docs/production.md and docs/security.md, and tries what each user may then do.
+"""Adds the users of docs/deploying/production.md and docs/deploying/security.md, and tries what each user may then do.
 
     recipes_test.py ETCD ETCDCTL ETCDUTL
 """

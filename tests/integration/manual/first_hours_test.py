@@ -81,7 +81,7 @@ def alerts(reader):
         host.sh("systemctl stop etcd && ! systemctl start etcd-backup")
     expect(active, caused)
     expect('ALERTS{alertname="EtcdMajorityDown", alertstate="firing"}', ["EtcdMajorityDown"])
-    enter(reader.members[0], *blocks("drills.md", "A lost majority")[0])
+    enter(reader.members[0], *blocks("disaster-recovery.md", "A lost majority")[0])
     for host in reader.members[1:]:
         host.sh("systemctl start etcd && systemctl start etcd-backup")
     expect(active, [])
@@ -97,7 +97,7 @@ def library(reader):
     enter(reader.hosts["builder"], *build)
     deliver(reader, "libcoracle*.deb", host)
     enter(host, *install)
-    host.write("/root/hello.c", re.search(r"```c\n(.*?)```", (ROOT / "docs/c-library.md").read_text(), re.S)[1])
+    host.write("/root/hello.c", re.search(r"```c\n(.*?)```", (ROOT / "docs/getting-started/c-library.md").read_text(), re.S)[1])
     reader.follow("c-library.md", "A first program", "Examples", hosts=[host])
 
     admin = reader.hosts["admin"]  # its variables name the cluster with TLS and users
@@ -108,7 +108,7 @@ def library(reader):
 
 def there_and_back(host, heading):
     enter(host, "etcdctl put last 3.4", repeat=True)
-    for block, before, after in zip(blocks("mixed-clusters.md", heading), ("3.4", "3.7"), ("3.7", "3.4"), strict=True):
+    for block, before, after in zip(blocks("migration.md", heading), ("3.4", "3.7"), ("3.7", "3.4"), strict=True):
         enter(host, *block)
         enter(host, "etcdctl endpoint status", "…, %s.…\n" % after, repeat=True)
         enter(host, "etcdctl put last %s --prev-kv" % after, "OK\nlast\n%s\n" % before)

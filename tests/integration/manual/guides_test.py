@@ -1,4 +1,4 @@
-"""Sets up docs/production.md, and runs the examples of the other operating pages on its hosts.
+"""Sets up docs/deploying/production.md, and runs the examples of the other operating pages on its hosts.
 
     guides_test.py BUILD
 """
@@ -22,11 +22,11 @@ def at(host):
 
 
 def looking(reader):
-    for page in "etcdctl.md", "leases.md", "doctor.md", "troubleshooting.md", "usage.md", "status-page.md":
+    for page in "etcdctl.md", "leases.md", "doctor.md", "troubleshooting.md", "top-and-du.md", "status-page.md":
         reader.follow(page)
     enter(reader.admin, CURL % ("app", "app") + "-f https://192.168.0.11:2379/status/data")
     reader.follow("monitoring.md", "Health checks")
-    reader.follow("upkeep.md", "Defragmentation")
+    reader.follow("maintenance.md", "Defragmentation")
 
 
 def users(reader):
@@ -141,7 +141,7 @@ def new_address(reader):
 
 
 def downgrade(reader):
-    reader.follow("mixed-clusters.md", "Down to 3.6 and up again")
+    reader.follow("migration.md", "Down to 3.6 and up again")
     enter(reader.admin, CURL % ("root", "root") + "https://192.168.0.11:2379/version", '…"etcdcluster":"3.6.0"…',
           repeat=True)
 
@@ -152,7 +152,7 @@ def quota(reader):
     host.sh("echo ETCD_QUOTA_BACKEND_BYTES=5000000 >>/etc/etcd/etcd.conf; systemctl restart etcd")
     enter(reader.admin, "head -c 1000000 /dev/zero | %s put large 2>&1 | grep 'space exceeded'" % at(host), repeat=True)
     enter(reader.admin, "etcdctl alarm list | grep NOSPACE", repeat=True)
-    reader.follow("upkeep.md", "Quota")
+    reader.follow("maintenance.md", "Quota")
     enter(reader.admin, "etcdctl put large small", "OK\n")
 
 

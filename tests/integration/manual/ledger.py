@@ -10,7 +10,9 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 PAGES = [ROOT / name for name in ("README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "SECURITY.md")]
-PAGES += sorted(ROOT.glob("docs/*.md"))
+MANUAL = [page for page in sorted(ROOT.glob("docs/*/*.md")) if page.parent.name != "internals"]
+PAGES += MANUAL
+assert len({page.name for page in PAGES}) == len(PAGES), "the ledger names a page without its folder"
 THIS_TEST = pathlib.Path(sys.argv[0]).resolve()
 NOT_COMMANDS = ("c", "json", "text", "yaml")
 HEADING_OR_BLOCK = re.compile(r"^#+ ([^\n]*)|^ *```(\w*)\n(.*?)^ *```\n(?:\n```text\n(.*?)^```)?", re.S | re.M)

@@ -1,4 +1,4 @@
-"""Sets up docs/production.md and the continuous backup, loses all members, and follows the drill in docs/backup.md.
+"""Sets up docs/deploying/production.md and the continuous backup, loses all members, and follows the drill in docs/operating/backup.md.
 
     lost_site_test.py BUILD
 """

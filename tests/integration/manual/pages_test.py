@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 
-from ledger import PAGES, ROOT, blocks, mismatches
+from ledger import MANUAL, PAGES, ROOT, blocks, mismatches
 
 INTERNALS = sorted(ROOT.glob("docs/internals/**/*.md"))
 
@@ -30,8 +30,6 @@ def links():
         for path in re.findall(r"(?:^|`)((?:src|tests|scripts|packaging|bench)/[\w/-]+\.\w+)", page.read_text(), re.M):
             if not (ROOT / path).exists():
                 yield "%s: there is no file %s" % (page.name, path)
-        if page in PAGES[1:] and "(%s)" % page.relative_to(ROOT) not in prose(PAGES[0]):
-            yield "README.md has no link to " + page.name
 
 
 def internals():
@@ -48,7 +46,7 @@ def internals():
 def settings(etcd):
     if subprocess.run([sys.executable, ROOT / "scripts/settings_page.py", "--check"]).returncode:
         yield "configuration.md differs from the table of settings"
-    page = prose(ROOT / "docs/configuration.md")
+    page = prose(ROOT / "docs/reference/configuration.md")
     for flag in re.findall(r"^  (--[\w-]+) '", subprocess.check_output([etcd, "--help"], text=True), re.M):
         if "`%s`" % flag not in page:
             yield "configuration.md lacks " + flag
@@ -56,13 +54,13 @@ def settings(etcd):
 
 def symptoms(programs):
     code = b"".join(pathlib.Path(program).read_bytes() for program in programs)
-    for message in re.findall(r"^\| `([^`]+)`", prose(ROOT / "docs/troubleshooting.md"), re.M):
+    for message in re.findall(r"^\| `([^`]+)`", prose(ROOT / "docs/operating/troubleshooting.md"), re.M):
         if not all(part.strip().encode() in code for part in message.split("…")):
             yield "troubleshooting.md: no program says `%s`" % message
 
 
 def tests_named():
-    for page in ROOT.glob("docs/*.md"):
+    for page in MANUAL:
         for name in re.findall(r"\btests/\S+|\w+_test\.\w+", page.read_text()):
             yield "%s is for users; describe %s in internals/testing.md" % (page.name, name)
 

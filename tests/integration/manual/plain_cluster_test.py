@@ -1,4 +1,4 @@
-"""Sets up docs/cluster.md, and runs the examples that need a cluster without TLS.
+"""Sets up docs/getting-started/cluster.md, and runs the examples that need a cluster without TLS.
 
     plain_cluster_test.py BUILD
 """
@@ -33,7 +33,7 @@ def discovery(host):
 
 def lost_password(reader):
     enter(reader.members[0], "etcdctl user add root:forgotten; etcdctl auth enable")
-    reader.follow("drills.md", "If the cluster has no client certificates")
+    reader.follow("disaster-recovery.md", "If the cluster has no client certificates")
     for host in reader.members:
         enter(host, "etcdctl --user root:$ROOT_PASSWORD user list", "root\n", repeat=True)
 

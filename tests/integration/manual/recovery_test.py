@@ -1,4 +1,4 @@
-"""Sets up docs/production.md, sends its backups to a bucket as docs/s3.md says, and runs docs/undelete.md.
+"""Sets up docs/deploying/production.md, sends its backups to a bucket as docs/operating/s3.md says, and runs docs/operating/undelete.md.
 
     recovery_test.py BUILD
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The packed Helm chart at a real API server, by the commands of docs/helm.md. No kubelet runs (kubernetes_rig.py).
+"""The packed Helm chart at a real API server, by the commands of docs/deploying/helm.md. No kubelet runs (kubernetes_rig.py).
 
     helm_test.py BUILD [STATIC_BUILD]
 """
@@ -37,7 +37,7 @@ class Release:
         self.kubelet, self.cert_manager = Kubelet(self.api, self.image, Image(work, "-shell")), CertManager(self.api)
         self.env = {"PATH": f"{HELM}:{ENVIRONMENT['PATH']}", "KUBECONFIG": self.api.kubeconfig, "HOME": str(work)}
         self.name, self.pods = "etcd", {}
-        self.values = yaml.safe_load(re.search(r"```yaml\n(.*?)```", (ROOT / "docs/helm.md").read_text(), re.S)[1])
+        self.values = yaml.safe_load(re.search(r"```yaml\n(.*?)```", (ROOT / "docs/deploying/helm.md").read_text(), re.S)[1])
         self.values["image"] = {"tag": self.image.versioned.split(":")[1]}  # STATIC_BUILD may be of another commit
 
     def sh(self, commands, **more):

@@ -48,7 +48,7 @@ def check_abi(prefix):
 
 
 def check_manual(member):
-    manual = (ROOT / "docs/c-library.md").read_text()
+    manual = (ROOT / "docs/getting-started/c-library.md").read_text()
     Path("hello.c").write_text(re.search(r"```c\n(.*?)```", manual, re.S)[1])
     for arguments in re.findall(r"^cc( .*)", manual, re.M):
         run("sh", "-c", CC + arguments)

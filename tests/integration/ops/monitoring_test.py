@@ -17,7 +17,7 @@ from listeners import add_tls_listener
 from ops_common import BIN, ETCD, ROOT, ctl, id_of, run
 from rules import ALERTS, RULES, dashboard_queries
 
-MANUAL = (ROOT / "docs/monitoring.md").read_text()
+MANUAL = (ROOT / "docs/operating/monitoring.md").read_text()
 # This metric appears with the first alarm.
 NOT_SERVED_YET = {"etcd_debugging_server_alarms"}
 

@@ -31,7 +31,7 @@ from listeners import add_tls_listener, certificate
 from ops_common import BIN, BUILD, ETCD, ROOT, ctl, run
 
 LIBRARY = str(BUILD / "tests/harness/disk_fault.so")
-MANUAL = (ROOT / "docs/monitoring.md").read_text()
+MANUAL = (ROOT / "docs/operating/monitoring.md").read_text()
 TABLE = {kind: (severity, healthy == "yes") for kind, severity, healthy in
          re.findall(r"^\| `([a-z-]+)` \| (warning|critical) \| (yes|no) \|", MANUAL, re.M)}
 # The doctor dials all members itself, and so says more of these: (level, rule, part of its line).

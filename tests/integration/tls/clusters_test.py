@@ -31,7 +31,7 @@ def restart(server, **settings):
 
 
 def from_http_to_https():
-    """The steps of docs/security.md."""
+    """The steps of docs/deploying/security.md."""
     with cluster_of(*(Server([]) for _ in range(3))) as cluster:
         for server in cluster.members:
             restart(server, listen_peer_urls="http://{peer},https://{peer}".format(**server.at),

@@ -5,7 +5,7 @@
 
 Each chain is judged in two real handshakes, as a client's and as a server's. A verdict is "unusable" (the files are
 refused at the start), "refused", or "accepted" with a digest of the chain that the judge has sent from its own files.
-known_differences() has the cases of docs/internals/details/differences.md.
+known_differences() has the cases of docs/reference/differences.md.
 """
 import argparse
 import base64

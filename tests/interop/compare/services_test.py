@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Random requests of all services, valid and invalid, over gRPC and the JSON gateway, to a member of etcd 3.7
 and to one of ours. Answers, status codes and error texts must be equal, except where
-docs/internals/details/differences.md says otherwise.
+docs/reference/differences.md says otherwise.
 
     services_test.py ETCD SCHEMA [--seed N] [--calls N] [--seconds S]
 

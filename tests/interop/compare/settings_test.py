@@ -16,7 +16,7 @@ import spellings
 from harness import foreign
 from harness.programs import run
 
-MANUAL = Path(__file__).resolve().parents[3] / "docs/internals/details/differences.md"
+MANUAL = Path(__file__).resolve().parents[3] / "docs/reference/differences.md"
 WE_REFUSE, WE_TAKE, FOUNDING = "only etcd takes it", "only Coracle takes it", "only Coracle founds a cluster"
 BATCH = 250
 TIMEOUT_S = 600

@@ -1,4 +1,4 @@
-# Members of both kinds in one cluster. Which versions may stand together: docs/mixed-clusters.md.
+# Members of both kinds in one cluster. Which versions may stand together: docs/deploying/migration.md.
 process_tests += [
   ['mixed-upkeep-3.6', 'long-versions', [files('upkeep_test.py'), etcd_exe, '3.6']],
   ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7'], {'fronts': 2}],

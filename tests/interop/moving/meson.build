@@ -1,4 +1,4 @@
-# From etcd to Coracle and back: docs/mixed-clusters.md.
+# From etcd to Coracle and back: docs/deploying/migration.md.
 moving_programs = build_root / 'src/cmd'
 moving_scripts = meson.project_source_root() / 'scripts'
 process_tests += [

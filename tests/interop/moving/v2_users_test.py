@@ -250,7 +250,7 @@ def reserved_key_in_etcd(args):
 
 
 def backup_before_a_move(args):
-    """As in docs/mixed-clusters.md."""
+    """As in docs/deploying/migration.md."""
     with MovingCluster(args, args.version, 3) as cluster:
         member, copy = cluster.members[0], cluster.dir + "/copy"
         cluster.await_version(cluster.minor)
