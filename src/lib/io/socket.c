@@ -369,15 +369,6 @@ void io_socket_close(struct io_socket *self)
     (void)close(fd);
 }
 
-void io_socket_abort(struct io_socket *self)
-{
-    if (self->fd < 0)
-        return;
-    const struct linger at_once = {.l_onoff = 1, .l_linger = 0};
-    (void)setsockopt(self->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
-    io_socket_close(self);
-}
-
 void io_socket_shutdown(struct io_socket *self)
 {
     if (self->fd < 0)

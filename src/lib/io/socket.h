@@ -111,8 +111,6 @@ uint64_t io_socket_quiet_ms(const struct io_socket *self);
 void io_socket_shutdown(struct io_socket *self);
 MUST err io_socket_peer(const struct io_socket *self, struct io_address *ret_address);
 MUST err io_socket_local(const struct io_socket *self, struct io_address *ret_address);
-/* Unsent bytes in the kernel may be given up by an RST at close: for peers that misbehave. */
-void io_socket_abort(struct io_socket *self);
 
 /* For transports. From now on, or once the socket is connected, readiness calls the transport's
  * `handshake` and does not mark the socket. deadline_ms 0: none. */

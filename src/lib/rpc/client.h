@@ -136,7 +136,6 @@ MUST err http_fetch_start(struct rpc_client *client, const struct http_fetch_sta
                           const struct http_fetch_handler *handler, void *ctx,
                           struct http_fetch **ret_fetch);
 void http_fetch_send(struct http_fetch *self, struct bytes piece);
-void http_fetch_send_source(struct http_fetch *self, const struct rpc_data_source *source);
 /* The request's body is whole. */
 void http_fetch_send_end(struct http_fetch *self);
 /* Ends the fetch and the connection with it; closed comes at the next read, tick or output. */

@@ -335,23 +335,6 @@ void http_fetch_send(struct http_fetch *self, struct bytes piece)
     count_body(self, piece.len);
 }
 
-void http_fetch_send_source(struct http_fetch *self, const struct rpc_data_source *source)
-{
-    if (self->over || source->len == 0) {
-        source->ops->release(source->ctx);
-        return;
-    }
-    struct out *out = &self->client->out;
-    struct out_source *run_of = out_source_new(out->pool, source);
-    if (self->chunked)
-        h1_put_chunk_head(out, source->len);
-    out_put_source(out, run_of, source->len);
-    out_source_unref(out->pool, run_of);
-    if (self->chunked)
-        out_put(out, BYTES_LIT("\r\n"));
-    count_body(self, source->len);
-}
-
 void http_fetch_send_end(struct http_fetch *self)
 {
     if (self->over || self->sent)

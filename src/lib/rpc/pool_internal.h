@@ -13,8 +13,7 @@
 #include <libdeflate.h>
 #include <nghttp2/nghttp2.h>
 
-#define POOL_CLASSES        64
-#define POOL_SHOWN_IOVS_MAX 1000
+#define POOL_CLASSES 64
 
 struct pool_free {
     struct pool_free *next;

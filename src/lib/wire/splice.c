@@ -124,15 +124,3 @@ err wire_kv_read(struct bytes blob, struct wire_kv *ret_kv)
     *ret_kv = kv;
     return OK;
 }
-
-err wire_kv_read_key(struct bytes blob, struct bytes *ret_key)
-{
-    struct bytes key = BYTES_NONE;
-    bool canonical = true;
-    const uint8_t *at = blob.data;
-    TRY(kv_bytes(&at, bytes_end(blob), KV_KEY, &canonical, &key));
-    if (!canonical)
-        return ERR_SYNTAX;
-    *ret_key = key;
-    return OK;
-}

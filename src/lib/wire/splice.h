@@ -200,5 +200,3 @@ uint8_t *wire_put_kv(uint8_t *at, const struct wire_kv *kv);
 /* Takes a stored blob apart; key and value point into it. Strict: exactly the bytes that
  * wire_put_kv writes, else ERR_SYNTAX. */
 MUST err wire_kv_read(struct bytes blob, struct wire_kv *ret_kv);
-/* The key alone: it is the first field. Empty for an empty blob. Fails: ERR_SYNTAX. */
-MUST err wire_kv_read_key(struct bytes blob, struct bytes *ret_key);

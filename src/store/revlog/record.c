@@ -161,12 +161,3 @@ err mvcc_record_decode(struct bytes at, struct mvcc_record *ret_record)
     *ret_record = record;
     return OK;
 }
-
-err mvcc_record_decode_seq(struct bytes at, uint64_t seq, struct mvcc_record *ret_record)
-{
-    struct mvcc_record record;
-    if (!err_ok(mvcc_record_decode(at, &record)) || record.seq != seq || record.kind == MVCC_FRAME)
-        return ERR_CORRUPT;
-    *ret_record = record;
-    return OK;
-}

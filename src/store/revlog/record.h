@@ -104,6 +104,3 @@ void mvcc_record_encode(const struct mvcc_record *self, uint8_t *out);
 MUST err mvcc_record_decode(struct bytes at, struct mvcc_record *ret_record);
 /* The same, except that the caller must check the blob's checksum (mvcc_record_crc). */
 MUST err mvcc_record_peek(struct bytes at, struct mvcc_record *ret_record);
-/* Like mvcc_record_decode, and checks the seq: a misdirected block has correct checksums but the
- * wrong seq. Fails: ERR_CORRUPT for anything but that record. */
-MUST err mvcc_record_decode_seq(struct bytes at, uint64_t seq, struct mvcc_record *ret_record);

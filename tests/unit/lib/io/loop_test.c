@@ -653,7 +653,9 @@ static void a_reset_is_a_closed_socket(void **state)
     struct ends ends;
     struct io_address address = loopback();
     ends_connect(&ends, &address);
-    io_socket_abort(&ends.client);
+    const struct linger reset = {.l_onoff = 1};
+    assert_int_equal(setsockopt(ends.client.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)), 0);
+    io_socket_close(&ends.client);
     RUN_UNTIL(ready_has(&ends, &ends.server, IO_READY_READ));
     uint8_t byte;
     size_t n;

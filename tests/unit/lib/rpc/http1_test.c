@@ -625,14 +625,13 @@ static void test_fetches(void **state)
                       &got);
             http_fetch_send(post, BYTES_LIT("0123456789"));
             pair_run(&pair);
-            struct rpc_data_source source = pattern_source(5990, 300, &pages.released);
-            http_fetch_send_source(post, &source);
+            static const uint8_t rest[5990];
+            http_fetch_send(post, bytes_of(rest, sizeof(rest)));
             http_fetch_send_end(post);
             pair_run(&pair);
             expect_got(&got, 200, BYTES_LIT("6000"));
         }
     }
-    assert_int_equal(pages.released, 4);
     assert_true(rpc_client_usable(pair.client));
 }
 

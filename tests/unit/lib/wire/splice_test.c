@@ -125,11 +125,8 @@ static void test_kv(void **state)
             (void *)random_message(&mvccpb__key_value__descriptor, &prng, &arena, 1);
         struct bytes blob = wire_encode_arena(&msg->base, &arena);
         struct wire_kv kv;
-        struct bytes key;
         assert_true(err_ok(wire_kv_read(blob, &kv)));
-        assert_true(err_ok(wire_kv_read_key(blob, &key)));
         assert_true(bytes_equal(kv.key, bytes_of(msg->key.data, msg->key.len)));
-        assert_true(bytes_equal(key, kv.key));
         assert_true(bytes_equal(kv.value, bytes_of(msg->value.data, msg->value.len)));
         assert_int_equal(kv.create_revision, msg->create_revision);
         assert_int_equal(kv.mod_revision, msg->mod_revision);
@@ -164,8 +161,6 @@ static void test_kv_strict(void **state)
     struct wire_kv kv;
     assert_true(err_ok(wire_kv_read(BYTES_NONE, &kv)));
     assert_int_equal(kv.key.len, 0);
-    struct bytes key;
-    assert_true(err_is(wire_kv_read_key(hex_bytes(&arena, "0a 02 6b"), &key), ERR_SYNTAX));
 }
 
 static void test_iter(void **state)

@@ -35,9 +35,6 @@ static void record_round_trip(void **state)
     struct bytes key;
     assert_true(err_ok(mvcc_record_key(&back, &key)));
     assert_true(bytes_equal(key, BYTES_LIT("abc")));
-    /* The right one only, though all checksums are right. */
-    assert_true(err_ok(mvcc_record_decode_seq(bytes_of(out, bytes), 77, &back)));
-    assert_true(err_is(mvcc_record_decode_seq(bytes_of(out, bytes), 78, &back), ERR_CORRUPT));
     for (size_t n = 1; n < bytes; n++)
         assert_true(err_is(mvcc_record_decode(bytes_of(out, n), &back), ERR_TORN));
     assert_true(err_is(mvcc_record_decode(BYTES_NONE, &back), ERR_NOT_FOUND));
