@@ -25,7 +25,7 @@ OLD = {
     "discovery": "has no effect. A member without data is refused, unless it also has `--initial-cluster` or another "
                  "[discovery](../deploying/discovery.md)",
     "experimental-enable-v2v3": "refused, unless it is empty. Read the keys with the v3 API, or use "
-                                "[`--enable-v2`](v2.md)",
+                                "[`--enable-v2`](../getting-started/v2.md)",
     "proxy": "refused, unless it is `off`. Use [`etcd gateway` or `etcd grpc-proxy`](../deploying/proxies.md)",
 }
 OLD_INTRO = """
