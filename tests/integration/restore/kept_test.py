@@ -24,7 +24,9 @@ from harness.verdict import leave
 from harness.waiting import PATIENCE_S, wait_for
 
 DATA = Path(__file__).resolve().parents[2] / "data"
-RELEASES = {"cedb421": "format-1", "8ee299e": "format-1-users", "14e6a3c": "format-1-origin"}
+RELEASES = {"cedb421": "format-1", "8ee299e": "format-1-users", "14e6a3c": "format-1-origin",
+            "b46ba1e": "format-1-history"}
+HISTORY_IDS = {"format-1-history": 0x913547efd4358473}
 FLAGS = ["--enable-v2", "--bcrypt-cost=4"]
 PASSWORDS = {"root": "root's", "reader": "pässword", "writer": "changed"}
 
@@ -193,6 +195,9 @@ def check(tools, folder, from_snapshot):
         found = contents(member, kept["revisions"], "access" in wanted)
         for what in wanted:
             assert found[what] == wanted[what], "%s in life %d:\n%s\nnot\n%s" % (what, life, found[what], wanted[what])
+        if folder.name in HISTORY_IDS:
+            history = wait_for(lambda: int(ask(member, "coracle/history").get("id", 0)), "it knows its history")
+            assert (history != HISTORY_IDS[folder.name]) == from_snapshot, "only a restore begins another history"
         member.stop()
     cluster.stop()
 
