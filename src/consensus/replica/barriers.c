@@ -135,11 +135,18 @@ bool barriers_awaits_leader(const struct replica *self)
     return is_alone(self) && self->tick_count * self->settings.heartbeat_ms < patience_ms;
 }
 
+/* In a split brain, a heartbeat may arrive before the histories are compared. That leader never
+ * comes back, and the operator must still be able to save this side's data. */
+static bool cannot_ask(const struct replica *self)
+{
+    return is_alone(self) || (self->leader == RAFT_NONE &&
+                              (rollback_awaits_quorum(self) || self->history.has_met_another));
+}
+
 /* `auth enable` needs a user root. If the copy has one, that step may be all that it has missed. */
 bool barriers_is_stranded(const struct replica *self)
 {
-    bool cannot_ask = is_alone(self) || (rollback_awaits_quorum(self) && self->leader == RAFT_NONE);
-    if (!cannot_ask || replays(self) || barriers_awaits_leader(self))
+    if (!cannot_ask(self) || replays(self) || barriers_awaits_leader(self))
         return false;
     const struct auth_view auth = state_auth(self->state);
     return !auth.enabled && !auth_user_find(&auth, BYTES_LIT(AUTH_ROOT)) &&

@@ -244,10 +244,16 @@ bool replica_sees_split_brain(const struct replica *self)
     return self->now_ms < self->history.split_until_ms;
 }
 
+static enum replica_verdict refuse(struct replica *self)
+{
+    self->history.has_met_another = true;
+    return VERDICT_OTHER_HISTORY;
+}
+
 static enum replica_verdict refuse_and_alert(struct replica *self)
 {
     self->history.split_until_ms = self->now_ms + CALLS_MS;
-    return VERDICT_OTHER_HISTORY;
+    return refuse(self);
 }
 
 /* A stranger takes this lone member for its follower. It may run etcd, which tells no history, so
@@ -344,10 +350,10 @@ enum replica_verdict replica_peer_history(struct replica *self, uint64_t id,
         (void)note_stranger(self, id);
     if (histories_differ(&own->known, theirs)) {
         own->version += history_dispute(&own->known, theirs);
-        return VERDICT_OTHER_HISTORY;
+        return refuse(self);
     }
     if (rollback_disputes(self, theirs->disputed) || rollback_disputes(self, theirs->newest))
-        return VERDICT_OTHER_HISTORY;
+        return refuse(self);
     if (membership_find(members, id)) {
         peer_health_of(self, id)->term_without_id =
             theirs->id || !theirs->has_leader ? 0 : theirs->term;

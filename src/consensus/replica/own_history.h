@@ -36,6 +36,7 @@ struct own_history {
     struct stranger strangers[2]; /* the last one that may be of our lost cluster, and another */
     uint64_t split_until_ms;      /* replica_sees_split_brain */
     bool has_seen_all;            /* rule 1, and no entry had an ID */
+    bool has_met_another;         /* history, in this life */
     bool began_empty;
     bool wants_probe;
 };

@@ -90,10 +90,17 @@ static void serve_held(struct request *request)
     serve(request, buf_bytes(&request->held));
 }
 
+/* True if the call would not be held if it came now. */
+static bool was_stranded_meanwhile(struct request *request)
+{
+    return front_view(request->front)->is_stranded && request->method &&
+           judged_of(request->method) == JUDGED_PLAIN && !request_requires_leader(request);
+}
+
 static void caught_up(struct request *request, const struct replica_reply *reply)
 {
     err e = reply->result.error;
-    if (e.code) {
+    if (e.code && !was_stranded_meanwhile(request)) {
         request_fail(request, e);
         return;
     }

@@ -76,7 +76,7 @@ def first_host_goes_back_to_when_it_was_alone():
 
 def members_of_a_clone_call(is_forced=True):
     """The clone is given the peer URL of the original, so both of its new members dial that."""
-    flags = ["--strict-reconfig-check=false"]
+    flags = ["--strict-reconfig-check=false", "--election-timeout=2000"]  # only a leader answers the update of its own URL
     with Stopped(ETCD, 1) as production, Stopped(ETCD, 1, flags) as staging, production.logs_on_failure():
         (original,), (clone,) = production.start().members, staging.members
         wait_one_history([original])

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 from harness import faults, foreign, membership, replacing
-from harness.client import Client, error_of, try_post, wait_leader
+from harness.client import Client, error_of, post, wait_leader
 from harness.damage import crc32c
 from harness.findings import Report
 from harness.origins import (
@@ -17,6 +17,7 @@ from harness.origins import (
     ROLLED_BACK,
     Stopped,
     copy_live,
+    freeze,
     grow,
     is_marked,
     refused,
@@ -24,6 +25,7 @@ from harness.origins import (
     revert_followers,
     roll_back,
     shown,
+    wait_one_history,
     wait_whole,
     write,
 )
@@ -38,9 +40,22 @@ STEADY = ["--election-timeout=2000", "--heartbeat-interval=50"]  # only a leader
 
 
 def thaw_among(leader, reverted):
-    leader.signal(signal.SIGCONT)
+    """A leader that ran while they start could lose its quorum first. They wait frozen, lest they elect each other."""
     for member in reverted:
-        member.start()
+        since = member.log_size()
+        member.start().wait_for_log("starting local member", since=since)
+        freeze(member)
+    for member in [leader, *reverted]:
+        member.signal(signal.SIGCONT)
+
+
+def start_settled(cluster):
+    """Returns the leader, once the members have no more entries of their own to write."""
+    wait_one_history(cluster.start().members)
+    for member in cluster.members:
+        member.wait_for_log("published local member")
+        member.wait_for_log("cluster version")
+    return wait_leader(cluster.members)
 
 
 def two_followers(flags=()):
@@ -71,16 +86,18 @@ def hosts_in_turn():
 
 def strand_follower(cluster, disk_is_full=False):
     """A follower learns of its rollback while the other one is down, and has missed the writes."""
-    leader = wait_leader(cluster.start().members)
+    leader = start_settled(cluster)
     older, other = (m for m in cluster.members if m is not leader)
-    other.kill()
     copy_live(older)
+    other.kill()
     revision = write(older, 10)
+    freeze(leader)
     older.kill()
     roll_back(older)
     if disk_is_full:
         faults.Fault(older, LIBRARY, "member/replacing").set(fail_with=errno.ENOSPC, fail=faults.WRITE)
-    older.start().wait_for_log(ROLLED_BACK, "--force-new-cluster", "etcd doctor")
+    thaw_among(leader, [older])
+    older.wait_for_log(ROLLED_BACK, "--force-new-cluster", "etcd doctor")
     return leader, older, other, revision
 
 
@@ -132,7 +149,8 @@ def a_change_of_members_is_pending():
         first.kill()
         assert membership.ctl(leader, "--command-timeout=300ms", "member", "update", "%x" % Client(leader).member_id(),
                               "--peer-urls", leader.peer_url)[0]
-        second.start()
+        freeze(leader)
+        thaw_among(leader, [second])
         leader.wait_for_log("steps down")
         first.start()
         assert wait_whole(cluster.members) == revision
@@ -206,9 +224,8 @@ def extend_log(member, term, last_index, count):
 
 
 def put_follower_ahead(cluster):
-    leader = wait_leader(cluster.start().members)
+    leader = start_settled(cluster)
     ahead = next(m for m in cluster.members if m is not leader and not m.theirs)
-    leader.wait_for_log("cluster version")
     revision = write(ahead, 1)
     status = Client(ahead).status()
     ahead.stop()
@@ -224,10 +241,11 @@ def the_leader_is_only_behind():
         assert wait_whole(cluster.members) == revision + 5
 
 
-def a_fork_within_a_term(writes=2):
-    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
+def a_fork_within_a_term(writes=2, flags=()):
+    with Stopped(ETCD, 3, STEADY + list(flags)) as cluster, cluster.logs_on_failure():
         leader, ahead, revision = put_follower_ahead(cluster)
         write(leader, writes, b"acknowledged")
+        ahead.flags = STEADY
         ahead.start()
         for member in cluster.members:
             member.wait_for_log(OTHER_HISTORY)
@@ -238,20 +256,21 @@ def a_fork_within_a_term(writes=2):
 
 
 def a_fork_that_the_leader_has_outgrown():
-    a_fork_within_a_term(writes=20)
+    """With such frequent heartbeats, the follower often hears the leader before they have compared their logs."""
+    a_fork_within_a_term(writes=20, flags=["--heartbeat-interval=5"])
 
 
 def named_by_the_alarm():
-    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
         named, other, _ = cluster.start().members
         revision = write(named, 1)
-        try_post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(named).member_id()})
+        post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(named).member_id()})
         assert "corrupt cluster" in str(error_of(Client(named).get, b"key"))
         named.wait_for_log("data differ", "Save a snapshot", "endpoint status --cluster")
         assert Client(other).get(b"key").kvs and shown(named)[0] == revision
         OURS.save(named, named.dir + ".snapshot")
         # As by a leader of etcd that is itself the one that differs.
-        try_post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(other).member_id()})
+        post(other, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": Client(other).member_id()})
         assert Client(named).get(b"key").kvs and Client(other).get(b"key").kvs
         assert membership.ctl(named, "alarm", "disarm")[0] == 0
         assert Client(named).get(b"key").kvs

@@ -69,10 +69,30 @@ static void a_forgotten_term_commits_no_old_entry(void **ctx)
     world_end(&w);
 }
 
+static void a_member_that_has_heard_the_other_side_serves_its_copy(void **ctx)
+{
+    struct world w;
+    struct pair p = begin(&w);
+    world_kill(&w, p.follower->at);
+    world_boot(&w, p.follower->at);
+    p.follower->cut = true;
+    assert_int_equal(send_entry(&p, p.last), VERDICT_NONE);
+    world_run(&w, 3 * WORLD_ELECTION * WORLD_TICK_MS);
+    assert_false(replica_view_get(p.follower->replica)->is_stranded);
+    struct history other = *replica_history(p.leader->replica);
+    other.newest = entry_digest_of(p.last.index, p.last.term, BYTES_LIT("other"));
+    assert_int_equal(replica_peer_history(p.follower->replica, p.leader->id, &other),
+                     VERDICT_OTHER_HISTORY);
+    world_run(&w, WORLD_TICK_MS);
+    assert_true(replica_view_get(p.follower->replica)->is_stranded);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_that_reuses_an_index_confirms_no_more_reads),
+        cmocka_unit_test(a_member_that_has_heard_the_other_side_serves_its_copy),
         cmocka_unit_test(a_forgotten_term_commits_no_old_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
