@@ -14,19 +14,19 @@ LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/me
 
 def lost_member(reader):
     reader.hosts["etcd3"].sh(LOSE)
-    reader.follow("disaster-recovery.md", "A lost member")
+    reader.follow("disaster-recovery.md", "Recover a failed member")
 
 
 def lost_majority(reader):
     for host in reader.members[1:]:
         host.sh(LOSE)
     reader.follow("production.md", "Configure", hosts=reader.members[1:])
-    reader.follow("disaster-recovery.md", "A lost majority")
+    reader.follow("disaster-recovery.md", "Recover from quorum loss")
     reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
 
 
 def volume_snapshots(reader):
-    take, *go_back = blocks("disaster-recovery.md", "Snapshots of VMs or volumes")
+    take, *go_back = blocks("disaster-recovery.md", "Roll back to a VM or volume snapshot")
     for host in reader.members:
         enter(reader.admin, "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl put moment %s" % (host.address, host.name), repeat=True)
         reader.run(take, [host])
@@ -50,14 +50,14 @@ def full_disk(reader):
             head -c 1000000 /dev/zero | ETCDCTL_ENDPOINTS=https://192.168.0.11:2379 etcdctl put ballast
         done
         curl -s http://192.168.0.13:2381/metrics | grep -x 'coracle_disk_full 1'""", repeat=True)
-    reader.follow("disaster-recovery.md", "A full disk")
+    reader.follow("disaster-recovery.md", "Recover from a full disk")
 
 
 def expired_certificate(reader):
     """A member refuses a file that has expired, so these expire 20 seconds after they are made."""
     enter(reader.hosts["admin"], "LD_PRELOAD=%s CLOCK_SHIFT_S=%d etcdutl cert renew pki --days 1" % (SHIFT, 20 - 86400))
     reader.hand_out_certificates()
-    reader.follow("disaster-recovery.md", "An expired certificate")
+    reader.follow("disaster-recovery.md", "Renew expired certificates")
     reader.hand_out_certificates()
     reader.hosts["etcd2"].sh("systemctl restart etcd")  # new connections between members work too
 
@@ -67,10 +67,10 @@ def wrong_clock(reader):
     host, drop_in = reader.hosts["etcd2"], "/etc/systemd/system/etcd.service.d/clock.conf"
     host.write(drop_in, "[Service]\nEnvironment=LD_PRELOAD=%s CLOCK_SHIFT_S=3600\n" % SHIFT)
     host.sh("systemctl daemon-reload; systemctl restart etcd")
-    reader.follow("disaster-recovery.md", "A wrong clock")
+    reader.follow("disaster-recovery.md", "Fix clock skew")
     reader.follow("production.md", "Check")
     host.sh("rm %s; systemctl daemon-reload; systemctl restart etcd" % drop_in)
-    (commands, output), = blocks("disaster-recovery.md", "A wrong clock")
+    (commands, output), = blocks("disaster-recovery.md", "Fix clock skew")
     reader.run((commands, output.replace("wrong", "right")))
 
 
@@ -78,7 +78,7 @@ def lost_password(reader):
     admin = reader.hosts["admin"]
     enter(admin, "ROOT_PASSWORD=second; rm pki/root.*; etcdutl cert revoke pki root; "
           "etcdutl cert create pki --clients root")
-    reader.follow("disaster-recovery.md", "A lost root password")
+    reader.follow("disaster-recovery.md", "Reset a lost root password")
     enter(admin, "etcdctl --user root:first user list 2>&1 | grep 'authentication failed'")
 
 

@@ -67,7 +67,7 @@ def production(reader):
         deliver(reader, "coracle_*.deb", host)
     reader.follow("install.md", "The Debian package", hosts=reader.members)
     reader.set_up_production()
-    reader.follow("monitoring.md", "Set up")
+    reader.follow("monitoring.md", "Set up Prometheus and Grafana")
 
 
 def alerts(reader):
@@ -81,7 +81,7 @@ def alerts(reader):
         host.sh("systemctl stop etcd && ! systemctl start etcd-backup")
     expect(active, caused)
     expect('ALERTS{alertname="EtcdMajorityDown", alertstate="firing"}', ["EtcdMajorityDown"])
-    enter(reader.members[0], *blocks("disaster-recovery.md", "A lost majority")[0])
+    enter(reader.members[0], *blocks("disaster-recovery.md", "Recover from quorum loss")[0])
     for host in reader.members[1:]:
         host.sh("systemctl start etcd && systemctl start etcd-backup")
     expect(active, [])

@@ -25,7 +25,7 @@ def looking(reader):
     for page in "etcdctl.md", "leases.md", "doctor.md", "troubleshooting.md", "top-and-du.md", "status-page.md":
         reader.follow(page)
     enter(reader.admin, CURL % ("app", "app") + "-f https://192.168.0.11:2379/status/data")
-    reader.follow("monitoring.md", "Health checks")
+    reader.follow("monitoring.md", "Health checks: liveness and readiness probes")
     reader.follow("maintenance.md", "Defragmentation")
 
 
@@ -56,9 +56,9 @@ def inside_a_member(reader):
     reader.run(enable)
     assert "Type: cpu" in reader.run(profile)[0]
     reader.run(trace)
-    reader.follow("logs.md", "Rotation")
+    reader.follow("logs.md", "Log rotation")
     reader.follow("json-api.md", "Log in")
-    reader.follow("logs.md", "Changing the level of a running member")
+    reader.follow("logs.md", "Change the log level at runtime")
     enter(host, "grep 'set log level' /var/log/etcd/etcd.log", repeat=True)
     host.sh("cp /root/etcd.conf /etc/etcd; systemctl restart etcd")
 
@@ -87,11 +87,11 @@ def remove(reader, host):
 
 
 def backups(reader):
-    reader.follow("backup.md", "Nightly backups", "Save one snapshot", "Inspect a snapshot")
+    reader.follow("backup.md", "Nightly backups", "Take a snapshot manually", "Inspect a snapshot")
     enter(reader.admin, "etcdctl put /app/config later")
     for host in reader.members:
         copy(reader.admin, "/root/etcd.db", host, "/backups/etcd.db")
-    reader.follow("backup.md", "Restore")
+    reader.follow("backup.md", "Restore a cluster from a snapshot")
     for host in reader.members:
         enter(reader.admin, at(host) + "get /app/config --print-value-only", "blue\n", repeat=True)
 
@@ -152,7 +152,7 @@ def quota(reader):
     host.sh("echo ETCD_QUOTA_BACKEND_BYTES=5000000 >>/etc/etcd/etcd.conf; systemctl restart etcd")
     enter(reader.admin, "head -c 1000000 /dev/zero | %s put large 2>&1 | grep 'space exceeded'" % at(host), repeat=True)
     enter(reader.admin, "etcdctl alarm list | grep NOSPACE", repeat=True)
-    reader.follow("maintenance.md", "Quota")
+    reader.follow("maintenance.md", "Space quota and the NOSPACE alarm")
     enter(reader.admin, "etcdctl put large small", "OK\n")
 
 

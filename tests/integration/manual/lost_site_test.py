@@ -19,7 +19,8 @@ def main(build):
         enter(admin, "LEASE=$(etcdctl lease grant 7200 | cut -d ' ' -f 2); etcdctl put /app/last word --lease $LEASE")
         enter(admin, "curl -s http://127.0.0.1:2389/metrics | grep '^coracle_archive_revision '",
               "coracle_archive_revision 3\n", repeat=True)
-        reader.follow("backup.md", "Watch the archive", "Drill the restore", "A snapshot of any moment")
+        reader.follow("backup.md", "Monitor and verify the archive", "Test the backup with a restore drill",
+                      "Point-in-time recovery (PITR)")
         admin.sh("systemctl is-active etcd-drill.timer && systemctl start etcd-drill")
         admin.sh("ls /var/lib/etcd-backup/archive-*")
 
@@ -27,7 +28,7 @@ def main(build):
             host.sh(LOSE)
         reader.hand_out_certificates()
         reader.follow("production.md", "Configure")
-        make, restore, follow_on = blocks("backup.md", "A lost site")
+        make, restore, follow_on = blocks("backup.md", "Recover from the loss of a site")
         reader.run(make)
         for host in reader.members:
             copy(admin, "/root/etcd.db", host)

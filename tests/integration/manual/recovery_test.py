@@ -37,7 +37,7 @@ def start_bucket(reader):
 
 def before_a_compaction(reader):
     enter(reader.admin, MISTAKE)
-    show, restore = blocks("undelete.md", "A wrong deletion ten minutes ago")
+    show, restore = blocks("undelete.md", "Undo a recent deletion")
     said, = reader.run(show)
     enter(reader.admin, "REV=" + re.search(r"add --rev (\d+)", said)[1])
     reader.run(restore)
@@ -50,7 +50,7 @@ def after_a_compaction(reader):
     enter(reader.admin, "etcdctl del /app/users/ --prefix; etcdctl put later 1; etcdctl compaction " + REVISION)
     enter(reader.admin, "etcdctl undelete /app/ --prefix 2>&1 | grep -e --from")
     enter(reader.admin, ARCHIVED, repeat=True)
-    reader.follow("undelete.md", "After a compaction")
+    reader.follow("undelete.md", "Recover keys after a compaction")
     enter(reader.admin, *RESTORED)
 
 
