@@ -32,16 +32,17 @@
 #define O struct follow_options
 const struct flag follow_flags[] = {
     STRING_FLAG(O, keep, "keep", "",
-                "how far back every moment stays restorable; 0 deletes nothing. By default as the "
+                "retention for point-in-time recovery; 0 deletes nothing. By default as the "
                 "archive has recorded, at first 7d"),
-    STRING_FLAG(O, base_interval, "base-interval", "1d", "time between two bases"),
-    STRING_FLAG(O, interval, "interval", "1s", "time between two objects of changes"),
+    STRING_FLAG(O, base_interval, "base-interval", "1d", "time between two base snapshots"),
+    STRING_FLAG(O, interval, "interval", "1s", "time between two uploads of changes (the RPO)"),
     STRING_FLAG(O, check_interval, "check-interval", "30s",
                 "time between two checks that the archive restores the present"),
     STRING_FLAG(O, drill_interval, "drill-interval", "6h",
                 "time between two restores into a scratch folder; 0 turns them off"),
-    STRING_FLAG(O, temp_dir, "temp-dir", "",
-                "folder with disk space for two bases; by default $TMPDIR, or else /var/tmp"),
+    STRING_FLAG(
+        O, temp_dir, "temp-dir", "",
+        "folder with disk space for two base snapshots; by default $TMPDIR, or else /var/tmp"),
     STRING_FLAG(O, metrics_addr, "metrics-addr", "", "IP:PORT at which to serve /metrics"),
     STRING_FLAG(
         O, state_dir, "state-dir", "",

@@ -17,8 +17,8 @@ const struct flag history_flags[] = {
     BOOL_FLAG(O, prefix, "prefix", "select all keys that begin with the given key"),
     BOOL_FLAG(O, from_key, "from-key", "select the given key and all keys that sort after it"),
     BOOL_FLAG(O, deletions, "deletions", "list only deletions"),
-    STRING_FLAG(O, since, "since", MOMENT_EARLIEST, "first moment to list, such as '1h ago'"),
-    STRING_FLAG(O, until, "until", MOMENT_LATEST, "last moment to list"),
+    STRING_FLAG(O, since, "since", MOMENT_EARLIEST, "earliest time to list, such as '1h ago'"),
+    STRING_FLAG(O, until, "until", MOMENT_LATEST, "latest time to list"),
     INT_FLAG(O, timeline, "timeline", "0", "timeline to list; 0 means all"),
     {0},
 };

@@ -13,7 +13,7 @@
 const struct flag snapshot_flags[] = {
     INT_FLAG(O, revision, "rev", "0", "revision to restore; 0 means the newest"),
     STRING_FLAG(O, time, "time", MOMENT_LATEST,
-                "moment to restore, such as 2026-03-01T14:30:00Z or '10m ago'"),
+                "point in time to restore, such as 2026-03-01T14:30:00Z or '10m ago'"),
     INT_FLAG(O, timeline, "timeline", "0", "timeline to restore, if several could be meant"),
     STRING_FLAG(O, lease_ttl, "unknown-lease-ttl", "1m", "TTL of leases whose own is not known"),
     {0},

@@ -14,8 +14,9 @@
 
 #define O struct verify_options
 const struct flag verify_flags[] = {
-    STRING_FLAG(O, temp_dir, "temp-dir", "",
-                "folder with room for one base; by default $TMPDIR, or else /var/tmp"),
+    STRING_FLAG(
+        O, temp_dir, "temp-dir", "",
+        "folder with disk space for one base snapshot; by default $TMPDIR, or else /var/tmp"),
     STRING_FLAG(O, max_age, "max-age", "",
                 "fail if the newest object is older; 0 only warns. By default 14d, if the archive "
                 "has a root record"),

@@ -6,7 +6,7 @@
 static const struct command commands[] = {
     {.name = "follow",
      .use = "follow <archive> [flags]",
-     .brief = "Writes a base and every later change to an archive, until it is stopped",
+     .brief = "Runs the archiver: a continuous backup of base snapshots and every later change",
      .more =
          "The archive is a folder or s3://BUCKET/PATH. With authentication on, log in as root.\n"
          "Without an archive, it takes BACKUP_ARCHIVE and the rest from backup.conf.",
@@ -16,8 +16,8 @@ static const struct command commands[] = {
      .run = backup_run_follow},
     {.name = "base",
      .use = "base <archive> [flags]",
-     .brief = "Takes a base for an archive now",
-     .more = "A follower may be running or not. The cluster must continue one of the timelines.\n"
+     .brief = "Takes a base snapshot for an archive now",
+     .more = "The archiver need not be running. The cluster must continue one of the timelines.\n"
              "Without an archive, it takes BACKUP_ARCHIVE and the rest from backup.conf.",
      .group = GROUP_CLUSTER,
      .run = backup_run_base},
@@ -39,8 +39,9 @@ static const struct command commands[] = {
      .offline = true},
     {.name = "snapshot",
      .use = "snapshot <archive> <filename> [flags]",
-     .brief = "Makes a snapshot of any revision or moment out of an archive",
-     .more = "Coracle and etcd both restore it. Its folder needs room for a base as well.",
+     .brief = "Builds a snapshot of any revision or point in time from an archive",
+     .more =
+         "Coracle and etcd both restore it. Its folder also needs disk space for a base snapshot.",
      .group = GROUP_CLUSTER,
      .flags = snapshot_flags,
      .options_bytes = sizeof(struct snapshot_options),

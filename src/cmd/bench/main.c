@@ -34,7 +34,7 @@ static const struct flag flags[] = {
     STRING_FLAG(O, key_prefix, "key-prefix", "k", "digits follow it"),
     INT_FLAG(O, value_bytes, "value-bytes", "256", "the size of a value"),
     INT_FLAG(O, key_space, "key-space", "10000", "different keys"),
-    BOOL_FLAG(O, sequential, "sequential", "keys in order, each once a round; else by chance"),
+    BOOL_FLAG(O, sequential, "sequential", "keys in order, each once a round; otherwise at random"),
     INT_FLAG(O, first_key, "first-key", "0", "the number at which keys in order begin"),
     INT_FLAG(O, list_keys, "list-keys", "1000", "keys of one list"),
     BOOL_FLAG(O, serializable, "serializable", "ranges need no quorum"),
@@ -47,7 +47,7 @@ static const struct flag flags[] = {
     STRING_FLAG(O, users, "users", "", "NAME:PASSWORD,…; each connection logs in as the next"),
     INT_FLAG(O, seed, "seed", "1", "chooses keys and values"),
     STRING_FLAG(O, pids, "pids", "", "PID,…; servers whose processor time and memory to measure"),
-    INT_FLAG(O, sample_ms, "sample-ms", "50", "between two looks at their memory"),
+    INT_FLAG(O, sample_ms, "sample-ms", "50", "time between two samples of their memory"),
     BOOL_FLAG(O, json, "json", "one line of JSON"),
     {0},
 };

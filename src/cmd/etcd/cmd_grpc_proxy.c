@@ -64,7 +64,7 @@ static const struct flag flags[] = {
     STRING_FLAG(O, listen_tls.cert_file, "cert-file", "", "certificate shown to clients"),
     STRING_FLAG(O, listen_tls.key_file, "key-file", "", "key of --cert-file"),
     STRING_FLAG(O, listen_tls.ca_file, "trusted-ca-file", "",
-                "CA file; clients must show a certificate that it verifies"),
+                "CA file; clients must present a certificate that it verifies (mTLS)"),
     STRING_FLAG(O, listen_tls.crl_file, "client-crl-file", "",
                 "revocation list (CRL) for client certificates"),
     STRING_FLAG(O, listen_tls.min_version, "tls-min-version", "TLS1.2", "TLS1.2 or TLS1.3"),

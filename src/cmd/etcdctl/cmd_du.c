@@ -17,7 +17,7 @@
 
 const struct flag du_flags[] = {
     INT_FLAG(struct du_options, depth, "depth", "2", "path parts to show below the prefix"),
-    INT_FLAG(struct du_options, limit, "limit", "20", "most rows to show"),
+    INT_FLAG(struct du_options, limit, "limit", "20", "maximum number of rows"),
     BOOL_FLAG(struct du_options, summary, "summary", "show the whole store by kind of data"),
     {0},
 };

@@ -9,7 +9,7 @@
 
 const struct flag member_can_stop_flags[] = {
     DURATION_FLAG(struct member_change_options, wait_timeout_ns, "wait-timeout", "0s",
-                  "how long to wait for a yes; 0 means that the command asks once"),
+                  "how long to wait until the member can stop; 0 checks once"),
     {0},
 };
 

@@ -17,10 +17,10 @@
 const struct flag top_flags[] = {
     STRING_FLAG(struct top_options, by, "by", "client", "what a row is: client, prefix or method"),
     BOOL_FLAG(struct top_options, cluster, "cluster", "use all endpoints from the member list"),
-    INT_FLAG(struct top_options, limit, "limit", "20", "most rows to show"),
+    INT_FLAG(struct top_options, limit, "limit", "20", "maximum number of rows"),
     DURATION_FLAG(struct top_options, interval_ns, "interval", "2s",
                   "time between two refreshes on a terminal"),
-    BOOL_FLAG(struct top_options, once, "once", "print once and end, also on a terminal"),
+    BOOL_FLAG(struct top_options, once, "once", "print once and exit, also on a terminal"),
     {0},
 };
 

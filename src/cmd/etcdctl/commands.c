@@ -21,13 +21,13 @@ static const struct command member_commands[] = {
      .brief = "Adds a member, and prints the settings to start it with",
      .more =
          "Start the member after you have added it. Wait until it runs before you add another.\n"
-         "With --promote the command ends when the member votes. Run it again to resume.",
+         "With --promote the command exits once the member is a voter. Run it again to resume.",
      .flags = member_add_flags,
      .options_bytes = sizeof(struct member_change_options),
      .run = command_run_member_add},
     {.name = "can-stop",
      .use = "member can-stop <memberID> [options] [flags]",
-     .brief = "Says whether the cluster can do without a member now",
+     .brief = "Checks whether the cluster keeps its quorum if a member stops now",
      .more = "Give its name, ID or peer URL. The exit code is 0 if the other healthy voters are a\n"
              "majority, and 1 if they are not.",
      .flags = member_can_stop_flags,
@@ -108,8 +108,8 @@ static const struct command lease_commands[] = {
     {.name = "keep-alive",
      .use = "lease keep-alive [options] <leaseID> [flags]",
      .brief = "Keeps renewing a lease",
-     .more = "The lease is renewed after each third of its TTL. The command ends when the lease is "
-             "gone.",
+     .more = "The lease is renewed after each third of its TTL. The command exits when the lease "
+             "is gone.",
      .flags = lease_keep_flags,
      .options_bytes = sizeof(struct lease_keep_options),
      .run = command_run_lease_keep},
@@ -318,7 +318,7 @@ static const struct command commands[] = {
      .more =
          "It changes nothing without --apply. It never overwrites a key that exists, and leaves "
          "out keys\n"
-         "whose lease has ended. After a compaction, name a snapshot with --from.",
+         "whose lease has expired. After a compaction, name a snapshot with --from.",
      .group = GROUP_KV,
      .flags = undelete_flags,
      .options_bytes = sizeof(struct undelete_options),
@@ -363,9 +363,9 @@ static const struct command commands[] = {
     {.name = "doctor",
      .use = "doctor [flags]",
      .brief = "Checks the cluster, and says what to do about each fault",
-     .more =
-         "Checks settings, ports, clocks, disks and upkeep of all members, and changes nothing. "
-         "Needs the role root. Exits with 1 if a check fails.",
+     .more = "Checks settings, ports, clocks, disks and maintenance of all members, and changes "
+             "nothing. "
+             "Needs the role root. Exits with 1 if a check fails.",
      .group = GROUP_CLUSTER,
      .run = command_run_doctor,
      .yields = true},
@@ -400,7 +400,7 @@ static const struct command commands[] = {
      .yields = true},
     {.name = "move-leader",
      .use = "move-leader <transferee-member-id> [flags]",
-     .brief = "Hands leadership to another member",
+     .brief = "Transfers leadership to another member",
      .more = "The leader must be among the endpoints.",
      .group = GROUP_CLUSTER,
      .run = command_run_move_leader},
@@ -497,7 +497,7 @@ static const struct command commands[] = {
      .child_count = COUNT(user_commands)},
     {.name = "role",
      .use = "role [command]",
-     .brief = "Manages roles and their permissions",
+     .brief = "Manages roles and their permissions (RBAC)",
      .group = GROUP_AUTH,
      .children = role_commands,
      .child_count = COUNT(role_commands)},

@@ -31,30 +31,33 @@ static void add(struct metric *metric, const char *name, const char *help, enum 
     metric_register(metric);
 }
 
-static void register_snapshots(struct peer_snapshot_metrics *self, const char *const names[4],
-                               const char *labels)
+static void register_snapshots(struct peer_metrics *self)
 {
-    self->seconds.bucket_start = 0.1;
-    self->seconds.bucket_factor = 2;
-    self->seconds.bucket_count = 10;
-    add(&self->success, names[0], "Snapshots that arrived.", METRIC_COUNTER, labels);
-    add(&self->failures, names[1], "Snapshots that did not arrive.", METRIC_COUNTER, labels);
-    add(&self->inflights, names[2], "Snapshots on their way.", METRIC_GAUGE, labels);
-    add(&self->seconds, names[3], "Time that a snapshot took.", METRIC_HISTOGRAM, labels);
+    struct peer_snapshot_metrics *out = &self->snapshots_out, *in = &self->snapshots_in;
+    out->seconds.bucket_start = in->seconds.bucket_start = 0.1;
+    out->seconds.bucket_factor = in->seconds.bucket_factor = 2;
+    out->seconds.bucket_count = in->seconds.bucket_count = 10;
+    add(&out->success, "etcd_network_snapshot_send_success", "Snapshots sent to a peer.",
+        METRIC_COUNTER, self->to_label);
+    add(&out->failures, "etcd_network_snapshot_send_failures",
+        "Snapshots that failed to reach a peer.", METRIC_COUNTER, self->to_label);
+    add(&out->inflights, "etcd_network_snapshot_send_inflights_total", "Snapshots being sent.",
+        METRIC_GAUGE, self->to_label);
+    add(&out->seconds, "etcd_network_snapshot_send_total_duration_seconds",
+        "Duration of sending a snapshot.", METRIC_HISTOGRAM, self->to_label);
+    add(&in->success, "etcd_network_snapshot_receive_success", "Snapshots received from a peer.",
+        METRIC_COUNTER, self->from_label);
+    add(&in->failures, "etcd_network_snapshot_receive_failures",
+        "Snapshots from a peer that failed to arrive.", METRIC_COUNTER, self->from_label);
+    add(&in->inflights, "etcd_network_snapshot_receive_inflights_total",
+        "Snapshots being received.", METRIC_GAUGE, self->from_label);
+    add(&in->seconds, "etcd_network_snapshot_receive_total_duration_seconds",
+        "Duration of receiving a snapshot.", METRIC_HISTOGRAM, self->from_label);
 }
 
 static void register_all(struct peer_metrics *self)
 {
-    static const char *const out[] = {"etcd_network_snapshot_send_success",
-                                      "etcd_network_snapshot_send_failures",
-                                      "etcd_network_snapshot_send_inflights_total",
-                                      "etcd_network_snapshot_send_total_duration_seconds"};
-    static const char *const in[] = {"etcd_network_snapshot_receive_success",
-                                     "etcd_network_snapshot_receive_failures",
-                                     "etcd_network_snapshot_receive_inflights_total",
-                                     "etcd_network_snapshot_receive_total_duration_seconds"};
-    register_snapshots(&self->snapshots_out, out, self->to_label);
-    register_snapshots(&self->snapshots_in, in, self->from_label);
+    register_snapshots(self);
     self->round_trip.bucket_start = 0.0001;
     self->round_trip.bucket_factor = 2;
     self->round_trip.bucket_count = 16;
@@ -89,7 +92,7 @@ static void register_all(struct peer_metrics *self)
     add(&self->files_damaged, "coracle_peer_files_damaged",
         "Whether a peer says that its files are damaged.", METRIC_GAUGE, self->to_label);
     add(&self->other_history, "coracle_peer_other_history",
-        "Whether a peer held another history when it was last heard.", METRIC_GAUGE,
+        "Whether a peer's history had diverged (split brain) at the last contact.", METRIC_GAUGE,
         self->to_label);
     add(&self->is_replica, "coracle_peer_is_read_replica",
         "Whether a peer last said that it is a read replica.", METRIC_GAUGE, self->to_label);

@@ -12,21 +12,21 @@
 /* etcd's histograms here count milliseconds. */
 static struct metric compaction_ms = {
     .name = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-    .help = "How long compactions took until all that they let go was marked.",
+    .help = "Duration of a compaction, until all removed versions were marked.",
     .kind = METRIC_HISTOGRAM,
     .bucket_start = 100,
     .bucket_factor = 2,
     .bucket_count = 14};
 static struct metric compaction_entry_ms = {
     .name = "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
-    .help = "How long the entry of a compaction kept the core.",
+    .help = "How long applying a compaction paused consensus.",
     .kind = METRIC_HISTOGRAM,
     .bucket_start = 0.5,
     .bucket_factor = 2,
     .bucket_count = 14};
 static struct metric sweep_ms = {
     .name = "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
-    .help = "How long each slice of what a compaction leaves to do kept the core.",
+    .help = "How long each background step of a compaction paused consensus.",
     .kind = METRIC_HISTOGRAM,
     .bucket_start = 1,
     .bucket_factor = 2,

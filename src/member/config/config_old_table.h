@@ -1,5 +1,5 @@
 /* Settings of etcd 3.3 to 3.6 that etcd 3.7 lacks. Each is a flag, a variable and a key of the
- * configuration file. No include guard. After a change, run scripts/settings_page.py.
+ * configuration file. No include guard. After a change, run scripts/references.py.
  *
  *     RENAMED(name, field of its successor)    GATE(name, its feature gate)
  *     HARMLESS(name)                           OTHER(name, whether it is boolean, its function) */

@@ -1,7 +1,7 @@
 /* Every setting of the server, one row each: kind, field of struct config, flag name,
  * default, key of the configuration file (NULL: same as the flag, "-": none), standing, meaning.
  * Included several times by config.h and config.c; so no include guard.
- * After a change, run scripts/settings_page.py to update the manual.
+ * After a change, run scripts/references.py to update the manual.
  * Facts (names, types, defaults, keys) are those of etcd 3.7.
  *
  * Standing: LIVE has its effect. INERT is accepted and needs nothing here: it tunes a part that
@@ -44,7 +44,7 @@ X(UINT, max_txn_ops, "max-txn-ops", "128", NULL, LIVE,
 X(UINT, max_request_bytes, "max-request-bytes", "1572864", NULL, LIVE,
   "largest client request in bytes; more than 128 MiB counts as 128 MiB")
 X(INT, client_threads, "client-threads", "-1", NULL, LIVE,
-  "threads that serve clients, from 0 to 32; -1 follows the processors")
+  "threads that serve clients, from 0 to 32; -1 chooses by the number of CPUs")
 X(UINT, max_concurrent_streams, "max-concurrent-streams", "4294967295", NULL, LIVE,
   "maximum number of open calls on one client connection")
 X(DURATION, keepalive_min_ns, "grpc-keepalive-min-time", "5s", NULL, LIVE,
@@ -72,9 +72,9 @@ X(BOOL, memory_mlock, "memory-mlock", "false", NULL, LIVE, "lock the store in me
 /* cluster */
 X(URLS, advertise_peer_urls, "initial-advertise-peer-urls", "http://localhost:2380", NULL, LIVE,
   "URLs at which other members reach this one")
-X(STR, initial_cluster, "initial-cluster", "", NULL, LIVE, "NAME=URL list of the first members")
+X(STR, initial_cluster, "initial-cluster", "", NULL, LIVE, "NAME=URL list of the initial members")
 X(STR, initial_cluster_state, "initial-cluster-state", "new", NULL, LIVE,
-  "new to found a cluster, existing to join one")
+  "new to bootstrap a cluster, existing to join one")
 X(URLS, join, "join", "", NULL, LIVE,
   "peer URLs of members of the cluster to join; takes the place of initial-cluster and its state")
 X(STR, initial_cluster_token, "initial-cluster-token", "etcd-cluster", NULL, LIVE,
@@ -89,17 +89,16 @@ X(STRS, discovery_endpoints, "discovery-endpoints", "", "discovery-config.client
 X(STR, discovery_token, "discovery-token", "", "discovery-config.token", LIVE,
   "name of the new cluster at the discovery service")
 X(DURATION, discovery_dial_timeout_ns, "discovery-dial-timeout", "2s",
-  "discovery-config.client.dial-timeout", LIVE,
-  "time limit for connecting to the discovery service")
+  "discovery-config.client.dial-timeout", LIVE, "timeout for connecting to the discovery service")
 X(DURATION, discovery_request_timeout_ns, "discovery-request-timeout", "5s",
   "discovery-config.client.request-timeout", LIVE,
-  "time limit for each request to the discovery service")
+  "timeout for each request to the discovery service")
 X(DURATION, discovery_keepalive_time_ns, "discovery-keepalive-time", "2s",
   "discovery-config.client.keepalive-time", LIVE,
-  "silence after which the discovery service is pinged")
+  "idle time after which the discovery service is pinged")
 X(DURATION, discovery_keepalive_timeout_ns, "discovery-keepalive-timeout", "6s",
   "discovery-config.client.keepalive-timeout", LIVE,
-  "time limit for the discovery service to answer a ping")
+  "timeout for the discovery service to answer a ping")
 X(BOOL, discovery_insecure_transport, "discovery-insecure-transport", "true",
   "discovery-config.client.secure.insecure-transport", LIVE,
   "if false, discovery endpoints without a scheme use TLS")
@@ -107,7 +106,7 @@ X(BOOL, discovery_skip_verify, "discovery-insecure-skip-tls-verify", "false",
   "discovery-config.client.secure.insecure-skip-tls-verify", LIVE,
   "accept any certificate of the discovery service")
 X(STR, discovery_cert, "discovery-cert", "", "discovery-config.client.secure.cert", LIVE,
-  "certificate shown to the discovery service")
+  "client certificate for the discovery service")
 X(STR, discovery_key, "discovery-key", "", "discovery-config.client.secure.key", LIVE,
   "private key of discovery-cert")
 X(STR, discovery_cacert, "discovery-cacert", "", "discovery-config.client.secure.cacert", LIVE,
@@ -122,16 +121,16 @@ X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,
   "refuse membership changes that would lose the quorum")
 X(BOOL, pre_vote, "pre-vote", "true", NULL, LIVE, "start an election only if a majority would vote")
 X(BOOL, decline_without_leader, "decline-without-leader", "true", NULL, LIVE,
-  "send clients on to other members after three election timeouts without a leader")
+  "after three election timeouts without a leader, reject requests so that clients fail over")
 X(BOOL, fast_failover, "fast-failover", "true", NULL, LIVE,
-  "replace a dead leader at once, and move leadership away from cut or slow links")
+  "replace a dead leader at once, and transfer leadership away from a partitioned or slow member")
 X(STR, auto_compaction_retention, "auto-compaction-retention", "0", NULL, LIVE,
   "history to keep, as hours, a duration or revisions; 0 turns automatic compaction off")
 X(STR, auto_compaction_mode, "auto-compaction-mode", "periodic", NULL, LIVE, "periodic or revision")
 X(UINT, auto_compaction_at_quota, "auto-compaction-at-quota", "0", NULL, LIVE,
-  "compact when this percentage of the quota is in use, and lift the quota's alarm; 0 is off")
+  "compact when this percentage of the quota is in use, and clear the NOSPACE alarm; 0 is off")
 X(DURATION, auto_compaction_keep_ns, "auto-compaction-keep", "5m0s", NULL, LIVE,
-  "history that auto-compaction-at-quota always spares")
+  "history that auto-compaction-at-quota always retains")
 X(STR, v2_deprecation, "v2-deprecation", "write-only", NULL, INERT,
   "stage of the old API; has no effect")
 X(STR, cluster_version_max, "cluster-version-max", "", NULL, LIVE,
@@ -148,7 +147,7 @@ X(STR, client_cert_file, "client-cert-file", "", "client-transport-security.clie
 X(STR, client_key_file, "client-key-file", "", "client-transport-security.client-key-file", LIVE,
   "private key of client-cert-file")
 X(BOOL, client_cert_auth, "client-cert-auth", "false", "client-transport-security.client-cert-auth",
-  LIVE, "clients must show a certificate")
+  LIVE, "require client certificates (mTLS)")
 X(STR, client_crl_file, "client-crl-file", "", "ClientTLSInfo.CRLFile", LIVE,
   "revocation list (CRL) for clients' certificates")
 X(STRS, client_allowed_hostname, "client-cert-allowed-hostname", "",
@@ -172,7 +171,7 @@ X(STR, peer_client_cert_file, "peer-client-cert-file", "",
 X(STR, peer_client_key_file, "peer-client-key-file", "", "peer-transport-security.client-key-file",
   LIVE, "private key of peer-client-cert-file")
 X(BOOL, peer_client_cert_auth, "peer-client-cert-auth", "false",
-  "peer-transport-security.client-cert-auth", LIVE, "members must show a certificate")
+  "peer-transport-security.client-cert-auth", LIVE, "require peer certificates (mTLS)")
 X(STR, peer_trusted_ca_file, "peer-trusted-ca-file", "", "peer-transport-security.trusted-ca-file",
   LIVE, "CA file to verify members' certificates")
 X(STRS, peer_allowed_cn, "peer-cert-allowed-cn", "", "peer-transport-security.allowed-cn", LIVE,
@@ -194,12 +193,12 @@ X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted 
 X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, LIVE, "TLS1.2 or TLS1.3")
 X(STR, tls_max_version, "tls-max-version", "", NULL, LIVE, "TLS1.2, TLS1.3 or empty")
 X(BOOL, strict_guards, "strict-guards", "false", NULL, LIVE,
-  "refuse to start if a setting that should keep somebody out has no effect")
+  "refuse to start if a security setting has no effect")
 X(STR, auth_token, "auth-token", "simple", NULL, LIVE,
   "kind of login token: simple, jwt with options, or empty")
 X(UINT, bcrypt_cost, "bcrypt-cost", "10", NULL, LIVE, "cost of password hashes, from 4 to 31")
 X(STR, audit_log, "audit-log", "", NULL, LIVE,
-  "file that records changes and refused calls; `log` means the member's log")
+  "file that records changes and denied requests; `log` means the member's log")
 X(UINT, auth_token_ttl_s, "auth-token-ttl", "300", NULL, LIVE,
   "seconds after its last use until a simple token expires")
 
@@ -234,7 +233,8 @@ X(DURATION, warning_unary_ns, "warning-unary-request-duration", "300ms", NULL, L
 X(STR, config_file, "config-file", "", "-", LIVE,
   "YAML or JSON file; other flags and the environment are then ignored")
 X(BOOL, version, "version", "false", "-", LIVE, "print the version and exit")
-X(BOOL, force_new_cluster, "force-new-cluster", "false", NULL, LIVE, "restart as a cluster of one")
+X(BOOL, force_new_cluster, "force-new-cluster", "false", NULL, LIVE,
+  "restart as a single-member cluster, for disaster recovery")
 X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LIVE,
   "never sync to disk; a crash of the host can lose acknowledged writes")
 X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JSON gateway")
@@ -255,7 +255,7 @@ X(DURATION, compaction_sleep_ns, "compaction-sleep-interval", "0s", NULL, INERT,
 X(DURATION, watch_progress_ns, "watch-progress-notify-interval", "0s", NULL, LIVE,
   "how often watches report progress; 0 is 10m, and the minimum is 100ms")
 X(DURATION, downgrade_check_ns, "downgrade-check-time", "5s", NULL, INERT,
-  "how often the leader looks whether all members are of the version that a downgrade leads to")
+  "how often the leader checks whether a downgrade has finished")
 X(UINT, bootstrap_defrag_mb, "bootstrap-defrag-threshold-megabytes", "0", NULL, INERT,
   "defragment at the start")
 X(GATES, feature_gates, "feature-gates", "", NULL, LIVE, "GATE=true|false list")

@@ -9,13 +9,13 @@ static struct metric compactions = {.name = "coracle_quota_compactions_total",
                                         "because the quota was filling.",
                                     .kind = METRIC_COUNTER};
 static struct metric freed_bytes = {.name = "coracle_quota_freed_bytes_total",
-                                    .help = "Bytes that these compactions have freed.",
+                                    .help = "Bytes freed by compactions near the quota.",
                                     .kind = METRIC_COUNTER};
 static struct metric stays_full = {.name = "coracle_quota_stays_full_total",
                                    .help = "Times that no compaction could relieve the quota.",
                                    .kind = METRIC_COUNTER};
 static struct metric lifted = {.name = "coracle_quota_alarms_lifted_total",
-                               .help = "Times that this member has lifted an alarm NOSPACE.",
+                               .help = "NOSPACE alarms that this member has cleared.",
                                .kind = METRIC_COUNTER};
 static struct metric cancelled = {
     .name = "coracle_slow_readers_cancelled_total",

@@ -28,7 +28,7 @@ static struct metric own_promotions = {.name = "coracle_self_promotions_total",
                                        .help = "Promotions that this member asked for and got.",
                                        .kind = METRIC_COUNTER};
 static struct metric own_failures = {.name = "coracle_self_promotion_failures_total",
-                                     .help = "Promotions that this member asked for in vain.",
+                                     .help = "Failed attempts of this learner to promote itself.",
                                      .kind = METRIC_COUNTER};
 static const struct metric known_peers = {
     .name = "etcd_network_known_peers", .help = "Whether a member is known.", .kind = METRIC_GAUGE};

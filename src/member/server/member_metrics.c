@@ -36,7 +36,7 @@
     X(pending, "etcd_server_proposals_pending", "Proposals that wait for their outcome.",          \
       view->proposals_pending)                                                                     \
     X(size, "etcd_mvcc_db_total_size_in_bytes", "Size of the store.", view->size_bytes)            \
-    X(in_use, "etcd_mvcc_db_total_size_in_use_in_bytes", "Of it in use.", view->size_in_use_bytes) \
+    X(in_use, "etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes in use.", view->size_in_use_bytes) \
     X(live_key, "coracle_store_live_key_bytes", "The newest version of each key.",                 \
       view->space.live_key_bytes)                                                                  \
     X(live_other, "coracle_store_live_other_bytes", "Leases, users, roles, members and alarms.",   \
@@ -52,20 +52,19 @@
     X(revision, "etcd_debugging_mvcc_current_revision", "Current revision.", view->mvcc->revision) \
     X(compacted, "etcd_debugging_mvcc_compact_revision", "Compacted revision.",                    \
       view->mvcc->compact_revision)                                                                \
-    X(keys, "etcd_debugging_mvcc_keys_total", "Keys there are.",                                   \
+    X(keys, "etcd_debugging_mvcc_keys_total", "Number of keys.",                                   \
       (int64_t)mvcc_root_count(view->mvcc->root, &all_keys))                                       \
     X(open_reads, "etcd_mvcc_db_open_read_transactions",                                           \
       "Lists, snapshots, hashes and watches that hold on to a state of the store.",                \
       mvcc_pins_count(store_pins))                                                                 \
     X(leases, "coracle_leases", "The number of leases.", (int64_t)view->lease_count)               \
-    X(voters, "coracle_voters", "Members that are no learners.",                                   \
-      (int64_t)membership_voter_count(view->members))                                              \
+    X(voters, "coracle_voters", "Voting members.", (int64_t)membership_voter_count(view->members)) \
     X(healthy, "coracle_healthy", "Whether this member counts in the failure tolerance.",          \
       !troubles_imply(view->troubles, NOT_HEALTHY))                                                \
     X(overloaded, "coracle_overloaded", "Whether more writes arrive than the cluster can take.",   \
       (view->troubles & TROUBLE_OVERLOADED) != 0)                                                  \
     X(disk_full, "coracle_disk_full", "Whether the disk is full.", view->disk_full)                \
-    X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs although the disk has room.",   \
+    X(disk_stalled, "coracle_disk_stalled", "Whether a write hangs on a disk with free space.",    \
       view->disk_stalled)                                                                          \
     X(compacted_at, "etcd_debugging_mvcc_db_compaction_last",                                      \
       "When the last compaction ended, in seconds since 1970.",                                    \
@@ -80,20 +79,20 @@
     X(heartbeats_late, "etcd_server_heartbeat_send_failures_total",                             \
       "Heartbeats that left later than two intervals after the one before.",                    \
       view->heartbeats_late)                                                                    \
-    X(reads_failed, "etcd_server_read_indexes_failed_total", "Barriers of reads that failed.",  \
+    X(reads_failed, "etcd_server_read_indexes_failed_total", "Failed ReadIndex requests.",      \
       view->reads_failed)                                                                       \
     X(reads_slow, "etcd_server_slow_read_indexes_total",                                        \
-      "Rounds of barriers that were answered too late, or never.", view->reads_slow)            \
+      "ReadIndex requests that were answered late or never.", view->reads_slow)                 \
     X(lease_granted, "etcd_debugging_lease_granted_total", "Leases granted.",                   \
       (int64_t)view->leases_granted)                                                            \
     X(lease_revoked, "etcd_debugging_lease_revoked_total", "Leases revoked.",                   \
       (int64_t)view->leases_revoked)                                                            \
     X(lease_renewed, "etcd_debugging_lease_renewed_total", "Leases kept alive, by the leader.", \
       (int64_t)view->leases_renewed)                                                            \
-    X(lease_expired, "etcd_debugging_server_lease_expired_total", "Leases that ended in time.", \
+    X(lease_expired, "etcd_debugging_server_lease_expired_total", "Leases that expired.",       \
       (int64_t)view->leases_expired)                                                            \
     X(compacted_keys, "etcd_debugging_mvcc_db_compaction_keys_total",                           \
-      "Changes that compactions let go.", (int64_t)view->compacted_count)
+      "Key versions removed by compactions.", (int64_t)view->compacted_count)
 
 #define X(field, name_, help_, value) \
     static struct metric field = {.name = name_, .help = help_, .kind = METRIC_GAUGE};
@@ -121,7 +120,7 @@ static struct metric version = {.name = "etcd_server_version",
                                 .labels = "server_version=\"" ETCD_VERSION "\""};
 /* etcd reports its Go version here. The metric exists for dashboards that expect it. */
 static struct metric runtime = {.name = "etcd_server_go_version",
-                                .help = "No Go is in this server: the language it is written in.",
+                                .help = "The language of this server, which is not Go.",
                                 .kind = METRIC_GAUGE,
                                 .labels = "server_go_version=\"none, C (gnu17)\""};
 static struct metric id = {
@@ -129,17 +128,17 @@ static struct metric id = {
 static struct metric fds = {
     .name = "process_open_fds", .help = "Open file descriptors.", .kind = METRIC_GAUGE};
 static struct metric fd_limit = {
-    .name = "process_max_fds", .help = "Most file descriptors.", .kind = METRIC_GAUGE};
+    .name = "process_max_fds", .help = "File descriptor limit.", .kind = METRIC_GAUGE};
 static struct metric os_fds = {
     .name = "os_fd_used", .help = "Open file descriptors.", .kind = METRIC_GAUGE};
 static struct metric os_fd_limit = {
-    .name = "os_fd_limit", .help = "Most file descriptors.", .kind = METRIC_GAUGE};
+    .name = "os_fd_limit", .help = "File descriptor limit.", .kind = METRIC_GAUGE};
 static struct metric resident = {
     .name = "process_resident_memory_bytes", .help = "Resident memory.", .kind = METRIC_GAUGE};
 static struct metric virtual_memory = {
     .name = "process_virtual_memory_bytes", .help = "Virtual memory.", .kind = METRIC_GAUGE};
 static struct metric virtual_limit = {.name = "process_virtual_memory_max_bytes",
-                                      .help = "Most virtual memory, 2^64: as much as there is.",
+                                      .help = "Virtual memory limit; 2^64 means none.",
                                       .kind = METRIC_GAUGE,
                                       .scale = 4};
 static struct metric network_received = {.name = "process_network_receive_bytes_total",
@@ -242,7 +241,7 @@ static void collect(void *ctx)
 }
 
 static struct metric slow_applies = {.name = "etcd_server_slow_apply_total",
-                                     .help = "Passes and entries that took long to apply.",
+                                     .help = "Entries and batches that were slow to apply.",
                                      .kind = METRIC_COUNTER};
 
 void member_metrics_slow_apply(void)

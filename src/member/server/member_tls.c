@@ -386,8 +386,7 @@ err member_tls_open(struct member_tls *self, const struct config *config, const 
 void member_tls_report_idle_guards(const struct member_tls *self)
 {
     static struct metric count = {.name = "coracle_idle_guards",
-                                  .help =
-                                      "Settings that should keep somebody out, and have no effect.",
+                                  .help = "Security settings that have no effect.",
                                   .kind = METRIC_GAUGE};
     metric_register(&count);
     metric_set(&count, self->idle_guards.count);

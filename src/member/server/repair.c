@@ -26,7 +26,7 @@ static struct metric stores = {.name = "coracle_store_repairs_total",
                                .help = "Damaged stores that were replaced by the leader's.",
                                .kind = METRIC_COUNTER};
 static struct metric mended = {.name = "coracle_files_mended_total",
-                               .help = "Damaged files that the member made up for by itself.",
+                               .help = "Damaged files that the member rebuilt by itself.",
                                .kind = METRIC_COUNTER};
 
 void repair_register_metrics(void)

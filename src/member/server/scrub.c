@@ -9,9 +9,7 @@
 #define RETRY_MS           1000
 
 static struct metric checked_bytes = {.name = "coracle_scrub_bytes_total",
-                                      .help =
-                                          "Stored bytes that were read from the device and "
-                                          "found sound.",
+                                      .help = "Stored bytes that the scrub found intact.",
                                       .kind = METRIC_COUNTER};
 static struct metric rounds = {.name = "coracle_scrub_rounds_total",
                                .help = "Times that the scrub has been through all stored bytes.",

@@ -21,19 +21,19 @@
 #define GAIN_MIB_MIN        16 /* that ends the pause; less is the noise of a shared disk */
 
 static struct metric save_seconds = {.name = "etcd_snap_db_save_total_duration_seconds",
-                                     .help = "Time from a received state's begin to its last sync.",
+                                     .help = "Duration of saving a received snapshot.",
                                      .kind = METRIC_HISTOGRAM,
                                      .bucket_start = 0.1,
                                      .bucket_factor = 2,
                                      .bucket_count = 10};
 static struct metric sync_seconds = {.name = "etcd_snap_db_fsync_duration_seconds",
-                                     .help = "Time that the sync of a received state took.",
+                                     .help = "Latency of fsync for a received snapshot.",
                                      .kind = METRIC_HISTOGRAM,
                                      .bucket_start = 0.001,
                                      .bucket_factor = 2,
                                      .bucket_count = 14};
 static struct metric in_progress = {.name = "etcd_server_snapshot_apply_in_progress_total",
-                                    .help = "Received states that are becoming this member's.",
+                                    .help = "Received snapshots that are being applied.",
                                     .kind = METRIC_GAUGE};
 
 void snapshot_receiver_register_metrics(void)

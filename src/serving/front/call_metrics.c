@@ -97,7 +97,7 @@ static struct metric version_series(const char *type, const char *version)
     int n = asprintf(&label, "client_api_version=\"%s\",type=\"%s\"", version, type);
     CHECK(n > 0);
     return (struct metric){.name = "etcd_server_client_requests_total",
-                           .help = "Calls by what clients say of their version.",
+                           .help = "Requests by the client's API version.",
                            .kind = METRIC_COUNTER,
                            .labels = label};
 }

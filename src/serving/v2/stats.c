@@ -15,11 +15,11 @@
         .name = "etcd_debugging_store_" name_, .help = help_, .kind = METRIC_COUNTER, \
         .labels = labels_                                                             \
     }
-#define ACTION(which, does, action)                                              \
-    [V2_##which##_SUCCESS] =                                                     \
-        COUNTER(does "_total", "What the v2 API did.", "action=\"" action "\""), \
-    [V2_##which##_FAIL] =                                                        \
-        COUNTER(does "_failed_total", "What the v2 API refused.", "action=\"" action "\"")
+#define ACTION(which, does, action)                                                 \
+    [V2_##which##_SUCCESS] =                                                        \
+        COUNTER(does "_total", "Successful v2 requests.", "action=\"" action "\""), \
+    [V2_##which##_FAIL] =                                                           \
+        COUNTER(does "_failed_total", "Failed v2 requests.", "action=\"" action "\"")
 static struct metric counts[V2_COUNTS] = {
     ACTION(GETS, "reads", "get"),
     ACTION(SETS, "writes", "set"),
@@ -28,7 +28,7 @@ static struct metric counts[V2_COUNTS] = {
     ACTION(CREATE, "writes", "create"),
     ACTION(SWAP, "writes", "compareAndSwap"),
     ACTION(COMPARE_DELETE, "writes", "compareAndDelete"),
-    [V2_EXPIRE_COUNT] = COUNTER("expires_total", "Nodes whose time was over.", NULL),
+    [V2_EXPIRE_COUNT] = COUNTER("expires_total", "Keys of the v2 API that expired.", NULL),
     [V2_WATCHERS] = {.name = "etcd_debugging_store_watchers",
                      .help = "Requests of the v2 API that wait for a change.",
                      .kind = METRIC_GAUGE},

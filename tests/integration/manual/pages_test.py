@@ -43,9 +43,10 @@ def internals():
                 yield "internals/%s: there is no file src/%s" % (page.name, path)
 
 
-def settings(etcd):
-    if subprocess.run([sys.executable, ROOT / "scripts/settings_page.py", "--check"]).returncode:
-        yield "configuration.md differs from the table of settings"
+def references(etcd):
+    if subprocess.run([sys.executable, ROOT / "scripts/references.py", "--check",
+                       "--programs", pathlib.Path(etcd).parent]).returncode:
+        yield "a generated reference differs from the programs"
     page = prose(ROOT / "docs/reference/configuration.md")
     for flag in re.findall(r"^  (--[\w-]+) '", subprocess.check_output([etcd, "--help"], text=True), re.M):
         if "`%s`" % flag not in page:
@@ -83,5 +84,5 @@ def translation():
 
 
 if __name__ == "__main__":
-    sys.exit("\n".join([*links(), *internals(), *settings(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(),
+    sys.exit("\n".join([*links(), *internals(), *references(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(),
                         *packaged_settings(), *tests_named(), *mismatches()]) or 0)

@@ -1,15 +1,9 @@
-#!/usr/bin/python3
-"""Writes the tables of docs/reference/configuration.md from the server's tables of settings and feature gates."""
-import argparse
-import json
-import pathlib
+"""The reference of settings, from the server's tables of settings and feature gates."""
 import re
-import sys
 from collections.abc import Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs/reference/configuration.md"
-TEXT = r'"(?:[^"\\]|\\.)*"'
+from markup import C_STRING, ROOT, c_text, line, table
+
 GATES = {
     "AllAlpha": "sets all alpha gates that are not named",
     "AllBeta": "sets all beta gates that are not named",
@@ -40,17 +34,9 @@ took has no effect.
 
 def rows(source: str, macro: str = "[XG]") -> Iterator[list[str]]:
     """The arguments of each macro call, with adjacent strings joined."""
-    for call in re.findall(rf'^{macro}\(((?:{TEXT}|[^")])*)\)', source, re.M):
-        yield ["".join(json.loads(part) for part in re.findall(TEXT, argument)) if argument[0] == '"' else argument
-               for argument in re.findall(rf"(?:{TEXT}\s*)+|\w+", call)]
-
-
-def line(*cells: str) -> str:
-    return "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |\n"
-
-
-def table(title: str, *columns: str) -> str:
-    return f"\n## {title}\n\n" + line(*columns) + line(*["---"] * len(columns))
+    for call in re.findall(rf'^{macro}\(((?:{C_STRING}|[^")])*)\)', source, re.M):
+        yield [c_text(argument) if argument[0] == '"' else argument
+               for argument in re.findall(rf"(?:{C_STRING}\s*)+|\w+", call)]
 
 
 def old_table(flags: dict[str, str]) -> str:
@@ -86,19 +72,3 @@ def tables() -> str:
             text += line(f"`{name}`", stage.lower(), f"`{default}`", GATES[name])
     text += "\n## Accepted without effect\n\nThese tune parts of etcd that Coracle lacks or handles by itself.\n\n"
     return text + "".join(f"- {name}\n" for name in inert) + old_table(flags)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--check", action="store_true", help="write nothing, and fail if the page is out of date")
-    old = PAGE.read_text()
-    head, mark, _ = old.partition("-->\n")
-    new = head + mark + tables()
-    if not parser.parse_args().check:
-        PAGE.write_text(new)
-    elif new != old:
-        sys.exit("docs/reference/configuration.md is out of date: run scripts/settings_page.py")
-
-
-if __name__ == "__main__":
-    main()
