@@ -86,6 +86,7 @@ fi
 %license /usr/share/doc/coracle/LICENSE
 %license /usr/share/doc/coracle/licenses
 %doc /usr/share/doc/coracle/README.md
+%doc /usr/share/doc/coracle/CHANGELOG.md
 %doc /usr/share/doc/coracle/SECURITY.md
 %doc /usr/share/doc/coracle/docs
 %doc /usr/share/doc/coracle/etcd-backup.cron

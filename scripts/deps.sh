@@ -5,6 +5,7 @@
 #   --test      also what the gates, the tests and the load generator's comparison need
 #   --static    also what the tarball, the RPM and the image need
 #   --arm64     also the cross compiler
+#   --site      only MkDocs, for the manual's site; on any system with pip
 #   --long      also all that the long tests need
 #   --list 12   installs nothing, and prints the packages that Debian 12 (or 13) needs for building
 set -eu
@@ -28,19 +29,33 @@ arm64_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
     llvm-14 createrepo-c dnf cron ansible-core openssh-client"
 
+# Debian 12 has MkDocs 1.4, which cannot check anchors.
+install_mkdocs() {
+    target=$(dirname "$0")/../.deps/mkdocs
+    [ -d "$target/material" ] || /usr/bin/python3 -m pip install --quiet --root-user-action=ignore --target "$target" \
+        mkdocs==1.6.1 mkdocs-material==9.8.3 markdown==3.11.5 pymdown-extensions==14.1
+}
+
 wanted=$build_packages
 case "${1:-}" in
 "") ;;
 --test) wanted="$wanted $test_packages" ;;
 --static) wanted="$wanted $static_packages" ;;
 --arm64) wanted="$wanted $arm64_packages" ;;
+--site)
+    if /usr/bin/python3 -m pip --version >/dev/null 2>&1; then
+        install_mkdocs
+        exit
+    fi
+    wanted=python3-pip
+    ;;
 --long) wanted="$wanted $test_packages $static_packages $arm64_packages $long_packages" ;;
 --list)
     echo $build_packages
     exit
     ;;
 *)
-    echo "usage: scripts/deps.sh [--test | --static | --arm64 | --long | --list RELEASE]" >&2
+    echo "usage: scripts/deps.sh [--test | --static | --arm64 | --site | --long | --list RELEASE]" >&2
     exit 2
     ;;
 esac
@@ -100,6 +115,14 @@ if { [ "${1:-}" = --test ] || [ "${1:-}" = --long ]; } && [ ! -x "$tools/bin/ruf
     /usr/bin/python3 -m pip install --quiet --root-user-action=ignore --target "$tools" ruff==0.17.8 ||
         echo "deps.sh: pip cannot get ruff; its gate will be skipped" >&2
 fi
+
+case ${1:-} in
+--site)
+    install_mkdocs
+    exit
+    ;;
+--long) install_mkdocs || echo "deps.sh: pip cannot get MkDocs; the site's test will be skipped" >&2 ;;
+esac
 
 llhttp=$(dirname "$0")/building/llhttp.sh
 if ! pkg-config --atleast-version=9.2.1 libllhttp && ! "$llhttp" >/dev/null &&

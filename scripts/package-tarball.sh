@@ -18,7 +18,7 @@ name=etcd-v$version-linux-$arch
 mkdir "$work/$name"
 mv "$work"/tree/usr/bin/* "$work/$name/"
 # Nothing else there may begin with "etcd", because people install etcd*.
-for doc in README.md SECURITY.md LICENSE docs licenses; do
+for doc in README.md CHANGELOG.md SECURITY.md LICENSE docs licenses; do
     [ ! -e "$work/tree/usr/share/doc/coracle/$doc" ] || cp -al "$work/tree/usr/share/doc/coracle/$doc" "$work/$name/"
 done
 # Settings lie apart, so that copying share/system over an installation leaves edited ones alone.

@@ -185,11 +185,11 @@ put 644 "$packaging/completions/etcd.zsh" /usr/share/zsh/vendor-completions/_etc
 put 644 "$packaging/completions/etcd.fish" /usr/share/fish/vendor_completions.d/etcd.fish
 
 install -D -m 644 -t "$dest/usr/share/coracle/monitoring" "$packaging"/monitoring/*
-for doc in README.md SECURITY.md LICENSE; do
+for doc in README.md CHANGELOG.md SECURITY.md LICENSE; do
     put 644 "$root/$doc" "/usr/share/doc/coracle/$doc"
 done
 "$root/scripts/packages/licenses.sh" "$build" "$dest/usr/share/doc/coracle/licenses"
 put 644 "$packaging/etcd-backup.cron" /usr/share/doc/coracle/etcd-backup.cron
-for doc in "$root"/docs/*/*; do
+for doc in "$root"/docs/*.md "$root"/docs/*/*; do
     put 644 "$doc" "/usr/share/doc/coracle/${doc#"$root"/}"
 done

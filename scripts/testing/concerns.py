@@ -10,6 +10,8 @@ from tiers import ROOT
 TOPICS_OF_PATH = {
     "README.md": "manual",
     "docs/": "manual",
+    "mkdocs.yml": "manual",
+    "scripts/docs/": "manual",
     "packaging/": "article manual ops moving",
     "scripts/package": "article ops",
     "proto/": "compare clients",

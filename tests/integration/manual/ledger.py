@@ -9,7 +9,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-PAGES = [ROOT / name for name in ("README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "SECURITY.md")]
+PAGES = [ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "SECURITY.md")]
 MANUAL = [page for page in sorted(ROOT.glob("docs/*/*.md")) if page.parent.name != "internals"]
 PAGES += MANUAL
 assert len({page.name for page in PAGES}) == len(PAGES), "the ledger names a page without its folder"

@@ -2,6 +2,7 @@
 
     pages_test.py ETCD ETCDCTL
 """
+import functools
 import pathlib
 import re
 import subprocess
@@ -9,20 +10,28 @@ import sys
 
 from ledger import MANUAL, PAGES, ROOT, blocks, mismatches
 
+sys.path.append(str(ROOT / "scripts/docs"))
+from site_hooks import navigation
+
 INTERNALS = sorted(ROOT.glob("docs/internals/**/*.md"))
+INDEX = ROOT / "docs/README.md"
+# Messages and shipped files of 0.1.0 to 0.3.0 print these paths.
+FORWARDS = [ROOT / f"docs/{name}.md" for name in ("ansible", "configuration", "containers", "drills", "helm",
+                                                  "mixed-authentication", "monitoring", "production", "security", "upkeep")]
 
 
 def prose(page):
     return re.sub(r"```.*?```", "", page.read_text(), flags=re.S)
 
 
+@functools.cache
 def anchors(page):
     titles = re.findall(r"^#+ (.*)", prose(page), re.M)
     return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
 def links():
-    for page in PAGES + INTERNALS:
+    for page in [INDEX, *PAGES, *INTERNALS, *FORWARDS]:
         for path, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", prose(page)):
             target = page.parent / (path or page.name)
             if not target.exists() or (anchor and anchor not in anchors(target)):
@@ -32,12 +41,25 @@ def links():
                 yield "%s: there is no file %s" % (page.name, path)
 
 
+def index():
+    """The site's navigation is made from the index, so this checks both."""
+    listed = [uri for section in navigation().values() for entry in section for uri in entry.values()]
+    for page in sorted(set(ROOT.glob("docs/**/*.md")) - {INDEX, *FORWARDS}):
+        if listed.count(str(page.relative_to(INDEX.parent))) != 1:
+            yield "%s needs one row in docs/README.md or docs/internals/README.md" % page.relative_to(ROOT)
+
+
+def cited_pages():
+    for folder in "src", "packaging", "proto":
+        for file in filter(pathlib.Path.is_file, (ROOT / folder).rglob("*")):
+            for path in re.findall(r"docs/[\w/.-]+\.md", file.read_text(errors="replace")):
+                if not (ROOT / path).exists():
+                    yield "%s: there is no page %s" % (file.relative_to(ROOT), path)
+
+
 def internals():
-    """These pages have an index of their own, and name source files by their folder, as includes do."""
-    index = ROOT / "docs/internals/README.md"
+    """These pages name source files by their folder, as includes do."""
     for page in INTERNALS:
-        if page != index and "(%s)" % page.relative_to(index.parent) not in prose(index):
-            yield "internals/README.md has no link to " + page.name
         for path in re.findall(r"\b(?:\w+/)+\w+\.[ch]\b", page.read_text()):
             if not any((folder / path).exists() for folder in (ROOT, ROOT / "src", *ROOT.glob("src/*"))):
                 yield "internals/%s: there is no file src/%s" % (page.name, path)
@@ -84,5 +106,5 @@ def translation():
 
 
 if __name__ == "__main__":
-    sys.exit("\n".join([*links(), *internals(), *references(sys.argv[1]), *symptoms(sys.argv[1:]), *translation(),
-                        *packaged_settings(), *tests_named(), *mismatches()]) or 0)
+    sys.exit("\n".join([*links(), *index(), *cited_pages(), *internals(), *references(sys.argv[1]),
+                        *symptoms(sys.argv[1:]), *translation(), *packaged_settings(), *tests_named(), *mismatches()]) or 0)

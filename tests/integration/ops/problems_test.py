@@ -14,6 +14,7 @@ import threading
 from pathlib import Path
 
 from harness import rot
+from harness.browser import open_page
 from harness.client import Client, error_of, post, rpc, try_post, wait_leader
 from harness.cluster import Cluster
 from harness.damage import crc32c
@@ -26,7 +27,6 @@ from harness.stalled import ALL_KEYS, RANGE, StalledCall
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
-from browser import open_page
 from listeners import add_tls_listener, certificate
 from ops_common import BIN, BUILD, ETCD, ROOT, ctl, run
 

@@ -16,6 +16,7 @@ import threading
 from pathlib import Path
 from socket import create_connection
 
+from harness.browser import Keys, open_page
 from harness.client import Client
 from harness.cluster import Cluster
 from harness.pki import Cert, file_of
@@ -23,7 +24,6 @@ from harness.programs import Live
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from browser import Keys, open_page
 from listeners import AUTHORITY, add_tls_listener
 from ops_common import BIN, ETCD, enable_auth
 from status_common import PASSWORD, add_user, as_root, put_all

@@ -7,13 +7,13 @@ import contextlib
 import re
 import signal
 
+from harness.browser import Keys, open_page
 from harness.client import wait_leader
 from harness.cluster import Cluster
 from harness.faults import SYNC, WRITE, Fault
 from harness.programs import Live
 from harness.waiting import wait_for
 
-from browser import Keys, open_page
 from listeners import add_tls_listener
 from ops_common import BIN, BUILD, ETCD, ctl, enable_auth, status_of
 from status_common import PASSWORD, as_root, ask

@@ -9,11 +9,11 @@ import random
 import sys
 import time
 
+from harness.browser import open_page
 from harness.client import Client
 from harness.cluster import Cluster
 from harness.verdict import leave
 
-from browser import open_page
 from listeners import add_tls_listener
 from ops_common import ETCD, ctl
 from status_common import put_all
@@ -63,6 +63,7 @@ def main():
 
             page.driver.get(f"http://{member.client}/status")
             save("status", "Latest events", 1280, 1400, "light")
+            save("status-overview", "Latest events", 1280, 760, "light")
             page.go("key?key=/shop/config")
             page.click(f"Difference at revision {revision}")
             save("status-key", "gift-cards", 1280, 720, "dark")

@@ -4,6 +4,7 @@ that move with what they are named after.
 
     metrics_test.py ETCD FACTS
 """
+import pathlib
 import re
 import signal
 import sys
@@ -67,9 +68,19 @@ def check_buckets(name, page, buckets):
             assert abs(bounds[n] / (start * factor ** n) - 1) < 1e-9, (name, bounds)
 
 
+def check_reference(page):
+    """The manual's list is made from the sources, so compare it with what a member serves."""
+    reference = (pathlib.Path(__file__).resolve().parents[3] / "docs/reference/metrics.md").read_text()
+    for name, kind in page.types.items():
+        for pairs, _ in page.samples[name + "_count" if kind in ("histogram", "summary") else name]:
+            row = "| `%s` | %s | %s |" % (name, kind, ", ".join("`%s`" % label for label in sorted(pairs)))
+            assert row in reference, "metrics.md lacks %s; see scripts/docs/metrics_page.py" % row
+
+
 def check_names(wanted, pages):
     seen = set()
     for page in pages:
+        check_reference(page)
         for name, kind in page.types.items():
             if name.startswith("coracle_"):
                 continue

@@ -1,0 +1,47 @@
+# The manual as a site; scripts/site.sh builds it. The navigation comes from the index, docs/README.md.
+site_name: Coracle
+site_description: The manual of Coracle, etcd written anew in C
+site_dir: dist/site
+use_directory_urls: false
+hooks: [scripts/docs/site_hooks.py]
+
+# The other files at the top of docs/ only forward paths that earlier releases print.
+exclude_docs: |
+  /*.md
+  !/README.md
+
+strict: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false # web fonts would come from another host
+  icon:
+    logo: material/sail-boat
+  features: [navigation.tabs, navigation.footer, content.code.copy, toc.follow]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: indigo
+      toggle: {icon: material/weather-night, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: indigo
+      toggle: {icon: material/weather-sunny, name: Switch to light mode}
+extra_css: [site.css]
+
+plugins:
+  - search:
+      pipeline: [trimmer, stopWordFilter, stemmer]
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      # The same anchors as in a repository browser.
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
