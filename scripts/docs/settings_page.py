@@ -7,7 +7,8 @@ from markup import C_STRING, ROOT, c_text, line, table
 GATES = {
     "AllAlpha": "sets all alpha gates that are not named",
     "AllBeta": "sets all beta gates that are not named",
-    "InitialCorruptCheck": "[compares the data](../operating/maintenance.md#corruption-checks) with the other members' before serving",
+    "InitialCorruptCheck": "[compares the data](../operating/maintenance.md#corruption-checks) "
+                           "with the other members' before serving",
     "LeaseCheckpoint": "keeps the remaining time of [leases](../getting-started/leases.md) over a change of leader",
     "LeaseCheckpointPersist": "also stores that time below cluster version 3.6; needs `LeaseCheckpoint`",
     "SetMemberLocalAddr": "dials other members from the advertised peer address",

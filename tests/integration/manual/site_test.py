@@ -20,7 +20,7 @@ from ledger import HERE, MANUAL, ROOT
 FOUND_MIN, FIRST_RESULTS = 27, 3
 SAMPLES = ["index", "about/overview", "deploying/production", "reference/commands-etcdctl", "reference/metrics"]
 SCREENS = [(1360, 900, "light"), (390, 780, "dark")]
-RESULTS = """[...document.querySelectorAll(".md-search-result__item > a")].map(link => link.pathname)"""
+RESULTS = """[...document.querySelectorAll(".md-search-result__item > a:first-child")].map(link => link.pathname)"""
 SUMMARY = """document.querySelector(".md-search-result__meta").textContent"""
 
 
@@ -75,7 +75,7 @@ def check_search(page, origin):
     found = 0
     for question, name in questions:
         results = search(page, question)
-        if paths[name] in results[:FIRST_RESULTS]:
+        if paths.get(name) in results[:FIRST_RESULTS]:
             found += 1
         else:
             print(f"{question!r} should find {name}, and finds", *results)
