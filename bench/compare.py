@@ -16,6 +16,7 @@ import argparse
 import json
 import os
 import platform
+import re
 import statistics
 import subprocess
 import sys
@@ -84,12 +85,13 @@ ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "k
                 *upkeep.GROUPS, *members.GROUPS, *usage.GROUPS, *space.GROUPS}
 
 
-def first_line(command: list[str]) -> str:
-    try:
-        return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-                              check=False).stdout.split("\n")[0]
-    except OSError:
-        return "unknown"
+def release(server: str) -> str:
+    """Such as "etcd 3.7.5". Coracle prints its own version after etcd's."""
+    if not server:
+        return "none"
+    text = subprocess.run([server, "--version"], capture_output=True, text=True, check=False).stdout
+    versions = re.findall(r"(etcd|Coracle)\D*(\d[^\s)]*)", text)
+    return " ".join(versions[-1]) if versions else "unknown"
 
 
 def cpu_model() -> str:
@@ -161,7 +163,7 @@ def main() -> None:
     parser.add_argument("--ctl", default=os.path.join(ROOT, "build", "src", "cmd", "etcdctl"))
     parser.add_argument("--switch", default=os.path.join(ROOT, "build", "tests", "harness", "fault_switch"))
     parser.add_argument("--slow-sync", default=os.path.join(ROOT, "build", "tests", "harness", "slow_sync"))
-    parser.add_argument("--raw", help="writes every round's figures here, as JSON")
+    parser.add_argument("--raw", help="writes every round's figures here, as JSON, which chart.py draws")
     args = parser.parse_args()
     groups = args.groups.replace("availability", ",".join(availability.GROUPS)).split(",")
     for name in set(groups) - GROUPS.keys():
@@ -192,7 +194,7 @@ def main() -> None:
         cpu_model(), os.cpu_count(), platform.release(), statistics.median(sync_times_s()) * 1e6))
     print("Other: %s. Medians of %d rounds, %d s each. The load generator's own CPU: %.1f µs a"
           " request (median over all loads).\n" % (
-              first_line([args.other, "--version"]) if args.other else "none", rounds,
+              release(args.other), rounds,
               bench.seconds, statistics.median(bench.own_cpu_us or [0])))
     if args.quick:
         print("Short (--quick): a tenth of the keys in million, snapshot and growth, a fifth in compaction, "
@@ -201,8 +203,10 @@ def main() -> None:
     for failure in failures:
         print("\nFailed: %s" % failure.split("\n")[0])
     if args.raw:
+        about = {"ours": release(args.ours), "other": release(args.other), "rounds": rounds, "seconds": bench.seconds,
+                 "machine": "%s, %s cores" % (cpu_model(), os.cpu_count())}
         with open(args.raw, "w") as f:
-            json.dump(results, f, indent=1)
+            json.dump({"about": about, **results}, f, indent=1)
     leave(1 if failures else 0)
 
 
