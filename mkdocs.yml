@@ -36,7 +36,10 @@ extra_css: [site.css]
 
 plugins:
   - search:
-      pipeline: [trimmer, stopWordFilter, stemmer]
+      # Material searches for each word as a prefix, so "to" would find "token". As separators, such words drop out.
+      separator: '[\s\-,:;!?=()\[\]"/]+|\.(?!\d)|\b(?:a|an|and|as|at|be|by|do|for|in|is|it|of|on|or|the|to|up|with)\b'
+      fields:
+        title: {boost: 10.0} # with the default of 1,000, one word in a heading outweighs all others in a text
 
 markdown_extensions:
   - pymdownx.highlight
