@@ -28,7 +28,7 @@ PANELS = [
     Panel("single_p50", "Write latency", "median, one Put at a time", " ms"),
     Panel("leader_kill_gap", "Failover", "pause of writes when the leader's process is killed", " ms"),
 ]
-SIDES = [("Coracle", "Coracle", "#3f51b5"), ("other", "etcd", "#9aa3ad")]  # key in the results, label, colour
+SIDES = [("Coracle", "Coracle", "#0b6e99"), ("other", "etcd", "#9aa3ad")]  # key in the results, label, colour
 COLUMNS, MARGIN = 2, 24
 PANEL_WIDTH, PANEL_HEIGHT = 420, 116
 BAR_LEFT, BAR_WIDTH, BAR_HEIGHT = 60, 250, 20

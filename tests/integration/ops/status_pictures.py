@@ -63,7 +63,7 @@ def main():
 
             page.driver.get(f"http://{member.client}/status")
             save("status", "Latest events", 1280, 1400, "light")
-            save("status-overview", "Latest events", 1280, 760, "light")
+            save("status-overview", "Latest events", 1280, 722, "light")
             page.go("key?key=/shop/config")
             page.click(f"Difference at revision {revision}")
             save("status-key", "gift-cards", 1280, 720, "dark")
