@@ -271,8 +271,8 @@ static const struct command snapshot_commands[] = {
     {.name = "save",
      .use = "snapshot save <filename> [flags]",
      .brief = "Saves a snapshot of one member to a file",
-     .more = "Give exactly one endpoint. The file appears only when it is complete, verified and "
-             "on disk.",
+     .more = "Of several endpoints, it takes the voter with a leader and the newest data.\n"
+             "The file appears only when it is complete, verified and on disk.",
      .run = command_run_snapshot_save},
     {.name = "restore",
      .use = "snapshot restore <filename> [options] [flags]",

@@ -14,7 +14,8 @@
 
 #include <unistd.h>
 
-#define YIELDING_NICE 10
+#define YIELDING_NICE     10
+#define STATUS_TIMEOUT_MS 5000
 
 struct saving {
     struct ctl *ctl;
@@ -140,12 +141,47 @@ int snapshot_save_quietly(struct ctl *ctl, const char *path)
     return saving_run(&(struct saving){.ctl = ctl, .path = path});
 }
 
+/* A shell's ETCDCTL_ENDPOINTS usually lists all members. Keeps the one with the newest data among
+ * those that have a leader. Returns false if there is none, or if they are of several clusters. */
+static bool choose_endpoint(struct ctl *ctl)
+{
+    const struct strings all = ctl->options.endpoints;
+    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    struct strings chosen = {0};
+    uint64_t cluster_id = 0;
+    int64_t revision = 0;
+    for (unsigned i = 0; i < all.count; i++) {
+        const struct strings one = {all.items + i, 1};
+        const struct client_request call = {.method = &client_maintenance_status,
+                                            .message = &request.base,
+                                            .timeout_ms = STATUS_TIMEOUT_MS,
+                                            .endpoint = CLIENT_ANY_ENDPOINT};
+        const ProtobufCMessage *response = NULL;
+        const char *error = NULL;
+        if (ctl_connect(ctl, one) || ctl_try(ctl, &call, &response, &error))
+            continue;
+        const Etcdserverpb__StatusResponse *status = (const void *)response;
+        if (!status->header || !status->leader || status->islearner)
+            continue;
+        if (chosen.count && status->header->cluster_id != cluster_id)
+            return false;
+        if (!chosen.count || status->header->revision > revision) {
+            chosen = one;
+            cluster_id = status->header->cluster_id;
+            revision = status->header->revision;
+        }
+    }
+    if (chosen.count)
+        ctl->options.endpoints = chosen;
+    return chosen.count > 0;
+}
+
 int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strings args)
 {
     uint64_t begin_ns = clock_mono_ns();
     if (args.count != 1)
         return ctl_fail(CTL_BAD_ARGS, "snapshot save expects one argument <filename>");
-    if (ctl->options.endpoints.count > 1)
+    if (ctl->options.endpoints.count > 1 && !choose_endpoint(ctl))
         return ctl_fail(CTL_INTERRUPTED,
                         "snapshot must be requested to one selected node, not multiple [%s ...]",
                         ctl->options.endpoints.items[0]);

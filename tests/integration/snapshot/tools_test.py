@@ -10,6 +10,7 @@ Beside Debian's etcd and etcdctl 3.4; with --go beside 3.7's member and etcdutl,
 import json
 import os
 import random
+import subprocess
 import sys
 
 from harness.client import Client, wait_same
@@ -280,6 +281,20 @@ def check_errors(ours, directory):
     assert code == 128 and "snapshot status requires exactly one argument" in text
 
 
+def check_several_endpoints(etcd, program, directory):
+    def save(*members):
+        return subprocess.run([program, "--endpoints", ",".join(member.client for member in members), "snapshot", "save",
+                               directory + "/several.db"], capture_output=True, text=True)
+    with Cluster(etcd) as one, Cluster(etcd) as two:
+        first, second = one.members[0], two.members[0]
+        for member in first, second:
+            etcdctl(program, member, "put", "key", "at " + member.client)
+        assert "not multiple" in save(first, second).stderr, "two clusters"
+        first.stop()
+        assert save(first, second).returncode == 0
+        assert ("at " + second.client).encode() in open(directory + "/several.db", "rb").read()
+
+
 def main():
     etcd, ctl, utl = sys.argv[1:4]
     ours = Tools(etcd, ctl, utl)
@@ -296,6 +311,7 @@ def main():
         directory = cluster.dir
         if not go:
             check_errors(ours, directory)
+            check_several_endpoints(etcd, sys.argv[2], directory)
         check_direction(ours, other, ours, other, directory, go)
         check_direction(ours, other, other, ours, directory, go)
         check_for_etcd(ours, other, directory)
