@@ -6,7 +6,7 @@
     coracle_playbook: renew
 
 - name: Renew
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
   become: true
   vars_files: [vars/common.yml]
@@ -17,11 +17,7 @@
       register: coracle_renewed
 
     - name: Hand out the certificates
-      coracle.etcd.member:
-        state: configured
-      delegate_to: "{{ item }}"
-      loop: "{{ coracle_plan.hosts }}"
-      register: coracle_handed
+      ansible.builtin.import_tasks: tasks/hand_out.yml
 
     - name: Switch the clients to the new CA
       ansible.builtin.include_tasks: tasks/rotate.yml
@@ -29,9 +25,8 @@
 
     - name: Wait until the clients have their files
       ansible.builtin.include_tasks: tasks/confirm.yml
-      vars:
-        coracle_question: Give every client its new files from {{ coracle_plan.folder }}/clients now. The old ones will stop working.
-      when: coracle_plan.rotates and coracle_renewed.stage < 3 and not coracle_confirm | default(false) | bool
+      loop: "{{ coracle_renewed.questions }}"
+      when: coracle_plan.rotates and coracle_renewed.stage < 3
 
     - name: Switch the members to the new CAs
       ansible.builtin.include_tasks: tasks/rotate.yml
@@ -49,3 +44,4 @@
     - name: Ask the doctor
       coracle.etcd.cluster:
         step: finish
+      delegate_to: "{{ coracle_via }}"

@@ -16,17 +16,19 @@
         step: prepare_restore
       register: coracle_restore
 
+    - name: Print what the backup holds
+      ansible.builtin.debug:
+        msg: "{{ coracle_restore.report }}"
+
     - name: Ask first
       ansible.builtin.include_tasks: tasks/confirm.yml
-      vars:
-        coracle_question: "{{ coracle_restore.question }}"
-      when: coracle_restore.is_new and not coracle_confirm | default(false) | bool
+      loop: "{{ coracle_restore.questions }}"
 
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
 
 - name: Restore beside the old data
-  hosts: coracle_planned
+  hosts: "{{ coracle_hosts }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   any_errors_fatal: true
@@ -44,6 +46,7 @@
     - name: Stage the data
       coracle.etcd.data:
         state: staged
+        by_hand: "{{ coracle_run.by_hand }}"
         data_dir: "{{ coracle_run.data_dirs[inventory_hostname] }}"
         label: "{{ hostvars['localhost'].coracle_restore.label }}"
         snapshot: "{{ coracle_upload }}.db"
@@ -52,7 +55,7 @@
       register: coracle_staged
 
 - name: Commit
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
   become: true
   vars_files: [vars/common.yml]
@@ -67,7 +70,7 @@
       when: coracle_restore.is_new
 
 - name: Stop the old cluster
-  hosts: coracle_planned
+  hosts: "{{ coracle_hosts }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   any_errors_fatal: true
@@ -77,13 +80,15 @@
     - name: Swap the data
       coracle.etcd.data:
         state: swapped
+        by_hand: "{{ coracle_run.by_hand }}"
         data_dir: "{{ coracle_run.data_dirs[inventory_hostname] }}"
         label: "{{ hostvars['localhost'].coracle_restore.label }}"
       register: coracle_swapped
 
 - name: Check the hosts
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
+  vars_files: [vars/common.yml]
   tasks:
     - name: Stop unless all hosts are swapped
       coracle.etcd.cluster:

@@ -6,7 +6,7 @@
     coracle_playbook: upgrade
 
 - name: Check all hosts
-  hosts: coracle_planned
+  hosts: "{{ coracle_hosts }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   any_errors_fatal: true
@@ -32,25 +32,36 @@
         state: checked
       register: coracle_checked
 
+    - name: Ask each host's member
+      coracle.etcd.cluster:
+        step: survey
+      register: coracle_surveyed
+
 - name: Upgrade one member at a time
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
   become: true
   vars_files: [vars/common.yml]
   tasks:
-    - name: Stop unless all hosts are checked
+    - name: Compare the members and the package
       coracle.etcd.cluster:
         require: checked
+        step: schedule_upgrade
+      register: coracle_upgrade
+
+    - name: Ask first
+      ansible.builtin.include_tasks: tasks/confirm.yml
+      loop: "{{ coracle_upgrade.questions }}"
 
     - name: Save a snapshot
       coracle.etcd.cluster:
         step: snapshot
-      register: coracle_upgrade
+      delegate_to: "{{ coracle_upgrade.via }}"
+      when: coracle_upgrade.due | length > 0
 
     - name: Upgrade
       ansible.builtin.include_tasks: tasks/upgrade.yml
       loop: "{{ coracle_upgrade.due }}"
 
-    - name: Ask the doctor
-      coracle.etcd.cluster:
-        step: finish
+- name: Finish
+  ansible.builtin.import_playbook: parts/finish.yml

@@ -8,23 +8,7 @@ from harness.programs import need
 from harness.waiting import wait_for
 from integration.manual.ledger import check_all_ran
 
-from rig import FOLDER, SECRET, THREE, changes_nothing, main
-
-# The packages are only unpacked, so these also do the work of their installation scripts.
-START_UFW = """set -e
-for tool in iptables ip6tables; do for job in '' -restore -save; do ln -sf xtables-nft-multi /usr/sbin/$tool$job; done; done
-cp /usr/share/ufw/iptables/*.rules /usr/share/ufw/ufw.conf /etc/ufw
-sed -i 's/^IPT_SYSCTL=.*//; s/^IPV6=.*/IPV6=no/' /etc/default/ufw
-sed -i 's/^LOGLEVEL=.*/LOGLEVEL=off/' /etc/ufw/ufw.conf
-ufw allow 22/tcp
-ufw --force enable
-"""
-START_FIREWALLD = """set -e
-cd /usr/share/polkit-1/actions
-cp org.fedoraproject.FirewallD1.server.policy.choice org.fedoraproject.FirewallD1.policy
-systemctl daemon-reload
-systemctl restart dbus firewalld
-"""
+from rig import FOLDER, SECRET, START_FIREWALLD, START_UFW, THREE, changes_nothing, main
 
 
 def hosts(site):
@@ -40,8 +24,11 @@ def firewalls(site):
 
 
 def refusals(site):
-    site.refuses("deploy --check", "neither --check nor --limit")
-    site.refuses("deploy --limit etcd1,localhost", "neither --check nor --limit")
+    output = site.play("deploy --check")
+    assert "etcd3: bootstrap the cluster" in output and "etcd2: open port 2379 for any" in output, output
+    site.admin.sh("! ls /root/coracle/")
+    site.hosts["etcd1"].sh("! dpkg -s coracle")
+    site.refuses("deploy --limit etcd1,localhost", "do not take --limit")
     with site.down("etcd3"):
         site.refuses("deploy", "etcd3: cannot be reached")
     third = site.hosts["etcd3"]
@@ -85,7 +72,7 @@ def changed_settings(site):
         site.play("deploy", "much")
         assert site.pids() == before
         site.variables |= {"coracle_settings": {"quota-backend-bytes": 10**9}, "coracle_monitors": ["192.168.7.0/24"]}
-        site.kill("deploy", "Wait for an answer")
+        site.kill("deploy", "spare etcd2")
         site.play("deploy")
     assert not site.pids() & before and reachable(site, 2381) == {"etcd3"}
     for host in site.hosts.values():

@@ -33,7 +33,7 @@ def authorities(site):
     assert site.admitting(old) == site.admitting(new) == set(THREE)
     with site.writer():
         site.kill(NEW_CA + " -e coracle_confirm=true", "Drop the old CAs")
-        site.kill(NEW_CA, "Wait for an answer")
+        site.kill(NEW_CA, "spare etcd2")
         site.play(NEW_CA)
     assert not site.admitting(old) and site.admitting(new) == set(THREE) and not site.pids() & pids
     assert site.admin.sh("cd %s; echo pki-*" % FOLDER) == "pki-1 pki-2\n"

@@ -21,7 +21,7 @@ def backups(site):
     site.admin.sh("systemd-run --unit follower sh -c '. %s/env.sh; exec etcd-backup follow /backups/archive'" % FOLDER)
     wait_for(lambda: "restorable" in site.admin.try_sh("etcd-backup list /backups/archive")[1], "the first base")
     put(site, "saved")
-    site.admin.sh(". %s/env.sh; ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS##*,} etcdctl snapshot save /root/etcd.db" % FOLDER)
+    site.admin.sh(". %s/env.sh; etcdctl snapshot save /root/etcd.db" % FOLDER)
     for value in ("archived", "too-late"):
         site.moment, revision = time.time(), put(site, value)
         wait_for(lambda: " to %d," % revision in site.admin.sh("etcd-backup list /backups/archive"), "it is archived")

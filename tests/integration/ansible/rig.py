@@ -53,13 +53,28 @@ chown -R deployer ~deployer
 chmod u+s /usr/bin/sudo
 printf '%s\\n' 'deployer ALL=(ALL) ALL' 'Defaults umask=077' >>/etc/sudoers
 """
+# The packages are only unpacked, so these also do the work of their installation scripts.
+START_UFW = """set -e
+for tool in iptables ip6tables; do for job in '' -restore -save; do ln -sf xtables-nft-multi /usr/sbin/$tool$job; done; done
+cp /usr/share/ufw/iptables/*.rules /usr/share/ufw/ufw.conf /etc/ufw
+sed -i 's/^IPT_SYSCTL=.*//; s/^IPV6=.*/IPV6=no/' /etc/default/ufw
+sed -i 's/^LOGLEVEL=.*/LOGLEVEL=off/' /etc/ufw/ufw.conf
+ufw allow 22/tcp
+ufw --force enable
+"""
+START_FIREWALLD = """set -e
+cd /usr/share/polkit-1/actions
+cp org.fedoraproject.FirewallD1.server.policy.choice org.fedoraproject.FirewallD1.policy
+systemctl daemon-reload
+systemctl restart dbus firewalld
+"""
 SSH_CONFIG = ("StrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\n"
               "KexAlgorithms curve25519-sha256\n")
 
 
-def build_collection(folder):
+def build_collection(folder, root=ROOT):
     need("ansible-galaxy")
-    return run(ROOT / "scripts/package-ansible.sh", folder).stdout.strip()
+    return run(root / "scripts/package-ansible.sh", folder).stdout.strip()
 
 
 class Site:
@@ -72,13 +87,17 @@ class Site:
         self.shell = "cd; export LC_ALL=C.UTF-8 ANSIBLE_TIMEOUT=60; "
         if ansible:
             self.shell += "export PYTHONPATH={0} PATH={0}/bin:$PATH; ".format(ansible)
-        self.admin = network.host("admin", prefix + "10")
+        self.admin = self.client = network.host("admin", prefix + "10")
         self.admin.sh(PREPARE + "ssh-keygen -qt ed25519 -N '' -f /root/.ssh/id_ed25519")
         self.admin.write("/root/.ssh/config", SSH_CONFIG)
         for tool in ("etcdctl", "etcdutl", "etcd-backup"):
             shutil.copy(self.build / "src/cmd" / tool, self.admin.outside("/usr/bin"))
-        shutil.copy(build_collection(work), self.admin.outside("/root"))
-        self.admin.sh(self.shell + "ansible-galaxy collection install ./coracle-etcd-*.tar.gz")
+        self.install_collection()
+
+    def install_collection(self, root=ROOT):
+        self.admin.sh("rm -f /root/coracle-etcd-*.tar.gz")
+        shutil.copy(build_collection(self.work, root), self.admin.outside("/root"))
+        self.admin.sh(self.shell + "ansible-galaxy collection install --force ./coracle-etcd-*.tar.gz")
 
     def offer(self, package=None):
         """Puts the package, by default a deb of this build, beside the inventory."""
@@ -177,7 +196,7 @@ class Site:
         print("killed:", words, flush=True)
 
     def ctl(self, words):
-        return self.admin.sh(". %s/env.sh; etcdctl --command-timeout=60s %s" % (FOLDER, words))
+        return self.client.sh(". %s/env.sh; etcdctl --command-timeout=60s %s" % (FOLDER, words))
 
     def members(self):
         return {member.get("name"): member for member in json.loads(self.ctl("member list -w json"))["members"]}
@@ -195,18 +214,18 @@ class Site:
     @contextlib.contextmanager
     def writer(self):
         """etcd's Go client puts and gets. No call may fail, and each put must count exactly once."""
-        shutil.copy(foreign.program("go-caller"), self.admin.outside("/root/caller"))
+        shutil.copy(foreign.program("go-caller"), self.client.outside("/root/caller"))
         shell = "cd; . %s/env.sh; " % FOLDER
-        self.admin.sh("cd; tee app.crt <%s/clients/app.pem >app.key" % FOLDER)
-        self.admin.sh(shell + "etcdctl del caller")
-        with self.admin.spawn(shell + "exec ./caller -cacert $ETCDCTL_CACERT -identity app $ETCDCTL_ENDPOINTS both 20",
+        self.client.sh("cd; tee app.crt <%s/clients/app.pem >app.key" % FOLDER)
+        self.client.sh(shell + "etcdctl del caller")
+        with self.client.spawn(shell + "exec ./caller -cacert $ETCDCTL_CACERT -identity app $ETCDCTL_ENDPOINTS both 20",
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as caller:
             assert caller.stdout.readline() == "ready\n"
             yield
             calls = [line.split(None, 3) for line in caller.communicate()[0].splitlines()]
         failed = [call for call in calls if len(call) > 3]
         assert not failed, "%d of %d calls have failed: %s" % (len(failed), len(calls), failed[:5])
-        stored, = json.loads(self.admin.sh(shell + "etcdctl get caller -w json"))["kvs"]
+        stored, = json.loads(self.client.sh(shell + "etcdctl get caller -w json"))["kvs"]
         assert stored["version"] == sum(call[0] == "put" for call in calls), stored
         print("none of %d calls has failed" % len(calls), flush=True)
 

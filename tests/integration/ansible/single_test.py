@@ -20,6 +20,7 @@ def host(site):
 def mistakes_in_variables(site):
     site.hosts[NAME].write("/data/of-another-service", "")
     site.refuses("deploy -e coracle_data_dir=/data", "files in coracle_data_dir")
+    site.refuses("deploy -e coracle_datadir=/data", "Did you mean coracle_data_dir?")
     site.variables["coracle_backup"] = {"AWS_SECRET_ACCESS_KEY": "{{ vault_secret }}", "BACKUP_ARCHIVE": None}
     site.refuses("deploy", "coracle_backup: uses a variable that is undefined")
     site.variables["vault_secret"] = SECRET
@@ -29,6 +30,7 @@ def deploy(site):
     site.variables["coracle_settings"] = {"quota-backend-bytes": 3 * 10**6}
     site.play("deploy")
     site.hosts[NAME].sh("grep %s /etc/etcd/backup.conf && ! systemctl is-enabled etcd-archive" % SECRET)
+    site.hosts[NAME].sh("grep ETCD_JOIN /etc/etcd/etcd.conf")
     site.refuses("remove -e coracle_member=" + NAME, "is the only voter")
 
 

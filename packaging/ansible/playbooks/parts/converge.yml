@@ -1,7 +1,7 @@
 ---
 # Brings the planned hosts to what the inventory says.
 - name: Enrol the members
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
   become: true
   vars_files: [../vars/common.yml]
@@ -9,40 +9,46 @@
     - name: Make certificates and the operator's files
       coracle.etcd.cluster:
         step: enrol
-      register: coracle_enrolled
+
+    - name: Try the firewall's rules and the keys on one host
+      coracle.etcd.cluster:
+        step: configure
+        state: verified
+      delegate_to: "{{ coracle_via }}"
+      when: coracle_plan.has_canary
 
 - name: Configure the hosts
-  hosts: coracle_planned
+  hosts: "{{ coracle_hosts }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   any_errors_fatal: true
   become: true
   vars_files: [../vars/common.yml]
   tasks:
-    - name: Open the ports
-      coracle.etcd.firewall:
-        sources: "{{ hostvars['localhost'].coracle_enrolled.firewalls[inventory_hostname] }}"
-      when: coracle_firewall | default(true) | bool
-
-    - name: Write keys and settings, and start stopped members
-      coracle.etcd.member:
-        state: "{{ 'started' if inventory_hostname in coracle_run.start else 'configured' }}"
+    - name: Write keys, rules and settings, and start stopped members
+      coracle.etcd.cluster:
+        step: configure
       register: coracle_configured
 
 - name: Change one member at a time
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
   become: true
   vars_files: [../vars/common.yml]
   tasks:
-    - name: Stop unless all hosts are configured
-      coracle.etcd.cluster:
-        require: configured
-
     - name: Wait for the cluster
       coracle.etcd.cluster:
+        require: configured
         step: schedule
+      delegate_to: "{{ coracle_via }}"
       register: coracle_schedule
+
+    - name: Keep an emptied host from bootstrapping again
+      coracle.etcd.cluster:
+        step: configure
+        state: configured
+      delegate_to: "{{ item }}"
+      loop: "{{ coracle_plan.start if coracle_plan.bootstraps else [] }}"
 
     - name: Restart members whose settings have changed
       ansible.builtin.include_tasks: ../tasks/restart.yml
@@ -51,34 +57,11 @@
     - name: Set up the users
       coracle.etcd.cluster:
         step: users
+      delegate_to: "{{ coracle_via }}"
 
     - name: Add new members
       ansible.builtin.include_tasks: ../tasks/join.yml
       loop: "{{ coracle_schedule.join }}"
 
-- name: Complete the hosts
-  hosts: coracle_planned
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  any_errors_fatal: true
-  become: true
-  vars_files: [../vars/common.yml]
-  tasks:
-    - name: Turn on backups
-      coracle.etcd.member:
-        state: backed_up
-      register: coracle_backed_up
-
 - name: Finish
-  hosts: localhost
-  gather_facts: false
-  become: true
-  vars_files: [../vars/common.yml]
-  tasks:
-    - name: Stop unless all hosts are backed up
-      coracle.etcd.cluster:
-        require: backed_up
-
-    - name: Ask the doctor
-      coracle.etcd.cluster:
-        step: finish
+  ansible.builtin.import_playbook: finish.yml

@@ -1,7 +1,7 @@
 ---
 # Starts no member.
 - name: Prepare the hosts
-  hosts: coracle_planned
+  hosts: "{{ coracle_hosts }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   any_errors_fatal: true
@@ -23,12 +23,13 @@
 
     - name: Synchronise the clock
       coracle.etcd.time_sync:
-      when: inventory_hostname in coracle_run.enrol and coracle_time_sync | default(true) | bool
+      when: inventory_hostname in coracle_run.enrol and not coracle_run.by_hand and coracle_time_sync | default(true) | bool
       register: coracle_prepared
 
 - name: Check the hosts
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
+  vars_files: [../vars/common.yml]
   tasks:
     - name: Stop unless all hosts are prepared
       coracle.etcd.cluster:

@@ -1,7 +1,7 @@
 ---
 # Takes a member out of the cluster. Its data is set aside only after the cluster has agreed.
 - name: Take the member out
-  hosts: localhost
+  hosts: "{{ coracle_control }}"
   gather_facts: false
   become: true
   vars_files: [../vars/common.yml]
@@ -10,6 +10,7 @@
       coracle.etcd.cluster:
         step: wait_until_spare
         host: "{{ item }}"
+      delegate_to: "{{ coracle_via }}"
       loop: "{{ coracle_plan.stop }}"
 
     - name: Stop it
@@ -22,17 +23,16 @@
     - name: Remove it from the member list
       coracle.etcd.cluster:
         step: remove
+      delegate_to: "{{ coracle_via }}"
       when: coracle_plan.target_leaves
 
     - name: Set its data aside
-      coracle.etcd.data:
-        state: retired
-        data_dir: "{{ coracle_plan.data_dirs[item] }}"
-        label: "{{ coracle_plan.label }}"
+      coracle.etcd.cluster:
+        step: retire
       delegate_to: "{{ item }}"
       loop: "{{ coracle_plan.retire }}"
 
     - name: Revoke its certificates
       coracle.etcd.cluster:
         step: revoke
-      when: coracle_plan.target_leaves
+      when: coracle_plan.target_leaves and not coracle_plan.by_hand

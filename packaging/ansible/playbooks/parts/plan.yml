@@ -7,17 +7,23 @@
   become: true
   vars_files: [../vars/common.yml]
   tasks:
-    - name: Refuse --check and --limit
+    - name: Refuse --limit
       ansible.builtin.fail:
-        msg: These playbooks take neither --check nor --limit, because each step depends on all hosts and all earlier steps.
-      when: ansible_check_mode or ansible_limit is defined
+        msg: These playbooks do not take --limit, because each step depends on all hosts.
+      when: ansible_limit is defined
 
     - name: Survey
-      coracle.etcd.survey:
-        data_dir: "{{ coracle_data_dir | default('/var/lib/etcd') }}"
+      coracle.etcd.cluster:
+        step: survey
+        playbook: "{{ coracle_playbook }}"
       register: coracle_surveyed
       ignore_unreachable: true
       ignore_errors: true # a broken host counts as down, so that it can be removed
+
+    - name: Do without sudo where the login is root
+      ansible.builtin.set_fact:
+        ansible_become: false
+      when: coracle_surveyed.is_root | default(false)
 
 - name: Plan
   hosts: localhost
@@ -27,8 +33,17 @@
   tasks:
     - name: Compare the inventory, the hosts and the cluster
       coracle.etcd.cluster:
-        plan: "{{ coracle_playbook }}"
+        step: plan
+        playbook: "{{ coracle_playbook }}"
       register: coracle_plan
+
+    - name: Print the plan
+      ansible.builtin.debug:
+        msg: "{{ coracle_plan.report }}"
+
+    - name: Ask first
+      ansible.builtin.include_tasks: ../tasks/confirm.yml
+      loop: "{{ coracle_plan.questions }}"
 
     - name: Choose the hosts
       ansible.builtin.add_host:

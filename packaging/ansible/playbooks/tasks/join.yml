@@ -4,9 +4,11 @@
   coracle.etcd.cluster:
     step: add_learner
     host: "{{ item }}"
+  delegate_to: "{{ coracle_via }}"
 
 - name: Start {{ item }}
-  coracle.etcd.member:
+  coracle.etcd.cluster:
+    step: configure
     state: started
   delegate_to: "{{ item }}"
 
@@ -14,3 +16,4 @@
   coracle.etcd.cluster:
     step: promote
     host: "{{ item }}"
+  delegate_to: "{{ coracle_via }}"

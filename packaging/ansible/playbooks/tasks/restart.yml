@@ -4,13 +4,10 @@
   coracle.etcd.cluster:
     step: wait_until_spare
     host: "{{ item }}"
+  delegate_to: "{{ coracle_via }}"
 
-- name: Restart {{ item }}
-  coracle.etcd.member:
+- name: Restart and verify {{ item }}
+  coracle.etcd.cluster:
+    step: configure
     state: restarted
   delegate_to: "{{ item }}"
-
-- name: Wait for an answer from {{ item }}
-  coracle.etcd.cluster:
-    step: wait_until_serving
-    host: "{{ item }}"

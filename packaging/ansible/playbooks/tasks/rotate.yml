@@ -5,8 +5,4 @@
     step: next_rotation_stage
 
 - name: Hand out the certificates
-  coracle.etcd.member:
-    state: configured
-  delegate_to: "{{ item }}"
-  loop: "{{ coracle_plan.hosts }}"
-  register: coracle_handed
+  ansible.builtin.import_tasks: hand_out.yml

@@ -6,11 +6,13 @@
     - name: Make a restart of etcd safe for its users
       coracle.etcd.cluster:
         step: store_index
+      delegate_to: "{{ coracle_via }}"
 
     - name: Wait until the copy may stop {{ item }}
       coracle.etcd.cluster:
         step: wait_until_spare
         host: "{{ item }}"
+      delegate_to: "{{ coracle_via }}"
 
     - name: Copy the data to /var/backups on {{ item }}
       coracle.etcd.data:
@@ -24,6 +26,7 @@
   coracle.etcd.cluster:
     step: wait_until_spare
     host: "{{ item }}"
+  delegate_to: "{{ coracle_via }}"
 
 - name: Install the package on {{ item }}
   coracle.etcd.software:
@@ -43,3 +46,4 @@
   coracle.etcd.cluster:
     step: wait_until_serving
     host: "{{ item }}"
+  delegate_to: "{{ item }}"

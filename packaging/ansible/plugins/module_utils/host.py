@@ -1,9 +1,13 @@
 """What the modules share. Code for the hosts runs on Python 3.6, which CentOS 7 and RHEL 8 have."""
 import fcntl
+import hashlib
 import os
+import re
 import signal
+import tempfile
+import time
 from pathlib import Path
-from typing import Any, Callable, Dict, Optional, Tuple
+from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -12,7 +16,9 @@ from .files import read
 SETTINGS = Path("/etc/etcd/etcd.conf")
 BACKUP_SETTINGS = Path("/etc/etcd/backup.conf")
 TLS = Path("/etc/etcd/tls")
+PROFILE = Path("/etc/profile.d/coracle-etcdctl.sh")
 PROGRAM = Path("/usr/bin/etcd")
+START_PATIENCE_S = 15
 Result = Dict[str, Any]
 
 
@@ -21,14 +27,16 @@ class Failure(Exception):
 
 
 class Host:
-    def __init__(self, **arguments: Dict[str, Any]) -> None:
-        self.module = AnsibleModule(argument_spec=arguments)
+    def __init__(self, only_reads: bool = False, **arguments: Dict[str, Any]) -> None:
+        self.module = AnsibleModule(argument_spec=arguments, supports_check_mode=only_reads)
         self.params: Dict[str, Any] = self.module.params
         self.changed = False
 
     def serve(self, work: Callable[["Host"], Optional[Result]]) -> None:
         """A module finishes its step even if the playbook is killed, and the next module waits for that."""
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
+        for name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
+            del os.environ[name]  # a login shell's would overrule backup.conf
         try:
             fcntl.flock(os.open("/run/coracle-ansible.lock", os.O_CREAT | os.O_RDWR, 0o600), fcntl.LOCK_EX)
             result = work(self) or {}
@@ -107,12 +115,60 @@ class Host:
                 self.module.warn(line)
         return findings
 
+    def check_settings(self, settings: str) -> None:
+        """Fails if the member would not start with this text as its etcd.conf."""
+        with tempfile.NamedTemporaryFile(dir="/run", prefix="etcd.conf.", buffering=0) as file:
+            file.write(settings.encode())
+            self.preflight(PROGRAM, "--unit", self.unit_property("etcd.service", "FragmentPath"),
+                           "--settings", file.name)
+
+    def restart(self) -> None:
+        """systemd tries again if the first start fails, as it does if the peers have not yet heard of a new member."""
+        self.changed = True
+        self.attempt("systemctl", "reset-failed", "etcd.service")
+        self.attempt("systemctl", "restart", "etcd.service")
+        deadline = time.monotonic() + START_PATIENCE_S
+        while not self.is_active("etcd.service"):
+            if time.monotonic() > deadline and self.unit_property("etcd.service", "SubState") != "start":
+                raise Failure("the member does not start:\n" + self.journal("etcd.service"))
+            time.sleep(0.5)
+
 
 def has_data(data_dir: Path) -> bool:
     return any(path.is_file() for path in data_dir.glob("member/**/*"))
 
 
+def unquoted(value: str) -> str:
+    if len(value) < 2 or value[0] != value[-1] or value[0] not in "'\"":
+        return value
+    return value[1:-1] if value[0] == "'" else re.sub(r'\\([\\"$`])', r"\1", value[1:-1])
+
+
+def assignments(text: str) -> Dict[str, str]:
+    """Of a file with lines NAME=VALUE."""
+    return {name: unquoted(value.strip()) for name, value in re.findall(r"(?m)^[ \t]*(?:export +)?(\w+)=(.*)", text)}
+
+
 def written_setting(name: str, file: Path = SETTINGS) -> str:
-    """A value without escapes, as the playbooks have written it."""
-    lines = [line for line in read(file).splitlines() if line.startswith(name + "=")]
-    return lines[-1].partition("=")[2].strip('"') if lines else ""
+    return assignments(read(file)).get(name, "")
+
+
+def differing_names(file: Path, text: str) -> List[str]:
+    """Leaves out the settings that do not count for a member that has data."""
+    pairs = assignments(read(file)).items() ^ assignments(text).items()
+    return sorted({name for name, _ in pairs if not name.startswith(("ETCD_JOIN", "ETCD_INITIAL_CLUSTER"))})
+
+
+def backup_keys(text: str) -> List[str]:
+    return re.sub("#.*", "", text).lower().split()
+
+
+def fingerprint(key: str) -> str:
+    return hashlib.sha256(key.encode()).hexdigest()[:16]
+
+
+def is_older(version: str, other: str) -> bool:
+    """Versions look like 0.4.0, or 0.4.0+12.g1a2b3c4 twelve commits later."""
+    first, second = ([int(number) for number in re.findall(r"\d+", each.partition(".g")[0])]
+                     for each in (version, other))
+    return first < second

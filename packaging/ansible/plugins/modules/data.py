@@ -11,9 +11,13 @@ options:
       - C(swapped) stops the member, and puts the staged data in place. It does nothing if nothing is staged.
       - C(retired) disables the services, sets the data aside, and deletes the member's keys and credentials.
       - C(copied) stops etcd while it copies the data to C(/var/backups/etcd-before-upgrade-LABEL).
-    choices: [staged, swapped, retired, copied]
+      - C(started) starts a member that was set up by hand. Without data it joins the peers in I(join).
+    choices: [staged, swapped, retired, copied, started]
     required: true
   data_dir: {description: The data directory., type: path, required: true}
+  by_hand: {description: 'The host keeps its settings, its keys and the owner of its data.', type: bool}
+  join: {description: Peer URLs., type: str}
+  key_file: {description: A file of backup keys that C(retired) deletes., type: str}
   wal_dir: {description: The log of the etcd to copy. Empty means inside the data directory., type: str}
   label: {description: Names this restore or removal., type: str, required: true}
   snapshot: {description: A copy of the snapshot. It is deleted after use., type: path}
@@ -25,23 +29,35 @@ import shutil
 from pathlib import Path
 
 from ..module_utils import files
-from ..module_utils.host import BACKUP_SETTINGS, SETTINGS, TLS, Failure, Host, written_setting
+from ..module_utils.etcdctl import our_programs
+from ..module_utils.host import BACKUP_SETTINGS, PROFILE, TLS, Failure, Host, has_data
 
-UNITS = ("etcd-archive.service", "etcd-backup.timer", "etcd.service")
+BACKUP_UNITS = ("etcd-archive.service", "etcd-backup.timer", "etcd-drill.timer", "etcd-backup-metrics.socket")
+JOIN_DROP_IN = Path("/etc/systemd/system/etcd.service.d/ansible-join.conf")
 # Staged in place of `member` for a read replica, which joins again with no data.
 EMPTY = "empty"
 COPIES = Path("/var/backups")
 
 
+def owner(host: Host) -> str:
+    return (host.unit_property("etcd.service", "User") or "root") if host.params["by_hand"] else "etcd"
+
+
+def make_folder(host: Host, folder: Path) -> None:
+    user = owner(host)
+    host.change("install", "-d", "-o", user, "-g", host.run("id", "-g", user).strip(), "-m", "700", folder)
+
+
 def stage(host: Host, data_dir: Path, staged: Path) -> None:
-    host.run("install", "-d", "-o", "etcd", "-g", "etcd", "-m", "700", data_dir)
+    if not (host.params["by_hand"] and data_dir.exists()):
+        make_folder(host, data_dir)
     for abandoned in data_dir.iterdir():
         if re.fullmatch(r"restore-\d{8}T\d{6}Z-[0-9a-f]{8}", abandoned.name):
             shutil.rmtree(abandoned)
-    host.change("install", "-d", "-o", "etcd", "-g", "etcd", "-m", "700", staged)
+    make_folder(host, staged)
     if host.params["flags"]:
-        host.run("/usr/bin/etcdutl", "snapshot", "restore", host.params["snapshot"], "--data-dir", staged,
-                 "--owner", "etcd", *host.params["flags"])
+        host.run((our_programs(host) or Path()) / "etcdutl", "snapshot", "restore", host.params["snapshot"],
+                 "--data-dir", staged, "--owner", owner(host), *host.params["flags"])
         Path(host.params["snapshot"]).unlink()
     else:
         files.write(staged / EMPTY, b"")
@@ -50,13 +66,13 @@ def stage(host: Host, data_dir: Path, staged: Path) -> None:
 
 def set_aside(host: Host, data_dir: Path) -> None:
     """The service stays disabled until its settings fit its data again."""
-    if host.installed_version():
-        host.change("systemctl", "disable", "--now", *UNITS)
+    units = [unit for unit in (*(() if host.params["by_hand"] else BACKUP_UNITS), "etcd.service")
+             if host.unit_property(unit, "LoadState") == "loaded"]
+    if units:
+        host.change("systemctl", "disable", "--now", *units)
     if (data_dir / "member").exists():
         old = data_dir / ("old-" + host.params["label"])
-        host.change("install", "-d", "-o", "etcd", "-g", "etcd", "-m", "700", old)
-        if not written_setting("ANSIBLE_CLUSTER"):  # the operator's own files, which the playbooks will replace
-            host.run("cp", "-aT", SETTINGS.parent, old / "etc")
+        make_folder(host, old)
         files.move(data_dir / "member", old / "member")
 
 
@@ -73,7 +89,23 @@ def swap(host: Host, data_dir: Path, staged: Path) -> None:
 
 def retire(host: Host, data_dir: Path) -> None:
     set_aside(host, data_dir)
-    host.run("rm", "-f", BACKUP_SETTINGS, *(TLS / f"{name}.pem" for name in ("server", "peer", "backup")))
+    if not host.params["by_hand"]:
+        host.run("rm", "-f", BACKUP_SETTINGS, PROFILE, *filter(None, [host.params["key_file"]]),
+                 *(TLS / f"{name}.pem" for name in ("server", "peer", "backup")))
+
+
+def start(host: Host, data_dir: Path) -> None:
+    """--join overrules the operator's initial cluster, so the operator's files need no edit."""
+    if not has_data(data_dir):
+        JOIN_DROP_IN.parent.mkdir(exist_ok=True)
+        files.write(JOIN_DROP_IN, f"[Service]\nEnvironment=ETCD_JOIN={host.params['join']}\n".encode(), 0o644)
+        host.change("systemctl", "daemon-reload")
+    if not host.process():
+        host.change("systemctl", "enable", "etcd.service")
+        host.restart()
+    if JOIN_DROP_IN.exists() and has_data(data_dir):
+        JOIN_DROP_IN.unlink()
+        host.change("systemctl", "daemon-reload")
 
 
 def copy(host: Host, data_dir: Path) -> None:
@@ -100,15 +132,14 @@ def copy(host: Host, data_dir: Path) -> None:
 
 def main(host: Host) -> None:
     state, data_dir = host.params["state"], Path(host.params["data_dir"])
-    if state == "retired":
-        retire(host, data_dir)
-    elif state == "copied":
-        copy(host, data_dir)
+    if state in ("retired", "copied", "started"):
+        {"retired": retire, "copied": copy, "started": start}[state](host, data_dir)
     else:
         (stage if state == "staged" else swap)(host, data_dir, data_dir / ("restore-" + host.params["label"]))
 
 
 if __name__ == "__main__":
-    Host(state={"choices": ["staged", "swapped", "retired", "copied"], "required": True}, wal_dir={},
+    Host(state={"choices": ["staged", "swapped", "retired", "copied", "started"], "required": True}, wal_dir={},
+         by_hand={"type": "bool"}, join={}, key_file={},
          data_dir={"type": "path", "required": True}, label={"required": True}, snapshot={"type": "path"},
          flags={"type": "list", "elements": "str"}).serve(main)

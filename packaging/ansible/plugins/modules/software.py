@@ -9,7 +9,8 @@ options:
   takeover: {description: Our empty RPM that replaces the distribution's package etcd., type: str}
   state:
     description:
-      - C(checked) runs the package's preflight, and returns whether an installation is C(due).
+      - C(checked) runs the package's preflight, and returns whether an installation is C(due), and the C(version).
+      - It leaves the etcdctl of the newer release on the host, because etcd's lacks commands that an upgrade needs.
       - If etcd has v2 keys, it also returns the member's directories as C(v2).
     choices: [checked, installed]
     required: true
@@ -21,13 +22,22 @@ from pathlib import Path
 from typing import Optional
 
 from ..module_utils import files
-from ..module_utils.host import PROGRAM, Failure, Host, Result
+from ..module_utils.etcdctl import UPGRADE_ETCDCTL
+from ..module_utils.host import PROGRAM, Failure, Host, Result, is_older
+
+
+def version_of(host: Host, package: Path) -> str:
+    if package.suffix == ".deb":
+        return host.run("dpkg-deb", "--field", package, "Version").strip()
+    return host.run("rpm", "-qp", "--qf", "%{VERSION}", package)
 
 
 def is_installed(host: Host, package: Path) -> bool:
-    if package.suffix == ".deb":
-        return host.installed_version() == host.run("dpkg-deb", "--field", package, "Version").strip()
-    return host.installed_version() == host.run("rpm", "-qp", "--qf", "%{VERSION}", package)
+    return host.installed_version() == version_of(host, package)
+
+
+def is_downgrade(host: Host, package: Path) -> bool:
+    return is_older(version_of(host, package), host.installed_version())
 
 
 def outdated_program(host: Host) -> Optional[Path]:
@@ -38,11 +48,20 @@ def outdated_program(host: Host) -> Optional[Path]:
     return Path(os.readlink(process / "exe").replace(" (deleted)", ""))
 
 
+def apt(host: Host, *words: object) -> None:
+    try:
+        host.apt(*words)
+    except Failure as failure:
+        raise Failure(f"{failure}\nIf this system lacks a library, use the package coracle-static of a release, or of "
+                      "scripts/package-deb.sh --static.") from failure
+
+
 def unpack(host: Host, package: Path, folder: Path) -> None:
     if package.suffix == ".deb":
         host.run("dpkg-deb", "--extract", package, folder)
-        if not host.succeeds(folder / "usr/bin/etcd", "--version"):
-            host.apt("satisfy", host.run("dpkg-deb", "--field", package, "Depends").strip())
+        if not (host.succeeds(folder / "usr/bin/etcd", "--version") and
+                host.succeeds(folder / "usr/bin/etcdctl", "version")):
+            apt(host, "satisfy", host.run("dpkg-deb", "--field", package, "Depends").strip())
     elif host.has("cpio"):
         host.run("sh", "-c", 'cd "$1" && rpm2cpio "$0" | cpio -id', package, folder)
     else:
@@ -63,10 +82,13 @@ def check(host: Host, package: Path) -> Result:
         keeps_unit = not host.installed_version()
         flags = [] if keeps_unit else ["--unit", next(folder.glob("**/system/etcd.service"))]
         program = folder / "usr/bin/etcd"
-        if "has v2 keys" not in host.preflight(program, *flags):
-            return {"due": True}
-        return {"due": True, "v2": {name: host.run(program, "doctor", "--show", name + "-dir").rstrip("\n")
-                                    for name in ("data", "wal")}}
+        result: Result = {"due": True, "version": version_of(host, package)}
+        if "has v2 keys" in host.preflight(program, *flags):
+            result["v2"] = {name: host.run(program, "doctor", "--show", name + "-dir").rstrip("\n")
+                            for name in ("data", "wal")}
+        newer = PROGRAM if is_downgrade(host, package) else program
+        files.write(UPGRADE_ETCDCTL, newer.with_name("etcdctl").read_bytes(), 0o755)
+        return result
 
 
 def redirect(program: Path) -> None:
@@ -83,9 +105,10 @@ def install(host: Host, package: Path) -> None:
     ran = host.process() is not None
     if not is_installed(host, package):
         if package.suffix == ".deb":
-            host.apt("install", package)
+            apt(host, "install", package)
         else:  # the RPM needs nothing from a repository, and those of CentOS 7 are gone
-            host.yum("--disablerepo=*", "install", package, *filter(None, [host.params["takeover"]]))
+            verb = "downgrade" if is_downgrade(host, package) else "install"
+            host.yum("--disablerepo=*", verb, package, *filter(None, [host.params["takeover"]]))
         if not is_installed(host, package):
             raise Failure(f"the package manager has not installed {package}")
     outdated = outdated_program(host)

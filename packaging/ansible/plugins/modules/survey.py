@@ -6,6 +6,16 @@ description: Changes nothing. It also finds the data of an etcd that is stopped 
 author: Coracle maintainers
 options:
   data_dir: {description: The inventory's data directory., type: path, required: true}
+  deploys: {description: Look at I(data_dir) even if the host's own settings name another., type: bool}
+  address: {description: The inventory's address., type: str}
+  endpoint: {description: The operator's URL for a member that was set up by hand., type: str}
+  login: {description: See the module C(etcdctl)., type: str}
+  settings: {description: The wanted text of etcd.conf. Only the names of differences are returned., type: str}
+  backup: {description: The same for backup.conf., type: str}
+  firewall: {description: The wanted sources of the ports for clients and monitors., type: dict}
+  users: {description: The wanted users., type: dict}
+  outsiders: {description: Addresses of former members that may still run., type: list, elements: str, default: []}
+  authority: {description: The CA of those members., type: str}
 """
 
 import os
@@ -13,9 +23,17 @@ import re
 from pathlib import Path
 from typing import Iterator
 
+from ..module_utils import firewall, network, service, users
+from ..module_utils.etcdctl import Etcdctl, line_of, our_programs
 from ..module_utils.files import read
-from ..module_utils.host import PROGRAM, SETTINGS, TLS, Host, Result, has_data, written_setting
+from ..module_utils.host import (BACKUP_SETTINGS, PROGRAM, SETTINGS, TLS, Failure, Host, Result, assignments,
+                                 backup_keys, differing_names, fingerprint, has_data, written_setting)
 
+REPORTED_SETTINGS = ("name", "initial-advertise-peer-urls", "initial-cluster", "learner-role", "wal-dir",
+                     "config-file", "join", "force-new-cluster")
+PACKAGED_SETTINGS = {"name": "default", "initial-advertise-peer-urls": "http://127.0.0.1:2380",
+                     "advertise-client-urls": "http://127.0.0.1:2379"}
+IDENTITY = {"ETCD_NAME", "ETCD_DATA_DIR", "ETCD_ADVERTISE_CLIENT_URLS"}
 USUAL_SETTINGS = ("etc/etcd/*.conf*", "etc/etcd/*.y*ml", "etc/etcd/*.env", "etc/default/etcd", "etc/sysconfig/etcd",
                   "etc/etcd.env", "etc/kubernetes/manifests/etcd.yaml")
 USUAL_DATA = ("var/lib/etcd*", "var/lib/etcd*/*", "*.etcd")
@@ -51,19 +69,73 @@ def is_shared(host: Host, folder: Path) -> bool:
     return has_files and host.run("stat", "-Lc", "%U", folder) != "etcd\n"
 
 
-def survey(host: Host) -> Result:
-    data_dir = Path(host.params["data_dir"])
+def is_recent_debian() -> bool:
+    release = assignments(read(Path("/etc/os-release")))
+    return release.get("ID") == "debian" and int(release.get("VERSION_ID", "99").partition(".")[0]) >= 12
+
+
+def ask_member(host: Host, url: str) -> Result:
+    """Asks only this host's member, so the answers cannot be those of another cluster."""
+    etcdctl = Etcdctl(host, url)
+    found: Result = {}
+    if not etcdctl.program:
+        return found
+    try:
+        status = etcdctl.ask_json("endpoint", "status", patience_s=3)[0]["Status"]
+        found.update(cluster_id=f"{status['header']['cluster_id']:x}", member_id=f"{status['header']['member_id']:x}",
+                     used_bytes=status.get("dbSizeInUse", 0), is_learner=status.get("isLearner", False))
+        if not found["is_learner"]:
+            found["listed"] = etcdctl.ask("member", "list", "--write-out=json", patience_s=8)
+            if host.params["users"]:
+                found["user_commands"] = [" ".join(words) for words in users.commands(etcdctl, host.params["users"])]
+    except Failure as failure:
+        found["problems"] = [line_of(finding) for finding in etcdctl.problems()] or [str(failure)]
+    return found
+
+
+def refusal_of(host: Host, settings: str) -> str:
+    try:
+        host.check_settings(settings)
+    except Failure as failure:
+        return str(failure)
+    return ""
+
+
+def compare(host: Host, data_dir: Path) -> Result:
+    """What the inventory would change here."""
+    found: Result = {"is_address_local": network.is_local(host.params["address"])}
+    try:
+        found["firewall"], found["locked_out"] = firewall.preview(host, host.params["firewall"] or {})
+    except Failure as failure:
+        found["mistake"] = f"in coracle_clients or coracle_monitors, {failure}"
+    key_file = assignments(host.params["backup"]).get("BACKUP_KEY_FILE")
+    found["backup_keys"] = [fingerprint(key) for key in backup_keys(read(Path(key_file)))] if key_file else []
+    if written_setting("ANSIBLE_CLUSTER"):
+        found["new_backup"] = [name for name in differing_names(BACKUP_SETTINGS, host.params["backup"])
+                               if name != "ETCDCTL_ENDPOINTS"]
+        names = found["new_settings"] = [name for name in differing_names(SETTINGS, host.params["settings"])
+                                         if name.startswith("ETCD_")]
+        if names and IDENTITY.isdisjoint(names) and has_data(data_dir):
+            first_start = "".join(re.findall(r"(?m)^ETCD_(?:JOIN|INITIAL_CLUSTER).*\n", read(SETTINGS)))
+            refusal = refusal_of(host, host.params["settings"] + first_start)
+            if refusal and not refusal_of(host, read(SETTINGS)):  # else the data may be the cause
+                found["mistake"] = f"would not start with coracle_settings. {refusal}"
+    return found
+
+
+def inspect(host: Host, data_dir: Path) -> Result:
     unit = host.attempt("systemctl", "cat", "etcd.service")[1]
     process = host.process()
     is_our_unit = ("(Coracle)" in unit and re.findall(r"^ExecStart=(.*)", unit, re.M)[-1:] == [str(PROGRAM)] and
                    str(SETTINGS) in host.unit_property("etcd.service", "EnvironmentFiles"))
-    return {"survey": {
+    return {
         "token": written_setting("ANSIBLE_CLUSTER"),
         "name": written_setting("ETCD_NAME"),
         "edition": int(read(TLS / "edition") or 0),
         "version": host.installed_version(),
         "package_format": host.package_format(),
         "has_etcd_rpm": host.package_format() == "rpm" and host.succeeds("rpm", "-q", "etcd"),
+        "is_recent_debian": is_recent_debian(),
         "machine": os.uname().machine,
         "has_foreign_unit": bool(unit) and not is_our_unit,
         "runs": process is not None,
@@ -73,8 +145,31 @@ def survey(host: Host) -> Result:
         "other_data": sorted({str(path) for path in possible_data_dirs(unit) if has_data(path) and
                               path.resolve() != data_dir.resolve() and not path.name.startswith(("old-", "restore-"))}),
         "staged": [path.name[len("restore-"):] for path in data_dir.glob("restore-*")],
-    }}
+    }
+
+
+def survey(host: Host) -> Result:
+    data_dir, token = Path(host.params["data_dir"]), written_setting("ANSIBLE_CLUSTER")
+    found = compare(host, data_dir) if host.params["settings"] else {}
+    own, programs = service.settings(host), our_programs(host)
+    is_configured = any(own.get(name, value) != value for name, value in PACKAGED_SETTINGS.items())
+    by_hand = not token and (is_configured or host.process() is not None)
+    if by_hand and programs and not host.params["deploys"]:
+        data_dir = Path(host.attempt(programs / "etcd", "doctor", "--show", "data-dir")[1].strip() or
+                        own.get("data-dir") or data_dir)
+    by_hand = by_hand or (not token and has_data(data_dir))
+    advertised = own.get("advertise-client-urls", "http://127.0.0.1:2379").split(",")[0]
+    url = (not token and host.params["endpoint"]) or advertised
+    found.update(inspect(host, data_dir), by_hand=by_hand, data_dir=str(data_dir), client_url=url,
+                 has_programs=bool(programs), own={name: own[name] for name in REPORTED_SETTINGS if name in own},
+                 lacks_can_stop=bool(programs and
+                                     "can-stop" not in host.attempt(programs / "etcdctl", "member", "-h")[1]),
+                 outsiders=network.members_among(host.params["outsiders"], host.params["authority"]))
+    return {"survey": {**found, **(ask_member(host, url) if found["runs"] else {})}}
 
 
 if __name__ == "__main__":
-    Host(data_dir={"type": "path", "required": True}).serve(survey)
+    Host(only_reads=True, data_dir={"type": "path", "required": True}, address={}, endpoint={}, login={"no_log": True},
+         settings={"no_log": True}, backup={"no_log": True}, firewall={"type": "dict"}, users={"type": "dict"},
+         outsiders={"type": "list", "elements": "str", "default": []}, authority={},
+         deploys={"type": "bool"}).serve(survey)

@@ -4,7 +4,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from ..module_utils import files
-from .cluster import Cluster, run
+from .cluster import Cluster
 from .record import CLIENTS_SWITCHED, MEMBERS_SWITCHED
 
 
@@ -32,8 +32,8 @@ def client_names(cluster: Cluster) -> list[str]:
 def create(cluster: Cluster, folder: Path) -> None:
     members = cluster.record.addresses
     clients = client_names(cluster) + [name + "-backup" for name in members]
-    said = run("etcdutl", "cert", "create", folder, *(f"{name}={address}" for name, address in members.items()),
-               "--clients", ",".join(clients))
+    said = cluster.run("etcdutl", "cert", "create", folder, *(f"{name}={address}" for name, address in members.items()),
+                       "--clients", ",".join(clients)).stdout
     cluster.changed |= any(line.startswith("Wrote ") for line in said.splitlines())
 
 
@@ -54,7 +54,7 @@ def revoke(cluster: Cluster, name: str) -> None:
         is_present = any(path.exists() for path in paths)
         is_recorded = f" {name}\n" in files.read(folder / "issued.txt")
         if is_recorded or paths[-1].exists():
-            run("etcdutl", "cert", "revoke", folder, name)
+            cluster.run("etcdutl", "cert", "revoke", folder, name)
         for path in paths:
             path.unlink(missing_ok=True)
         cluster.record.edition += is_present

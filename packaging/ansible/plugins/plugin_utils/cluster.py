@@ -6,14 +6,15 @@ import json
 import os
 import shutil
 import subprocess
-import time
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Mapping
+from typing import Any, Iterable, Mapping, Protocol
 
 from ..module_utils import files
-from ..module_utils.host import Failure
-from .inventory import CLIENT_PORT, Member, url, with_port
+from ..module_utils.etcdctl import is_denial
+from ..module_utils.host import Failure, Result
+from . import identity
+from .inventory import CLIENT_PORT, Member, url
 from .record import Record
 
 
@@ -27,21 +28,24 @@ class Listed:
     is_learner: bool
 
 
-def run(*command: object, environment: Mapping[str, str] | None = None, stdin: str = "", patience_s: int = 0) -> str:
-    """Repeats a failing command for that time. The shell's ETCDCTL_ variables may be another cluster's."""
-    words = [str(word) for word in command]
-    if not shutil.which(words[0]):
-        raise Failure(f"{words[0]} is missing. Install Coracle on the control node too.")
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "ETCDUTL_"))}
-    deadline = time.monotonic() + patience_s
-    while True:
-        done = subprocess.run(words, env={**inherited, **(environment or {})}, input=stdin, capture_output=True,
-                              encoding="utf-8", errors="replace")
-        if done.returncode == 0:
-            return done.stdout
-        if time.monotonic() >= deadline:
-            raise Failure(f"{' '.join(words)} has failed:\n{done.stdout}{done.stderr}".strip())
-        time.sleep(1)
+def parse_members(answer: str) -> list[Listed]:
+    return [Listed(f"{entry['ID']:x}", entry.get("name", ""), entry["peerURLs"], entry.get("clientURLs", []),
+                   entry.get("isLearner", False)) for entry in json.loads(answer)["members"]]
+
+
+class Link(Protocol):
+    """To the host of the present task."""
+    host: str
+
+    def call(self, module: str, **arguments: Any) -> Result: ...
+    def login_uid(self) -> int: ...
+    def drop_become(self) -> None: ...
+    def fetch(self, source: str, target: Path) -> None: ...
+    def delete(self, path: str) -> None: ...
+
+
+def hosts_of(members: Iterable[Member]) -> list[str]:
+    return [member.host for member in members]
 
 
 def process_identity(pid: str) -> str:
@@ -51,30 +55,41 @@ def process_identity(pid: str) -> str:
 
 
 class Cluster:
-    def __init__(self, task_vars: Mapping[str, Any]) -> None:
-        if task_vars["ansible_check_mode"] or task_vars.get("ansible_limit"):
-            raise Failure("These playbooks take neither --check nor --limit: each step depends on all hosts, and on "
-                          "the steps before it.")
+    def __init__(self, task_vars: Mapping[str, Any], link: Link, playbook: str = "") -> None:
+        """Only the steps before the plan name the playbook."""
+        if task_vars.get("ansible_limit"):
+            raise Failure("These playbooks do not take --limit, because each step depends on all hosts.")
+        self.link, self.only_checks = link, bool(task_vars["ansible_check_mode"])
         hostvars = task_vars["hostvars"]
         self.inventory = {host: Member(host, hostvars[host]) for host in task_vars["groups"].get("etcd", [])}
         if not self.inventory:
             raise Failure("The inventory has no host in the group etcd.")
         self.results: Mapping[str, Any] = hostvars["localhost"]
-        self.plan: Mapping[str, Any] = self.results.get("coracle_plan", {})
-        self.options = next(iter(self.inventory.values()))  # has the variables that hold for all hosts
-        inventory_name = Path(str(self.options.variables.get("inventory_file") or "etcd")).stem
-        self.folder = self.options.path("dir", "~/coracle/" + inventory_name)
-        self.timeout_s = int(self.options.get("timeout", 300))
-        self.record = Record.load(self.folder)
-        self.changed = False
-
-    def require_plan(self) -> None:
-        if "playbook" not in self.plan:
+        self.plan: Mapping[str, Any] = {} if playbook else self.results.get("coracle_plan", {})
+        self.playbook = str(playbook or self.plan.get("playbook", ""))
+        if not self.playbook:
             raise Failure("Run the playbook from its beginning. It goes on where an earlier run has stopped.")
+        self.options = next(iter(self.inventory.values()))  # has the variables that hold for all hosts
+        try:
+            self.timeout_s = int(self.options.get("timeout", 300))
+        except (ValueError, TypeError) as error:
+            raise Failure("coracle_timeout must be a number of seconds.") from error
+        self.changed = False
+        self.settle(Path(str(self.plan.get("folder") or identity.named_folder(self.options))),
+                    bool(self.plan.get("by_hand")))
+
+    def settle(self, folder: Path, by_hand: bool) -> None:
+        self.folder, self.by_hand, self.record = folder, by_hand, Record.load(folder)
+        for member in self.inventory.values():
+            if by_hand and member.survey.by_hand:
+                member.keep_own_settings()
+
+    @property
+    def here(self) -> Member:
+        return self.inventory[self.link.host]
 
     def require_result(self, name: str) -> None:
         """Fails unless each planned host has passed the task that registers coracle_NAME."""
-        self.require_plan()
         results = {member.host: member.get(name, {"failed": True}) for member in self.planned("hosts")}
         behind = [host for host, result in results.items() if result.get("failed") or result.get("unreachable")]
         if behind:
@@ -108,42 +123,78 @@ class Cluster:
                 if name not in self.record.replicas]
 
     def environment(self) -> dict[str, str]:
-        """For etcdctl as root."""
-        if not self.record.token:
-            plain = ",".join("http://" + with_port(member.address, CLIENT_PORT) for member in self.inventory.values())
-            given = {"ETCDCTL_" + name.upper().replace("-", "_"): str(value)
-                     for name, value in self.options.mapping("etcdctl").items()}
-            return {"ETCDCTL_ENDPOINTS": plain, **given}
+        """For etcdctl as root on the control node."""
         clients = self.folder / "clients"
         return {"ETCDCTL_ENDPOINTS": ",".join(self.voter_urls(CLIENT_PORT)), "ETCDCTL_CACERT": f"{clients}/ca.crt",
                 "ETCDCTL_CERT": f"{clients}/root.pem", "ETCDCTL_KEY": f"{clients}/root.pem"}
 
-    def ask(self, *words: object, at: str = "", stdin: str = "", patience_s: int = 0) -> str:
-        environment = {**self.environment(), **({"ETCDCTL_ENDPOINTS": at} if at else {})}
-        return run("etcdctl", *words, environment=environment, stdin=stdin, patience_s=patience_s)
+    # ---- Programs on the control node ----
 
-    def ask_json(self, *words: object, at: str = "", patience_s: int = 10) -> Any:
-        return json.loads(self.ask("--write-out=json", *words, at=at, patience_s=patience_s))
+    def tool(self, name: str) -> str:
+        place = self.options.path("package")
+        folder = (place.parent if place.is_file() else place) / "coracle-tools"
+        found = shutil.which(name, path=folder) or shutil.which(name)
+        if not found:
+            raise Failure(f"The control node lacks {name}. Install Coracle, or put that program into {folder}.")
+        return found
 
-    def serves(self, at: str) -> bool:
+    def run(self, tool: str, *words: object,
+            environment: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+        """The shell's ETCDCTL_ variables may be another cluster's."""
+        command = [self.tool(tool), *map(str, words)]
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "ETCDUTL_"))}
+        done = subprocess.run(command, env={**inherited, **(environment or {})}, input="", capture_output=True,
+                              encoding="utf-8", errors="replace")
+        if done.returncode:
+            raise Failure(f"{' '.join(command)} has failed:\n{done.stdout}{done.stderr}".strip())
+        return done
+
+    # ---- Modules on the task's host ----
+
+    def call(self, module: str, **arguments: Any) -> Result:
+        result = self.link.call(module, **arguments)
+        self.changed |= bool(result.get("changed"))
+        return result
+
+    def given_flags(self) -> dict[str, str]:
+        return {"ETCDCTL_" + name.upper().replace("-", "_"): str(value)
+                for name, value in self.options.mapping("etcdctl").items()}
+
+    def given_login(self) -> str | None:
+        """For a cluster that was set up by hand. A file that the control node lacks is looked for on the host."""
+        variables = {name: value for name, value in self.given_flags().items() if "DISCOVERY_SRV" not in name}
+        paths = {name: Path(folder, variables[name]) for name in ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY")
+                 if name in variables for folder in (str(self.options.variables.get("inventory_dir")), ".")
+                 if os.path.isfile(Path(folder, variables[name]))}
+        lent = {name: files.read(path) for name, path in paths.items()}
+        return json.dumps({"variables": variables, "files": lent}) if variables else None
+
+    def etcdctl(self, at: str = "", **arguments: Any) -> Result:
+        """Root's key leaves the control node only if the cluster lacks the host's own user, as after a restore."""
+        endpoints = at or ",".join(self.plan["endpoints"])
         try:
-            self.ask("get", "health", at=at)
-        except Failure:
-            return False
-        return True
+            return self.call("etcdctl", endpoints=endpoints, login=self.given_login() if self.by_hand else None,
+                             **arguments)
+        except Failure as failure:
+            if self.by_hand or not is_denial(failure):
+                raise
+        login = json.dumps({"root": files.read(self.folder / "clients/root.pem")})
+        return self.call("etcdctl", endpoints=endpoints, login=login, **arguments)
 
-    def change(self, *words: object, stdin: str = "") -> None:
+    def ask(self, *words: str, at: str = "", patience_s: int = 0) -> str:
+        if {"can-stop", "--promote"} & set(words) and self.here.survey.lacks_can_stop and self.playbook != "upgrade":
+            return self.run("etcdctl", *words, environment=self.environment()).stdout
+        return str(self.etcdctl(at, words=list(words), timeout=patience_s)["output"])
+
+    def change(self, *words: str) -> None:
         self.changed = True
-        self.ask(*words, stdin=stdin)
+        self.ask(*words)
 
     def member_list(self, patience_s: int = 10) -> list[Listed]:
-        return [Listed(f"{entry['ID']:x}", entry.get("name", ""), entry["peerURLs"], entry.get("clientURLs", []),
-                       entry.get("isLearner", False))
-                for entry in self.ask_json("member", "list", patience_s=patience_s)["members"]]
+        return parse_members(self.ask("member", "list", "--write-out=json", patience_s=patience_s))
 
 
 def find(listed: list[Listed], member: Member) -> Listed | None:
-    """A cluster that was set up in another way may have other ports and schemes, or other addresses."""
-    host = "//" + with_port(member.address, 0)[:-1]
-    by_address = [entry for entry in listed if any(host in each for each in entry.peer_urls + entry.client_urls)]
-    return next(iter(by_address or [entry for entry in listed if entry.name == member.name]), None)
+    """Never by name, because the members of two clusters often have the same names."""
+    by_url = [entry for entry in listed if member.peer_url.split(",")[0] in entry.peer_urls]
+    return next(iter([entry for entry in listed if entry.id == member.survey.member_id] or by_url), None)

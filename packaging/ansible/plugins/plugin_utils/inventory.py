@@ -3,15 +3,16 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Mapping
+from typing import Any, Iterable, Mapping
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ..module_utils.host import Failure
 
 CLIENT_PORT, PEER_PORT, METRICS_PORT = 2379, 2380, 2381
+BACKUP_METRICS_PORT, ARCHIVER_METRICS_PORT = 2388, 2389
 TAKEOVER_RPM = "etcd-*.coracle.noarch.rpm"
 DEBIAN_MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -31,6 +32,12 @@ def url(address: str, port: int) -> str:
     return "https://" + with_port(address, port)
 
 
+def refuse(names: Iterable[str], reason: str) -> None:
+    culprits = ", ".join(names)
+    if culprits:
+        raise Failure(f"{culprits}: {reason}")
+
+
 def check_name(name: str) -> None:
     """Members and users share one folder of certificates. With "-backup", a name must fit a common name."""
     if not re.fullmatch(r"\w[\w.-]{0,56}", name, re.ASCII) or re.fullmatch(r"root|(peer-)?ca|.*-(peer|backup)", name):
@@ -46,6 +53,7 @@ class Survey:
     version: str = ""
     package_format: str = ""
     machine: str = ""
+    is_recent_debian: bool = False  # 12 or later, which has the libraries that the usual deb needs
     has_etcd_rpm: bool = False
     has_foreign_unit: bool = False
     runs: bool = False
@@ -54,6 +62,30 @@ class Survey:
     is_data_dir_shared: bool = False
     other_data: tuple[str, ...] = ()
     staged: tuple[str, ...] = ()  # labels of restores
+    has_programs: bool = False  # Coracle's, from a package or the tarball
+    lacks_can_stop: bool = False  # their release is older than 0.3.0
+    outsiders: tuple[str, ...] = ()  # members that the inventory lacks, and that answer this host
+    # The host's own settings.
+    by_hand: bool = False
+    own: Mapping[str, str] = field(default_factory=dict)
+    data_dir: str = ""
+    client_url: str = ""
+    # The answers of the host's member.
+    cluster_id: str = ""
+    member_id: str = ""
+    is_learner: bool = False
+    used_bytes: int = 0
+    listed: str = ""  # the member list in JSON, if a majority has confirmed it
+    problems: tuple[str, ...] = ()  # only if it does not serve
+    # What the inventory would change.
+    mistake: str = ""
+    is_address_local: bool = True
+    new_settings: tuple[str, ...] = ()
+    new_backup: tuple[str, ...] = ()
+    backup_keys: tuple[str, ...] = ()  # fingerprints of the keys that the host has
+    firewall: tuple[str, ...] = ()
+    locked_out: tuple[str, ...] = ()
+    user_commands: tuple[str, ...] = ()
 
 
 class Member:
@@ -67,14 +99,23 @@ class Member:
         self.is_replica = self.flag("replica")
         found = self.get("surveyed", {}).get("survey", {})
         self.is_up, self.survey = bool(found), Survey(**found)
+        self.serves = bool(self.survey.cluster_id) and not self.survey.problems
+
+    def keep_own_settings(self) -> None:
+        """For a cluster that was set up by hand: the inventory only says how to reach the host."""
+        own = self.survey.own
+        self.name, self.data_dir = own.get("name", "default"), self.survey.data_dir
+        self.peer_url = own.get("initial-advertise-peer-urls", "http://localhost:2380")
+        self.client_url = self.survey.client_url
+        self.is_replica |= own.get("learner-role") == "replica"
 
     def get(self, name: str, default: Any = None) -> Any:
         value = self.variables.get("coracle_" + name)
         return default if value is None else value
 
-    def flag(self, name: str) -> bool:
+    def flag(self, name: str, default: bool = False) -> bool:
         try:
-            return boolean(self.get(name, False))
+            return boolean(self.get(name, default))
         except TypeError as error:
             raise Failure(f"coracle_{name} must be true or false") from error
 
@@ -86,7 +127,7 @@ class Member:
 
     def sources(self, name: str) -> list[str]:
         value = self.get(name, "any")
-        return value.replace(",", " ").split() if isinstance(value, str) else [str(source) for source in value]
+        return [str(source) for source in value] if isinstance(value, list) else str(value).replace(",", " ").split()
 
     def path(self, name: str, default: str = ".") -> Path:
         """A relative path begins at the inventory."""
@@ -98,6 +139,8 @@ class Member:
         pattern = (f"coracle_*_{DEBIAN_MACHINES.get(machine, machine)}.deb" if kind == "deb"
                    else f"coracle-*.{machine}.rpm")
         found = [place] if place.is_file() and place.suffix == "." + kind else list(place.glob(pattern))
+        if kind == "deb" and not (found and self.survey.is_recent_debian):
+            found = list(place.glob(pattern.replace("coracle_", "coracle-static_"))) or found
         if len(found) != 1:
             raise Failure(f"{self.host} needs one package {pattern}, and {place} has {len(found)}. "
                           "Name the file or its folder in coracle_package.")

@@ -1,14 +1,13 @@
 """Refuses a playbook, or says what it will do. Planning changes no host and not the record."""
 from __future__ import annotations
 
-import re
 from dataclasses import asdict, dataclass, field
-from typing import Iterable
 
-from ..module_utils.host import Failure, Result
-from . import authority, settings, users
-from .cluster import Cluster, Listed, find
-from .inventory import CLIENT_PORT, PEER_PORT, Member, check_name, url
+from ..module_utils import files, network
+from ..module_utils.host import Failure, Result, is_older
+from . import authority, identity, report, settings, variables
+from .cluster import Cluster, Listed, find, hosts_of, parse_members
+from .inventory import PEER_PORT, Member, refuse, url
 from .record import new_label
 
 
@@ -18,6 +17,7 @@ class Plan:
     hosts: list[str]  # get keys and settings
     enrol: list[str] = field(default_factory=list)  # are to be members, with the inventory's address and role
     start: list[str] = field(default_factory=list)  # start together, without asking the cluster
+    restart: list[str] = field(default_factory=list)  # restart together, because no member serves
     missed: list[str] = field(default_factory=list)  # are members that this run cannot reach
     packages: dict[str, str] = field(default_factory=dict)
     takeovers: dict[str, str] = field(default_factory=dict)  # second packages, for hosts with an RPM of etcd
@@ -31,46 +31,7 @@ class Plan:
     label: str = field(default_factory=new_label)
 
 
-def hosts_of(members: Iterable[Member]) -> list[str]:
-    return [member.host for member in members]
-
-
-def refuse(names: Iterable[str], reason: str) -> None:
-    culprits = ", ".join(names)
-    if culprits:
-        raise Failure(f"{culprits}: {reason}")
-
-
 # ---- Checks that several playbooks share ----
-
-
-def check_templates(member: Member) -> None:
-    """Before 2.19, ansible-core passes a template on as text if one of its variables is undefined."""
-    refuse((name for name in member.variables if name.startswith("coracle_") and name != "coracle_surveyed" and
-            re.search(r"\{\{.*\}\}", str(member.variables[name]))),
-           f"uses a variable that is undefined for {member.host}. These playbooks gather no facts.")
-
-
-def check_inventory(cluster: Cluster, members: list[Member]) -> None:
-    for member in members:
-        check_templates(member)
-        check_name(member.name)
-        if not re.fullmatch(r"(/[\w.+-]+)+/?", member.data_dir):
-            raise Failure("coracle_data_dir must be an absolute path without blanks.")
-        settings.etcd_conf(cluster, member)
-        settings.backup_conf(cluster, member)
-        for option in ("dir", "users"):
-            if member.get(option) != cluster.options.get(option):
-                raise Failure(f"coracle_{option} must be the same for all hosts.")
-    for values in ([member.name for member in members], [member.address for member in members]):
-        refuse({value for value in values if values.count(value) > 1}, "two hosts have this name or address.")
-    if all(member.is_replica for member in members):
-        raise Failure("The inventory has no voter.")
-    refuse((m.host for m in members if m.name in cluster.record.replicas and m.get("replica") is None),
-           "is a read replica. Set coracle_replica to true, or to false if it shall vote.")
-    if sum(m.is_replica for m in members) >= int(settings.lasting_settings(cluster.options)["ETCD_MAX_LEARNERS"]):
-        raise Failure("max-learners in coracle_settings must be greater than the number of read replicas.")
-    users.check(cluster)
 
 
 def check_record(cluster: Cluster, members: list[Member], playbook: str) -> None:
@@ -83,7 +44,7 @@ def check_record(cluster: Cluster, members: list[Member], playbook: str) -> None
             raise Failure("A restore is not complete. Run restore again.")
         if record.initial_cluster and playbook != "deploy":
             raise Failure("The first deploy is not complete. Run deploy again.")
-        if not record.token and playbook not in ("deploy", "upgrade"):
+        if not record.token and not cluster.by_hand and playbook != "deploy":
             raise Failure(f"{cluster.folder} holds no cluster that these playbooks have deployed.")
     if record.token:
         refuse((str(folder) for folder in authority.trusted_folders(cluster)
@@ -95,8 +56,33 @@ def check_record(cluster: Cluster, members: list[Member], playbook: str) -> None
 
 
 def require_up(members: list[Member]) -> None:
-    refuse((m.host for m in members if not m.is_up),
-           "cannot be reached. Bring the host back, or use replace or remove. For a restore, leave it out.")
+    down = [member for member in members if not member.is_up]
+    refuse(hosts_of(down), "cannot be reached, or the login cannot become root. Fix that, or use replace or remove. "
+           "For a restore, leave it out." + "".join(f"\n{m.host}: {m.get('surveyed', {}).get('msg')}" for m in down))
+
+
+def member_list(members: list[Member]) -> list[Listed]:
+    for member in members:
+        if member.survey.listed:
+            return parse_members(member.survey.listed)
+    states = [f"{m.host}: {line}" for m in members for line in
+              (m.survey.problems if m.survey.runs else ["the member is stopped" if m.is_up else "cannot be reached"])]
+    raise Failure("No member answers with a quorum. Start the stopped members, or correct the login. If a majority is "
+                  "lost for good, use restore.\n" + "\n".join(states))
+
+
+def require_own_settings(members: list[Member], joining: list[Member]) -> None:
+    """For the hosts of a cluster that was set up by hand."""
+    refuse((m.host for m in members if not m.survey.by_hand),
+           "has no settings of etcd. This cluster was set up by hand, so install the package there, give the host its "
+           "settings and certificates, and do not start it.")
+    refuse((m.host for m in members if not m.survey.has_programs or m.survey.lacks_can_stop),
+           "has etcd, or a Coracle before 0.3.0. Use upgrade first.")
+    refuse((m.host for m in members if m.survey.own.get("wal-dir") or
+            m.survey.own.get("force-new-cluster", "").lower() in ("true", "t", "1")),
+           "has --wal-dir or --force-new-cluster, which these playbooks do not support.")
+    refuse((m.host for m in joining if "config-file" in m.survey.own and "join" not in m.survey.own),
+           "has a configuration file, which overrules all other settings. Add `join: PEER_URL_OF_A_MEMBER` to it.")
 
 
 def require_our_layout(members: list[Member]) -> None:
@@ -178,6 +164,7 @@ def deploy(cluster: Cluster, members: list[Member]) -> Plan:
             raise Failure(f"The first deploy began with {record.initial_cluster}. Complete it with those hosts, or "
                           "stop the members and move their data away.")
         plan.bootstraps, plan.start = True, hosts_of(member for member in members if not member.is_replica)
+        plan.restart = hosts_of(m for m in with_data if m.survey.new_settings)
         return plan
     if not with_data:
         raise Failure(f"{cluster.folder} belongs to a cluster that has run, but no host has its data. Use restore. "
@@ -185,17 +172,27 @@ def deploy(cluster: Cluster, members: list[Member]) -> Plan:
     refuse(record.addresses.keys() - {member.name for member in members},
            "is a member, but not in the inventory. Add it there, or use remove.")
     require_same_addresses(cluster, members)
-    try:
-        listed = cluster.member_list()
-    except Failure:
-        if all(member.survey.runs for member in with_data):
-            raise
+    if not any(member.survey.listed for member in members):
         # Without the member list, only start the stopped members, and admit nobody.
         plan = plan_for_reachable(cluster, with_data)
         plan.start, plan.missed = plan.hosts, [member.host for member in members if member.host not in plan.hosts]
+        if all(member.survey.runs for member in with_data):
+            plan.restart = hosts_of(m for m in with_data if m.survey.new_settings)
+        if not cluster.options.flag("allow_downtime"):
+            refuse(plan.restart, "no member answers, so the new settings must restart all at once. To accept that, "
+                   "add -e coracle_allow_downtime=true.")
         return plan
-    check_membership(cluster, members, listed)
+    check_membership(cluster, members, member_list(members))
     return plan
+
+
+def require_whole_cluster(members: list[Member]) -> None:
+    listed = member_list(members)
+    for member in members:
+        entry = find(listed, member)
+        if not entry or not entry.client_urls:
+            raise Failure("\n".join([f"{member.host} is no member.", *member.survey.problems]))
+    require_all_in_inventory(listed, members)
 
 
 def upgrade(cluster: Cluster, members: list[Member]) -> Plan:
@@ -208,17 +205,27 @@ def upgrade(cluster: Cluster, members: list[Member]) -> Plan:
             raise Failure(f"{member.host} has no data of a running or stopped etcd.service, so a restart could "
                           "bootstrap a new cluster there. Replace that member first.")
     refuse((m.host for m in members if not m.survey.runs and not m.survey.token), "start etcd.service first.")
-    listed = cluster.member_list()
-    require_all_in_inventory(listed, members)
-    for member in members:
-        entry = find(listed, member)
-        if not entry or not entry.client_urls:
-            raise Failure(f"{member.host} is no member. If the cluster knows it by another address, set coracle_name.")
+    if all(member.survey.has_programs for member in members):
+        require_whole_cluster(members)
     stopped_first = sorted(members, key=lambda member: member.survey.runs)
     return Plan(hosts_of(stopped_first), start=hosts_of(m for m in members if not m.survey.runs),
                 packages={member.host: member.package() for member in members},
                 takeovers={m.host: m.takeover_package() for m in members
                            if m.survey.has_etcd_rpm and not m.survey.version})
+
+
+def schedule_upgrade(cluster: Cluster) -> Result:
+    """Completes the plan. Only now do the hosts know the package's version, and have an etcdctl of ours."""
+    members = cluster.planned("hosts")
+    require_up(members)
+    identity.require_one_cluster(members)
+    require_whole_cluster(members)
+    versions = [(m, m.get("checked").get("version", m.survey.version)) for m in members]
+    older = [f"{m.host} from {m.survey.version} to {new}" for m, new in versions if is_older(new, m.survey.version)]
+    return {"due": hosts_of(m for m in members if m.get("checked")["due"] or not m.survey.runs),
+            "via": next(m.host for m in reversed(members) if m.survey.listed),
+            "questions": report.question(cluster, f"This is a downgrade: {', '.join(older)}. The older release may "
+                                         "lack settings and fixes that the cluster relies on.") if older else []}
 
 
 def renew(cluster: Cluster, members: list[Member]) -> Plan:
@@ -232,18 +239,22 @@ def renew(cluster: Cluster, members: list[Member]) -> Plan:
     return plan
 
 
-def plan_departure(cluster: Cluster, members: list[Member], is_replaced: bool) -> tuple[Plan, Member | None]:
-    record, word = cluster.record, str(cluster.options.get("member", ""))
+def named_member(cluster: Cluster, members: list[Member]) -> tuple[str, Member | None]:
+    word = str(cluster.options.get("member", ""))
     if not word:
         raise Failure("Name the member: -e coracle_member=NAME.")
-    member = next((m for m in members if word in (m.host, m.name)), None)
+    return word, next((m for m in members if word in (m.host, m.name)), None)
+
+
+def plan_departure(cluster: Cluster, members: list[Member], is_replaced: bool) -> tuple[Plan, Member | None]:
+    record, (word, member) = cluster.record, named_member(cluster, members)
     name = member.name if member else word
-    listed = cluster.member_list()
+    plan = plan_for_reachable(cluster, members, name)
+    listed = member_list([m for m in members if m.host in plan.hosts] or members)
     old_url = url(record.addresses.get(name, ""), PEER_PORT)
     entry = next((each for each in listed if each.name == name or old_url in each.peer_urls), None)
     if not entry and name not in [*record.addresses, *record.removed]:
         raise Failure(f"{word} has never been a member.")
-    plan = plan_for_reachable(cluster, members, name)
     if is_replaced and member and name in record.replacing:
         successor_is_lost = entry and (old_url != member.peer_url or (entry.name and not member.survey.has_data))
         if not successor_is_lost:
@@ -263,7 +274,36 @@ def remove(cluster: Cluster, members: list[Member]) -> Plan:
     return plan_departure(cluster, members, is_replaced=False)[0]
 
 
+def replace_by_hand(cluster: Cluster, members: list[Member]) -> Plan:
+    """Needs no record: the member list shows how far an interrupted run has come."""
+    word, member = named_member(cluster, members)
+    if not member:
+        raise Failure(f"{word} is not in the inventory.")
+    require_up([member])
+    others = [m for m in members if m is not member and m.survey.by_hand]
+    require_own_settings([member, *others], [member])
+    listed = member_list(others)
+    own = find(listed, member)
+    entry = own or next((each for each in listed if each.name == member.name), None)
+    if not own and member.survey.has_data and (entry or member.survey.listed):
+        raise Failure(f"{member.host} has data, but the cluster does not list {member.peer_url}. It may belong to "
+                      "another cluster. Correct the inventory, or move the data away.")
+    known_peers = member.survey.own.get("initial-cluster", "") + member.survey.own.get("join", "")
+    if not own and not any(each.peer_urls[0] in known_peers for each in listed):
+        raise Failure(f"The settings of {member.host} name no member of this cluster, so it may belong to another "
+                      "cluster. Correct the inventory, or give the host ETCD_JOIN.")
+    if own and own.is_learner and not own.name:
+        entry = None
+    other_voters = sum(not each.is_learner for each in listed if each is not entry)
+    stops = own and entry and member.survey.runs and (entry.is_learner or other_voters > 1)
+    return Plan(hosts_of([*others, member]), [member.host], target=member.name, target_leaves=bool(entry),
+                target_id=entry.id if entry else "", stop=[member.host] if stops else [],
+                retire=[member.host] if entry or not own else [])
+
+
 def replace(cluster: Cluster, members: list[Member]) -> Plan:
+    if cluster.by_hand:
+        return replace_by_hand(cluster, members)
     plan, member = plan_departure(cluster, members, is_replaced=True)
     if not member or not member.is_up:
         raise Failure(f"{plan.target} cannot be reached. Give it the address of its new host in the inventory.")
@@ -275,27 +315,70 @@ def replace(cluster: Cluster, members: list[Member]) -> Plan:
 
 def restore(cluster: Cluster, members: list[Member]) -> Plan:
     require_up(members)
+    plan = Plan(hosts_of(members), hosts_of(members), hosts_of(m for m in members if not m.is_replica))
+    if cluster.by_hand:
+        require_own_settings(members, [m for m in members if m.is_replica])
+        refuse((m.host for m in members if m.survey.is_learner and not m.is_replica and m.get("replica") is None),
+               "is a learner. Set coracle_replica to true, or to false if it shall vote.")
+        for listed in (parse_members(m.survey.listed) for m in members if m.survey.listed):
+            found, voters = [find(listed, m) for m in members], [entry for entry in listed if not entry.is_learner]
+            refuse((m.host for m, entry in zip(members, found)
+                    if entry and m.peer_url.split(",")[0] not in entry.peer_urls),
+                   "has another peer URL in its settings than in the member list. Correct its settings.")
+            if 2 * sum(entry not in found for entry in voters) > len(voters):
+                raise Failure("The cluster still serves outside the inventory. Add its hosts, or stop them first.")
+        return plan
     require_our_layout(members)
-    voters = cluster.voter_urls(CLIENT_PORT)
-    left_out = sorted(set(voters) - {member.client_url for member in members})
-    if 2 * len(left_out) > len(voters) and cluster.serves(",".join(left_out)):
-        raise Failure(f"The cluster of {cluster.folder} still serves outside the inventory, at {', '.join(left_out)}. "
-                      "Stop it first. For a second cluster, set coracle_dir.")
-    return Plan(hosts_of(members), hosts_of(members), hosts_of(m for m in members if not m.is_replica),
-                packages=missing_packages(members))
+    refuse((m.host for m in members if m.survey.by_hand and m.survey.has_data and not cluster.record.restore),
+           "was set up by hand, unlike the other hosts. Correct the inventory, or move its data away.")
+    outsiders = identity.outsiders(cluster.record, members)
+    running = {*network.members_among(outsiders, files.read(cluster.folder / "clients/ca.crt")),
+               *(address for m in members for address in m.survey.outsiders if address in outsiders)}
+    if 2 * len(running) > len(cluster.voter_urls(PEER_PORT)):
+        raise Failure(f"The cluster of {cluster.folder} still serves outside the inventory, at "
+                      f"{', '.join(sorted(running))}. Stop it first. For a second cluster, set coracle_dir.")
+    plan.packages = missing_packages(members)
+    return plan
 
 
 PLANNERS = {planner.__name__: planner for planner in (deploy, upgrade, renew, replace, remove, restore)}
 
 
-def make_plan(cluster: Cluster, playbook: str) -> Result:
-    members = list(cluster.inventory.values())
+def routes(cluster: Cluster, plan: Plan) -> Result:
+    """The host that runs etcdctl, and the members that it asks. If that host serves, it also gets each change first."""
+    members = [cluster.inventory[host] for host in plan.hosts]
+    voters = [m for m in members if not m.is_replica and m.name != plan.target] or members
+    via = min(voters, key=lambda m: (not m.survey.listed, not m.survey.runs, not m.survey.has_data))
+    has_canary = via.serves and not (plan.bootstraps or cluster.by_hand or cluster.playbook == "restore")
+    if cluster.playbook == "upgrade":
+        return {"via": via.host, "endpoints": [m.survey.client_url for m in voters]}
+    return {"via": via.host, "has_canary": has_canary, "endpoints": [m.client_url for m in voters]}
+
+
+def make_plan(cluster: Cluster) -> Result:
+    members, playbook = list(cluster.inventory.values()), cluster.playbook
+    unknown: list[str] = []
     try:
-        check_inventory(cluster, members)
-        cluster.claim()
+        cluster.settle(*identity.locate(members, playbook))
+        unknown = variables.unknown_names(members)
+        variables.check_inventory(cluster, members)
+        if not cluster.only_checks:
+            cluster.claim()
         check_record(cluster, members, playbook)
+        if cluster.by_hand or playbook != "restore":  # a restore, or the member's departure, is the cure
+            leaving = named_member(cluster, members)[1] if playbook in ("replace", "remove") else None
+            identity.require_one_cluster([m for m in members if m is not leaving])
         plan = PLANNERS[playbook](cluster, members)
+        if unknown and plan.bootstraps:
+            raise Failure("A first deploy stops at unknown names.")
+        if playbook != "upgrade" and not cluster.by_hand:
+            cluster.tool("etcdutl")
+            if playbook != "renew":
+                for host in plan.hosts:
+                    variables.check_against_host(cluster, cluster.inventory[host])
     except Failure as failure:
-        raise Failure(f"{failure}\nNothing was changed.") from failure
-    return {**asdict(plan), "playbook": playbook, "folder": str(cluster.folder),
-            "data_dirs": {member.host: member.data_dir for member in members}}
+        raise Failure("\n".join([str(failure), *unknown, "Nothing was changed."])) from failure
+    cluster.plan = {**asdict(plan), **routes(cluster, plan), "playbook": playbook, "folder": str(cluster.folder),
+                    "by_hand": cluster.by_hand, "unknown": unknown, "data_dirs": {m.host: m.data_dir for m in members}}
+    return {**cluster.plan, "report": report.describe(cluster),
+            "questions": [] if cluster.only_checks else report.questions(cluster)}

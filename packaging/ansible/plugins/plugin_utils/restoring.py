@@ -6,12 +6,14 @@ and does not restore again, because clients may already have written to the rest
 from __future__ import annotations
 
 import json
+import os
+import tempfile
 import time
 from pathlib import Path
 
 from ..module_utils.host import Failure, Result
-from . import settings, steps
-from .cluster import Cluster, run
+from . import identity, report, settings, steps
+from .cluster import Cluster, parse_members
 
 REVISION_MARGIN = 10**9
 ARCHIVE_FLAGS = {"time": "--time", "revision": "--rev", "timeline": "--timeline"}
@@ -30,8 +32,28 @@ def source_of(cluster: Cluster) -> list[str]:
     return [archive if "://" in archive else str(options.path("archive")), *flags]
 
 
-def status_of(snapshot: Path) -> Result:
-    return json.loads(run("etcdutl", "snapshot", "status", snapshot, "--write-out=json"))
+def status_of(cluster: Cluster, snapshot: Path) -> Result:
+    return json.loads(cluster.run("etcdutl", "snapshot", "status", snapshot, "--write-out=json").stdout)
+
+
+def read_archive(cluster: Cluster, source: list[str], snapshot: Path) -> tuple[Result, list[str]]:
+    """Returns the status of the new snapshot, and what etcd-backup has said. Its warnings are on stderr."""
+    options = cluster.options
+    keys = {"BACKUP_KEY_FILE": str(options.path("backup_key_file"))} if options.get("backup_key_file") else {}
+    snapshot.unlink(missing_ok=True)
+    done = cluster.run("etcd-backup", "snapshot", source[0], snapshot, *source[1:],
+                       environment={} if "BACKUP_KEY_FILE" in os.environ else keys)
+    said = [line for line in (done.stdout + done.stderr).splitlines()
+            if "--bump-revision" not in line and str(snapshot) not in line]
+    return status_of(cluster, snapshot), said
+
+
+def left_out(cluster: Cluster) -> set[str]:
+    members = cluster.planned("hosts")
+    if not cluster.by_hand:
+        return set(cluster.record.addresses.values()) - {member.address for member in members}
+    listed = {entry.name for m in members if m.survey.listed for entry in parse_members(m.survey.listed) if entry.name}
+    return listed - {member.name for member in members}
 
 
 def first_revision(cluster: Cluster, saved: int) -> int:
@@ -43,39 +65,44 @@ def first_revision(cluster: Cluster, saved: int) -> int:
 def prepare(cluster: Cluster) -> Result:
     members, source, begun = cluster.planned("hosts"), source_of(cluster), cluster.record.restore
     snapshot, voters = Path(source[0]), settings.initial_cluster(members)
-    status = status_of(snapshot) if cluster.options.get("snapshot") else {}
+    status = status_of(cluster, snapshot) if cluster.options.get("snapshot") else {}
     request = json.dumps([source, status, voters])
     if begun.get("request") == request and all(member.survey.has_data or begun["label"] in member.survey.staged
                                                for member in cluster.planned("start")):
-        return {"is_new": False, "label": begun["label"]}
-    remarks = ""
-    if not status:
+        return {"is_new": False, "label": begun["label"], "questions": [],
+                "report": ["The restore that has begun goes on."]}
+    remarks: list[str] = []
+    if not status and cluster.only_checks:
+        with tempfile.TemporaryDirectory(dir="/var/tmp") as scratch:
+            status, remarks = read_archive(cluster, source, Path(scratch, FROM_ARCHIVE))
+    elif not status:
         snapshot = cluster.folder / FROM_ARCHIVE
-        snapshot.unlink(missing_ok=True)
-        said = run("etcd-backup", "snapshot", source[0], snapshot, *source[1:]).splitlines(keepends=True)
-        remarks = "".join(line for line in said if "--bump-revision" not in line)
-        status = status_of(snapshot)
+        status, remarks = read_archive(cluster, source, snapshot)
     label, revision = cluster.plan["label"], first_revision(cluster, status["revision"])
-    left_out = set(cluster.record.addresses.values()) - {member.address for member in members}
-    if left_out:
-        remarks += f"Keep {', '.join(sorted(left_out))} stopped. Hosts outside the inventory keep the old data.\n"
+    question = (f"This stops {', '.join(cluster.plan['hosts'])}, and replaces all their data with "
+                f"revision {status['revision']} of {' '.join(source)} ({status['totalKey']} keys).")
+    if left_out(cluster):
+        question += (f" The cluster of {cluster.folder} loses {', '.join(sorted(left_out(cluster)))}. Keep those "
+                     "stopped, because they keep the old data. For a second cluster, set coracle_dir.")
     common = ["--initial-cluster", voters, "--initial-cluster-token", label,
               f"--bump-revision={revision - status['revision']}", "--mark-compacted"]
     return {"is_new": True, "label": label, "request": request, "snapshot": str(snapshot), "revision": revision,
             "flags": {member.host: ["--name", member.name, "--initial-advertise-peer-urls", member.peer_url, *common]
                       for member in cluster.planned("start")},
-            "question": f"{remarks}This stops {', '.join(cluster.plan['hosts'])}, and replaces all their data with "
-                        f"revision {status['revision']} of {' '.join(source)} ({status['totalKey']} keys)."}
+            "report": [*remarks, question],
+            "questions": [] if cluster.only_checks else report.question(cluster, question)}
 
 
 def commit(cluster: Cluster) -> None:
     """All members get new keys, because lost hosts still have the old ones."""
     record, prepared = cluster.record, cluster.results["coracle_restore"]
-    steps.begin_record(cluster)
+    if not cluster.by_hand:
+        steps.begin_record(cluster)
     for name in list(record.addresses):
         steps.forget(cluster, name)
     record.initial_cluster, record.restored_revision = "", int(prepared["revision"])
     former_tokens = sorted({str(member.survey.token) for member in cluster.planned("hosts")})
-    record.restore = {"request": str(prepared["request"]), "label": str(prepared["label"]), "tokens": former_tokens}
+    record.restore = {"request": str(prepared["request"]), "label": str(prepared["label"]), "tokens": former_tokens,
+                      "hosts": identity.digest(cluster.planned("hosts"))}
     cluster.save()
     (cluster.folder / FROM_ARCHIVE).unlink(missing_ok=True)

@@ -3,13 +3,17 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 import shlex
+from pathlib import Path
 from typing import Any, Iterable, Mapping
 
+from ..module_utils.etcdctl import OWN_LOGIN
 from ..module_utils.host import Failure
 from .cluster import Cluster
-from .inventory import CLIENT_PORT, METRICS_PORT, PEER_PORT, Member, canonical_ip, url, with_port
+from .inventory import (ARCHIVER_METRICS_PORT, BACKUP_METRICS_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, Member,
+                        canonical_ip, url, with_port)
 from .record import OLD_DROPPED
 
 HEADER = "# The playbooks of coracle.etcd overwrite this file. Change the inventory instead.\n"
@@ -32,11 +36,20 @@ def lines(variables: Mapping[str, Any]) -> str:
 
 
 def initial_cluster(members: Iterable[Member]) -> str:
-    return ",".join(sorted(f"{member.name}={member.peer_url}" for member in members if not member.is_replica))
+    return ",".join(sorted(f"{member.name}={each}" for member in members if not member.is_replica
+                           for each in member.peer_url.split(",")))
+
+
+def listen_address(member: Member) -> str:
+    return canonical_ip(member.address) or "0.0.0.0"
+
+
+def variable_of(flag: str) -> str:
+    return "ETCD_" + str(flag).upper().replace("-", "_").removeprefix("ETCD_")
 
 
 def lasting_settings(member: Member) -> dict[str, Any]:
-    listen = canonical_ip(member.address) or "0.0.0.0"
+    listen = listen_address(member)
     defaults = {
         "ETCD_LISTEN_CLIENT_URLS": url(listen, CLIENT_PORT),
         "ETCD_LISTEN_PEER_URLS": url(listen, PEER_PORT),
@@ -63,8 +76,7 @@ def lasting_settings(member: Member) -> dict[str, Any]:
         "ETCD_PEER_TRUSTED_CA_FILE": f"{TLS}/peer-ca.crt",
         "ETCD_PEER_CRL_FILE": f"{TLS}/peer-ca.crl",
     }
-    given = {"ETCD_" + name.upper().replace("-", "_").removeprefix("ETCD_"): value
-             for name, value in member.mapping("settings").items() if value is not None}
+    given = {variable_of(name): value for name, value in member.mapping("settings").items() if value is not None}
     for name in given:
         if name in fixed or name.startswith(FORBIDDEN):
             raise Failure(f"coracle_settings cannot set {name}.")
@@ -84,24 +96,77 @@ def etcd_conf(cluster: Cluster, member: Member) -> str:
     return HEADER + lasting + lines({**first_start, "ANSIBLE_CLUSTER": record.token, "ANSIBLE_SETTINGS_DIGEST": digest})
 
 
-def backup_conf(cluster: Cluster, member: Member) -> str:
-    others = [each for each in cluster.voter_urls(CLIENT_PORT) if each != member.client_url]
+def backup_settings(member: Member) -> dict[str, Any]:
     given = {name: value for name, value in member.mapping("backup").items() if value is not None}
-    return HEADER + lines({"ETCDCTL_ENDPOINTS": [member.client_url, *others], "ETCDCTL_CACERT": f"{TLS}/ca.crt",
-                           "ETCDCTL_CERT": f"{TLS}/backup.pem", "ETCDCTL_KEY": f"{TLS}/backup.pem", **given})
+    if member.get("backup_key_file"):
+        given.setdefault("BACKUP_KEY_FILE", "/etc/etcd/backup.keys")
+    if given.get("BACKUP_ARCHIVE"):
+        given.setdefault("BACKUP_ARCHIVE_METRICS_ADDR", with_port(listen_address(member), ARCHIVER_METRICS_PORT))
+    return given
+
+
+def own_login(cluster: Cluster, member: Member) -> dict[str, str]:
+    others = [each for each in cluster.voter_urls(CLIENT_PORT) if each != member.client_url]
+    return {"ETCDCTL_ENDPOINTS": ",".join([member.client_url, *others]), **OWN_LOGIN}
+
+
+def backup_conf(cluster: Cluster, member: Member) -> str:
+    return HEADER + lines({**own_login(cluster, member), **backup_settings(member)})
+
+
+def key_file(cluster: Cluster, member: Member) -> Path | None:
+    """The backups' keys on the control node, if the host is to get them. A restore may have them from the shell."""
+    if not backup_settings(member).get("BACKUP_KEY_FILE"):
+        return None
+    if member.get("backup_key_file"):
+        return member.path("backup_key_file")
+    of_shell = os.environ.get("BACKUP_KEY_FILE")
+    return Path(of_shell) if of_shell and cluster.playbook == "restore" and not member.survey.backup_keys else None
+
+
+def archiver_port(member: Member) -> int | None:
+    backup = backup_settings(member)
+    address, _, port = str(backup.get("BACKUP_ARCHIVE_METRICS_ADDR")).rpartition(":")
+    is_reachable = backup.get("BACKUP_ARCHIVE") and port.isdigit() and not address.startswith(("127.", "[::1]"))
+    return int(port) if is_reachable else None
+
+
+def firewall(member: Member, peers: list[str]) -> dict[str, list[str]] | None:
+    if not member.flag("firewall", True):
+        return None
+    clients = member.sources("clients")
+    return {str(CLIENT_PORT): clients if "any" in clients else clients + peers, str(PEER_PORT): peers,
+            **{str(port): member.sources("monitors")
+               for port in (METRICS_PORT, BACKUP_METRICS_PORT, archiver_port(member)) if port}}
+
+
+def exports(variables: Mapping[str, str], indent: str = "") -> str:
+    return "".join(f"{indent}export {name}={shlex.quote(value)}\n" for name, value in variables.items())
 
 
 def shell_file(cluster: Cluster) -> str:
-    return HEADER + "".join(f"export {name}={shlex.quote(value)}\n" for name, value in cluster.environment().items())
+    return HEADER + exports(cluster.environment())
+
+
+def profile(cluster: Cluster, member: Member) -> str:
+    """Only root can read the key."""
+    return (f'{HEADER}if [ -r {TLS}/backup.pem ] && [ -z "${{ETCDCTL_ENDPOINTS:-}}" ]; then\n'
+            f'{exports(own_login(cluster, member), "    ")}fi\n')
 
 
 def prometheus_file(cluster: Cluster) -> str:
-    targets = sorted(with_port(address, METRICS_PORT) for address in cluster.record.addresses.values())
-    return HEADER + f"""\
-global: {{scrape_interval: 15s, evaluation_interval: 15s}}
+    addresses, name = cluster.record.addresses, cluster.folder.name
+    archivers = [(addresses[m.name], archiver_port(m)) for m in cluster.inventory.values() if m.name in addresses]
+    suffix = name.replace("etcd", "Etcd")  # the alerts take each job with "etcd" in its name for a job of members
+    jobs = {"etcd-" + name: [with_port(address, METRICS_PORT) for address in addresses.values()],
+            "coracle-backup-" + suffix: [with_port(address, BACKUP_METRICS_PORT) for address in addresses.values()],
+            "coracle-archive-" + suffix: [with_port(address, port) for address, port in archivers if port]}
+    return HEADER + """\
+global: {scrape_interval: 15s, evaluation_interval: 15s}
 rule_files: [/usr/share/coracle/monitoring/alerts.yml]
 scrape_configs:
-  - job_name: {json.dumps("etcd-" + cluster.folder.name)}
+""" + "".join(f"""\
+  - job_name: {json.dumps(job)}
     static_configs:
-      - targets: {json.dumps(targets)}
-"""
+      - targets: {json.dumps(sorted(targets))}
+""" for job, targets in jobs.items() if targets)

@@ -1,13 +1,15 @@
-"""The playbooks' steps on the control node. Each may be killed at any point, and taken again."""
+"""The playbooks' steps that ask the cluster or change the record. Each may be killed at any point, and taken again."""
 from __future__ import annotations
 
+import secrets
 import time
 from typing import Callable
 
+from ..module_utils import files
 from ..module_utils.host import Failure, Result
-from . import authority, settings
-from .cluster import Cluster, Listed, find, run
-from .inventory import CLIENT_PORT, METRICS_PORT, PEER_PORT, Member
+from . import authority, report, settings
+from .cluster import Cluster, Listed, find, hosts_of
+from .inventory import Member
 from .record import OLD_DROPPED, STEADY
 
 # A cluster refuses changes of members for some seconds after a member has connected.
@@ -34,8 +36,10 @@ def begin_record(cluster: Cluster) -> None:
         cluster.record.token = str(cluster.plan["label"])
 
 
-def enrol(cluster: Cluster) -> Result:
-    """Records the members, and makes their certificates and the operator's files. Returns the firewalls' rules."""
+def enrol(cluster: Cluster) -> None:
+    """Records the members, and makes their certificates and the operator's files."""
+    if cluster.by_hand:
+        return
     record, members = cluster.record, cluster.planned("enrol")
     if cluster.plan["bootstraps"]:
         begin_record(cluster)
@@ -55,20 +59,28 @@ def enrol(cluster: Cluster) -> Result:
     authority.issue(cluster)
     cluster.write("env.sh", settings.shell_file(cluster).encode())
     cluster.write("prometheus.yml", settings.prometheus_file(cluster).encode())
-    peers = list(record.addresses.values())
-    rules = {}
-    for member in cluster.planned("hosts"):
-        clients = member.sources("clients")
-        rules[member.host] = {str(CLIENT_PORT): clients if "any" in clients else clients + peers,
-                              str(PEER_PORT): peers, str(METRICS_PORT): member.sources("monitors")}
-    return {"firewalls": rules}
+
+
+def users(cluster: Cluster) -> None:
+    """Root, one user for each host's backups, and those of the inventory."""
+    record = cluster.record
+    wanted = {"root": "root", **{name + "-backup": "absent" for name in record.removed},
+              **{name + "-backup": "root" for name in record.addresses}, **cluster.options.mapping("users")}
+    if not cluster.by_hand and cluster.etcdctl(users=wanted).get("needs_password"):
+        path = cluster.folder / "root.password"
+        if not path.exists():
+            cluster.write(path.name, secrets.token_urlsafe(24).encode() + b"\n")
+        cluster.etcdctl(users=wanted, password=path.read_text())
+    if record.restore:  # other playbooks may now fix what the drill or the doctor finds
+        record.restore["serves"] = True
+        cluster.save()
 
 
 # ---- One member at a time ----
 
 
-def entry_of(cluster: Cluster, member: Member) -> Listed:
-    entry = find(cluster.member_list(cluster.timeout_s), member)
+def entry_of(listed: list[Listed], member: Member) -> Listed:
+    entry = find(listed, member)
     if not entry:
         raise Failure(f"{member.host} is no member.")
     return entry
@@ -76,23 +88,27 @@ def entry_of(cluster: Cluster, member: Member) -> Listed:
 
 def schedule(cluster: Cluster) -> Result:
     """Waits for the members that were started, and returns the hosts that must restart and join."""
-    for member in cluster.planned("start"):
-        if member.survey.runs and not cluster.plan["bootstraps"] and cluster.plan["playbook"] != "restore":
-            continue  # if it is sick, its new settings may be the cure
-        wait_until_serving(cluster, member)
+    started = cluster.planned("start")
+    due = sorted((member for member in started if member.get("configured", {}).get("due")), key=lambda m: m.serves)
+    for member in started:
+        is_fresh = not member.survey.runs or cluster.plan["bootstraps"] or cluster.playbook == "restore"
+        # New settings may cure an unhealthy member. If it has them already they may be the cause, and must not spread.
+        if is_fresh or (not member.serves and member not in due and any(each.serves for each in due)):
+            wait_until_serving(cluster, member)
     listed = cluster.member_list(cluster.timeout_s)
-    cluster.record.initial_cluster = ""
-    cluster.save()
-    due = [member for member in cluster.planned("start") if member.get("configured", {}).get("due")]
+    if cluster.record.initial_cluster:
+        cluster.record.initial_cluster = ""
+        cluster.save()
     entries = [(member, find(listed, member)) for member in cluster.planned("enrol")]
-    return {"restart": [member.host for member in sorted(due, key=lambda member: cluster.serves(member.client_url))],
+    return {"restart": hosts_of(due),
             "join": [member.host for member, entry in entries
                      if not entry or not entry.name or (entry.is_learner and not member.is_replica)]}
 
 
 def wait_until_spare(cluster: Cluster, member: Member) -> None:
-    entry = entry_of(cluster, member)
-    if not entry.is_learner and sum(not each.is_learner for each in cluster.member_list()) < 3:
+    listed = cluster.member_list(cluster.timeout_s)
+    entry = entry_of(listed, member)
+    if not entry.is_learner and sum(not each.is_learner for each in listed) < 3:
         if not cluster.options.flag("allow_downtime"):
             raise Failure("A cluster of one or two voters pauses while a member restarts. To accept that, add "
                           "-e coracle_allow_downtime=true.")
@@ -102,12 +118,10 @@ def wait_until_spare(cluster: Cluster, member: Member) -> None:
 
 def wait_until_serving(cluster: Cluster, member: Member) -> None:
     """A read passes under the alarm NOSPACE, which a new setting may cure. `endpoint health` does not."""
-    if cluster.record.token:
-        cluster.ask("get", "health", at=member.client_url, patience_s=cluster.timeout_s)
-        return
-    entry = entry_of(cluster, member)
-    cluster.ask("get", "health", "--consistency=" + ("s" if entry.is_learner else "l"),
-                at=",".join(entry.client_urls), patience_s=cluster.timeout_s)
+    is_plain_learner = cluster.by_hand and (member.survey.is_learner or member.is_replica)
+    cluster.ask("get", "health", "--consistency=" + ("s" if is_plain_learner else "l"),
+                at=member.survey.client_url if cluster.playbook == "upgrade" else member.client_url,
+                patience_s=cluster.timeout_s)
 
 
 def change_members(cluster: Cluster, is_done: Callable[[list[Listed]], bool], *words: str) -> None:
@@ -137,31 +151,33 @@ def promote(cluster: Cluster, member: Member) -> None:
 
 def remove(cluster: Cluster) -> None:
     old_id = str(cluster.plan["target_id"])
-    cluster.record.leaving[str(cluster.plan["target"])] = old_id
-    cluster.record.replacing = without(cluster.record.replacing, cluster.plan["target"])
-    cluster.save()
+    if not cluster.by_hand:
+        cluster.record.leaving[str(cluster.plan["target"])] = old_id
+        cluster.record.replacing = without(cluster.record.replacing, cluster.plan["target"])
+        cluster.save()
     change_members(cluster, lambda listed: all(entry.id != old_id for entry in listed), "remove", old_id)
 
 
 def revoke(cluster: Cluster) -> None:
     name = str(cluster.plan["target"])
     forget(cluster, name)
-    if cluster.plan["playbook"] == "replace":
+    if cluster.playbook == "replace":
         cluster.record.replacing.append(name)
     cluster.save()
 
 
-def snapshot(cluster: Cluster) -> Result:
-    """Returns the hosts to upgrade, and saves a snapshot if there are any."""
-    members = cluster.planned("hosts")
-    due = [member.host for member in members if member.get("checked")["due"] or not member.survey.runs]
-    if due:
-        entries = (entry_of(cluster, member) for member in reversed(members))
-        source = next(entry for entry in entries if not entry.is_learner)
-        cluster.ask("snapshot", "save", cluster.folder / f"before-upgrade-{cluster.plan['label']}.db",
-                    f"--command-timeout={6 * cluster.timeout_s}s", at=source.client_urls[0])
-        cluster.changed = True
-    return {"due": due}
+def snapshot(cluster: Cluster) -> None:
+    """Saves a snapshot on the task's host, and moves it to the cluster's folder."""
+    saved = cluster.etcdctl(cluster.here.survey.client_url, snapshot_for=cluster.link.login_uid(),
+                            timeout=6 * cluster.timeout_s)["output"]
+    part = cluster.folder / ".before-upgrade.part"
+    try:
+        cluster.write(part.name, b"")
+        cluster.link.fetch(saved, part)
+    finally:
+        cluster.link.delete(saved)
+    files.sync(part)
+    files.move(part, cluster.folder / f"before-upgrade-{cluster.plan['label']}.db")
 
 
 def store_index(cluster: Cluster) -> None:
@@ -179,13 +195,14 @@ def renew(cluster: Cluster) -> Result:
     """Returns the stage of the rotation. A rotation that has begun goes on with the CAs that it has made."""
     record = cluster.record
     for folder in authority.trusted_folders(cluster):
-        run("etcdutl", "cert", "renew", folder)
+        cluster.run("etcdutl", "cert", "renew", folder)
     if cluster.plan["rotates"] and record.rotation == STEADY:
         authority.create(cluster, authority.folder_of(cluster, record.generation + 1))
         record.begin_next_stage()
         cluster.save()
     authority.issue(cluster)
-    return {"stage": record.rotation}
+    return {"stage": record.rotation, "questions": report.question(
+        cluster, f"Give every client its new files from {cluster.folder}/clients now. The old ones will stop working.")}
 
 
 def next_rotation_stage(cluster: Cluster) -> None:
@@ -206,11 +223,8 @@ def finish(cluster: Cluster) -> Result:
     try:
         findings = cluster.ask("doctor", patience_s=min(SETTLING_S, cluster.timeout_s)).splitlines()
     except Failure as failure:
-        if record.restore:  # other playbooks may now fix what the doctor has found
-            record.restore["serves"] = True
-            cluster.save()
         raise Failure(f"All steps are done, but {failure}") from failure
-    if record.token:
+    if record.token or record.restore:
         if plan["rotates"] and record.rotation == OLD_DROPPED:
             record.generation, record.rotation = record.generation + 1, STEADY
         for member in cluster.planned("enrol"):
@@ -218,4 +232,6 @@ def finish(cluster: Cluster) -> Result:
             record.leaving.pop(member.name, None)
         record.restore = {}
         cluster.save()
-    return {"doctor": findings, "_ansible_verbose_always": True}
+    backups = [f"{member.host}: {line}" for member in cluster.planned("hosts")
+               for line in member.get("backed_up", {}).get("report", [])]
+    return {"doctor": findings, "backups": backups, "warnings": list(plan["unknown"]), "_ansible_verbose_always": True}

@@ -1,25 +1,14 @@
-#!/usr/bin/python
-DOCUMENTATION = """
-module: firewall
-short_description: Open the member's ports in firewalld or ufw
-description: Turns no firewall on. It removes only rules that it has added.
-author: Coracle maintainers
-options:
-  sources:
-    description: For each TCP port, a list of addresses, networks and host names, or of the word C(any).
-    type: dict
-    required: true
-"""
-
-import ipaddress
+"""A member's ports in firewalld or ufw. No firewall is turned on, and only rules that we have added are removed."""
 import json
-import socket
 from pathlib import Path
-from typing import Iterable, Iterator, List, Set, Tuple, Union
+from typing import Dict, Iterable, Iterator, List, Set, Tuple, Union
 
-from ..module_utils import files
-from ..module_utils.host import Failure, Host
+from . import files
+from .host import Host
+from .network import clients_of, covers, resolve
 
+PEER_PORT = "2380"
+Sources = Dict[str, List[str]]  # for each port: addresses, networks, host names, or the word any
 Rule = Tuple[str, str]  # port and source
 
 
@@ -68,19 +57,6 @@ class Ufw:
             self.host.change("ufw", *(["delete"] if verb == "remove" else []), *self.text(rule).split())
 
 
-def resolve(source: str) -> List[str]:
-    if source == "any":
-        return [source]
-    try:
-        network = ipaddress.ip_network(source, strict=False)
-        return [str(network.network_address if network.num_addresses == 1 else network)]
-    except ValueError:
-        try:
-            return [str(found[4][0]) for found in socket.getaddrinfo(source, None)]
-        except OSError as error:
-            raise Failure(f"{source}: {error}") from error
-
-
 def active_firewalls(host: Host) -> Iterator[Union[Firewalld, Ufw]]:
     if host.has("firewall-cmd") and host.is_active("firewalld.service"):
         yield Firewalld(host)
@@ -92,17 +68,40 @@ def save(record: Path, rules: Iterable[Rule]) -> None:
     files.write(record, json.dumps(sorted(rules)).encode())
 
 
-def open_ports(host: Host) -> None:
+def load(record: Path) -> Set[Rule]:
+    return {(port, source) for port, source in json.loads(files.read(record) or "[]")}
+
+
+def rules_for(sources: Sources) -> Set[Rule]:
+    return {(port, address) for port, names in sources.items() for name in names for address in resolve(name)}
+
+
+def admits(rules: Set[Rule], port: str, client: str) -> bool:
+    return covers((source for each, source in rules if each == port), client)
+
+
+def preview(host: Host, sources: Sources) -> Tuple[List[str], List[str]]:
+    """Returns the changes for these ports, and the present clients that would be locked out; both without members.
+    A firewall lets open connections live on, so such clients would fail only later, on all hosts."""
+    changes, locked_out = [], []
     for firewall in active_firewalls(host):
-        wanted = {(port, address) for port, sources in host.params["sources"].items()
-                  for source in sources for address in resolve(source)}
+        ours, wanted = load(firewall.record), rules_for(sources)
+        gone = {(port, source) for port, source in ours - wanted if port in sources and (PEER_PORT, source) not in ours}
+        changes += [f"open port {port} for {source}" for port, source in sorted(wanted - firewall.present(wanted))]
+        changes += [f"close port {port} for {source}" for port, source in sorted(gone)]
+        locked_out += [f"{client} from port {port}" for port in sorted(dict(gone))
+                       for client in sorted(clients_of(int(port)))
+                       if admits(gone, port, client) and not admits(wanted, port, client) and
+                       not admits(ours, PEER_PORT, client)]
+    return changes, locked_out
+
+
+def converge(host: Host, sources: Sources) -> None:
+    for firewall in active_firewalls(host):
+        wanted = rules_for(sources)
         missing = wanted - firewall.present(wanted)
-        ours = missing | {(port, source) for port, source in json.loads(files.read(firewall.record) or "[]")}
+        ours = missing | load(firewall.record)
         save(firewall.record, ours)
         firewall.apply("add", missing)
         firewall.apply("remove", ours - wanted)
         save(firewall.record, ours & wanted)
-
-
-if __name__ == "__main__":
-    Host(sources={"type": "dict", "required": True}).serve(open_ports)

@@ -1,0 +1,150 @@
+#!/usr/bin/python
+DOCUMENTATION = """
+module: backups
+short_description: Turn a member's backups on, and prove that they work
+description: Without I(settings) it changes nothing, and only tries the backups that are on. It returns a C(report).
+author: Coracle maintainers
+options:
+  settings: {description: The text of backup.conf., type: str}
+  keys: {description: The text of the file that BACKUP_KEY_FILE names., type: str}
+  metrics_address: {description: Where to serve the metrics of nightly backups and drills., type: str}
+  drill: {description: Try the backups even if their settings have not changed., type: bool}
+  timeout: {description: Seconds to wait for the archiver., type: int}
+"""
+
+import tempfile
+import time
+from pathlib import Path
+from typing import List
+
+from ..module_utils import files
+from ..module_utils.etcdctl import our_programs
+from ..module_utils.host import BACKUP_SETTINGS, Failure, Host, Result, differing_names, written_setting
+
+ARCHIVER_START_S = 30
+NEW_TIMELINE_S = 60  # for so long, etcd-backup allows that the earlier cluster may still write its timeline
+UNITS = Path("/etc/systemd/system")
+TEXTFILES = Path("/var/lib/prometheus/node-exporter")  # etcd-backup writes its metrics here if the folder exists
+# A host need not have a node exporter, and RHEL ships none. So systemd serves the two files.
+METRICS_SOCKET = """[Unit]
+Description=Metrics of etcd's backups
+[Socket]
+ListenStream={address}
+FreeBind=yes
+Accept=yes
+MaxConnections=8
+TriggerLimitBurst=0
+[Install]
+WantedBy=sockets.target
+"""
+METRICS_SERVICE = r"""[Unit]
+Description=Metrics of etcd's backups
+CollectMode=inactive-or-failed
+[Service]
+ExecStart=-/usr/bin/timeout 10 /bin/sh -c 'sed -n "/^.$$/q"; \
+    printf "HTTP/1.0 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\n\r\n"; exec cat "$$@"' sh {files}
+StandardInput=socket
+StandardError=null
+LogLevelMax=notice
+User=nobody
+NoNewPrivileges=yes
+ProtectSystem=full
+"""
+
+
+def setting(name: str) -> str:
+    return written_setting(name, BACKUP_SETTINGS)
+
+
+def nightly_metrics() -> Path:
+    return Path(setting("BACKUP_METRICS") or TEXTFILES / "etcd-backup.prom")
+
+
+def switch(host: Host, unit: str, on: bool) -> None:
+    if host.is_enabled(unit) != on or host.is_active(unit) != on:
+        host.change("systemctl", "enable" if on else "disable", "--now", unit)
+
+
+def wants_drills(host: Host) -> bool:
+    """Releases before 0.3.0 cannot drill."""
+    return (host.is_enabled("etcd-archive.service") and setting("BACKUP_ARCHIVE_DRILL_INTERVAL") not in ("0", "0s") and
+            bool(setting("BACKUP_ARCHIVE")) and host.unit_property("etcd-drill.timer", "LoadState") == "loaded")
+
+
+def serve_metrics(host: Host) -> None:
+    if not TEXTFILES.exists():
+        host.change("install", "-d", "-m", "755", TEXTFILES)
+    served = [nightly_metrics()]
+    if wants_drills(host):
+        served.append(Path(setting("BACKUP_DRILL_METRICS") or TEXTFILES / "etcd-drill.prom"))
+    units = {"etcd-backup-metrics.socket": METRICS_SOCKET.format(address=host.params["metrics_address"]),
+             "etcd-backup-metrics@.service": METRICS_SERVICE.format(files=" ".join(f'"{path}"' for path in served))}
+    if sum(files.write(UNITS / name, text.encode(), 0o644) for name, text in units.items()):
+        host.change("systemctl", "daemon-reload")
+        host.run("systemctl", "stop", "etcd-backup-metrics.socket")
+    switch(host, "etcd-backup-metrics.socket", True)
+
+
+def write_settings(host: Host) -> bool:
+    """Returns whether more than the list of members has changed."""
+    is_new = bool(set(differing_names(BACKUP_SETTINGS, host.params["settings"])) - {"ETCDCTL_ENDPOINTS"})
+    host.changed |= files.write(BACKUP_SETTINGS, host.params["settings"].encode())
+    if host.params["keys"]:
+        key_file = Path(setting("BACKUP_KEY_FILE"))
+        key_file.parent.mkdir(parents=True, exist_ok=True)
+        is_new |= files.write(key_file, host.params["keys"].encode())
+    if host.changed or is_new:
+        host.change("systemctl", "try-restart", "etcd-archive.service")
+    return is_new
+
+
+def prove_nightly(host: Host, program: Path, is_due: bool) -> None:
+    has_failed = host.succeeds("systemctl", "is-failed", "etcd-backup.service")
+    if is_due or has_failed or not host.succeeds(program, "--check"):
+        host.changed = True
+        host.attempt("systemctl", "reset-failed", "etcd-backup.service")
+        if not host.succeeds("systemctl", "start", "etcd-backup.service"):
+            raise Failure("the nightly backup has failed:\n" + host.journal("etcd-backup.service"))
+
+
+def drill(host: Host, program: Path) -> str:
+    """A drill fails at once until a new archiver has made the archive, or the timeline of a restored cluster."""
+    began, timeout_s = time.monotonic(), host.params["timeout"]
+    with tempfile.TemporaryDirectory() as scratch:
+        # Without the timer, the metrics of this drill would grow old and raise an alert.
+        flags = [] if host.is_enabled("etcd-drill.timer") else [f"--metrics-file={scratch}/unused"]
+        while True:
+            status, output, errors = host.attempt("nice", program, "drill", f"--wait={timeout_s}s", *flags)
+            if status == 0 and host.is_active("etcd-archive.service"):
+                return output.strip()
+            awaits_timeline = "a restore takes" in errors or "--timeline" in errors
+            patience_s = timeout_s + NEW_TIMELINE_S if awaits_timeline else min(timeout_s, ARCHIVER_START_S)
+            if time.monotonic() - began > patience_s:
+                raise Failure(f"the continuous backup does not work:\n{errors}{host.journal('etcd-archive.service')}")
+            time.sleep(10 if awaits_timeline else 2)
+
+
+def main(host: Host) -> Result:
+    program, is_new = (our_programs(host) or Path()) / "etcd-backup", False
+    report: List[str] = []
+    if host.params["settings"]:
+        is_new = write_settings(host) or not host.is_enabled("etcd-backup.timer") or not nightly_metrics().exists()
+        switch(host, "etcd-archive.service", bool(setting("BACKUP_ARCHIVE")))
+        if wants_drills(host) or not setting("BACKUP_ARCHIVE"):
+            switch(host, "etcd-drill.timer", wants_drills(host))
+        serve_metrics(host)
+    # A host that has come from etcd may have a unit of that name with the operator's own script.
+    is_ours = "etcd-backup(8)" in host.unit_property("etcd-backup.service", "Documentation")
+    if is_new or (host.params["drill"] and is_ours and host.is_enabled("etcd-backup.timer")):
+        prove_nightly(host, program, is_new)
+        report.append("The newest nightly snapshot is intact.")
+    if host.params["settings"]:
+        switch(host, "etcd-backup.timer", True)
+    if (is_new or host.params["drill"]) and wants_drills(host):
+        report.append(drill(host, program))
+    return {"report": report}
+
+
+if __name__ == "__main__":
+    Host(settings={"no_log": True}, keys={"no_log": True}, metrics_address={}, drill={"type": "bool"},
+         timeout={"type": "int"}).serve(main)

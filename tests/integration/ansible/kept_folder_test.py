@@ -1,0 +1,100 @@
+"""The plugins, without a play, on the inventory and the cluster's folder that 0.3.0 has made (tests/data/ansible-1).
+
+    kept_folder_test.py BUILD
+"""
+import importlib
+import json
+import os
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+from harness.packages import ROOT
+from harness.programs import run
+
+from rig import build_collection
+
+
+def plugin(name):
+    return importlib.import_module("plugins." + name)
+
+
+def cluster_of(playbook, inventory="production.ini", surveys=({}, {}, {}), **given):
+    """Returns the planned cluster, or the refusal. The hosts answer as their kept settings say."""
+    hosts = dict(line.split(" ansible_host=") for line in Path("production.ini").read_text().splitlines()[1:])
+    listed = json.dumps({"members": [{"ID": number, "name": name, "peerURLs": ["https://%s:2380" % address],
+                                      "clientURLs": ["-"]} for number, (name, address) in enumerate(hosts.items())]})
+    found = {"token": plugin("module_utils.host").written_setting("ANSIBLE_CLUSTER", Path("etcd1.conf")), "runs": True,
+             "has_data": True, "has_open_log": True, "version": "0.3.0", "cluster_id": "1", "listed": listed}
+    common = json.loads(Path("group_vars/etcd.yml").read_text()) | given | {"inventory_file": inventory}
+    hostvars = {name: common | {"ansible_host": address, "coracle_surveyed": {"survey": found | {"name": name} | survey}}
+                for (name, address), survey in zip(hosts.items(), surveys)}
+    cluster = plugin("plugin_utils.cluster").Cluster(
+        {"ansible_check_mode": True, "groups": {"etcd": list(hosts)}, "hostvars": hostvars | {"localhost": {}}}, None, playbook)
+    try:
+        plugin("plugin_utils.planning").make_plan(cluster)
+    except plugin("module_utils.host").Failure as failure:
+        return str(failure)
+    return cluster
+
+
+def a_deploy_changes_no_key_and_no_setting():
+    def contents():
+        return {path: path.read_bytes() for path in Path("coracle").rglob("*.*") if path.name != "prometheus.yml"}
+    before, cluster = contents(), cluster_of("deploy")
+    assert not cluster.plan["unknown"] and not plugin("plugin_utils.report").questions(cluster)
+    plugin("plugin_utils.steps").enrol(cluster)
+    assert {path: content.replace(os.getcwdb(), b"/root") for path, content in contents().items()} == before
+    assert plugin("plugin_utils.settings").etcd_conf(cluster, cluster.options) == Path("etcd1.conf").read_text()
+
+
+def the_hosts_choose_the_folder():
+    empty = [{"token": "", "runs": False, "has_data": False, "cluster_id": "", "listed": ""}] * 3
+    assert cluster_of("renew", "renamed.ini").folder.name == "production"
+    assert cluster_of("restore", "renamed.ini", empty).folder.name == "production"
+    assert "whose folder is not" in cluster_of("upgrade", surveys=[{"token": "of-staging"}] * 3)
+    assert "different clusters" in cluster_of("upgrade", surveys=[{}, {}, {"cluster_id": "2"}])
+    assert "first deploy stops" in cluster_of("deploy", "new.ini", empty, coracle_backups={})
+    shutil.copytree("coracle/production", "coracle/copy")
+    assert "several folders" in cluster_of("renew", "renamed.ini")
+
+
+def only_unknown_names_are_reported():
+    flags = [line.split()[0][2:] for line in run("etcd", "--help").stdout.splitlines() if line.startswith("  --")]
+    member = plugin("plugin_utils.inventory").Member("host", {
+        "coracle_settings": dict.fromkeys([*flags, "ETCD_LOG_LEVEL", "experimental-max-learners", "log-levle"]),
+        "coracle_backup": dict.fromkeys(["BACKUP_COPY", "AWS_REGION", "HTTPS_PROXY", "ETCDCTL_COMMAND_TIMEOUT"]),
+        "coracle_etcdctl": dict.fromkeys(["endpoints", "ca-cert"])})
+    unknown = plugin("plugin_utils.variables").unknown_names([member])
+    assert len(flags) > 50 and [line.split()[-1] for line in unknown] == ["BACKUP_COPY_TO?", "cacert?", "log-level?"], unknown
+
+
+def a_key_file_never_replaces_the_key_in_use():
+    held = [{"backup_keys": [plugin("module_utils.host").fingerprint("a" * 64)]}] * 3
+    Path("keys").write_text("b" * 64)
+    assert "lacks the key with which etcd1 encrypts" in cluster_of("deploy", surveys=held, coracle_backup_key_file="keys")
+    Path("keys").write_text("b" * 64 + "\n" + "a" * 64 + " # retired\n")
+    assert cluster_of("deploy", surveys=held, coracle_backup_key_file="keys").plan
+
+
+def other_systems_get_the_static_deb():
+    usual, static = Path("coracle_1.0_amd64.deb").absolute(), Path("coracle-static_1.0_amd64.deb").absolute()
+    hosts = [{"package_format": "deb", "machine": "x86_64", "is_recent_debian": each} for each in (True, False, True)]
+    for package, expected in (static, [static] * 3), (usual, [usual, static, usual]):
+        package.touch()
+        assert list(cluster_of("upgrade", surveys=hosts).plan["packages"].values()) == list(map(str, expected))
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as home:
+        for archive in build_collection(home), ROOT / "tests/data/ansible-1/home.tar.xz":
+            run("tar", "-xf", archive, "-C", home)
+        os.environ.update(HOME=home, PATH="%s/src/cmd:%s" % (Path(sys.argv[1]).resolve(), os.environ["PATH"]))
+        os.chdir(home)
+        sys.path.insert(0, home)
+        a_deploy_changes_no_key_and_no_setting()
+        the_hosts_choose_the_folder()
+        only_unknown_names_are_reported()
+        a_key_file_never_replaces_the_key_in_use()
+        other_systems_get_the_static_deb()
