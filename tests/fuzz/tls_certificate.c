@@ -12,10 +12,12 @@ static void judge(STACK_OF(X509) * shown, const char *host)
     const struct tls_rules rules = {.settings = &settings, .trusted = shown, .host = host};
     STACK_OF(X509) *chain = NULL;
     struct tls_reason reason = {""};
+    struct buf AUTO(buf_done) dns_names;
+    buf_init(&dns_names, 0);
     struct io_address from;
     CHECK(err_ok(io_address_parse("127.0.0.2", 1, &from)));
     if (tls_verify(&rules, shown, &chain, &reason) != X509_V_OK ||
-        err_is(tls_verify_address(sk_X509_value(shown, 0), &from, false, &reason), ERR_USAGE))
+        !err_ok(tls_verify_address(sk_X509_value(shown, 0), &from, &dns_names, &reason)))
         CHECK(reason.text[0] && !strpbrk(reason.text, "\r\n\033"));
     sk_X509_pop_free(chain, X509_free);
 }

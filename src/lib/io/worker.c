@@ -16,8 +16,8 @@ struct io_workers {
     pthread_mutex_t lock;
     pthread_cond_t posted;
     struct io_job *first, **end;
-    unsigned busy_count;
-    bool stopping;
+    unsigned busy_count, queued_count;
+    bool stopping, grows;
     pthread_mutex_t returning; /* guards `drop`, and is held while a job is posted to its loop */
     void (*drop)(struct io_job *job); /* set once the workers are abandoned */
     unsigned thread_count;
@@ -60,6 +60,7 @@ static void *worker_main(void *ctx)
         self->first = job->next;
         if (!self->first)
             self->end = &self->first;
+        self->queued_count--;
         self->busy_count++;
         pthread_mutex_unlock(&self->lock);
         job_do(self, job);
@@ -104,6 +105,13 @@ err io_workers_new(unsigned threads, struct io_workers **ret_workers)
 err io_workers_new_background(unsigned threads, struct io_workers **ret_workers)
 {
     return workers_new(threads, background_main, ret_workers);
+}
+
+err io_workers_new_growing(struct io_workers **ret_workers)
+{
+    TRY(io_workers_new(1, ret_workers));
+    (*ret_workers)->grows = true;
+    return OK;
 }
 
 void io_workers_free(struct io_workers *self)
@@ -173,6 +181,12 @@ void io_workers_post(struct io_workers *self, struct io_job *job)
     pthread_mutex_lock(&self->lock);
     *self->end = job;
     self->end = &job->next;
+    self->queued_count++;
+    /* If the system gives no thread, the job waits for one of the others. */
+    if (self->grows && self->busy_count + self->queued_count > self->thread_count &&
+        self->thread_count < THREADS_MAX &&
+        pthread_create(&self->threads[self->thread_count], NULL, worker_main, self) == 0)
+        self->thread_count++;
     pthread_cond_signal(&self->posted);
     pthread_mutex_unlock(&self->lock);
 }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "tls/name_check.h"
 #include "tls/socket_internal.h"
 #include "tls/verify.h"
 
@@ -14,7 +15,6 @@
 #define PATIENCE_MS    1000 /* with a slow client, while others are queued */
 #define QUEUE_POLL_MS  100
 #define SLICE_NS       500000
-#define RESOLVERS      4
 #define CHECKS_MAX     256 /* that wait for a name server */
 
 /* In the order in which connections are given up if there are too many. */
@@ -31,21 +31,17 @@ struct arrival {
     struct address_check *check;
 };
 
-/* A job cannot be cancelled, so it holds what it needs and may outlive its arrival. */
 struct address_check {
-    struct io_job job;
+    struct tls_name_check lookups;
     struct arrival *arrival;
-    atomic_bool abandoned;
-    X509 *leaf;
-    struct io_address from;
-    err result;
+    struct buf names;
     struct tls_reason reason;
 };
 
 struct tls_acceptor {
     struct tls_acceptor_config config;
     struct io_workers *workers;
-    struct io_workers *resolvers; /* apart, so that a dead name server stops no handshake */
+    struct tls_name_checker names;
     struct io_stage stage;
     struct io_timer queue_timer;
     bool queue_timer_set;
@@ -84,8 +80,11 @@ static void move_to(struct arrival *self, enum phase phase)
 
 static void arrival_free(struct arrival *self)
 {
-    if (self->check)
-        atomic_store(&self->check->abandoned, true);
+    if (self->check) {
+        tls_name_check_cancel(&self->check->lookups);
+        buf_done(&self->check->names);
+        free(self->check);
+    }
     io_loop_timer_stop(self->acceptor->config.loop, &self->deadline);
     io_socket_close(&self->socket);
     leave(self);
@@ -115,53 +114,48 @@ static void reject(struct arrival *self, err why, const char *reason)
 
 static void on_deadline(void *ctx)
 {
-    struct arrival *self = ctx;
-    reject(self, ERR_TIMED_OUT,
-           self->phase == ADDRESS_CHECK
-               ? "tls: the names of the client's certificate were not resolved within 10s"
-               : "tls: the handshake was not finished within 10s");
+    reject(ctx, ERR_TIMED_OUT, "tls: the handshake was not finished within 10s");
 }
 
 /* ---- The address check ------------------------------------------------------------------- */
 
-static void check_work(struct io_job *job)
+static void names_checked(struct tls_name_check *lookups, bool belongs)
 {
-    struct address_check *self = LIST_ENTRY(job, struct address_check, job);
-    if (!atomic_load(&self->abandoned))
-        self->result = tls_verify_address(self->leaf, &self->from, true, &self->reason);
+    struct address_check *check = LIST_ENTRY(lookups, struct address_check, lookups);
+    if (belongs)
+        hand_over(check->arrival);
+    else
+        reject(check->arrival, ERR_MISMATCH, check->reason.text);
 }
 
-static void check_done(struct io_job *job)
+static void check_names(struct arrival *self)
 {
-    struct address_check *self = LIST_ENTRY(job, struct address_check, job);
-    if (!atomic_load(&self->abandoned)) {
-        if (err_ok(self->result))
-            hand_over(self->arrival);
-        else
-            reject(self->arrival, ERR_MISMATCH, self->reason.text);
-    }
-    X509_free(self->leaf);
-    free(self);
-}
-
-static void check_by_name_server(struct arrival *self, X509 *leaf)
-{
+    static const char too_many[] = "tls: too many connections wait for the name server";
     struct tls_acceptor *acceptor = self->acceptor;
-    if (acceptor->counts[ADDRESS_CHECK] >= CHECKS_MAX ||
-        (!acceptor->resolvers && !err_ok(io_workers_new(RESOLVERS, &acceptor->resolvers)))) {
-        reject(self, ERR_LIMIT, "tls: too many connections wait for the name server");
-        return;
-    }
-    self->check = malloc(sizeof(*self->check));
-    CHECK(self->check && X509_up_ref(leaf));
-    *self->check = (struct address_check){
-        .job = {.work = check_work, .done = check_done, .loop = acceptor->config.loop},
-        .arrival = self,
-        .leaf = leaf,
-        .from = self->from};
+    /* The oldest one's client is the most likely to have given up. */
+    if (acceptor->counts[ADDRESS_CHECK] >= CHECKS_MAX)
+        reject(oldest(acceptor, ADDRESS_CHECK), ERR_LIMIT, too_many);
+    io_loop_timer_stop(acceptor->config.loop, &self->deadline);
     io_socket_want(&self->socket, 0);
     move_to(self, ADDRESS_CHECK);
-    io_workers_post(acceptor->resolvers, &self->check->job);
+    self->check->lookups = (struct tls_name_check){.ip = io_address_ip(&self->from),
+                                                   .names = buf_bytes(&self->check->names),
+                                                   .done = names_checked};
+    if (!err_ok(tls_name_check_start(&self->check->lookups, &acceptor->names)))
+        reject(self, ERR_LIMIT, too_many);
+}
+
+static void check_address(struct arrival *self, X509 *leaf)
+{
+    struct address_check *check = self->check = calloc(1, sizeof(*check));
+    CHECK(check);
+    check->arrival = self;
+    buf_init(&check->names, 0);
+    err e = tls_verify_address(leaf, &self->from, &check->names, &check->reason);
+    if (err_is(e, ERR_AGAIN))
+        check_names(self);
+    else
+        names_checked(&check->lookups, err_ok(e));
 }
 
 /* ---- The way in -------------------------------------------------------------------------- */
@@ -178,15 +172,10 @@ static void on_handshake_end(struct arrival *self)
      * hold its request back for 40 ms, until the delayed acknowledgement. */
     (void)setsockopt(self->socket.fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
     X509 *leaf = sk_X509_value(tls_socket_engine(&self->socket)->remote.chain, 0);
-    struct tls_reason reason;
     if (leaf && self->port->check_address)
-        e = tls_verify_address(leaf, &self->from, false, &reason);
-    if (err_ok(e))
-        hand_over(self);
-    else if (err_is(e, ERR_AGAIN))
-        check_by_name_server(self, leaf);
+        check_address(self, leaf);
     else
-        reject(self, ERR_MISMATCH, reason.text);
+        hand_over(self);
 }
 
 /* A gRPC client gets an alert, from which our own client tells its user what is wrong. HTTP/1.1
@@ -299,6 +288,7 @@ err tls_acceptor_new(const struct tls_acceptor_config *config, struct tls_accept
     *self = (struct tls_acceptor){.config = *config,
                                   .workers = workers,
                                   .stage = {.order = config->stage_order, .run = run, .ctx = self}};
+    tls_name_checker_init(&self->names, config->loop);
     list_init(&self->ready);
     for (enum phase phase = 0; phase < PHASES; phase++)
         list_init(&self->arrivals[phase]);
@@ -324,6 +314,6 @@ void tls_acceptor_free(struct tls_acceptor *self)
     io_loop_timer_stop(self->config.loop, &self->queue_timer);
     io_loop_stage_remove(self->config.loop, &self->stage);
     io_workers_free(self->workers);
-    io_workers_free(self->resolvers);
+    tls_name_checker_done(&self->names);
     free(self);
 }

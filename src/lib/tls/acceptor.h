@@ -5,7 +5,8 @@
  *
  * Silent and queued connections hold no TLS state. At most 512 handshakes are under way, and the
  * acceptor's own threads compute them. While connections are queued, a client that has dragged out
- * its handshake for a second loses its place. Each connection has 10 s for the whole way.
+ * its handshake for a second loses its place. A handshake must end within 10 s of the accept. The
+ * address check has the resolver's timeouts, as in etcd.
  * Thread: the loop's.  Owns: its threads, and the connections that it has not handed over. */
 #pragma once
 

@@ -1,12 +1,9 @@
 #include "tls/verify.h"
 
 #include "base/check.h"
-#include "io/lookup.h"
-#include "io/reverse.h"
 #include "tls/path.h"
 #include "tls/reason.h"
 
-#include <netdb.h>
 #include <openssl/err.h>
 
 /* ---- What the chain says ----------------------------------------------------------------- */
@@ -157,53 +154,7 @@ static const char *dns_name(const GENERAL_NAMES *names, int index)
     return (const char *)name->data; /* the decoder has put a NUL behind it */
 }
 
-static bool resolves_to(const char *name, struct bytes ip)
-{
-    struct addrinfo *found;
-    if (name[0] == '*' || !err_ok(io_lookup_now(name, NULL, &found)))
-        return false;
-    bool same = false;
-    for (const struct addrinfo *at = found; at && !same; at = at->ai_next) {
-        struct io_address address = {.len = at->ai_addrlen};
-        memcpy(&address.storage, at->ai_addr, at->ai_addrlen);
-        same = bytes_equal(io_address_ip(&address), ip);
-    }
-    freeaddrinfo(found);
-    return same;
-}
-
-/* Here, as in etcd, "*" stands for any number of labels. */
-static bool covers(const char *name, const char *host)
-{
-    if (strncmp(name, "*.", 2) != 0)
-        return OPENSSL_strcasecmp(name, host) == 0;
-    size_t suffix_len = strlen(name + 1), len = strlen(host);
-    return len > suffix_len && OPENSSL_strcasecmp(host + len - suffix_len, name + 1) == 0;
-}
-
-static bool any_name_covers(const void *names, const char *host)
-{
-    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        const char *name = dns_name(names, i);
-        if (name && covers(name, host))
-            return true;
-    }
-    return false;
-}
-
-static bool any_name_belongs_to(const GENERAL_NAMES *names, struct bytes ip)
-{
-    if (io_reverse_any_name(ip, any_name_covers, names))
-        return true;
-    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        const char *name = dns_name(names, i);
-        if (name && resolves_to(name, ip))
-            return true;
-    }
-    return false;
-}
-
-err tls_verify_address(X509 *leaf, const struct io_address *from, bool may_resolve,
+err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dns_names,
                        struct tls_reason *ret_reason)
 {
     struct bytes ip = io_address_ip(from);
@@ -211,18 +162,16 @@ err tls_verify_address(X509 *leaf, const struct io_address *from, bool may_resol
     if (ip.len == 0 || tls_cert_has_ip(leaf, ip) || tls_cert_list_hosts(leaf, &hosts) == 0)
         return OK;
     GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
-    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
-        if (dns_name(names, i))
-            tls_reason_add(&quoted, "%s\"%s\"", quoted.text[0] ? " " : "", dns_name(names, i));
-    err e = OK;
-    if (!quoted.text[0])
-        e = TLS_REFUSE(ret_reason, "x509: certificate is valid for %.400s, not %s", hosts.text,
-                       tls_ip_text(ip).text);
-    else if (!may_resolve)
-        e = ERR_AGAIN;
-    else if (!any_name_belongs_to(names, ip))
-        e = TLS_REFUSE(ret_reason, "tls: \"%s\" does not match any of DNSNames [%s]",
-                       tls_ip_text(ip).text, quoted.text);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const char *name = dns_name(names, i);
+        if (name && err_ok(buf_append(dns_names, bytes_of(name, strlen(name) + 1))))
+            tls_reason_add(&quoted, "%s\"%s\"", quoted.text[0] ? " " : "", name);
+    }
     GENERAL_NAMES_free(names);
-    return e;
+    if (!quoted.text[0])
+        return TLS_REFUSE(ret_reason, "x509: certificate is valid for %.400s, not %s", hosts.text,
+                          tls_ip_text(ip).text);
+    tls_reason_set(ret_reason, "tls: \"%s\" does not match any of DNSNames [%s]",
+                   tls_ip_text(ip).text, quoted.text);
+    return ERR_AGAIN;
 }

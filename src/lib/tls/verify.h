@@ -13,6 +13,7 @@
  * Thread: any.  Owns: nothing. */
 #pragma once
 
+#include "base/buf.h"
 #include "io/address.h"
 #include "tls/files.h"
 
@@ -32,8 +33,8 @@ MUST err tls_verify_not_revoked(const struct tls_contents *revoked, const STACK_
                                 struct tls_reason *ret_reason);
 
 /* Whether a client's certificate belongs to the address that the client comes from. It does if it
- * names no host at all, if it names the IP address, if one of its DNS names resolves to the
- * address, or if one of them covers any name of the address. Resolving may wait for seconds.
- * Fails: ERR_AGAIN if the answer needs may_resolve; ERR_USAGE with a reason. */
-MUST err tls_verify_address(X509 *leaf, const struct io_address *from, bool may_resolve,
+ * names no host at all, or the IP address. Otherwise its DNS names decide (tls/name_check.h).
+ * Fails: ERR_USAGE with a reason; ERR_AGAIN with those names appended to dns_names, each with its
+ * NUL, and the reason to give if none belongs to the address. */
+MUST err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dns_names,
                             struct tls_reason *ret_reason);

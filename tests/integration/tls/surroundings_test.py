@@ -12,9 +12,10 @@ import socketserver
 import subprocess
 import tempfile
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import pki, programs
-from harness.name_server import NO_SUCH_NAME, isolate
+from harness.name_server import NO_SUCH_NAME, A, isolate
 from harness.pki import Cert, file_of, write
 from harness.tls_rig import CA, ETCDCTL, USER, Server, both_sides, client_context, ctl, has, identity, main, pair
 from harness.waiting import PATIENCE_S, wait_for
@@ -24,14 +25,22 @@ FAR = "10.7.0.1"
 POINTERS = {"4.0.0.127.in-addr.arpa": ["first.test", "m4.dns.test", "last.test"],
             "2.0.0.127.in-addr.arpa": ["hidden.dns.test"],
             "5.0.0.127.in-addr.arpa": ["first.test", "dns.test"]}
+ADDRESSES = {"m7.dns.test": "127.0.0.7", "m8.silent.test": "127.0.0.8"}
 HOSTS = b"""127.0.0.1 localhost
 127.0.0.2 m2 m2.hosts.test # m2.remark.test
 127.0.0.3 m3
 127.0.0.3\tM3.hosts.test.
 """
+silence_ends = threading.Event()
+asked_in_silence = []
 
 
 def resolve(name, kind):
+    if name.endswith(".silent.test") or name in ("7.0.0.127.in-addr.arpa", "8.0.0.127.in-addr.arpa"):
+        asked_in_silence.append((name, kind))
+        silence_ends.wait()
+    if name in ADDRESSES:
+        return 0, [socket.inet_aton(ADDRESSES[name])] if kind == A else []
     if kind != PTR or name not in POINTERS:
         return NO_SUCH_NAME, []
     return 0, [b"".join(bytes([len(label)]) + label.encode() for label in [*host.split("."), ""]) for host in POINTERS[name]]
@@ -51,6 +60,23 @@ def reverse_names():
         for pattern, sources in (("*.hosts.test", "23"), ("*.dns.test", "4"), ("*.remark.test", "")):
             cert = Cert("peer", CA, [pattern])
             assert "".join(n for n in "23456" if is_let_in(server, cert, "127.0.0." + n)) == sources, pattern
+
+
+def a_silent_name_server():
+    """All members share a certificate. DNS is silent on the dead members' names, and on the callers' addresses."""
+    cert = Cert("peer", CA, ["m%d.silent.test" % n for n in range(9)] + ["m7.dns.test"])
+    with Server(["peer"], **both_sides(**pair()), peer_trusted_ca_file=CA.file) as server, ThreadPoolExecutor(9) as pool:
+        stranger = pool.submit(is_let_in, server, cert, "127.0.0.6")
+        late = [pool.submit(is_let_in, server, cert, "127.0.0.8") for _ in range(8)]
+        assert all(is_let_in(server, cert, "127.0.0.7") for _ in range(2))
+        assert not any(caller.done() for caller in [stranger, *late])
+        assert asked_in_silence.count(("m0.silent.test", A)) == 1
+        silence_ends.set()
+        assert all(caller.result() for caller in late) and not stranger.result()
+
+        silence_ends.clear()
+        assert is_let_in(server, cert, "127.0.0.7")
+        server.stop()  # while those lookups hang
 
 
 def system_folders():
@@ -127,4 +153,4 @@ def https_proxy():
 
 isolate(resolve)
 subprocess.run(["mount", "--bind", file_of(HOSTS + FAR.encode() + b" near.hosts.test\n"), "/etc/hosts"], check=True)
-main(reverse_names, system_folders, https_proxy)
+main(reverse_names, a_silent_name_server, system_folders, https_proxy)
