@@ -4,7 +4,7 @@ would there, by a filter that this test and all that it starts are under.
 
     old_kernel_test.py ETCD ETCDCTL ETCDUTL [--root DIR] [--unit FILE]
 
-With --unit the newer calls fail with that unit's SystemCallErrorNumber, as under a systemd whose lists lack them.
+With --unit the filter is that unit's instead, with only those calls that all versions of systemd allow it.
 
 With --root the programs see DIR as their root directory, where there is nothing but themselves and
 what this test puts there: no library, no locale, no passwd, no resolver's settings.
@@ -20,6 +20,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 from harness.cluster import Cluster, Member
 from harness.seccomp import (ALLOW, AT_LEAST, CALL_AT, EQUAL, ERROR, KILL, LOAD, MACHINE_AT, RETURN, SECOND_AT,
@@ -33,10 +34,10 @@ NEWER_LOCKS = (36, 37, 38)                # fcntl's F_OFD_...: 3.15
 NEWER_ADVICE = (8, 18, 19, 20, 21, 22, 23)  # madvise's MADV_FREE and later: 4.5
 
 
-def filter_of(machine, error):
+def filter_of(machine):
     audit, newer, fcntl_call, madvise_call, _ = MACHINES[machine]
     lines = [(LOAD, 0, 0, MACHINE_AT), (EQUAL, 1, 0, audit), (RETURN, 0, 0, KILL),
-             (LOAD, 0, 0, CALL_AT), (AT_LEAST, 0, 1, newer), (RETURN, 0, 0, ERROR | error)]
+             (LOAD, 0, 0, CALL_AT), (AT_LEAST, 0, 1, newer), (RETURN, 0, 0, ERROR | errno.ENOSYS)]
     refused = [(fcntl_call, SECOND_AT, n) for n in NEWER_LOCKS]
     refused += [(madvise_call, THIRD_AT, n) for n in NEWER_ADVICE]
     for call, argument, value in refused:
@@ -47,24 +48,40 @@ def filter_of(machine, error):
     return lines
 
 
-def become_old(error):
+def become_old():
     """From here on this process and its children are on 3.10."""
     machine = platform.machine()
     if machine not in MACHINES:
         skip("no list of calls for " + machine)
     libc = ctypes.CDLL(None, use_errno=True)
-    if not install(filter_of(machine, error)):
+    if not install(filter_of(machine)):
         skip("no filters of system calls here: " + os.strerror(ctypes.get_errno()))
     # The filter is there, or nothing is tested.
     number = MACHINES[machine][4]
     assert libc.syscall(number, ctypes.create_string_buffer(8), ctypes.c_size_t(8), 0) == -1 and \
-        ctypes.get_errno() == error
+        ctypes.get_errno() == errno.ENOSYS
     with open(os.devnull) as file:
         try:
             fcntl.fcntl(file, NEWER_LOCKS[0], b"\0" * 32)
             raise AssertionError("newer locks are there")
         except OSError as e:
             assert e.errno == errno.EINVAL, e
+
+
+def come_under(unit):
+    """From here on this process and its children are under the unit's filter."""
+    allowed, denied, *named = re.findall(r"^SystemCallFilter=(.*)", unit, re.M)
+    assert (allowed, denied) == ("@system-service", "~@privileged @resources") and not re.search("[@~]", "".join(named))
+    error = getattr(errno, re.search(r"^SystemCallErrorNumber=(\w+)", unit, re.M)[1])
+    listed = re.sub("#.*", "", Path(__file__).with_name("systemd_calls.txt").read_text())
+    number_of = ctypes.CDLL("libseccomp.so.2").seccomp_syscall_resolve_name
+    lines = [(LOAD, 0, 0, CALL_AT)]
+    for number in map(number_of, " ".join([listed, *named]).encode().split()):
+        if number >= 0:  # the others belong to other processors
+            lines += [(EQUAL, 0, 1, number), (RETURN, 0, 0, ALLOW)]
+    if not install(lines + [(RETURN, 0, 0, ERROR | error)]):
+        skip("no filters of system calls here: " + os.strerror(ctypes.get_errno()))
+    assert ctypes.CDLL(None, use_errno=True).syscall(number_of(b"clone3"), 0, 0) == -1 and ctypes.get_errno() == error
 
 
 class Tools:
@@ -133,8 +150,10 @@ def main():
     parser.add_argument("--root")
     parser.add_argument("--unit", type=argparse.FileType())
     options = parser.parse_args()
-    error = re.search(r"^SystemCallErrorNumber=(\w+)", options.unit.read(), re.M)[1] if options.unit else "ENOSYS"
-    become_old(getattr(errno, error))
+    if options.unit:
+        come_under(options.unit.read())
+    else:
+        become_old()
     root = options.root or ""
     before = [shutil.which("chroot"), root] if root else []
     etcd, ctl, utl = options.programs
@@ -156,7 +175,6 @@ def main():
         cluster.members[0].wait_for_log('"ready to serve', count=2)
         assert not cluster.members[0].log_lines("locked"), "a lock was left over"
         locked(cluster)
-    print("held on the calls of Linux 3.10")
 
 
 if __name__ == "__main__":
