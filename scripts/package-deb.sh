@@ -1,13 +1,20 @@
 #!/bin/sh
 # Makes a Debian package, libraries as its dependencies: dist/coracle_VERSION_ARCH.deb
-#   scripts/package-deb.sh [DEST [BUILD [VERSION]]]     BUILD: programs that are built already
+#   scripts/package-deb.sh [--static] [DEST [BUILD [VERSION]]]     BUILD: programs that are built already
+# --static: the same package with static programs, for Ubuntu and others whose libraries differ from
+# the build host's: dist/coracle-static_VERSION_ARCH.deb
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
+static=
+if [ "${1:-}" = --static ]; then
+    static=-static
+    shift
+fi
 dest=${1:-dist}
 build=${2:-}
 . scripts/packages/common.sh
-[ -n "$build" ] || build_release
+[ -n "$build" ] || if [ -n "$static" ]; then build_static; else build_release; fi
 [ -z "$cross" ] || export STRIP="${cross}strip" STAGE_EMULATOR=qemu-aarch64 QEMU_LD_PREFIX="$sysroot"
 tree=$work/tree
 scripts/packages/stage.sh "$build" "$tree" /lib/systemd/system
@@ -15,8 +22,13 @@ rm "$tree/usr/libexec/etcd-setup" "$tree/usr/share/coracle/etcd-219.service" # p
 # preinst turns it on, and only for a new installation.
 sed -i 's/^ETCD_STRICT_GUARDS=/# A new installation has it on: see "systemctl cat etcd".\n#&/' "$tree/etc/etcd/etcd.conf"
 version=${3:-$version}
-depends=$(deb_depends "$tree"/usr/bin/*)
-server_depends=$(deb_depends "$tree/usr/bin/etcd")
+depends='' server_depends=''
+if [ -n "$static" ]; then
+    ! readelf -d "$tree"/usr/bin/* | grep -q NEEDED || fail "the programs in $build are not static"
+else
+    depends=$(deb_depends "$tree"/usr/bin/*)
+    server_depends=$(deb_depends "$tree/usr/bin/etcd")
+fi
 
 script() { # name, folder
     sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' \
@@ -28,7 +40,7 @@ script hand-back "$tree/usr/share/coracle"
 install -m 644 packaging/deb/*.conf "$tree/usr/share/coracle"
 
 # Debian's etcd stays installed beside ours (packaging/deb/common.sh).
-cat >"$tree/DEBIAN/control" <<END
+grep -v 'Depends: $' >"$tree/DEBIAN/control" <<END
 Package: coracle
 Version: $version
 Architecture: $arch
@@ -57,4 +69,4 @@ cp "$tree/lib/systemd/system/etcd.service" "$tree/etc/etcd/etcd.conf" "$tree/DEB
 cat "$tree/DEBIAN/etcd.service" packaging/deb/debian-settings.conf >"$tree/DEBIAN/debian.service"
 (cd "$tree" && find usr lib etc -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 mkdir -p "$dest"
-dpkg-deb --root-owner-group -Zxz --build "$tree" "$dest/coracle_${version}_$arch.deb"
+dpkg-deb --root-owner-group -Zxz --build "$tree" "$dest/coracle${static}_${version}_$arch.deb"

@@ -30,6 +30,7 @@ tar -C "$work" --owner=0 --group=0 --mode=go-w --sort=name --mtime="@$(git log -
 for kind in deb library tarball rpm image chart ansible; do
     "scripts/package-$kind.sh" "$made" >&2
 done
+scripts/package-deb.sh --static "$made" >&2
 if [ "$arch" = amd64 ]; then
     CORACLE_ARCH=arm64 scripts/package-deb.sh "$made" >&2
     CORACLE_ARCH=arm64 scripts/package-library.sh "$made" >&2

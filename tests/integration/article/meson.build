@@ -7,6 +7,7 @@ process_tests += [
   ['article-rpm', 'long-packages', [files('rpm_test.py')], {'build': 'plain'}],
   ['article-from-3.3', 'long-packages', [files('from_3_3_test.py'), build_root], {'build': 'plain'}],
   ['article-tarball', 'long-packages', [files('tarball_test.py')], {'build': 'plain'}],
+  ['article-static-deb', 'long-packages', [files('static_deb_test.py')], {'build': 'plain'}],
   ['article-release', 'long-packages', [files('release_test.py')], {'build': 'plain', 'timeout': 5400}],
   ['article-meson-debian-12', 'long-packages', [files('meson_test.py'), '12'], {'build': 'plain'}],
   ['article-meson-debian-13', 'long-packages', [files('meson_test.py'), '13'], {'build': 'plain'}],

@@ -18,17 +18,10 @@ from harness.verdict import skip
 from integration.manual.ledger import ROOT, own_commands
 
 from article import Article
+from fresh_debian import bootstrap
 
 SUITES = {"12": "bookworm", "13": "trixie"}
 CLONE = "root/coracle"
-
-
-def bootstrap(suite, root):
-    mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").stdout.split()[:1]
-    done = run("debootstrap", "--variant=minbase", "--include=systemd,dbus,iproute2,git,make", suite, root, *mirror,
-               status=None, timeout_s=1800)
-    if done.returncode:
-        skip("debootstrap cannot make Debian %s here: %s" % (suite, (done.stdout + done.stderr)[-200:].strip()))
 
 
 def inside(root, commands):
@@ -89,7 +82,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="coracle-meson-") as work:
         root = options.root or Path(work) / "root"
         if not root.exists():
-            bootstrap(SUITES[options.release], root)
+            bootstrap(SUITES[options.release], root, "git", "make")
         version = run(ROOT / "scripts/version.sh").stdout
         build(root, options.setup)
         check_cluster(root, version)

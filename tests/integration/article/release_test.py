@@ -35,13 +35,13 @@ def check_bill_of_materials(release):
     sums = {line for line in (release / "SHA256SUMS").read_text().splitlines() if bill.name not in line}
     assert {"%s  %s" % (file["hashes"][0]["content"], file["name"]) for file in files} == sums
     for file in files:
-        is_static = file["name"].endswith(("x86_64.rpm", ".tar", "amd64.tar.gz"))
+        is_static = file["name"].endswith(("x86_64.rpm", ".tar", "amd64.tar.gz")) or "-static_" in file["name"]
         assert ({"openssl", "curl", "glibc"} <= {part["name"] for part in file["components"]}) == is_static, file
 
 
 def check_files(release, version):
     names = {"coracle-%s-source.tar.gz", "coracle-%s-1.x86_64.rpm", "etcd-v%s-linux-amd64.tar.gz", "coracle-%s.cdx.json"}
-    names |= {"coracle-%s-image-shell.tar", "coracle-%s.tgz"}
+    names |= {"coracle-%s-image-shell.tar", "coracle-%s.tgz", "coracle-static_%s_amd64.deb"}
     names |= {"%s_%%s_%s.deb" % (package, arch)
               for package in ("coracle", "libcoracle1", "libcoracle-dev") for arch in ("amd64", "arm64")}
     names.add("coracle-etcd-%s.tar.gz")
