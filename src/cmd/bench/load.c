@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "io/lookup.h"
 #include "io/socket.h"
 #include "rpc/client.h"
 #include "wire/splice.h"
@@ -15,7 +16,7 @@
 #define CONNECT_TIMEOUT_MS 60000 /* many watchers take their time to be made */
 #define PATIENCE_MS        15000 /* for what is open at the end */
 #define READ_BYTES         (256 << 10)
-#define HOST_BYTES_MAX     64
+#define HOST_BYTES_MAX     256
 #define WRITE_IOVECS       64
 
 enum phase { PHASE_CONNECT, PHASE_WARM_UP, PHASE_MEASURE, PHASE_FINISH };
@@ -492,7 +493,7 @@ static err endpoint_parse(const char *endpoint, char ret_host[HOST_BYTES_MAX],
         return ERR_SYNTAX;
     memcpy(ret_host, endpoint, (size_t)(colon - endpoint));
     ret_host[colon - endpoint] = 0;
-    return io_address_parse(ret_host, (uint16_t)port, ret_address);
+    return io_lookup_first(ret_host, (uint16_t)port, ret_address);
 }
 
 static err conns_open(struct load *self)

@@ -5,6 +5,7 @@
 """
 import json
 import signal
+import socket
 import subprocess
 import sys
 
@@ -38,6 +39,13 @@ def the_last_endpoints_count(bench, member):
     assert done.returncode == 0 and json.loads(done.stdout)["requests"] == 10, done
 
 
+def a_host_name_is_resolved(bench, member):
+    """Only the resolver knows this spelling of an address, and it asks no name server for it."""
+    host, port = member.client.split(":")
+    done = put_ten(bench, "--endpoints=0x%s:%s" % (socket.inet_aton(host).hex(), port))
+    assert done.returncode == 0 and json.loads(done.stdout)["requests"] == 10, done
+
+
 def a_bad_endpoint_is_an_error(bench, member):
     done = put_ten(bench, "--endpoints=%s,no port" % member.client)
     assert done.returncode == 1 and done.stderr.startswith("etcd-bench: "), done
@@ -46,7 +54,8 @@ def a_bad_endpoint_is_an_error(bench, member):
 def main():
     etcd, bench = sys.argv[1:3]
     with Cluster(etcd) as cluster:
-        for case in (a_stop_reports_what_was_measured, the_last_endpoints_count, a_bad_endpoint_is_an_error):
+        for case in (a_stop_reports_what_was_measured, the_last_endpoints_count, a_host_name_is_resolved,
+                     a_bad_endpoint_is_an_error):
             case(bench, cluster.members[0])
 
 
