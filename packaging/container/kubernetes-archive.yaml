@@ -1,5 +1,4 @@
 # The continuous backup for kubernetes.yaml. docs/deploying/containers.md shows how to make the Secret etcd-archive.
-# scripts/manifests.sh makes this file from the Helm chart.
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -1,5 +1,4 @@
 # Three members with storage and TLS. docs/deploying/containers.md shows how to make the Secret etcd-tls.
-# scripts/manifests.sh makes this file from the Helm chart.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -69,7 +68,6 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: coracle}
-      annotations: {checksum/settings: "85f15f6921a1c579"}
     spec:
       # Service links would add variables such as ETCD_CLIENT_PORT, which look like settings.
       enableServiceLinks: false
@@ -94,9 +92,11 @@ spec:
           image: localhost/coracle:latest
           envFrom:
             - configMapRef: {name: etcd}
-            # Helm adds this once the cluster runs. From then on an empty member can only join.
+            # Only the Helm chart creates this. With it, an empty member can only join.
             - configMapRef: {name: etcd-bootstrapped, optional: true}
           env:
+            # An empty member then rejoins under a new ID, and never bootstraps while another one is silent.
+            - {name: ETCD_AUTO_REPAIR, value: all}
             - {name: ETCD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: "$(NAMESPACE)"}

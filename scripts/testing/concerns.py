@@ -13,6 +13,8 @@ TOPICS_OF_PATH = {
     "mkdocs.yml": "manual",
     "scripts/docs/": "manual",
     "packaging/": "article manual ops moving",
+    "packaging/container/": "kubernetes",
+    "packaging/helm/": "kubernetes",
     "scripts/package": "article ops",
     "proto/": "compare clients",
     "src/serving/api/": "compare clients kubernetes lease watch",

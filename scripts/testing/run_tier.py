@@ -21,7 +21,8 @@ from tally import Tally
 from tiers import ESSENTIAL_TIERS, FULL_TIERS, ROOT, SHARDS, Test, tests_of
 
 BUILD_SCRIPT = "scripts/build-for-tests.sh"
-FOREIGN_OF_SHARD = {"bugs": "", "faults": "ordinary coracle-8ee299e", "kubernetes": "ordinary kubernetes",
+FOREIGN_OF_SHARD = {"bugs": "", "faults": "ordinary coracle-8ee299e",
+                    "kubernetes": "ordinary kubernetes kubelet kubectl helm coredns container-runtime coracle-b46ba1e",
                     "packages": "ordinary coracle-14e6a3c etcd-3.3",
                     "versions": "all", "clients": "all", "twin": "ordinary kubernetes"}
 WHOLE_SHARDS = ("tidy", "coverage")  # each has one result for the whole tree, so no part of it can run

@@ -1,13 +1,28 @@
-# The objects are named after the release. docs/deploying/helm.md explains the tasks.
+# docs/deploying/helm.md explains the tasks.
+
+# NAME below is the release's name, or RELEASE-CHART in a subchart. Never change it for a running cluster.
+# nameOverride makes it RELEASE-nameOverride, and fullnameOverride replaces it.
+nameOverride: ""
+fullnameOverride: ""
+clusterDomain: cluster.local
 
 image:
   repository: localhost/coracle
-  # Empty: the chart's own version. The setup and a restore use the tag with "-shell" appended.
+  # Empty: the chart's own version. The chart appends "-shell".
   tag: ""
+  # The digest of the image whose tag ends in "-shell".
+  digest: ""
+  pullPolicy: ""
   pullSecrets: []
 
-# The number of Pods. A later change does not change the membership.
+# The number of members. A change adds or removes them one at a time.
 replicas: 3
+
+# false: Pods whose volumes are all empty wait for a restore, and never create an empty cluster.
+bootstrap: true
+
+# Before an upgrade, a Job tries the image and the settings, checks the quorum, and removes surplus members.
+preflight: true
 
 # ETCD_ variables for all members. A change restarts the members one at a time.
 settings:
@@ -20,19 +35,27 @@ storage:
   className: ""
 
 tls:
-  # A Secret with the files of `etcdutl cert create`. Empty: RELEASE-tls.
+  # false: plain HTTP for clients and peers.
+  enabled: true
+  # A Secret with the files of `etcdutl cert create`. Empty: NAME-tls if it exists, or else Helm makes certificates.
   secret: ""
+  # Each of these users gets a certificate in the Secret NAME-client-USER, from Helm or cert-manager.
+  clients: []
+  # More names under which clients call the members.
+  dnsNames: []
   certManager:
     enabled: false
     # The issuer for the client port; it must fill in ca.crt. Whoever gets the name "root" from it is
-    # root. Empty: a new CA, as the Issuer RELEASE-ca. Peers always get a CA of their own.
+    # root. Empty: a new CA, as the Issuer NAME-ca. Peers always get a CA of their own.
     issuerRef: {}
-    # More names under which clients call the members.
+    # The same as tls.dnsNames.
     dnsNames: []
 
 auth:
-  # Adds root and the following, and enables authentication. Nothing is ever revoked or disabled.
+  # Adds root and the following, and enables authentication. The chart never disables it.
   enabled: false
+  # Also deletes the users, roles and permissions that are not listed here.
+  prune: false
   # app: [{access: readwrite, prefix: /app/}]
   roles: {}
   # app: {roles: [app], password: {secret: app, key: password}}
@@ -41,11 +64,15 @@ auth:
 
 archive:
   enabled: false
-  # A Secret with BACKUP_ARCHIVE and the variables for S3. Empty: RELEASE-archive.
+  # A Secret with BACKUP_ARCHIVE and the variables for S3. Empty: NAME-archive.
   secret: ""
   # A Secret that is mounted at /etc/etcd/archive, for BACKUP_KEY_FILE and AWS_CA_BUNDLE.
   filesSecret: ""
+  # A volume in place of S3: the size of a new claim, or the name of an existing one.
+  volume: {size: "", className: "", accessMode: ReadWriteOnce, claim: ""}
   keep: 7d
+  # The time between two restore drills. Empty: 6h.
+  drillInterval: ""
   resources:
     requests: {cpu: 100m, memory: 96Mi}
 
@@ -59,8 +86,33 @@ restore:
   # Or a snapshot: a nightly copy (s3://...), or a file on a claim that all Pods can mount.
   snapshot: ""
   claim: ""
+  # Or a snapshot that you copy into the first Pod.
+  upload: false
+  # Or the data of this Pod, after the loss of a majority.
+  member: ""
   # Makes clients drop caches that are newer than the restored data. 0 keeps the revision.
   bumpRevision: 1000000000
+
+# The Service for clients. Empty: NAME-client, of type ClusterIP.
+service: {name: "", type: "", nodePort: 0, loadBalancerSourceRanges: [], labels: {}, annotations: {}}
+
+# Lets only members reach the peer port.
+networkPolicy:
+  enabled: false
+  # Who may reach ports 2379 and 2381, as the `from` of a NetworkPolicy. Empty: the Pods of this namespace.
+  clients: []
+  metrics: []
+
+# For all objects, and for all Pods.
+commonLabels: {}
+commonAnnotations: {}
+podLabels: {}
+podAnnotations: {}
+
+# For the members, as in the spec of a Pod.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
 
 # PodMonitors and alert rules for the Prometheus Operator.
 monitoring:

@@ -63,7 +63,7 @@ def check_image(image, work):
 
 
 def check_chart(release, version):
-    """It names the images beside it. ops/helm_test.py installs it."""
+    """It names the images beside it. kubernetes/helm_test.py installs it."""
     chart = run("tar", "-xOf", release / ("coracle-%s.tgz" % version), "coracle/Chart.yaml").stdout
     tag = chart.split("appVersion: ")[1].strip()
     for suffix in ("", "-shell"):

@@ -13,10 +13,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from harness import s3
-from harness.cluster import http_get
 from harness.own_network import add_bridge
-from harness.pki import Cert
 from harness.programs import need
 from harness.verdict import skip
 from harness.waiting import wait_for
@@ -69,7 +66,6 @@ class Image:
         for_kubeadm, versioned, self.name = manifest["RepoTags"]
         version = re.fullmatch(r"localhost/coracle/etcd:3\.7\.\d+-coracle((\.[0-9a-z]+)+)" + suffix, for_kubeadm)[1][1:]
         assert versioned == "localhost/coracle:" + version + suffix and self.name == "localhost/coracle:latest" + suffix
-        self.versioned = versioned
         self.config = json.loads((work / manifest["Config"]).read_text())["config"]
         for layer in manifest["Layers"]:
             run("tar", "-xf", work / layer, "-C", self.root)
@@ -125,10 +121,6 @@ class Container:
     def wait_healthy(self):
         self.exec(*self.image.config["Healthcheck"]["Test"][1:])
 
-    def wait_for_probe(self, probe, status=200):
-        url = "http://{}:{port}{path}".format(self.address, **probe["httpGet"])
-        self.wait(lambda: http_get(url, 20)[0] == status)
-
     def stop(self):
         os.kill(int(Path("/proc/{0}/task/{0}/children".format(self.process.pid)).read_text()), signal.SIGTERM)
         self.finish()
@@ -140,16 +132,8 @@ class Container:
         return self.log.read_text()
 
 
-def start_bucket():
-    """Serves S3 at https://bucket:9000, and returns the certificate of its authority."""
-    authority = Cert("authority")
-    s3.Mock(Cert("s3", authority, ["bucket"]), (GATEWAY, 9000))
-    ADDRESSES[f"bucket.{DOMAIN}"] = GATEWAY
-    return authority.pem
-
-
 def run_isolated(test):
-    """Packs the images and the chart, and calls test(their folder) in a network of its own."""
+    """Packs the images, and calls test(their folder) in a network of its own."""
     if os.getpid() == 1:  # inside the namespaces; all containers end with this process
         make_network()
         test(Path(sys.argv[2]))
@@ -159,5 +143,4 @@ def run_isolated(test):
         skip("no namespaces here")
     with tempfile.TemporaryDirectory(prefix="coracle-image-") as work:
         run(ROOT / "scripts/package-image.sh", work, *sys.argv[2:], timeout=1800)
-        run(ROOT / "scripts/package-chart.sh", work)
         subprocess.run(["unshare", "-mnpf", "--mount-proc", "--kill-child", sys.executable, *sys.argv[:2], work], check=True)

@@ -21,7 +21,6 @@ process_tests += [
   ['ops-monitoring-promtool', 'long-manual', [files('monitoring_test.py'), build_root, '--promtool']],
   ['ops-alerts', 'long-manual', [files('alerts_test.py'), build_root], {'build': 'plain'}],
   ['ops-arm64', 'long-packages', [files('arm64_test.py'), build_root], {'build': 'plain'}],
-  ['ops-helm', 'long-packages', [files('helm_test.py'), build_root], {'build': 'plain'}],
   ['ops-containers', 'long-packages', [files('containers_test.py'), build_root], {'build': 'plain'}],
   ['ops-repository', 'long-packages', [files('repository_test.py'), build_root],
     {'build': 'plain', 'depends': [libcoracle]}],

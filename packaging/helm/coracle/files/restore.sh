@@ -1,30 +1,35 @@
-#!/bin/sh
-# Puts restored data in place of this member's, once for each RESTORE_ID. It can be killed at any point.
-set -eu
-cd "${ETCD_DATA_DIR%/*}"
-work=restoring-$RESTORE_ID
+# shellcheck shell=sh
+# Follows member.sh in an init container, so that etcd's own container has no access to the backups.
 
-# After the restored cluster has run, an empty volume is a lost one. Its member must not begin again.
-if [ -z "${RESTORE_IS_DONE:-}" ] && [ ! -e "restored-$RESTORE_ID" ]; then
-    rm -rf "$work"
-    mkdir "$work"
-    snapshot=$work/snapshot.db
-    case $RESTORE_SNAPSHOT in
-    "") etcd-backup snapshot "$BACKUP_ARCHIVE" "$snapshot" "$@" ;;
-    s3://*) etcd-backup download "$RESTORE_SNAPSHOT" "$snapshot" ;;
-    *) snapshot=/snapshots/$RESTORE_SNAPSHOT ;;
-    esac
+# Takes the flags for `etcd-backup snapshot`.
+restore_into_staging() {
+    snapshot=staging/snapshot.db
+    if [ -n "$RESTORE_MEMBER" ]; then
+        has_data || fail "restore.member names a Pod without data"
+        cp -a data staging/survivor
+        (
+            export ETCD_FORCE_NEW_CLUSTER=true
+            with_private_member staging/survivor etcdctl snapshot save $snapshot
+        )
+        rm -rf staging/survivor
+    elif [ "$RESTORE_UPLOAD" = true ]; then
+        snapshot=upload.db
+        until [ -e $snapshot ]; do wait_because "upload a snapshot, and then rename it to $PWD/$snapshot"; done
+    else
+        case $RESTORE_SNAPSHOT in
+        "") etcd-backup snapshot "$BACKUP_ARCHIVE" $snapshot "$@" ;;
+        s3://*) etcd-backup download "$RESTORE_SNAPSHOT" $snapshot ;;
+        *) snapshot=/snapshots/$RESTORE_SNAPSHOT ;;
+        esac
+    fi
+    # No later restore may find this upload, and a damaged one must make way for the next.
+    [ "$snapshot" != upload.db ] || { snapshot=staging/upload.db && mv upload.db $snapshot; }
     set --
     [ "$RESTORE_BUMP" = 0 ] || set -- --bump-revision "$RESTORE_BUMP" --mark-compacted
-    etcdutl snapshot restore "$snapshot" --data-dir "$work/data" --name "$ETCD_NAME" \
-        --initial-cluster "$ETCD_INITIAL_CLUSTER" --initial-cluster-token "$ETCD_INITIAL_CLUSTER_TOKEN-$RESTORE_ID" \
+    etcdutl snapshot restore "$snapshot" --data-dir staging/data --name "$ETCD_NAME" \
+        --initial-cluster "$ETCD_NAME=$ETCD_INITIAL_ADVERTISE_PEER_URLS" \
+        --initial-cluster-token "$(cat /proc/sys/kernel/random/uuid)" \
         --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS" "$@"
-    touch "restored-$RESTORE_ID"
-    sync .
-fi
-if [ -e "restored-$RESTORE_ID" ] && [ -d "$work/data" ]; then
-    [ ! -e "$ETCD_DATA_DIR" ] || mv "$ETCD_DATA_DIR" "before-$RESTORE_ID"
-    mv "$work/data" "$ETCD_DATA_DIR"
-    sync .
-fi
-rm -rf "$work"
+}
+
+[ -z "$(pending_restore)" ] || prepare "$@"

@@ -1,105 +1,176 @@
-{{/* The Pods' label. A selector cannot change, so the release "etcd" has that of kubernetes.yaml. */}}
+{{/*
+`helm upgrade --reuse-values` ignores the defaults of a newer chart. So every template must work
+without the values that 0.3.0 lacked.
+*/}}
+
+{{/* As a subchart, 0.3.0 took the release's own name, and such a cluster keeps it. */}}
+{{- define "coracle.fullname" -}}
+{{- $release := .Release.Name }}
+{{- if .Values.fullnameOverride }}
+  {{- .Values.fullnameOverride }}
+{{- else if .Values.nameOverride }}
+  {{- $release }}-{{ .Values.nameOverride }}
+{{- else if .Chart.IsRoot }}
+  {{- $release }}
+{{- else }}
+  {{- if not .Values._name }}{{/* saves hundreds of lookups */}}
+    {{- $marker := lookup "v1" "ConfigMap" .Release.Namespace (print $release "-bootstrapped") | dig "data" "HAS_RUN" "" }}
+    {{- $dataDir := lookup "v1" "ConfigMap" .Release.Namespace $release | dig "data" "ETCD_DATA_DIR" "" }}
+    {{- $isOld := or (eq $marker "true") (eq $dataDir "/var/lib/etcd/data") }}
+    {{- $_ := set .Values "_name" (ternary $release (print $release "-" (lower .Chart.Name)) $isOld) }}
+  {{- end }}
+  {{- .Values._name }}
+{{- end }}
+{{- end }}
+
+{{/* The Pods' label. A selector cannot change, so the name "etcd" has that of kubernetes.yaml. */}}
 {{- define "coracle.app" -}}
-coracle{{ if ne .Release.Name "etcd" }}.{{ .Release.Name }}{{ end }}
+{{- $name := include "coracle.fullname" . -}}
+coracle{{ if ne $name "etcd" }}.{{ $name }}{{ end }}
 {{- end }}
 
-{{- define "coracle.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- define "coracle.scheme" -}}
+{{ dig "enabled" true .Values.tls | ternary "https" "http" }}
 {{- end }}
 
-{{/* Takes the context and a format, in which %[1]s is a Pod and %[2]s its Service. Joins with commas. */}}
+{{- define "coracle.clientService" -}}
+{{ (.Values.service).name | default (print (include "coracle.fullname" .) "-client") }}
+{{- end }}
+
+{{- define "coracle.clientUrl" -}}
+{{ include "coracle.scheme" . }}://{{ include "coracle.clientService" . }}.{{ .Release.Namespace }}.svc:2379
+{{- end }}
+
+{{/* Takes the context and a format: %[1]s is a Pod, and %[2]s its URL without a port. Joins with commas. */}}
 {{- define "coracle.eachMember" -}}
-{{- $name := (first .).Release.Name }}
+{{- $name := include "coracle.fullname" (first .) }}
 {{- range $i := until (int (first .).Values.replicas) }}
-{{- if $i }},{{ end }}{{ printf (last $) (printf "%s-%d" $name $i) $name }}
+  {{- $pod := printf "%s-%d" $name $i }}
+  {{- if $i }},{{ end }}{{ printf (last $) $pod (printf "%s://%s.%s" (include "coracle.scheme" (first $)) $pod $name) }}
 {{- end }}
 {{- end }}
 
-{{- define "coracle.pod" -}}
-# Service links would add variables such as ETCD_CLIENT_PORT, which look like settings.
-enableServiceLinks: false
-automountServiceAccountToken: false
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - {name: {{ quote . }}}
+{{/* Takes the context, the suffix of the object's name, and optionally more metadata. */}}
+{{- define "coracle.metadata" -}}
+{{- $top := first . }}
+{{- $more := index (append . dict) 2 }}
+{{- $labels := dict "app.kubernetes.io/name" (include "coracle.app" $top) -}}
+metadata:
+  name: {{ $more.name | default (print (include "coracle.fullname" $top) (index . 1)) }}
+  namespace: {{ quote $top.Release.Namespace }}
+  labels: {{ merge dict ($more.labels | default dict) $labels ($top.Values.commonLabels | default dict) | toJson }}
+  {{- with merge dict ($more.annotations | default dict) ($top.Values.commonAnnotations | default dict) }}
+  annotations: {{ toJson . }}
   {{- end }}
 {{- end }}
-{{- with .Values.pod }}
-{{ toYaml . }}
-{{- end }}
+
+{{/* The beginning of a Pod's template. Takes the context and the suffix of its label. */}}
+{{- define "coracle.pod" -}}
+{{- $values := (first .).Values }}
+{{- $labels := dict "app.kubernetes.io/name" (print (include "coracle.app" (first .)) (last .)) -}}
+metadata:
+  labels: {{ merge $labels ($values.podLabels | default dict) ($values.commonLabels | default dict) | toJson }}
+  {{- with $values.podAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  {{- /* Service links would add variables such as ETCD_CLIENT_PORT, which look like settings. */}}
+  enableServiceLinks: false
+  automountServiceAccountToken: false
+  {{- with $values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - {name: {{ quote . }}}
+    {{- end }}
+  {{- end }}
+  {{- with $values.pod }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}
 
-{{- define "coracle.restrictions" -}}
+{{- define "coracle.container" -}}
+{{- $image := .Values.image -}}
+image: {{ $image.repository }}:{{ $image.tag | default .Chart.AppVersion }}-shell{{ with $image.digest }}@{{ . }}{{ end }}
+{{- with $image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Takes a script. The kubelet expands $(NAME) in a command, and reads $$ as $. */}}
+{{/* Takes the context, names of scripts, and commands. Without comments, a new comment restarts no Pod. */}}
+{{- define "coracle.script" -}}
+{{- range prepend (rest (initial .)) "common" }}
+  {{- regexReplaceAll `(?m)^ *(#.*)?\n` ((first $).Files.Get (printf "files/%s.sh" .)) "" }}
+{{- end }}
+{{- last . }}
+{{- end }}
+
+{{/*
+The same as a container's command, in which the kubelet expands $(NAME), and reads $$ as $.
+The user's settings are part of it, because Helm replaces a command as a whole. From `env`, the
+next upgrade would not remove a variable that a failed upgrade has added.
+*/}}
 {{- define "coracle.shell" -}}
 command:
   - sh
   - -c
   - |
-    {{- trim . | replace "$" "$$" | nindent 4 }}
+    {{- range $name, $value := include "coracle.settings" (first .) | fromYaml }}
+    {{- if hasKey ((first $).Values.settings | default dict) $name }}
+    {{- printf "export %s='%s'" $name (replace "'" `'\''` $value) | replace "$" "$$" | nindent 4 }}
+    {{- end }}
+    {{- end }}
+    {{- include "coracle.script" . | trim | replace "$" "$$" | nindent 4 }}
   - sh
 {{- end }}
 
-{{- define "coracle.memberEnv" -}}
-- {name: ETCD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-- {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-- {name: ETCD_INITIAL_CLUSTER_TOKEN, value: "$(NAMESPACE)"}
-- {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "https://$(ETCD_NAME).{{ .Release.Name }}:2380"}
-- {name: ETCD_ADVERTISE_CLIENT_URLS, value: "https://$(ETCD_NAME).{{ .Release.Name }}.$(NAMESPACE).svc:2379"}
+{{/* Takes a map, and makes variables of it. */}}
+{{- define "coracle.env" -}}
+{{- range $name, $value := . }}
+- {name: {{ $name }}, value: {{ toString $value | replace "$" "$$" | quote }}}
+{{- end }}
 {{- end }}
 
+{{/* Not empty if no certificate can identify root. */}}
+{{- define "coracle.needsRootPassword" -}}
+{{- $checksCertificates := (include "coracle.settings" . | fromYaml).ETCD_CLIENT_CERT_AUTH | default "false" | ne "false" }}
+{{- if and .Values.auth.enabled (not $checksCertificates) }}true{{ end }}
+{{- end }}
+
+{{/* Makes our programs log in as root. A hook may run before the password's Secret exists. */}}
 {{- define "coracle.clientEnv" -}}
-- name: ETCDCTL_ENDPOINTS
-  value: {{ include "coracle.eachMember" (list . "https://%[1]s.%[2]s:2379") }}
+{{- if include "coracle.tlsSource" . }}
 - {name: ETCDCTL_CACERT, value: /etc/etcd/tls/ca.crt}
 - {name: ETCDCTL_CERT, value: /etc/etcd/tls/root.crt}
 - {name: ETCDCTL_KEY, value: /etc/etcd/tls/root.key}
 {{- end }}
+{{- with ((.Values.auth.users).root).password }}
+- name: ROOT_PASSWORD
+  valueFrom:
+    secretKeyRef: {name: {{ quote .secret }}, key: {{ quote .key }}{{ if $.isEarly }}, optional: true{{ end }}}
+{{- end }}
+{{- if include "coracle.needsRootPassword" . }}
+- {name: ETCDCTL_USER, value: root}
+- {name: ETCDCTL_PASSWORD, value: $(ROOT_PASSWORD)}
+{{- end }}
+{{- end }}
 
-{{- define "coracle.tlsSecret" -}}
-{{ .Values.tls.secret | default (printf "%s-tls" .Release.Name) }}
+{{- define "coracle.scriptEnv" -}}
+- {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+{{- include "coracle.env" (dict "CLUSTER" (include "coracle.fullname" .) "SCHEME" (include "coracle.scheme" .)) }}
+{{- include "coracle.clientEnv" . }}
 {{- end }}
 
 {{- define "coracle.archiveSecret" -}}
-{{ .Values.archive.secret | default (printf "%s-archive" .Release.Name) }}
+{{ .Values.archive.secret | default (print (include "coracle.fullname" .) "-archive") }}
 {{- end }}
 
-{{- define "coracle.clientTlsVolume" -}}
-{{- $isManaged := .Values.tls.certManager.enabled -}}
-- name: tls
-  secret:
-    secretName: {{ ternary (printf "%s-root" .Release.Name) (include "coracle.tlsSecret" .) $isManaged }}
-    defaultMode: 0440
-    items:
-      - {key: ca.crt, path: ca.crt}
-      - {key: {{ ternary "tls" "root" $isManaged }}.crt, path: root.crt}
-      - {key: {{ ternary "tls" "root" $isManaged }}.key, path: root.key}
+{{- define "coracle.archiveClaim" -}}
+{{- with .Values.archive.volume }}
+  {{- if .claim }}{{ .claim }}{{ else if .size }}{{ include "coracle.fullname" $ }}-archive{{ end }}
 {{- end }}
-
-{{- define "coracle.memberTlsVolume" -}}
-- name: tls
-  {{- if .Values.tls.certManager.enabled }}
-  projected:
-    defaultMode: 0440
-    sources:
-      {{- range $holder, $authority := dict "member" "ca.crt" "member-peer" "peer-ca.crt" "root" "" }}
-      - secret:
-          name: {{ $.Release.Name }}-{{ $holder }}
-          items:
-            - {key: tls.crt, path: {{ $holder }}.crt}
-            - {key: tls.key, path: {{ $holder }}.key}
-            {{- with $authority }}
-            - {key: ca.crt, path: {{ . }}}
-            {{- end }}
-      {{- end }}
-  {{- else }}
-  secret: {secretName: {{ include "coracle.tlsSecret" . }}, defaultMode: 0440}
-  {{- end }}
 {{- end }}

@@ -1,69 +1,104 @@
-{{- if .Values.tls.certManager.enabled }}
-{{- $name := .Release.Name }}
-{{- $given := .Values.tls.certManager.issuerRef }}
-{{- $issuer := $given | default (dict "name" (printf "%s-ca" $name)) }}
-{{- $peers := include "coracle.eachMember" (list . "%[1]s.%[2]s") | splitList "," }}
-{{- $hosts := append .Values.tls.certManager.dnsNames "localhost" }}
-{{- range append $peers (printf "%s-client" $name) }}
-  {{- $inNamespace := printf "%s.%s" . $.Release.Namespace }}
-  {{- $hosts = concat $hosts (list . $inNamespace (print $inNamespace ".svc") (print $inNamespace ".svc.cluster.local")) }}
-{{- end -}}
+{{- $name := include "coracle.fullname" . }}
+{{- $source := include "coracle.tlsSource" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $domain := printf "%s.svc.%s" $namespace (.Values.clusterDomain | default "cluster.local") }}
+
+{{- /*
+The certificates name Pods that do not exist yet, so that scaling needs no new ones. With a peer's
+full name, one reverse lookup verifies its address.
+*/}}
+{{- $services := list (include "coracle.clientService" .) }}
+{{- $peers := list }}
+{{- range until (int (max 7 .Values.replicas)) }}
+  {{- $pod := printf "%s-%d.%s" $name . $name }}
+  {{- $services = append $services $pod }}
+  {{- $peers = concat $peers (list $pod (print $pod "." $domain)) }}
+{{- end }}
+{{- $hosts := concat (list "localhost") .Values.tls.certManager.dnsNames (.Values.tls.dnsNames | default list) }}
+{{- range $services }}
+  {{- $hosts = concat $hosts (list . (print . "." $namespace) (print . "." $namespace ".svc") (print . "." $domain)) }}
+{{- end }}
+
+{{- /* By CA and by the suffix of the Secret. With one CA for both ports, every client could act as a member. */}}
+{{- $client := list "digital signature" "client auth" }}
+{{- $certificates := dict
+  "ca" (dict
+    "member" (dict "commonName" (print $name "-client") "dnsNames" $hosts "ipAddresses" (list "127.0.0.1")
+                   "usages" (list "digital signature" "server auth"))
+    "root" (dict "commonName" "root" "usages" $client))
+  "peer-ca" (dict
+    "member-peer" (dict "commonName" (print $name "-peer") "dnsNames" $peers "usages" (append $client "server auth"))) }}
+{{- range .Values.tls.clients }}
+  {{- $_ := set $certificates.ca (print "client-" .) (dict "commonName" . "usages" $client) }}
+{{- end }}
+
+{{- if eq $source "cert-manager" }}
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: {{ $name }}-self-signed}
+{{ include "coracle.metadata" (list . "-self-signed") }}
 spec: {selfSigned: {}}
-{{- /* With one CA for both ports, every client could act as a member. */}}
-{{- range empty $given | ternary (list "ca" "peer-ca") (list "peer-ca") }}
+{{- range $ca, $holders := $certificates }}
+{{- $issuer := and (eq $ca "ca") $.Values.tls.certManager.issuerRef }}
+{{- if not $issuer }}
+{{- $issuer = dict "name" (print $name "-" $ca) }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: {{ $name }}-{{ . }}}
+{{ include "coracle.metadata" (list $ (print "-" $ca)) }}
 spec:
-  secretName: {{ $name }}-{{ . }}
+  secretName: {{ $issuer.name }}
   issuerRef: {name: {{ $name }}-self-signed}
   isCA: true
-  commonName: {{ $name }}-{{ . }}
+  commonName: {{ $issuer.name }}
   duration: 87600h
   # A new key would make all certificates invalid at once.
   privateKey: {algorithm: ECDSA, rotationPolicy: Never}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: {{ $name }}-{{ . }}}
+{{ include "coracle.metadata" (list $ (print "-" $ca)) }}
 spec:
-  ca: {secretName: {{ $name }}-{{ . }}}
+  ca: {secretName: {{ $issuer.name }}}
 {{- end }}
+{{- range $holder, $spec := $holders }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: {{ $name }}-member}
+{{ include "coracle.metadata" (list $ (print "-" $holder)) }}
 spec:
-  secretName: {{ $name }}-member
+  secretName: {{ $name }}-{{ $holder }}
   issuerRef: {{ toJson $issuer }}
-  commonName: {{ $name }}-client
-  dnsNames: {{ toJson $hosts }}
-  ipAddresses: [127.0.0.1]
-  usages: [digital signature, server auth]
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  {{- toYaml $spec | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- else if eq $source "helm" }}
+{{- range $ca, $holders := $certificates }}
+{{- $authority := dict }}
+{{- range $holder := prepend (keys $holders | sortAlpha) $ca }}
+  {{- $data := (lookup "v1" "Secret" $namespace (print $name "-" $holder)).data }}
+  {{- if not $data }}
+    {{- $new := dict }}
+    {{- with get $holders $holder }}
+      {{- $new = genSignedCert .commonName (.ipAddresses | default list) (.dnsNames | default list) 3650 $authority }}
+    {{- else }}
+      {{- $new = genCA (print $name "-" $ca) 3650 }}
+    {{- end }}
+    {{- $data = dict "tls.crt" (b64enc $new.Cert) "tls.key" (b64enc $new.Key) "ca.crt" (b64enc (or $authority $new).Cert) }}
+  {{- end }}
+  {{- if not $authority }}
+    {{- $authority = buildCustomCert (get $data "tls.crt") (get $data "tls.key") }}
+  {{- end }}
+  {{- $policy := hasPrefix "client-" $holder | ternary dict (dict "helm.sh/resource-policy" "keep") }}
 ---
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata: {name: {{ $name }}-member-peer}
-spec:
-  secretName: {{ $name }}-member-peer
-  issuerRef: {name: {{ $name }}-peer-ca}
-  commonName: {{ $name }}-peer
-  dnsNames: {{ toJson $peers }}
-  usages: [digital signature, server auth, client auth]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
----
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata: {name: {{ $name }}-root}
-spec:
-  secretName: {{ $name }}-root
-  issuerRef: {{ toJson $issuer }}
-  commonName: root
-  usages: [digital signature, client auth]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+apiVersion: v1
+kind: Secret
+{{ include "coracle.metadata" (list $ (print "-" $holder) (dict "annotations" $policy)) }}
+type: kubernetes.io/tls
+# `helm template` makes new keys each time. They must not replace those of a running cluster.
+immutable: true
+data: {{ toJson $data }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -1,28 +1,49 @@
 {{- /* Refuses values that the schema cannot judge, or not with a helpful message. Makes no object. */}}
+{{- $name := include "coracle.fullname" . }}
 {{- $restore := .Values.restore }}
 {{- if and (or .Values.auth.users .Values.auth.roles) (not .Values.auth.enabled) }}
   {{- fail "auth.users and auth.roles would keep nobody out: set auth.enabled" }}
 {{- end }}
-{{- if and (not $restore.id) (or $restore.timeline $restore.revision $restore.time $restore.snapshot) }}
+{{- if and (include "coracle.needsRootPassword" .) (not ((.Values.auth.users).root).password) }}
+  {{- fail "without client certificates, auth.enabled needs auth.users.root.password" }}
+{{- end }}
+{{- if and (not (include "coracle.tlsSource" .)) (or .Values.tls.secret .Values.tls.certManager.enabled .Values.tls.clients) }}
+  {{- fail "tls.enabled is false, so the other values of tls would have no effect" }}
+{{- end }}
+{{- if eq $name (include "coracle.clientService" .) }}
+  {{- fail "service.name is the name of the members' headless Service: choose another one, or set fullnameOverride" }}
+{{- end }}
+{{- $sources := compact (list $restore.timeline $restore.snapshot $restore.member $restore.upload) }}
+{{- if and (not $restore.id) (or $sources $restore.revision $restore.time) }}
   {{- fail "a restore needs restore.id" }}
 {{- end }}
-{{- /* "The newest timeline" would change as soon as the first two Pods run. */}}
-{{- if and $restore.id (eq (empty $restore.timeline) (empty $restore.snapshot)) }}
-  {{- fail "a restore needs either restore.timeline (see `etcd-backup list`) or restore.snapshot" }}
+{{- /* "The newest timeline" may be that of an earlier attempt. */}}
+{{- if and $restore.id (ne (len $sources) 1) }}
+  {{- fail "a restore needs one of restore.timeline (see `etcd-backup list`), restore.snapshot, restore.member and restore.upload" }}
 {{- end }}
-{{- if gt (len (compact (list $restore.revision $restore.time $restore.snapshot))) 1 }}
-  {{- fail "give only one of restore.revision, restore.time and restore.snapshot" }}
+{{- if gt (len (compact (list $restore.revision $restore.time $restore.snapshot $restore.member $restore.upload))) 1 }}
+  {{- fail "give only one of restore.revision and restore.time, and only with restore.timeline" }}
 {{- end }}
 {{- if and $restore.snapshot (not (or $restore.claim (hasPrefix "s3://" $restore.snapshot))) }}
   {{- fail "restore.snapshot is a file, and needs restore.claim" }}
 {{- end }}
+{{- $pods := include "coracle.eachMember" (list . "%[1]s") }}
+{{- if and $restore.member (not (regexMatch (printf "^%s-[0-8]$" $name) $restore.member)) }}
+  {{- fail (print "restore.member must be one of " $pods) }}
+{{- end }}
 
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-  {{- if le (mul 2 $.Values.replicas) (int64 .spec.replicas) }}
-    {{- fail "so few replicas are no majority of today's: remove one member at a time" }}
+{{- /* Only `helm install` and `helm upgrade` can look. */}}
+{{- with (lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "ETCD_INITIAL_CLUSTER" "") }}
+  {{- if not (or $restore.id (contains (printf "=%s://" (include "coracle.scheme" $)) .)) }}
+    {{- fail "tls.enabled can change only together with a restore, for example from restore.member" }}
+  {{- end }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- if and (lt (int $.Values.replicas) (int .spec.replicas)) (eq (toString $.Values.preflight) "false") }}
+    {{- fail "scaling down needs the preflight, which removes the members" }}
   {{- end }}
   {{- $begun := toJson .spec.template.spec.initContainers | contains (printf "\"restore-%s\"" $restore.id) }}
   {{- if and $restore.id (not $begun) }}
-    {{- fail "a restore needs all members stopped: uninstall the release, which keeps its volumes, and install it" }}
+    {{- fail "a restore needs all members stopped: first delete the StatefulSet, which keeps its volumes" }}
   {{- end }}
 {{- end }}

@@ -1,28 +1,13 @@
-{{- $name := .Release.Name }}
-{{- $labels := printf "{app.kubernetes.io/name: %s}" (include "coracle.app" .) }}
-{{- define "coracle.defaultSettings" }}
-ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379
-ETCD_LISTEN_PEER_URLS: https://0.0.0.0:2380
-ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
-ETCD_CERT_FILE: /etc/etcd/tls/member.crt
-ETCD_KEY_FILE: /etc/etcd/tls/member.key
-ETCD_TRUSTED_CA_FILE: /etc/etcd/tls/ca.crt
-ETCD_CLIENT_CERT_AUTH: "true"
-ETCD_PEER_CERT_FILE: /etc/etcd/tls/member-peer.crt
-ETCD_PEER_KEY_FILE: /etc/etcd/tls/member-peer.key
-ETCD_PEER_TRUSTED_CA_FILE: /etc/etcd/tls/peer-ca.crt
-ETCD_PEER_CLIENT_CERT_AUTH: "true"
-{{- end }}
-{{- $settings := include "coracle.defaultSettings" . | fromYaml }}
-{{- range $key, $value := .Values.settings }}
-  {{- /* toString would write a large number with an exponent. */}}
-  {{- if not (kindIs "invalid" $value) }}
-    {{- $_ := set $settings $key (kindIs "string" $value | ternary $value (toJson $value)) }}
-  {{- end }}
-{{- end -}}
+{{- $name := include "coracle.fullname" . }}
+{{- $app := include "coracle.app" . }}
+{{- $labels := printf "{app.kubernetes.io/name: %s}" $app }}
+{{- $service := .Values.service | default dict }}
+{{- $revision := include "coracle.revision" . }}
+{{- $pod := include "coracle.memberPod" . | fromYaml }}
+{{- $_ := set $pod.metadata.labels "coracle/revision" $revision -}}
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}}
+{{ include "coracle.metadata" (list . "") }}
 spec:
   clusterIP: None
   # Members must find each other before any of them can be ready.
@@ -32,18 +17,35 @@ spec:
     - {name: peer, port: 2380}
     - {name: metrics, port: 2381}
 ---
+# Lets the Jobs follow a rollout in DNS, so that no Pod needs access to Kubernetes' API.
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}-client}
+{{ include "coracle.metadata" (list . (print "-" $revision)) }}
 spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: {{ $app }}, coracle/revision: {{ quote $revision }}}
+  ports:
+    - {name: peer, port: 2380}
+---
+apiVersion: v1
+kind: Service
+{{ include "coracle.metadata" (list . "-client" $service) }}
+spec:
+  {{- with $service.type }}
+  type: {{ . }}
+  {{- end }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector: {{ $labels }}
   ports:
-    - {name: client, port: 2379}
+    - {name: client, port: 2379{{ with $service.nodePort }}, nodePort: {{ . }}{{ end }}}
 {{- if .Values.disruptionBudget }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: {{ $name }}}
+{{ include "coracle.metadata" (list . "") }}
 spec:
   maxUnavailable: 1
   selector:
@@ -52,80 +54,31 @@ spec:
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: {{ $name }}}
+{{ include "coracle.metadata" (list . "") }}
 data:
-  ETCD_INITIAL_CLUSTER_STATE: new
-  ETCD_INITIAL_CLUSTER: {{ include "coracle.eachMember" (list . "%[1]s=https://%[1]s.%[2]s:2380") }}
-  ETCD_DATA_DIR: /var/lib/etcd/data
-  {{- toYaml $settings | nindent 2 }}
-  # For `kubectl exec {{ $name }}-0 -- etcdctl ...`.
-  ETCDCTL_ENDPOINTS: https://127.0.0.1:2379
-  ETCDCTL_CACERT: /etc/etcd/tls/ca.crt
-  ETCDCTL_CERT: /etc/etcd/tls/root.crt
-  ETCDCTL_KEY: /etc/etcd/tls/root.key
+  REPLICAS: {{ quote .Values.replicas }}
+  PEERS: {{ include "coracle.eachMember" (list . "%[2]s:2380") }}
+  AUTH: "{{ .Values.auth.enabled }}"
+  BOOTSTRAP: "{{ ne (toString .Values.bootstrap) "false" }}"
+  # Only a Pod of chart 0.3.0 reads the rest, if it restarts before the upgrade reaches it.
+  ETCD_INITIAL_CLUSTER_STATE: existing
+  ETCD_INITIAL_CLUSTER: {{ include "coracle.eachMember" (list . "%[1]s=%[2]s:2380") }}
+  {{- include "coracle.settings" . | nindent 2 }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: {{ $name }}}
+{{ include "coracle.metadata" (list . "") }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicas }}
-  # The first member cannot become ready alone.
+  # After a restart of all members, the first cannot become ready alone.
   podManagementPolicy: Parallel
+  # With the default `partition: 0`, every Pod that is deleted during a stuck rollout gets the bad template.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: null}
   minReadySeconds: 10
   selector:
     matchLabels: {{ $labels }}
-  template:
-    metadata:
-      labels: {{ $labels }}
-      annotations: {checksum/settings: {{ toJson $settings | sha256sum | trunc 16 | quote }}}
-    spec:
-      {{- include "coracle.pod" . | nindent 6 }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      topologySpreadConstraints:
-        {{- range $key, $otherwise := .Values.spread }}
-        - topologyKey: {{ $key }}
-          maxSkew: 1
-          whenUnsatisfiable: {{ $otherwise }}
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {{ $labels }}
-        {{- end }}
-      {{- if .Values.restore.id }}
-      initContainers:
-        {{- include "coracle.restoreContainer" . | nindent 8 }}
-      {{- end }}
-      containers:
-        - name: etcd
-          image: {{ include "coracle.image" . }}
-          envFrom:
-            - configMapRef: {name: {{ $name }}}
-            # Helm adds this once the cluster runs. From then on an empty member can only join.
-            - configMapRef: {name: {{ $name }}-bootstrapped, optional: true}
-          env:
-            {{- include "coracle.memberEnv" . | nindent 12 }}
-          ports:
-            - {name: client, containerPort: 2379}
-            - {name: peer, containerPort: 2380}
-            - {name: metrics, containerPort: 2381}
-          {{- range $kind, $probe := .Values.probes }}
-          {{ $kind }}Probe: {{- toYaml $probe | nindent 12 }}
-          {{- end }}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          {{- include "coracle.restrictions" . | nindent 10 }}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/etcd}
-            - {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
-      volumes:
-        {{- include "coracle.memberTlsVolume" . | nindent 8 }}
-        {{- with and .Values.restore.id .Values.archive.filesSecret }}
-        - {name: archive, secret: {secretName: {{ . }}, defaultMode: 0440}}
-        {{- end }}
-        {{- with and .Values.restore.id .Values.restore.claim }}
-        - {name: snapshots, persistentVolumeClaim: {claimName: {{ . }}, readOnly: true}}
-        {{- end }}
+  template: {{- toYaml $pod | nindent 4 }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -1,15 +1,13 @@
 {{- if .Values.monitoring.enabled }}
 {{- $app := include "coracle.app" . }}
-{{- $members := printf "etcd/%s/%s" .Release.Namespace .Release.Name }}
+{{- $members := printf "etcd/%s/%s" .Release.Namespace (include "coracle.fullname" .) }}
 {{- $archive := printf "coracle-archive/%s/%s" .Release.Namespace $app }}
 {{- range $suffix, $job := dict "" $members "-archive" $archive }}
 {{- if or (not $suffix) $.Values.archive.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  name: {{ $.Release.Name }}{{ $suffix }}
-  labels: {{ toJson $.Values.monitoring.labels }}
+{{ include "coracle.metadata" (list $ $suffix $.Values.monitoring) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: {{ $app }}{{ $suffix }}}
@@ -28,8 +26,6 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{ toJson .Values.monitoring.labels }}
+{{ include "coracle.metadata" (list . "" .Values.monitoring) }}
 spec: {{- nindent 2 $rules }}
 {{- end }}

@@ -1,0 +1,162 @@
+{{- define "coracle.defaultSettings" }}
+ETCD_DATA_DIR: /var/lib/etcd/data
+ETCD_LISTEN_CLIENT_URLS: {{ . }}://0.0.0.0:2379
+ETCD_LISTEN_PEER_URLS: {{ . }}://0.0.0.0:2380
+ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
+{{- if eq . "https" }}
+ETCD_CERT_FILE: /etc/etcd/tls/member.crt
+ETCD_KEY_FILE: /etc/etcd/tls/member.key
+ETCD_TRUSTED_CA_FILE: /etc/etcd/tls/ca.crt
+ETCD_CLIENT_CERT_AUTH: "true"
+ETCD_PEER_CERT_FILE: /etc/etcd/tls/member-peer.crt
+ETCD_PEER_KEY_FILE: /etc/etcd/tls/member-peer.key
+ETCD_PEER_TRUSTED_CA_FILE: /etc/etcd/tls/peer-ca.crt
+ETCD_PEER_CLIENT_CERT_AUTH: "true"
+{{- end }}
+{{- end }}
+
+{{- define "coracle.settings" -}}
+{{- $settings := include "coracle.defaultSettings" (include "coracle.scheme" .) | fromYaml }}
+{{- range $key, $value := .Values.settings }}
+  {{- /* toString would write a large number with an exponent. */}}
+  {{- if not (kindIs "invalid" $value) }}
+    {{- $_ := set $settings $key (kindIs "string" $value | ternary $value (toJson $value)) }}
+  {{- end }}
+{{- end }}
+{{- toYaml $settings }}
+{{- end }}
+
+{{- define "coracle.serverEnv" -}}
+- {name: ETCD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "$(SCHEME)://$(ETCD_NAME).$(CLUSTER):2380"}
+- {name: ETCD_ADVERTISE_CLIENT_URLS, value: "$(SCHEME)://$(ETCD_NAME).$(CLUSTER).$(NAMESPACE).svc:2379"}
+{{- include "coracle.env" (include "coracle.defaultSettings" (include "coracle.scheme" .) | fromYaml) }}
+{{- end }}
+
+{{- define "coracle.memberEnv" -}}
+{{- $name := include "coracle.fullname" . }}
+{{- include "coracle.scriptEnv" . }}
+{{ include "coracle.serverEnv" . }}
+- {name: ETCDCTL_ENDPOINTS, value: "$(SCHEME)://127.0.0.1:2379"}
+- {name: RESTORE_ID, value: {{ .Values.restore.id | default "" | quote }}}
+{{- range list "REPLICAS" "PEERS" "AUTH" "BOOTSTRAP" }}
+- {name: {{ . }}, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: {{ . }}, optional: true}}}
+{{- end }}
+- {name: TARGET_REPLICAS, valueFrom: {configMapKeyRef: {name: {{ $name }}-target, key: REPLICAS, optional: true}}}
+- {name: HAS_RUN, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: HAS_RUN, optional: true}}}
+{{- with .Values.restore.id }}
+- {name: RESTORE_IS_DONE, valueFrom: {configMapKeyRef: {name: {{ $name }}-restored-{{ . }}, key: HAS_RUN, optional: true}}}
+{{- end }}
+- {name: HOOKS_ARE_IGNORED, valueFrom: {configMapKeyRef: {name: {{ $name }}-no-hooks, key: IGNORED, optional: true}}}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "coracle.memberMounts" -}}
+- {name: data, mountPath: /var/lib/etcd}
+- {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
+- {name: target, mountPath: /etc/etcd/target, readOnly: true}
+- {name: tmp, mountPath: /tmp}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* The claim that a restore reads, if any. */}}
+{{- define "coracle.restoreClaim" -}}
+{{- with .Values.restore }}
+  {{- if and .id .claim }}{{ .claim }}{{ else if .timeline }}{{ include "coracle.archiveClaim" $ }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "coracle.restoreContainer" -}}
+{{- $restore := .Values.restore -}}
+name: restore-{{ $restore.id }}
+{{ include "coracle.container" . }}
+{{ include "coracle.shell" (list . "member" "restore" "") }}
+args:
+  - --timeline={{ int64 $restore.timeline }}
+  {{- with int64 $restore.revision }}
+  - --rev={{ . }}
+  {{- end }}
+  {{- with $restore.time }}
+  - --time={{ . }}
+  {{- end }}
+envFrom:
+  - secretRef: {name: {{ include "coracle.archiveSecret" . }}, optional: true}
+env:
+  {{- include "coracle.memberEnv" . | nindent 2 }}
+  {{- include "coracle.env" (dict "RESTORE_SNAPSHOT" $restore.snapshot "RESTORE_BUMP" (int64 $restore.bumpRevision)
+      "RESTORE_UPLOAD" (not (empty $restore.upload)) "RESTORE_MEMBER" (regexFind "[0-9]+$" ($restore.member | default ""))) | indent 2 }}
+  {{- if include "coracle.archiveClaim" . }}
+  - {name: BACKUP_ARCHIVE, value: /snapshots/archive}
+  {{- end }}
+resources: {{ toJson .Values.resources }}
+volumeMounts:
+  {{- include "coracle.memberMounts" . | nindent 2 }}
+  {{- if .Values.archive.filesSecret }}
+  - {name: archive, mountPath: /etc/etcd/archive, readOnly: true}
+  {{- end }}
+  {{- if include "coracle.restoreClaim" . }}
+  - {name: snapshots, mountPath: /snapshots, readOnly: true}
+  {{- end }}
+{{- end }}
+
+{{/* Nothing here depends on `replicas`, so scaling restarts no member. */}}
+{{- define "coracle.memberPod" -}}
+{{ include "coracle.pod" (list . "") }}
+  {{- with .Values.affinity }}
+  affinity: {{ toJson . }}
+  {{- end }}
+  terminationGracePeriodSeconds: 90
+  topologySpreadConstraints:
+    {{- range $key, $otherwise := .Values.spread }}
+    {{- if $otherwise }}
+    - topologyKey: {{ $key }}
+      maxSkew: 1
+      whenUnsatisfiable: {{ $otherwise }}
+      nodeTaintsPolicy: Honor
+      labelSelector:
+        matchLabels: {app.kubernetes.io/name: {{ include "coracle.app" $ }}}
+    {{- end }}
+    {{- end }}
+  {{- if .Values.restore.id }}
+  initContainers:
+    - {{ include "coracle.restoreContainer" . | indent 6 | trim }}
+  {{- end }}
+  containers:
+    - name: etcd
+      {{- include "coracle.container" . | nindent 6 }}
+      {{- include "coracle.shell" (list . "member" "run_member") | nindent 6 }}
+      env: {{- include "coracle.memberEnv" . | nindent 8 }}
+      lifecycle:
+        preStop:
+          exec: {{- include "coracle.script" (list . "stop" "") | list "sh" "-c" | dict "command" | toYaml | nindent 12 }}
+      ports:
+        - {name: client, containerPort: 2379}
+        - {name: peer, containerPort: 2380}
+        - {name: metrics, containerPort: 2381}
+      {{- range $kind, $probe := .Values.probes }}
+      {{ $kind }}Probe: {{ toJson $probe }}
+      {{- end }}
+      resources: {{ toJson .Values.resources }}
+      volumeMounts: {{- include "coracle.memberMounts" . | nindent 8 }}
+  volumes:
+    {{- include "coracle.tlsVolume" (list . true) | nindent 4 }}
+    - {name: target, configMap: {name: {{ include "coracle.fullname" . }}-target, optional: true}}
+    - {name: tmp, emptyDir: {}}
+    {{- with and .Values.restore.id .Values.archive.filesSecret }}
+    - {name: archive, secret: {secretName: {{ . }}, defaultMode: 0440}}
+    {{- end }}
+    {{- with include "coracle.restoreClaim" . }}
+    - {name: snapshots, persistentVolumeClaim: {claimName: {{ . }}, readOnly: true}}
+    {{- end }}
+    {{- with .Values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}
+
+{{- define "coracle.revision" -}}
+{{ include "coracle.memberPod" . | sha256sum | trunc 8 }}
+{{- end }}

@@ -1,0 +1,160 @@
+{{- define "coracle.usersScript" }}
+await_quorum
+{{- $auth := .Values.auth }}
+{{- if $auth.enabled }}
+{{- /* Running clients get their users first, but no mistake may leave the cluster open. */}}
+trap enable_auth EXIT
+add role root
+{{- range $role, $permissions := $auth.roles }}
+add role {{ $role }}
+{{- range $permissions }}
+etcdctl role grant-permission --prefix -- {{ $role }} {{ .access }} '{{ replace "'" "'\\''" .prefix }}'
+{{- end }}
+{{- end }}
+{{- range $name, $user := $auth.users }}
+{{ if $user.password }}add_user_with_password {{ $name }}{{ else }}add user {{ $name }} --no-password{{ end }}
+{{- range $user.roles }}
+etcdctl user grant-role {{ $name }} {{ . }}
+{{- end }}
+{{- end }}
+enable_auth
+trap - EXIT
+{{- range $name, $user := $auth.users }}
+{{- if $user.password }}
+update_password {{ $name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "coracle.setupScript" }}
+{{- include "coracle.usersScript" . }}
+{{- $auth := .Values.auth }}
+{{- if and $auth.enabled $auth.prune }}
+prune user '{{ keys $auth.users | sortAlpha | join " " }}'
+prune role '{{ keys $auth.roles | sortAlpha | join " " }}'
+{{- range $name, $user := $auth.users }}
+prune_roles_of {{ $name }} '{{ join " " $user.roles }}'
+{{- end }}
+{{- range $role, $permissions := $auth.roles }}
+prune_prefixes_of {{ $role }} '{{ range $permissions }}{{ b64enc .prefix | default "AA==" }} {{ end }}'
+{{- end }}
+{{- end }}
+await_rollout
+{{- end }}
+
+{{/* The preflight lacks extra volumes and variables, which may come with the change itself. */}}
+{{- define "coracle.preflightScript" }}
+{{- $canTry := true }}
+{{- range .Values.extraVolumeMounts }}
+  {{- $canTry = and $canTry (not (contains .mountPath (toJson $.Values.settings))) }}
+{{- end }}
+{{ if $canTry }}try_settings{{ end }}
+prepare_change
+{{- end }}
+
+{{/* Takes the context and the name of the script. */}}
+{{- define "coracle.jobPod" -}}
+{{- $script := last . }}
+{{- with first . }}
+{{- $name := include "coracle.fullname" . }}
+{{- include "coracle.pod" (list . "-setup") }}
+  restartPolicy: {{ eq $script "users" | ternary "OnFailure" "Never" }}
+  containers:
+    - name: {{ $script }}
+      {{- include "coracle.container" . | nindent 6 }}
+      {{- include "coracle.shell" (list . "jobs" "users" (include (printf "coracle.%sScript" $script) .)) | nindent 6 }}
+      env:
+        {{- include "coracle.scriptEnv" . | nindent 8 }}
+        - {name: ETCDCTL_ENDPOINTS, value: {{ include "coracle.eachMember" (list . "%[2]s:2379") | quote }}}
+        - {name: REPLICAS, value: {{ quote .Values.replicas }}}
+        - {name: UPDATED, value: {{ $name }}-{{ include "coracle.revision" . }}}
+        - name: HAS_RUN
+          valueFrom:
+            configMapKeyRef:
+              name: {{ $name }}-{{ with .Values.restore.id }}restored-{{ . }}{{ else }}bootstrapped{{ end }}
+              key: HAS_RUN
+              optional: true
+        {{- if .isEarly }}
+        {{- include "coracle.serverEnv" . | nindent 8 }}
+        {{- end }}
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        {{- with (.Values.resources).limits }}
+        limits: {{ pick . "cpu" "memory" | toJson }}
+        {{- end }}
+      volumeMounts:
+        - {name: tmp, mountPath: /tmp}
+        - {name: tmp, mountPath: /var/lib/etcd}
+        - {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
+        - {name: passwords, mountPath: /etc/etcd/passwords, readOnly: true}
+  volumes:
+    - {name: tmp, emptyDir: {}}
+    {{- include "coracle.tlsVolume" (list . (not (empty .isEarly))) | nindent 4 }}
+    - name: passwords
+      projected:
+        defaultMode: 0440
+        sources:
+          {{- range $name, $user := empty .isEarly | ternary .Values.auth.users dict }}
+          {{- with $user.password }}
+          - secret: {name: {{ quote .secret }}, optional: true, items: [{key: {{ quote .key }}, path: {{ quote $name }}}]}
+          {{- end }}
+          {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the context, the suffix of the name, the events, the weight, and whether the object stays. */}}
+{{- define "coracle.hook" -}}
+{{ include "coracle.metadata" (list (first .) (index . 1) (dict "annotations" (dict
+  "helm.sh/hook" (index . 2) "helm.sh/hook-weight" (toString (index . 3))
+  "helm.sh/hook-delete-policy" (last . | ternary "before-hook-creation" "before-hook-creation,hook-succeeded")))) }}
+{{- end }}
+
+{{- $after := "post-install,post-upgrade,post-rollback" -}}
+# Keeps the Pods whose members the preflight removes from joining again.
+apiVersion: v1
+kind: ConfigMap
+{{ include "coracle.hook" (list . "-target" "pre-install,pre-upgrade,pre-rollback" -1 true) }}
+data: {REPLICAS: {{ quote .Values.replicas }}}
+{{- if ne (toString .Values.preflight) "false" }}
+---
+apiVersion: batch/v1
+kind: Job
+{{ include "coracle.hook" (list . "-preflight" "pre-upgrade,pre-rollback" 0 false) }}
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 600
+  {{- /* Argo CD also runs it before the first sync, when no Secret exists. */}}
+  template: {{- include "coracle.jobPod" (list (set (omit . "") "isEarly" true) "preflight") | nindent 4 }}
+{{- end }}
+{{- if .Values.auth.enabled }}
+{{- $pod := include "coracle.jobPod" (list . "users") }}
+---
+# No hook: with --wait, hooks run when all Pods are ready, and a parent chart's Pods may need their users for that.
+apiVersion: batch/v1
+kind: Job
+{{ include "coracle.metadata" (list . (print "-auth-" (sha256sum $pod | trunc 5))) }}
+spec:
+  backoffLimit: 1000 # a corrected Secret does not make a new Job
+  template: {{- nindent 4 $pod }}
+{{- end }}
+---
+apiVersion: batch/v1
+kind: Job
+{{ include "coracle.hook" (list . "-setup" $after 0 false) }}
+spec:
+  template: {{- include "coracle.jobPod" (list . "setup") | nindent 4 }}
+---
+# Only a tool that ignores hooks leaves this behind. It also creates the markers below too early, so they do not count.
+apiVersion: v1
+kind: ConfigMap
+{{ include "coracle.hook" (list . "-no-hooks" "post-rollback" 2 false) }}
+data: {IGNORED: "true"}
+{{- range compact (list "-bootstrapped" (and .Values.restore.id (print "-restored-" .Values.restore.id))) }}
+---
+# If all volumes are lost, only this marker says that the cluster has run.
+apiVersion: v1
+kind: ConfigMap
+{{ include "coracle.hook" (list $ . $after 1 true) }}
+data: {HAS_RUN: "true", ETCD_INITIAL_CLUSTER_STATE: existing}
+{{- end }}

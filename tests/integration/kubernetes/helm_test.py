@@ -1,0 +1,345 @@
+#!/usr/bin/python3
+"""The chart and the manifests on a real node, by the commands of docs/deploying/helm.md and containers.md.
+
+    helm_test.py BUILD [STORY...]
+"""
+import json
+import os
+import re
+import secrets
+import shutil
+
+from harness import pki, s3
+from harness.cluster import Cluster, debian_etcd, http_get
+from harness.foreign import ROOT
+from harness.programs import etcdctl, need, run
+from harness.verdict import leave, run_cases
+from integration.manual.ledger import check_all_ran
+
+import real_node
+from release import ADDRESS, UPGRADE, Release, add_custom_kinds, api, is_ready, manual, wait, yaml
+from writers import Writers
+
+EXAMPLE, DEPENDENCY = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/deploying/helm.md").read_text(), re.S)
+ODD_PREFIX = "-it's $(ETCDCTL_KEY) $$ `x`/"
+ROOT_USER = {"root": {"password": {"secret": "root", "key": "password"}}}
+
+
+def checks_values():
+    with Release("values", archive={"enabled": True}, monitoring={"enabled": True}, tls={"secret": "own"}) as release:
+        release.sh("helm lint --strict coracle-*.tgz")
+        for values, words in {"replica=3": "replica", "replicas=0": "replicas", "settings.ETCD_DATA_DIR=/tmp": "ETCD_DATA_DIR",
+                              "auth.users.app.roles={app}": "auth.enabled", "restore.timeline=1": "restore.id",
+                              "restore.id=a": "restore.timeline", "restore.id=a,restore.snapshot=a.db": "restore.claim",
+                              "restore.id=a,restore.timeline=1,restore.time=yesterday": "time",
+                              "restore.id=a,restore.member=other-1": "restore.member",
+                              "tls.enabled=false,auth.enabled=true": "root.password"}.items():
+            assert words in release.sh(f"helm template coracle-*.tgz --kube-version 1.34.0 --set {values}", status=1).stderr
+        digest = "sha256:" + "0" * 64
+        assert set(re.findall(r"image: \S+-shell(.*)", release.render("--set image.digest=" + digest))) == {"@" + digest}
+        text = release.render()
+        assert text == release.render("--is-upgrade")
+        release.sh("kubectl apply --dry-run=server -f -", stdin=text)
+
+        items = list(yaml.safe_load_all(text))
+        (rules,) = (item["spec"] for item in items if item["kind"] == "PrometheusRule")
+        run("promtool", "check", "rules", pki.file_of(json.dumps(rules).encode()))
+        jobs = {'="%s"' % item["spec"]["podMetricsEndpoints"][0]["relabelings"][0]["replacement"]
+                for item in items if item["kind"] == "PodMonitor"}
+        for rule in (rule for group in rules["groups"] for rule in group["rules"]):
+            assert set() < set(re.findall(r'job(=~?"[^"]*")', rule["expr"])) <= jobs, rule
+
+
+def as_app(release, *words):
+    """What etcdctl prints for a client with the certificate of `app`."""
+    files = {name: pki.file_of(text) for name, text in release.secret("etcd-client-app").items()}
+    done = etcdctl("etcdctl", f"https://etcd-client.{release.namespace}.svc.cluster.local:2379", "--cacert", files["ca.crt"],
+                   "--cert", files["tls.crt"], "--key", files["tls.key"], "--dial-timeout=60s", "--command-timeout=60s",
+                   *words, status=None)
+    return done.stdout + done.stderr
+
+
+def manages_users():
+    with Release("users", **yaml.safe_load(EXAMPLE) | {"replicas": 1, "archive": {}}) as release:
+        auth = release.values["auth"]
+        auth["roles"]["app"] += [{"access": "write", "prefix": ODD_PREFIX}, {"access": "read", "prefix": ""}]
+        auth["roles"]["spare"] = []
+        auth["users"]["alice"] = {"roles": ["app", "spare"], "password": {"secret": "alice", "key": "password"}}
+        release.put_secret("alice", {"password": "with blank"})
+        release.upgrade("--no-hooks --wait")
+        release.await_log(0, "Authentication Enabled")  # before its port opened, and not by the Job
+        assert "permission denied" in as_app(release, "put", "/app/key", "value")
+        wait(lambda: "has a blank" in release.sh("kubectl logs -l job-name", status=None).stdout, "the Job's failure")
+        release.ctl("auth disable")
+        wait(lambda: "permission denied" in as_app(release, "get", "/other"), "the failing Job to enable authentication")
+
+        for password in ("first$'", "second\n"):
+            release.put_secret("alice", {"password": password})
+            release.upgrade()
+            assert as_app(release, "--user=alice:" + password.strip(), "put", "--", ODD_PREFIX + "key", "value") == "OK\n"
+        release.upgrade(auth=yaml.safe_load(EXAMPLE)["auth"])
+        assert release.ctl("user list").split() == ["alice", "app", "root"] and as_app(release, "get", "/other") == ""
+        release.ctl("user grant-role app root")
+        release.upgrade("--set auth.prune=true")
+        assert release.ctl("user list").split() == release.ctl("role list").split() == ["app", "root"]
+        assert "permission denied" in as_app(release, "get", "/other")
+        assert "permission denied" in as_app(release, "put", "--", ODD_PREFIX, "value")
+        assert as_app(release, "put", "/app/key", "kept") == "OK\n"
+
+        authority = release.secret("etcd-ca")
+        release.sh("helm uninstall etcd --cascade foreground --wait")
+        release.upgrade()
+        release.expect("kept")
+        assert release.secret("etcd-ca") == authority
+
+
+def expect_waiting(release, *numbers):
+    for number in numbers:
+        release.await_log(number, "waiting: no quorum answers")
+    for number in numbers:
+        assert not is_ready(release.pods()[number]) and not (release.volume(f"data-etcd-{number}") / "data").exists()
+
+
+def await_drill(release):
+    def has_passed():
+        pods = release.get("pods?labelSelector=app.kubernetes.io/name=coracle-archive")["items"]
+        return any("\ncoracle_archive_healthy 1" in http_get(f"http://{pod['status']['podIP']}:2389/metrics", 20)[1]
+                   for pod in pods if is_ready(pod))
+    wait(has_passed, "a drill")
+
+
+def put_and_archive(release, value):
+    revision = json.loads(release.ctl(f"put /app/key {value} -w json"))["header"]["revision"]
+    command = manual("Backups").replace(" >&2", f" --rev={revision} >&2")
+    wait(lambda: release.sh(command, status=None).returncode == 0, "the archiver")
+    assert json.loads(release.sh("etcdutl snapshot status snapshot.db -w json").stdout)["revision"] == revision
+    return revision
+
+
+def recovers_from_disasters():
+    with Release("disasters", **yaml.safe_load(EXAMPLE)) as release:
+        release.upgrade()
+        await_drill(release)
+        good = put_and_archive(release, "wanted")
+        put_and_archive(release, "mistake")
+        restore = f"--set restore.id=killed,restore.timeline=1,restore.revision={good}"
+        assert "all members stopped" in release.sh(f"{UPGRADE} {restore}", status=1).stderr
+
+        release.sh(manual("Restore").splitlines()[0])
+        with release.killed_upgrade(restore):
+            wait(release.pods, "the Pods")
+        release.expect("wanted")
+        assert (release.volume("data-etcd-1") / "before-killed/member").is_dir()
+        assert not release.get("configmaps/etcd-restored-killed")
+        release.ctl("put /app/key later")
+        release.lose(0)
+        release.expect("later")
+        release.lose(0, 2)
+        expect_waiting(release, 0, 2)
+
+        release.sh("helm rollback etcd --no-hooks")
+        release.sh(manual("A lost majority"))
+        release.expect("later")
+        release.lose(0, 1, 2)
+        expect_waiting(release, 0, 1, 2)
+        release.sh(manual("Restore"))
+        release.expect("mistake")
+
+
+def start_bucket(release):
+    """Serves S3 over TLS, for an encrypted archive. The static programs must find it by name, and trust a private CA."""
+    host = ADDRESS.replace(".", "-") + ".kubernetes.default.svc"
+    authority = pki.Cert("authority")
+    bucket = s3.Mock(pki.Cert("s3", authority, [host]), (ADDRESS, 0))
+    release.put_secret("files", {"ca": authority.pem.decode(), "keys": secrets.token_hex(32) + "\n"})
+    release.put_secret("etcd-archive", s3.settings_for(f"https://{host}:{bucket.server.server_port}") | {
+        "BACKUP_ARCHIVE": "s3://backups/archive", "AWS_CA_BUNDLE": "/etc/etcd/archive/ca",
+        "BACKUP_KEY_FILE": "/etc/etcd/archive/keys"})
+
+
+def upgrades_from_the_old_chart():
+    with Release("old", auth=yaml.safe_load(EXAMPLE)["auth"], archive={"enabled": True, "filesSecret": "files"}) as release:
+        def names():
+            return set(release.sh("kubectl get statefulset,deploy,service,configmap,pdb,pvc -o name").stdout.split())
+
+        release.make_own_certificates()
+        start_bucket(release)
+        release.sh(f"helm install etcd $NODE/packaging/helm/coracle -f values.yaml --set image.tag={real_node.OLD_TAG} --wait")
+        before, voters, uids = names(), release.voters(), release.uids()
+        with Writers(release, "etcd-tls", "root") as writers:
+            release.sh("helm upgrade etcd coracle-*.tgz --reuse-values --set image.tag=$IMAGE_TAG --timeout 30m")
+            writers.await_progress()
+        assert not writers.failures, writers.failures
+        assert before <= names() and release.voters() == voters and not uids.items() & release.uids().items()
+        assert not release.get("secrets/etcd-ca")
+        make_parent(release)  # a subchart, too, would keep the old name
+        assert "serviceName: etcd\n" in release.sh("helm template etcd ./shop --dry-run=server").stdout
+
+        put_and_archive(release, "archived")
+        release.sh("helm rollback etcd; kubectl rollout status statefulset/etcd")
+        release.expect("archived")
+        release.sh("helm uninstall etcd --cascade foreground --wait")  # the old manual's way to restore
+        release.upgrade("--set restore.id=first,restore.timeline=1")
+        release.expect("archived")
+        assert not voters.items() & release.voters().items()
+
+
+def sync(release, before_resources=lambda: None):
+    """As Argo CD does it: from `helm template`, with the hooks of both an install and an upgrade."""
+    def apply(*items):
+        release.sh("kubectl apply -f -", stdin=yaml.safe_dump_all(items))
+
+    def note(item, name):
+        return item["metadata"].get("annotations", {}).get("helm.sh/" + name, "")
+
+    def run_hooks(phase):
+        hooks = [item for item in items if re.search(phase + "-(install|upgrade)", note(item, "hook"))]
+        for hook in sorted(hooks, key=lambda hook: int(note(hook, "hook-weight"))):
+            name = f"{hook['kind']}/{hook['metadata']['name']}"
+            release.sh("kubectl delete --ignore-not-found " + name)
+            apply(hook)
+            if hook["kind"] == "Job":
+                release.sh("kubectl wait --for condition=Complete --timeout 30m " + name)
+
+    items = list(yaml.safe_load_all(release.render()))
+    run_hooks("pre")
+    before_resources()
+    apply(*(item for item in items if not note(item, "hook")))
+    release.await_ready()
+    run_hooks("post")
+
+
+def follows_git():
+    with Release("git", tls={"certManager": {"enabled": True}}, auth={"enabled": True}) as release:
+        assert release.render() == release.render()
+        sync(release, release.imitate_cert_manager)
+        release.ctl("put /app/key kept")
+        before = release.uids()
+        sync(release)
+        assert release.uids() == before
+        release.values["replicas"] = 1
+        sync(release)
+        release.expect("kept")
+        release.lose(0)
+        expect_waiting(release, 0)
+
+
+def applies_without_hooks():
+    with Release("applied", tls={"enabled": False}) as release:
+        release.sh("kubectl apply -f -", stdin=release.render())
+        release.await_ready()
+        release.ctl("put /app/key kept")
+        before = release.uids()
+        release.sh("kubectl apply -f -", stdin=release.render())
+        release.values["replicas"] = 2
+        release.sh("kubectl delete jobs --all; kubectl apply -f -; kubectl wait --for condition=Complete --timeout 30m jobs --all",
+                   stdin=release.render())
+        release.expect("kept")
+        assert release.uids().items() < before.items()
+        release.lose(0)
+        release.await_log(0, "etcd-1 may have data")
+        release.sh("kubectl apply -f -", stdin=release.render("--set bootstrap=false"))
+        release.lose(0, 1)
+        release.await_log(0, "if most volumes are lost")
+
+
+PARENT = """apiVersion: v1
+kind: Service
+metadata: {name: {{ .Release.Name }}}
+spec: {ports: [{port: 80}]}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: {{ .Release.Name }}}
+data: {url: {{ include "coracle.clientUrl" .Subcharts.etcd | quote }}}
+"""
+
+
+def make_parent(release):
+    release.sh("mkdir -p shop/{charts,templates}; cp coracle-*.tgz shop/charts; cat >shop/templates/own.yaml", stdin=PARENT)
+    (release.work / "shop/Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n" + DEPENDENCY)
+    (release.work / "shop/values.yaml").write_text(json.dumps({"etcd": release.values}))
+
+
+def is_a_subchart():
+    with Release("parent", "shop-etcd", replicas=1, tls={"enabled": False}, networkPolicy={"enabled": True},
+                 commonLabels={"team": "shop"}, podAnnotations={"note": "pod"}, service={"type": "NodePort", "nodePort": 30379},
+                 extraEnv=[{"name": "EXTRA", "value": "/extra/url"}], extraVolumes=[{"name": "extra", "configMap": {"name": "shop"}}],
+                 extraVolumeMounts=[{"name": "extra", "mountPath": "/extra"}]) as release:
+        make_parent(release)
+        release.sh("helm install shop ./shop --wait")
+        release.sh("kubectl exec shop-etcd-0 -- sh -c 'ETCDCTL_ENDPOINTS=$(cat $EXTRA) etcdctl --command-timeout=60s put /app/key kept'")
+        release.sh("helm upgrade shop ./shop --wait")
+        assert etcdctl("etcdctl", ADDRESS + ":30379", "get", "/app/key").stdout == "/app/key\nkept\n"
+        assert release.pods()[0]["metadata"]["annotations"]["note"] == "pod"
+        assert len(release.sh("kubectl get pod,statefulset,networkpolicy -l team=shop,!job-name -o name").stdout.split()) == 3
+
+
+def moves_from_bitnami_and_grows_a_volume():
+    """The old cluster has that chart's defaults: plain HTTP, and a password for root."""
+    with Release("moved", tls={"enabled": False}, auth={"enabled": True, "users": ROOT_USER}, service={"name": "old-etcd"}) as release:
+        with Cluster(debian_etcd()) as old:
+            for words in ("put /app/key moved", "user add root:secret", "auth enable", "--user=root:secret snapshot save snapshot.db"):
+                etcdctl("etcdctl", old.members[0], "--command-timeout=60s", *words.split(), cwd=release.work)
+        release.put_secret("root", {"password": "secret"})
+        release.sh(manual("Restore a snapshot file"))
+        release.expect("moved")
+        assert "user name is empty" in etcdctl("etcdctl", "old-etcd.moved.svc:2379", "get", "/app/key", status=1).stderr
+
+        release.values |= {"restore": {"id": "file", "upload": True}, "storage": {"size": "20Gi"}}
+        before = release.uids()
+        release.sh(manual("A larger volume"))
+        assert release.uids() == before
+        release.sh(manual("A lost volume"))
+        release.expect("moved")
+        assert release.get("persistentvolumeclaims/data-etcd-2")["spec"]["resources"]["requests"]["storage"] == "20Gi"
+
+        api(release.path + "persistentvolumeclaims", {"metadata": {"name": "saved"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        wait(lambda: "volumeName" in release.get("persistentvolumeclaims/saved")["spec"], "a volume")
+        os.chmod(shutil.copy(release.work / "snapshot.db", release.volume("saved")), 0o644)
+        release.ctl("put /app/key mistake")
+        release.sh(manual("Restore").splitlines()[0])
+        release.upgrade(replicas=1, tls={}, restore={"id": "claim", "claim": "saved", "snapshot": "snapshot.db"})
+        release.expect("moved")
+
+
+def runs_the_manifests():
+    """First those of 0.3.0, and then today's over them."""
+    with Release("coracle") as release:
+        def copy_manifests(root):
+            release.sh(f"mkdir -p packaging; cp -r {root}/packaging/container packaging;"
+                       'sed -i "s/:latest/:$IMAGE_TAG/; s/200m/20m/" packaging/container/*')
+
+        rollout = "\nkubectl rollout status statefulset/etcd"
+        copy_manifests("$NODE")
+        release.sh("kubectl delete namespace coracle\n" + manual("Kubernetes", "containers.md") + rollout)
+        copy_manifests(ROOT)
+        release.sh("kubectl apply -f packaging/container/kubernetes.yaml" + rollout)
+        release.ctl("put /app/key kept")
+        bucket = s3.Mock(address=(ADDRESS, 0))
+        release.env |= {"S3_URL": f"http://{ADDRESS}:{bucket.server.server_port}", "S3_KEY_ID": s3.KEY_ID, "S3_SECRET": s3.SECRET}
+        release.sh(manual("Back up to S3", "containers.md"))
+        await_drill(release)
+        release.sh(manual("Save a snapshot", "containers.md"))
+        assert json.loads(release.sh("etcdutl snapshot status snapshot.db -w json").stdout)["totalKey"] == 1
+
+        before = release.voters()
+        release.lose(2)
+        release.expect("kept")
+        assert release.voters()["etcd-2"] != before["etcd-2"]
+        release.lose(0, 1)
+        for number in (0, 1):
+            release.await_log(number, "no majority")
+            assert not (release.volume(f"data-etcd-{number}") / "data/member/wal").exists()
+
+
+if __name__ == "__main__":
+    need("promtool")
+    chosen = real_node.enter()
+    add_custom_kinds()
+    run_cases([recovers_from_disasters, upgrades_from_the_old_chart, moves_from_bitnami_and_grows_a_volume, runs_the_manifests,
+               follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values], only=chosen, at_once=3)
+    if not chosen:
+        check_all_ran()
+    leave()

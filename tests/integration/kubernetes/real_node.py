@@ -1,0 +1,119 @@
+"""Runs a test on a real Kubernetes node (node/node.sh), with the images and the chart that a release has.
+
+The node's own etcd is our image, in kubeadm's static Pod.
+"""
+import contextlib
+import hashlib
+import json
+import os
+import platform
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from harness import foreign
+from harness.foreign import ROOT
+from harness.programs import need, run
+from harness.verdict import skip
+
+VERSION = foreign.KUBERNETES.split("=")[1]
+CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+OLD_COMMIT, OLD_TAG = "b46ba1e", "old"  # 0.3.0
+
+
+def pack_image(path, names, programs):
+    """An image with these programs and their libraries. The first is its command."""
+    with tempfile.TemporaryDirectory(dir=path.parent) as folder:
+        work = Path(folder)
+        libraries = {"/lib64/ld-linux-x86-64.so.2"}  # conda's Go programs need it, and ldd does not say so
+        with tarfile.open(work / "layer.tar", "w", dereference=True) as layer:
+            for program in programs:
+                layer.add(program, "bin/" + program.name)
+                libraries.update(re.findall(r"(/\S+) \(", run("ldd", program, status=None).stdout))
+                if program.name == "busybox":  # its shell finds the other commands by itself
+                    layer.add(program, "bin/sh")
+            for library in libraries:
+                layer.add(library, "lib64/" + Path(library).name)
+        with open(work / "layer.tar", "rb") as layer:
+            digest = hashlib.file_digest(layer, "sha256").hexdigest()
+        (work / "config.json").write_text(json.dumps({
+            "architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": ["sha256:" + digest]},
+            "config": {"Env": ["PATH=/bin", "LD_LIBRARY_PATH=/lib64"], "Cmd": [programs[0].name]}}))
+        (work / "manifest.json").write_text(json.dumps([{"Config": "config.json", "RepoTags": names, "Layers": ["layer.tar"]}]))
+        run("tar", "-C", work, "-cf", path, "manifest.json", "config.json", "layer.tar")
+
+
+def pack_kubernetes(folder):
+    run("cc", "-static", "-o", folder / "pause", "-x", "c", "-", stdin="int pause(void); int main(void) { for (;;) pause(); }")
+    pack_image(folder / "pause.tar", ["localhost/pause:1"], [folder / "pause"])
+    pack_image(folder / "control-plane.tar", [f"localhost/{name}:v{VERSION}" for name in CONTROL_PLANE],
+               [Path(foreign.program("kubernetes"), name) for name in CONTROL_PLANE])
+
+
+def pack_old_release(folder):
+    """Its image, and its packaging/ below the folder."""
+    programs = sorted(Path(foreign.program("coracle-" + OLD_COMMIT)).iterdir())
+    pack_image(folder / "old.tar", [f"localhost/coracle:{OLD_TAG}{suffix}" for suffix in ("", "-shell")],
+               [*programs, Path(foreign.program("container-runtime"), "usr/bin/busybox")])
+    run("bash", "-ec", f'set -o pipefail; git -C "$0" archive {OLD_COMMIT} packaging | tar -xC "$1"', ROOT, folder)
+
+
+def environment(folder, programs):
+    runtime = Path(foreign.program("container-runtime"), "usr")
+    path = [programs, *map(foreign.program, ("kubernetes", "kubelet", "kubectl", "helm", "coredns")),
+            runtime / "bin", runtime / "sbin", "/usr/sbin:/usr/bin:/sbin:/bin"]
+    (manifest,) = json.loads(run("tar", "-xOf", next(folder.glob("coracle-*-image.tar")), "manifest.json").stdout)
+    for_kubeadm, own = (name.split(":")[1] for name in manifest["RepoTags"][:2])
+    return {"PATH": ":".join(map(str, path)), "LD_LIBRARY_PATH": runtime / "lib/x86_64-linux-gnu", "NODE": folder,
+            "CNI_PLUGINS": runtime / "lib/cni", "VERSION": VERSION, "ETCD_TAG": for_kubeadm, "IMAGE_TAG": own,
+            "PYTHONPATH": ROOT / "tests"}
+
+
+def check_machine():
+    need("buildah", "ip", "cc", "setpriv")
+    if os.geteuid() or run("unshare", "-mnpfuiC", "true", status=None).returncode:
+        skip("a Kubernetes node needs root and namespaces")
+    if not os.access("/sys/fs/cgroup/memory", os.W_OK) or platform.machine() != "x86_64":
+        skip("the Kubernetes node needs cgroup v1 and x86-64")
+    if any(path.resolve().parts[1] in ("var", "run", "opt") for path in (ROOT, foreign.STORE)):
+        skip("the Kubernetes node hides /var, /run and /opt")
+
+
+def enter():
+    """Runs the calling test again on a new node, and returns only there, with the names of the chosen cases.
+
+    Arguments: BUILD [CASE...]. CORACLE_STATIC_BUILD may name static programs that are built already."""
+    if "NODE" in os.environ and platform.node() == "node":
+        shutil.copy(next(Path(os.environ["NODE"]).glob("coracle-*.tgz")), ".")
+        return sys.argv[2:]
+    check_machine()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with tempfile.TemporaryDirectory(prefix="coracle-node-", dir="/tmp") as work:
+        folder = Path(work)
+        pack_kubernetes(folder)
+        pack_old_release(folder)
+        run(ROOT / "scripts/package-image.sh", folder, os.environ.get("CORACLE_STATIC_BUILD", ""), timeout_s=1800)
+        run(ROOT / "scripts/package-chart.sh", folder)
+        node = subprocess.Popen([Path(__file__).resolve().parent / "node/node.sh", folder, sys.executable,
+                                 Path(sys.argv[0]).resolve(), *sys.argv[1:]],
+                                env=environment(folder, Path(sys.argv[1], "src/cmd").resolve()))
+        try:
+            sys.exit(node.wait())
+        finally:
+            node.terminate()
+            node.wait()
+
+
+@contextlib.contextmanager
+def silent_dns():
+    """CoreDNS gets no answer from its upstream, so the lookup of a name that the cluster lacks hangs."""
+    run("nft", "table ip silence { chain in { type filter hook input priority 0; meta l4proto { tcp, udp } th dport 5354 drop; }; }")
+    try:
+        yield
+    finally:
+        run("nft", "delete table ip silence")
