@@ -11,7 +11,7 @@ const quorumSteps = () => [
     " on the hosts."],
   ["Only if a majority is gone for good, restart one survivor with ", code("--force-new-cluster"),
     " (", code("etcd doctor"), " finds the one with the newest data)",
-    ", or restore a backup. Read “A lost majority” in the manual first."],
+    ", or restore a backup. Read “Recover from quorum loss” in the manual first."],
 ];
 
 export const noQuorum = (...sentences) => ({tone: "bad", title: "No quorum", sentences, steps: quorumSteps()});
