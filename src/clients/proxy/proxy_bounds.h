@@ -1,5 +1,6 @@
-/* The gRPC proxy's own bounds on memory (docs/deploying/proxies.md). They shrink with a container's limit as
- * those of conns/bounds.h do. However small they are, one request or answer of any size passes.
+/* The gRPC proxy's own bounds on memory (docs/reference/client-behaviour.md). They shrink with a
+ * container's limit as those of conns/bounds.h do. However small they are, one request or answer of
+ * any size passes.
  * Thread: the loop's; there is one proxy in a process. */
 #pragma once
 

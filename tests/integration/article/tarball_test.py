@@ -51,7 +51,7 @@ def check_no_module_is_loaded(host):
 
 
 def check_cluster(tarball):
-    (commands, _), = blocks("install.md", "The tarball")
+    (commands, _), = blocks("install.md", "Install static binaries from the tarball")
     with Network() as network:
         article = Article(network)
         for host in article.hosts:

@@ -14,8 +14,8 @@ from integration.manual.ledger import blocks
 from common import CHEAP_PASSWORDS, Etcdctl, equal
 
 KUBERNETES = "kube-apiserver-etcd-client"
-RECIPES = [("production.md", "Add users"), ("security.md", "Teams by prefix"), ("security.md", "A read-only user"),
-           ("security.md", "Kubernetes")]
+RECIPES = [("production.md", "Add users and enable authentication"), ("security.md", "Restrict a team to a key prefix"),
+           ("security.md", "Create a read-only user"), ("security.md", "Create a user for the Kubernetes API server")]
 DENIED = "Error: etcdserver: permission denied"
 
 

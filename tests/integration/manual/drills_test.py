@@ -68,7 +68,7 @@ def wrong_clock(reader):
     host.write(drop_in, "[Service]\nEnvironment=LD_PRELOAD=%s CLOCK_SHIFT_S=3600\n" % SHIFT)
     host.sh("systemctl daemon-reload; systemctl restart etcd")
     reader.follow("disaster-recovery.md", "Fix clock skew")
-    reader.follow("production.md", "Check")
+    reader.follow("production.md", "Verify the cluster")
     host.sh("rm %s; systemctl daemon-reload; systemctl restart etcd" % drop_in)
     (commands, output), = blocks("disaster-recovery.md", "Fix clock skew")
     reader.run((commands, output.replace("wrong", "right")))
@@ -84,7 +84,7 @@ def lost_password(reader):
 
 def check_whole(reader, written):
     """Each member is one of three, and has every key."""
-    reader.follow("production.md", "Check")
+    reader.follow("production.md", "Verify the cluster")
     for host in reader.members:
         ctl = "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl " % host.address
         enter(reader.hosts["admin"], ctl + "member list", "…, started, …\n" * 3, repeat=True)

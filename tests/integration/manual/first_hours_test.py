@@ -53,7 +53,7 @@ def readme(reader):
 
 def repository(reader):
     builder, admin = reader.hosts["builder"], reader.hosts["admin"]
-    publish, subscribe = blocks("install.md", "A signed apt repository")
+    publish, subscribe = blocks("install.md", "Publish a signed apt repository")
     builder.write("/root/.gnupg/gpg.conf", "batch\npinentry-mode loopback\npassphrase secret\n")  # nobody types it
     enter(builder, *publish)
     builder.sh("apt install -y busybox && systemd-run -p Type=forking busybox httpd -h /srv/www")
@@ -65,7 +65,7 @@ def repository(reader):
 def production(reader):
     for host in reader.members:
         deliver(reader, "coracle_*.deb", host)
-    reader.follow("install.md", "The Debian package", hosts=reader.members)
+    reader.follow("install.md", "Install the Debian package", hosts=reader.members)
     reader.set_up_production()
     reader.follow("monitoring.md", "Set up Prometheus and Grafana")
 
@@ -91,14 +91,14 @@ def library(reader):
     """The member comes from the tarball, so that the library's packages must bring all that they need."""
     host = reader.hosts["programmer"]
     deliver(reader, "etcd-v*.tar.gz", host)
-    reader.follow("install.md", "The tarball", hosts=[host])
+    reader.follow("install.md", "Install static binaries from the tarball", hosts=[host])
     host.sh("systemctl start etcd && systemctl start etcd-backup")
     build, install = blocks("c-library.md", "Install")
     enter(reader.hosts["builder"], *build)
     deliver(reader, "libcoracle*.deb", host)
     enter(host, *install)
     host.write("/root/hello.c", re.search(r"```c\n(.*?)```", (ROOT / "docs/getting-started/c-library.md").read_text(), re.S)[1])
-    reader.follow("c-library.md", "A first program", "Examples", hosts=[host])
+    reader.follow("c-library.md", "Write and link a program", "Examples", hosts=[host])
 
     admin = reader.hosts["admin"]  # its variables name the cluster with TLS and users
     deliver(reader, "libcoracle1_*.deb", admin)
@@ -119,11 +119,11 @@ def moving(reader):
     deliver(reader, "coracle_*.deb", host)
     deliver(reader, "etcd-v*.tar.gz", host)
     host.sh("apt install -y etcd-server etcd-client")
-    there_and_back(host, "A Debian host")
+    there_and_back(host, "Migrate or roll back a Debian host")
     host.sh("cp /usr/bin/etcd /usr/local/bin && apt purge -y etcd-server coracle")
     host.write("/etc/systemd/system/etcd.service", OWN_UNIT)
     host.sh("systemctl daemon-reload && systemctl start etcd")
-    there_and_back(host, "A host with its own unit")
+    there_and_back(host, "Migrate or roll back a host with a custom unit")
 
 
 def containers(reader):

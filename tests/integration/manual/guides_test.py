@@ -31,7 +31,8 @@ def looking(reader):
 
 def users(reader):
     enter(reader.admin, "ANN_PASSWORD=a VIEWER_PASSWORD=v")
-    reader.follow("security.md", "Teams by prefix", "A read-only user", "Kubernetes", "A certificate without a name")
+    reader.follow("security.md", "Restrict a team to a key prefix", "Create a read-only user",
+                  "Create a user for the Kubernetes API server", "Create a client certificate without a common name")
     reader.follow("json-api.md")
     enter(reader.admin, "etcdctl get /app/greeting --print-value-only", "hello\n")
     enter(reader.admin, CURL % ("root", "root") + "$API/kv/range -d {}", "CommonName of client …\n")
@@ -68,7 +69,7 @@ def add_and_remove(reader):
     pack, start, add = blocks("members.md", "Add a member")
     reader.run(pack)
     copy(reader.admin, "/root/etcd4.tar", host)
-    reader.run(blocks("production.md", "Hand them out")[1], [host])
+    reader.run(blocks("production.md", "Distribute the certificates")[1], [host])
     reader.follow("production.md", "Configure", hosts=[host])
     for block in start, add:
         reader.run(block)
@@ -113,16 +114,15 @@ def upgrade(reader, build):
 
 def certificates(reader):
     """A restart after each step makes the members shake hands again."""
-    renew, revoke, *replace = blocks("security.md", "Changing certificates")
-    for block in renew, revoke:
-        reader.run(block)
+    for heading in "Renew certificates before they expire", "Revoke a certificate":
+        reader.follow("security.md", heading)
         reader.hand_out_certificates()
     enter(reader.admin, "! " + CURL % ("app", "app") + "https://192.168.0.11:2379/version", repeat=True)
-    for block, host in zip(replace, reader.members, strict=True):
+    for block, host in zip(blocks("security.md", "Rotate the CAs"), reader.members, strict=True):
         reader.run(block)
         reader.hand_out_certificates()
         host.sh("systemctl restart etcd")
-        reader.follow("production.md", "Check")
+        reader.follow("production.md", "Verify the cluster")
     enter(reader.admin, AS_APP + "get /app/config --print-value-only", "blue\n")
     enter(reader.admin, "! curl --cacert pki/ca.crt --cert pki.old/nameless.crt --key pki.old/nameless.key "
           "https://192.168.0.11:2379/version")
@@ -141,7 +141,7 @@ def new_address(reader):
 
 
 def downgrade(reader):
-    reader.follow("migration.md", "Down to 3.6 and up again")
+    reader.follow("migration.md", "Downgrade the cluster version to etcd 3.6")
     enter(reader.admin, CURL % ("root", "root") + "https://192.168.0.11:2379/version", '…"etcdcluster":"3.6.0"…',
           repeat=True)
 

@@ -33,7 +33,7 @@ def main(build):
         for host in reader.members:
             copy(admin, "/root/etcd.db", host)
         reader.run(restore)
-        reader.follow("production.md", "Check", "Turn on backups")
+        reader.follow("production.md", "Verify the cluster", "Enable backups")
         reader.run(follow_on)
 
         enter(admin, AS_APP + "get /app/ --prefix --print-value-only", "blue\nword\n")

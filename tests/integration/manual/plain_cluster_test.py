@@ -15,7 +15,7 @@ def backups(reader):
     for host in others:
         copy(first, "/backups/etcd.db", host)
     reader.follow("cluster.md", "Restore")
-    reader.follow("v2.md", "The v2 tool's backup")
+    reader.follow("v2.md", "Copy a data directory with `etcdctl backup`")
     for host in reader.members:
         enter(host, "etcdctl get /message", "/message\nHello\n", repeat=True)
 
@@ -23,7 +23,7 @@ def backups(reader):
 def discovery(host):
     """The spare host takes the addresses of three new members, and etcd1 is their discovery service."""
     host.sh("for i in 1 2 3; do ip addr add 10.0.0.$i dev lo; done; echo 192.168.0.11 service.example.com >>/etc/hosts")
-    (size, _), (start, _) = blocks("discovery.md", "Through another cluster")
+    (size, _), (start, _) = blocks("discovery.md", "Use an existing cluster as a discovery service")
     enter(host, "TOKEN=example\n" + size, "OK\n")
     three = "".join(start.replace("name a", "name " + name).replace("10.0.0.1", "10.0.0.%d" % number).strip() + " &\n"
                     for number, name in enumerate("abc", 1))
@@ -40,8 +40,9 @@ def lost_password(reader):
 
 def main(build):
     with installed(build, spare="192.168.0.14") as reader:
-        reader.follow("cluster.md", "Configure", "Check the hosts", "Start", "Check", "Use")
-        reader.follow("v2.md", "The API of etcd 2")
+        reader.follow("cluster.md", "Configure", "Check the hosts", "Start the cluster", "Verify the cluster",
+                      "Write and read a key")
+        reader.follow("v2.md", "The etcd v2 API")
         discovery(reader.hosts["spare"])
         backups(reader)
         lost_password(reader)

@@ -82,16 +82,17 @@ class Reader:
                 self.run(block, hosts)
 
     def hand_out_certificates(self):
-        pack, unpack = blocks("production.md", "Hand them out")
+        pack, unpack = blocks("production.md", "Distribute the certificates")
         self.run(pack)
         for host in self.members:
             copy(self.admin, "/root/%s.tar" % host.name, host)
         self.run(unpack)
 
     def set_up_production(self):
-        self.follow("production.md", "Make certificates")
+        self.follow("production.md", "Generate TLS certificates")
         self.hand_out_certificates()
-        self.follow("production.md", "Configure", "Check the hosts", "Start", "Check", "Add users", "Turn on backups")
+        self.follow("production.md", "Configure", "Check the hosts", "Start the cluster", "Verify the cluster",
+                    "Add users and enable authentication", "Enable backups")
 
 
 @contextlib.contextmanager
@@ -105,5 +106,5 @@ def installed(build, **others):
             host.sh("rm -rf /var/lib/apt/lists/*")  # they only slow apt down
             host.purge_debian_etcd()
             shutil.copy(deb, host.outside("/root"))
-        reader.follow("install.md", "The Debian package", hosts=network.hosts)
+        reader.follow("install.md", "Install the Debian package", hosts=network.hosts)
         yield reader

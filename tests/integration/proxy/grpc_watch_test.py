@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Watches through the gRPC proxy keep the promises of docs/getting-started/watch.md, and share the members' work."""
+"""Watches through the gRPC proxy keep the promises of docs/reference/guarantees.md, and share the members' work."""
 import random
 import shutil
 import sys

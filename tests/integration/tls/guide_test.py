@@ -1,4 +1,4 @@
-"""Runs "TLS without the package" of docs/deploying/security.md as it stands, in namespaces of their own.
+"""Runs "Set up mTLS with command-line flags" of docs/deploying/security.md as it stands, in namespaces of their own.
 
 The three hosts are three addresses of one machine, so the members must dial from their own address."""
 import os

@@ -25,7 +25,7 @@ LISTS = ("cipher-suites", "log-outputs", "host-whitelist", "peer-cert-allowed-cn
 # For each difference: words of its row in the manual, and what may differ, which is a verdict or a setting.
 LISTED = {
     "invisible": ("a carriage return, a no-break space", {WE_REFUSE}),
-    "remark": ("a remark behind a variable's value", {WE_REFUSE}),
+    "remark": ("a comment after a variable's value", {WE_REFUSE}),
     "port": ("without a usable port or path", {WE_REFUSE}),
     "request size": ("`--max-request-bytes` of 0", {WE_REFUSE, "max-request-bytes"}),
     "retention": ("a negative `--auto-compaction-retention`", {WE_REFUSE}),
@@ -35,7 +35,7 @@ LISTED = {
     "origins": ("`--cors` that is empty", {WE_TAKE}),
     "large": ("counts above 4,294,967,295", {WE_TAKE, "snapshot-count", "snapshot-catchup-entries", "max-learners"}),
     "empty item": ("an empty list, or a comma at the end", {WE_TAKE, *LISTS}),
-    "blanks": ("blanks around a name in `--initial-cluster`", {WE_TAKE, "initial-cluster", "cluster-id"}),
+    "blanks": ("spaces around a name in `--initial-cluster`", {WE_TAKE, "initial-cluster", "cluster-id"}),
     "founding": ("a member named `default` with other peer URLs", {FOUNDING}),
     "socket": ("`unix:NAME`", {"client-addresses"}),
 }

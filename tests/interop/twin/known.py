@@ -1,4 +1,4 @@
-"""Differences that we accept. docs/reference/differences.md lists them under "Under trouble", with their reasons.
+"""Differences that we accept. docs/reference/differences.md lists them: "Requests that can fail where etcd succeeds".
 
 A rule names single calls, or a span of time, and never a whole row. The spans apply to both servers, so that etcd's
 failures in them do not make room for others of ours.
