@@ -7,6 +7,7 @@
 #include "backup/days.h"
 #include "backup/drill_process.h"
 #include "backup/metrics_server.h"
+#include "backup/space.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/url.h"
@@ -182,6 +183,7 @@ static int run(struct ctl *ctl, const struct follow_options *options,
                struct follow_settings settings)
 {
     settings.connection = &ctl->options;
+    settings.reserve_at_risk = space_reserve_at_risk;
     settings.state_dir = options->state_dir;
     struct metrics_server *server = NULL;
     AUTO(drill_process_done) struct drill_process drills = {0};

@@ -68,15 +68,20 @@ static bool nightly_init(struct nightly *self, struct ctl *ctl)
 static int64_t step_save(const void *ctx)
 {
     const struct nightly *self = ctx;
-    struct nightly_snapshot saved;
+    struct nightly_snapshot saved = {0};
     umask(077);
     if (!nightly_save(self, &saved))
-        return -1;
+        return saved.lacks_space ? STEP_LACKS_SPACE : -1;
     if (saved.lacks_v2)
         backup_say(0,
                    "the snapshot lacks the v2 keys, because etcd has sent it; name a member of "
                    "Coracle first in ETCDCTL_ENDPOINTS");
-    return (!self->copy_to || nightly_copy(self, saved)) && !saved.lacks_v2 ? 0 : -1;
+    return (!self->copy_to || nightly_copy(self, &saved)) && !saved.lacks_v2 ? 0 : -1;
+}
+
+static int64_t step_copy_only(const void *ctx)
+{
+    return nightly_fetch(ctx, &(struct nightly_snapshot){0}, nightly_copy) ? 0 : -1;
 }
 
 static int64_t step_check(const void *ctx)
@@ -115,11 +120,14 @@ int backup_run_nightly(struct ctl *ctl, const void *options, struct strings args
         return BACKUP_EXIT_WRONG_SETTING;
     if (((const struct nightly_options *)options)->check)
         return step_run(&self, step_check, self.timeout_s) < 0 ? BACKUP_EXIT_FAILED : 0;
-    bool has_failed = step_run(&self, step_save, self.timeout_s) < 0;
+    int64_t result = step_run(&self, step_save, self.timeout_s);
+    bool has_failed = result < 0;
     if (has_failed)
         backup_say(0, "the backup failed; the snapshots in %s are kept", self.dir);
     int64_t saved_at_s = step_run(&self, step_tidy, SHORT_STEP_S);
     if (self.metrics && !write_metrics(&self, has_failed, saved_at_s < 0 ? 0 : saved_at_s))
         has_failed = true;
+    if (result == STEP_LACKS_SPACE && self.copy_to)
+        (void)step_run(&self, step_copy_only, self.timeout_s);
     return has_failed ? BACKUP_EXIT_FAILED : 0;
 }

@@ -20,24 +20,30 @@ struct nightly {
 };
 
 struct nightly_snapshot {
-    const char *path;
+    const char *path; /* NULL: not saved */
     int64_t revision;
     struct link_size size; /* of the member that sent it */
     bool lacks_v2;
+    bool lacks_space; /* why it was not saved */
 };
 
 /* Each of these has said why it returns false. */
 
 /* nightly_folder.c */
+/* Calls `take` with ctl set to one member after another, until it succeeds. */
+bool nightly_fetch(const struct nightly *self, struct nightly_snapshot *saved,
+                   bool (*take)(const struct nightly *self, struct nightly_snapshot *saved));
 /* Saves a snapshot, names it, and removes the oldest. */
-bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved);
+bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved);
 /* Prints the state of the newest snapshot. */
 bool nightly_check(const struct nightly *self);
 /* When the newest snapshot was saved; 0 if there is none. */
 int64_t nightly_saved_at(const struct nightly *self);
 
 /* nightly_copies.c */
-bool nightly_copy(const struct nightly *self, struct nightly_snapshot saved);
+/* A snapshot without a path is streamed from ctl's member. Only its digest can be verified then, so
+ * it displaces no older copy. */
+bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved);
 bool nightly_check_copy(const struct nightly *self);
 
 struct nightly_options {

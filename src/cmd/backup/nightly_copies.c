@@ -91,6 +91,44 @@ static err copies_load(struct copies *self)
     return objects_list(self->objects, self->host, "", add_copy, self);
 }
 
+/* ── Verifying ── */
+
+/* snapshot_digest wants the digest as a piece of its own, so the newest bytes are held back. */
+struct verification {
+    struct snapshot_digest digest;
+    struct buf held;
+};
+
+static err verify_piece(void *ctx, struct bytes piece)
+{
+    struct verification *self = ctx;
+    TRY(buf_append(&self->held, piece));
+    if (self->held.len > SNAPSHOT_DIGEST_BYTES) {
+        size_t len = self->held.len - SNAPSHOT_DIGEST_BYTES;
+        snapshot_digest_take(&self->digest, bytes_of(self->held.data, len));
+        buf_consume(&self->held, len);
+    }
+    return OK;
+}
+
+static bool verify_copy(const struct copies *self, const char *name)
+{
+    struct verification check = {0};
+    CHECK(snapshot_digest_init(&check.digest));
+    err result = objects_get(self->objects, object_name(self, name), verify_piece, &check);
+    snapshot_digest_take(&check.digest, buf_bytes(&check.held));
+    bool is_intact = err_ok(result) && snapshot_digest_is_there(&check.digest) &&
+                     snapshot_digest_is_right(&check.digest);
+    snapshot_digest_done(&check.digest);
+    buf_done(&check.held);
+    if (!err_ok(result))
+        backup_say(0, "%s", objects_failure(self->objects));
+    if (!is_intact)
+        printf("%s: %s\n", err_ok(result) || err_is(result, ERR_CORRUPT) ? "damaged" : "unreadable",
+               full_name(self, name));
+    return is_intact;
+}
+
 /* ── Copying ── */
 
 static err compare_piece(void *ctx, struct bytes piece)
@@ -118,6 +156,68 @@ static bool upload(const struct copies *self, const char *name, struct bytes con
     if (err_ok(written) && !err_ok(objects_delete(self->objects, object)))
         backup_say(0, "%s", objects_failure(self->objects));
     return false;
+}
+
+struct stream {
+    struct objects_upload *upload;
+    const struct space *space;
+    struct snapshot_digest digest;
+    err written;
+    bool lacks_space;
+};
+
+static void stream_piece(void *ctx, const ProtobufCMessage *message)
+{
+    struct stream *self = ctx;
+    const Etcdserverpb__SnapshotResponse *piece = (const void *)message;
+    const struct bytes blob = bytes_of(piece->blob.data, piece->blob.len);
+    snapshot_digest_take(&self->digest, blob);
+    self->lacks_space = self->lacks_space || !space_admits(self->space, blob.len);
+    if (err_ok(self->written) && !self->lacks_space)
+        self->written = objects_upload_write(self->upload, blob);
+}
+
+static bool upload_from_member(const struct copies *self, const char *name, struct ctl *ctl,
+                               const struct space *space)
+{
+    AUTO(objects_upload_freep) struct objects_upload *object = NULL;
+    if (!err_ok(objects_upload_new(self->objects, object_name(self, name), &object)))
+        return backup_say(false, "%s", objects_failure(self->objects));
+    struct stream stream = {object, space};
+    const Etcdserverpb__SnapshotRequest message = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
+    const struct client_request request = {.method = &client_maintenance_snapshot,
+                                           .message = &message.base,
+                                           .timeout_ms = CLIENT_NO_TIMEOUT,
+                                           .endpoint = CLIENT_ANY_ENDPOINT,
+                                           .piece = stream_piece,
+                                           .pieces_pass = true,
+                                           .ctx = &stream};
+    const ProtobufCMessage *response;
+    const char *reason = NULL;
+    CHECK(snapshot_digest_init(&stream.digest));
+    bool is_intact = !ctl_try(ctl, &request, &response, &reason) &&
+                     snapshot_digest_is_there(&stream.digest) &&
+                     snapshot_digest_is_right(&stream.digest);
+    snapshot_digest_done(&stream.digest);
+    if (!is_intact)
+        return backup_say(false, "no valid snapshot from %s: %s", ctl->options.endpoints.items[0],
+                          reason ? reason : "its digest is wrong");
+    if (stream.lacks_space)
+        return false;
+    if (!err_ok(stream.written) || !err_ok(objects_upload_finish(object)))
+        return backup_say(false, "%s", objects_failure(self->objects));
+    return verify_copy(self, name);
+}
+
+static bool upload_file(const struct copies *self, const char *name, const char *path,
+                        const struct space *space)
+{
+    const char *reason;
+    AUTO(snapshot_file_close) struct snapshot_file file;
+    if (!err_ok(snapshot_file_glance(&file, path, self->arena, &reason)))
+        return backup_say(false, "cannot read %s: %s", path, reason);
+    return space_admits(space, file.map_bytes) &&
+           upload(self, name, bytes_of(file.map, file.map_bytes));
 }
 
 /* As in the folder: the last copy from before a fall of the revision stays. */
@@ -218,70 +318,31 @@ static void on_terminate(int number)
     must_stop = true;
 }
 
-bool nightly_copy(const struct nightly *self, struct nightly_snapshot saved)
+bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
 {
     struct arena *arena = &self->ctl->arena;
     AUTO(objects_freep)
     struct objects *objects = objects_new(
         self->copy_to, &(struct objects_settings){.for_writing = true, .stop = &must_stop});
     struct copies copies = {arena, objects, self->host};
-    const char *name = name_of_now(arena, saved.revision), *reason;
+    const char *name = name_of_now(arena, saved->revision);
     signal(SIGTERM, on_terminate); /* so that S3 is told to drop the parts */
     /* The mark comes first: once the new copy exists, no later run would see the fall. */
     if (!err_ok(copies_load(&copies)) || !err_ok(check_encryption(&copies)) ||
-        !err_ok(protect(&copies, name, saved.revision)))
+        !err_ok(protect(&copies, name, saved->revision)))
         return backup_say(false, "%s", objects_failure(objects));
-    AUTO(snapshot_file_close) struct snapshot_file file;
-    if (!err_ok(snapshot_file_glance(&file, saved.path, arena, &reason)))
-        return backup_say(false, "cannot read %s: %s", saved.path, reason);
     const struct space space = objects_place_is_url(self->copy_to)
                                    ? (struct space){0}
-                                   : space_of(self->copy_to, saved.size, false, arena);
-    if (!space_admits(&space, file.map_bytes) ||
-        !upload(&copies, name, bytes_of(file.map, file.map_bytes)))
+                                   : space_of(self->copy_to, saved->size, false, arena);
+    if (saved->path ? !upload_file(&copies, name, saved->path, &space)
+                    : !upload_from_member(&copies, name, self->ctl, &space))
         return false;
     printf("Snapshot copied to %s\n", full_name(&copies, name));
-    return err_ok(remove_oldest(&copies, name, self->keep)) ||
+    return !saved->path || err_ok(remove_oldest(&copies, name, self->keep)) ||
            backup_say(false, "%s", objects_failure(objects));
 }
 
 /* ── Checking ── */
-
-/* snapshot_digest wants the digest as a piece of its own, so the newest bytes are held back. */
-struct verification {
-    struct snapshot_digest digest;
-    struct buf held;
-};
-
-static err verify_piece(void *ctx, struct bytes piece)
-{
-    struct verification *self = ctx;
-    TRY(buf_append(&self->held, piece));
-    if (self->held.len > SNAPSHOT_DIGEST_BYTES) {
-        size_t len = self->held.len - SNAPSHOT_DIGEST_BYTES;
-        snapshot_digest_take(&self->digest, bytes_of(self->held.data, len));
-        buf_consume(&self->held, len);
-    }
-    return OK;
-}
-
-static bool verify_copy(const struct copies *self, const char *name)
-{
-    struct verification check = {0};
-    CHECK(snapshot_digest_init(&check.digest));
-    err result = objects_get(self->objects, object_name(self, name), verify_piece, &check);
-    snapshot_digest_take(&check.digest, buf_bytes(&check.held));
-    bool is_intact = err_ok(result) && snapshot_digest_is_there(&check.digest) &&
-                     snapshot_digest_is_right(&check.digest);
-    snapshot_digest_done(&check.digest);
-    buf_done(&check.held);
-    if (!err_ok(result))
-        backup_say(0, "%s", objects_failure(self->objects));
-    if (!is_intact)
-        printf("%s: %s\n", err_ok(result) || err_is(result, ERR_CORRUPT) ? "damaged" : "unreadable",
-               full_name(self, name));
-    return is_intact;
-}
 
 bool nightly_check_copy(const struct nightly *self)
 {

@@ -183,27 +183,29 @@ static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
         backup_say(0, "no status from %s", endpoint.items[0]);
         return STANDING_SILENT;
     }
-    saved->size = link_size_of((const void *)response);
-    saved->lacks_v2 = link_is_etcd_with_v2(ctl, endpoint.items[0], (const void *)response);
-    if (((const Etcdserverpb__StatusResponse *)response)->leader)
-        return STANDING_GOOD;
-    backup_say(0, "%s has no leader", endpoint.items[0]);
-    return STANDING_LEADERLESS;
+    const Etcdserverpb__StatusResponse *status = (const void *)response;
+    saved->revision = status->header ? status->header->revision : 0;
+    saved->size = link_size_of(status);
+    saved->lacks_v2 = link_is_etcd_with_v2(ctl, endpoint.items[0], status);
+    return status->leader ? STANDING_GOOD : STANDING_LEADERLESS;
 }
 
-static bool fetch_from(const struct nightly *self, struct strings endpoint,
-                       struct nightly_snapshot *saved)
+static bool save_unfinished(const struct nightly *self, struct nightly_snapshot *saved)
 {
     const struct space space = space_of(self->dir, saved->size, false, &self->ctl->arena);
     AUTO(space_guard_done) struct space_guard guard = {space};
-    if (!make_space(self, &space, saved->size.used_bytes))
+    saved->lacks_space = !make_space(self, &space, saved->size.used_bytes);
+    if (saved->lacks_space)
         return false;
     space_guard_start(&guard);
-    self->ctl->options.endpoints = endpoint;
     const char *reason = snapshot_save_quietly(self->ctl, self->unfinished)
                              ? "it could not be saved"
                              : read_revision(self, self->unfinished, true, &saved->revision);
-    return !reason || backup_say(false, "no valid snapshot from %s: %s", endpoint.items[0], reason);
+    /* A disk without a member has no reserve, and refuses by itself. */
+    saved->lacks_space = reason && access(self->unfinished, F_OK) != 0 &&
+                         space_lack(&(struct space){self->dir, 1}, saved->size.store_bytes);
+    return !reason || backup_say(false, "no valid snapshot from %s: %s",
+                                 self->ctl->options.endpoints.items[0], reason);
 }
 
 static bool take_connection_settings(struct ctl *ctl)
@@ -216,7 +218,8 @@ static bool take_connection_settings(struct ctl *ctl)
 }
 
 /* Members without a leader come last, because their data may be stale. */
-static bool fetch(const struct nightly *self, struct nightly_snapshot *saved)
+bool nightly_fetch(const struct nightly *self, struct nightly_snapshot *saved,
+                   bool (*take)(const struct nightly *self, struct nightly_snapshot *saved))
 {
     struct ctl *ctl = self->ctl;
     if (!take_connection_settings(ctl))
@@ -229,13 +232,15 @@ static bool fetch(const struct nightly *self, struct nightly_snapshot *saved)
         alone[0] = all.items[i];
         const struct strings endpoint = {alone, 1};
         enum standing standing = ask_standing(ctl, endpoint, saved);
-        if (standing == STANDING_GOOD && fetch_from(self, endpoint, saved))
+        if (standing == STANDING_GOOD && take(self, saved))
             return true;
-        if (standing == STANDING_LEADERLESS)
+        if (standing == STANDING_LEADERLESS) {
+            backup_say(0, "%s has no leader", alone[0]);
             leaderless[leaderless_count++] = endpoint;
+        }
     }
     for (unsigned i = 0; i < leaderless_count; i++)
-        if (fetch_from(self, leaderless[i], saved))
+        if (ask_standing(ctl, leaderless[i], saved) != STANDING_SILENT && take(self, saved))
             return true;
     return false;
 }
@@ -336,13 +341,12 @@ static bool set_aside(const struct nightly *self, const char *path)
     }
 }
 
-bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved)
+bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
 {
-    struct nightly_snapshot saved = {0};
     remove_unfinished(self);
-    if (!fetch(self, &saved))
+    if (!nightly_fetch(self, saved, save_unfinished))
         return false;
-    int64_t revision = saved.revision;
+    int64_t revision = saved->revision;
     struct files earlier = find_snapshots(self);
     const struct file *newest = newest_until_now(earlier);
     const struct file *last_named = earlier.count ? earlier.items : NULL;
@@ -359,7 +363,7 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *ret_saved
         return backup_say(false, "cannot save %s: %s", path, err_text(result));
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
-    *ret_saved = (struct nightly_snapshot){path, revision, saved.size, saved.lacks_v2};
+    saved->path = path;
     return remove_oldest(self, path) && remove_superseded(self);
 }
 

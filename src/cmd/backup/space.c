@@ -56,6 +56,7 @@ static bool disk_holds(const struct disk *self, const char *path)
 /* A host that only keeps backups has the package's settings too, but no folder `member`. */
 static bool is_shared(const char *folder, struct arena *arena)
 {
+    static atomic_bool has_warned;
     const char *named = setting_or("BACKUP_MEMBER_DIR", NULL), *reason;
     struct service_settings settings;
     struct service_member member;
@@ -63,8 +64,10 @@ static bool is_shared(const char *folder, struct arena *arena)
     if (!disk_read(&disk, folder))
         return false;
     if (named && access(named, F_OK) != 0)
-        return backup_say(
-            true, "BACKUP_MEMBER_DIR: cannot find %s, so every disk counts as the member's", named);
+        return atomic_exchange(&has_warned, true) ||
+               backup_say(true,
+                          "BACKUP_MEMBER_DIR: cannot find %s, so every disk counts as the member's",
+                          named);
     if (named)
         return disk_holds(&disk, named);
     if (disk_holds(&disk, USUAL_MEMBER_DIR))
@@ -81,12 +84,20 @@ static bool is_shared(const char *folder, struct arena *arena)
            disk_holds(&disk, member.wal_dir);
 }
 
+/* A status does not tell the number of changes, so this takes the most that a member may ask for.
+ * The second estimate is larger for an etcd whose file has many free pages. */
+static uint64_t reserve_of(struct link_size size)
+{
+    uint64_t by_data = storage_disk_need(size.used_bytes, 0, true);
+    uint64_t by_file = storage_disk_need(size.store_bytes, 0, false);
+    return (by_data > by_file ? by_data : by_file) + GROWTH_BYTES;
+}
+
 struct space space_of(const char *folder, struct link_size size, bool is_always_shared,
                       struct arena *arena)
 {
     bool has_reserve = is_always_shared || is_shared(folder, arena);
-    return (struct space){
-        folder, has_reserve ? storage_disk_need(size.store_bytes, 0, false) + GROWTH_BYTES : 0};
+    return (struct space){folder, has_reserve ? reserve_of(size) : 0};
 }
 
 uint64_t space_lack(const struct space *self, uint64_t bytes)
@@ -110,6 +121,14 @@ bool space_admits(const struct space *self, uint64_t bytes)
                       "not enough disk space in %s: at least %s are missing, because %s stay free "
                       "for a member; free some, or choose another disk",
                       self->folder, lack, reserve);
+}
+
+uint64_t space_reserve_at_risk(const char *folder, struct link_size size, uint64_t bytes)
+{
+    const struct space space = {folder, reserve_of(size)};
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 0);
+    return space_lack(&space, bytes) && is_shared(folder, &arena) ? space.reserve_bytes : 0;
 }
 
 /* Without the pages of files, which the kernel can drop. */

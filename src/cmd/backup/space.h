@@ -1,7 +1,8 @@
 /* Keeps backups and drills from taking the disk space that a member needs. A folder that does not
  * exist yet counts as its nearest parent. If the free space cannot be read, nothing is refused.
  *
- * Thread: a step's (backup/step.h), because a dead file server blocks these calls. */
+ * Thread: a step's (backup/step.h) or an archiver's, because a dead file server blocks these calls.
+ */
 #pragma once
 
 #include "archiver/follow_link.h"
@@ -21,6 +22,8 @@ struct space space_of(const char *folder, struct link_size size, bool is_always_
 uint64_t space_lack(const struct space *self, uint64_t bytes);
 /* Has said why it returns false. */
 bool space_admits(const struct space *self, uint64_t bytes);
+/* The member's reserve, if so many more bytes in the folder would take from it; otherwise 0. */
+uint64_t space_reserve_at_risk(const char *folder, struct link_size size, uint64_t bytes);
 
 /* Sizes are only estimates, and others write too. So a thread watches, and abandons the step with
  * STEP_LACKS_SPACE at a limit. Set the first two fields, and leave the others zero. */

@@ -2,7 +2,7 @@
 
 #include "archive/read.h"
 #include "base/check.h"
-#include "io/file.h"
+#include "io/bulk.h"
 #include "leasepb.pb-c.h"
 #include "revlog/key_value.h"
 #include "revlog/revision_key.h"
@@ -22,7 +22,7 @@
 
 void archive_image_init(struct archive_image *self, int64_t goal)
 {
-    *self = (struct archive_image){.goal = goal};
+    *self = (struct archive_image){.goal = goal, .mapped_file = -1};
     list_init(&self->entries);
     map_init(&self->keys);
     map_init(&self->leases);
@@ -38,6 +38,8 @@ void archive_image_done(struct archive_image *self)
     map_done(&self->leases);
     if (self->mapped.data)
         io_unmap(&io_fs_real, (void *)(uintptr_t)self->mapped.data, self->mapped.len);
+    if (self->mapped_file >= 0)
+        io_bulk_give_back(&io_fs_real, self->mapped_file);
 }
 
 /* ── Leases ─────────────────────────────────────────────────────────────────────────────────── */
@@ -197,7 +199,7 @@ struct download {
     struct archive_image *image;
     struct archive *archive;
     const char *folder;
-    int file;
+    struct io_bulk bulk;
     uint64_t bytes;
 };
 
@@ -213,7 +215,7 @@ static err download_fail(struct download *self, err e)
 static err download_content(void *ctx, const struct archive_name *name, struct bytes piece)
 {
     struct download *self = ctx;
-    err e = piece.len ? io_write_bytes(&io_fs_real, self->file, piece, self->bytes) : OK;
+    err e = piece.len ? io_bulk_write(&io_fs_real, &self->bulk, piece, self->bytes) : OK;
     self->bytes += piece.len;
     return e.code ? download_fail(self, e) : OK;
 }
@@ -224,7 +226,7 @@ static err download_end(void *ctx, const struct archive_name *name, const struct
     void *address;
     if (self->bytes <= SNAPSHOT_DIGEST_BYTES)
         return archive_blame(self->archive, ERR_CORRUPT, name, "holds no snapshot");
-    err e = io_map(&io_fs_real, self->file, IO_MAP_READ, 0, self->bytes, &address);
+    err e = io_map(&io_fs_real, self->bulk.file, IO_MAP_READ, 0, self->bytes, &address);
     if (e.code)
         return download_fail(self, e);
     self->image->mapped = bytes_of(address, self->bytes);
@@ -236,15 +238,13 @@ static err download_run(struct download *self, const struct archive_name *name)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/.etcd-backup-base-XXXXXX", self->folder);
-    self->file = mkostemp(path, O_CLOEXEC);
-    if (self->file < 0)
+    self->image->mapped_file = self->bulk.file = mkostemp(path, O_CLOEXEC);
+    if (self->bulk.file < 0)
         return download_fail(self, err_from_errno(errno));
     (void)unlink(path);
     const struct archive_visitor visitor = {
         .content = download_content, .end = download_end, .ctx = self};
-    err e = archive_read(self->archive, name, 1, &visitor);
-    io_close(&io_fs_real, self->file);
-    return e;
+    return archive_read(self->archive, name, 1, &visitor);
 }
 
 err archive_image_load(struct archive_image *self, struct archive *archive,

@@ -34,6 +34,7 @@ struct archive_image {
     struct archive_head base_head;
     int64_t base_revision;
     struct bytes mapped;
+    int mapped_file; /* -1: none */
     struct bolt_file base;
 
     struct list entries;

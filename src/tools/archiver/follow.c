@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/size.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -117,6 +118,32 @@ err follow_open_archive(struct follow *self, struct archive *archive)
                             "%s is encrypted; set BACKUP_KEY_FILE, and restart the follower",
                             self->settings.place);
     return archive_open(archive);
+}
+
+void follow_set_size(struct follow *self, struct link_size size)
+{
+    lock(self);
+    self->size = size;
+    unlock(self);
+}
+
+err follow_put(struct follow *self, struct archive *archive, const struct archive_name *name,
+               struct bytes object)
+{
+    const char *place = self->settings.place;
+    char reserve[SIZE_TEXT_MAX];
+    lock(self);
+    const struct link_size size = self->size;
+    unlock(self);
+    uint64_t reserve_bytes =
+        objects_place_is_url(place) ? 0 : self->settings.reserve_at_risk(place, size, object.len);
+    if (!reserve_bytes)
+        return archive_put(archive, name, object);
+    size_text(reserve_bytes, reserve);
+    return archive_fail(archive, ERR_DISK_FULL,
+                        "not enough disk space in %s, because %s stay free for a member; free "
+                        "some, lower --keep, or choose another disk",
+                        place, reserve);
 }
 
 /* ── Marks ──────────────────────────────────────────────────────────────────────────────────── */
@@ -262,7 +289,7 @@ void *follow_writer_main(void *follow)
     for (struct queued *first; (first = await_first(self));) {
         err e = follow_open_archive(self, &archive);
         if (err_ok(e))
-            e = archive_put(&archive, &first->name, bytes_of(first->object, first->bytes));
+            e = follow_put(self, &archive, &first->name, bytes_of(first->object, first->bytes));
         if (err_ok(e)) {
             retire(self, first);
             continue;

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "archive/archive.h"
+#include "archiver/follow_link.h"
 #include "base/list.h"
 #include "base/metrics.h"
 #include "tool/ctl.h"
@@ -51,6 +52,8 @@ struct follow_settings {
     /* Restores the timeline and compares it with the cluster. Returns early once *stop is set. */
     struct follow_drill_result (*drill)(void *ctx, uint32_t timeline, const atomic_bool *stop);
     void *drill_ctx;
+    /* The disk space that a member needs, if so many more bytes would take from it; otherwise 0. */
+    uint64_t (*reserve_at_risk)(const char *folder, struct link_size size, uint64_t bytes);
     uint64_t keep_ms; /* 0: as the root record says */
     /* For `etcd-backup base`: takes a base at once, begins no timeline, and does not prune. */
     bool is_for_one_base;
@@ -83,6 +86,7 @@ struct follow {
     pthread_mutex_t lock; /* of all below */
     pthread_cond_t changed;
     struct archive_identity identity; /* set by the watcher before it queues anything */
+    struct link_size size;            /* by the watcher's last probe */
     struct list queue;
     size_t queued_bytes;
     struct follow_mark queued; /* the newest */
@@ -102,6 +106,10 @@ void follow_set_identity(struct follow *self, struct archive_identity identity);
 /* Opens a thread's handle, and binds it to that identity. Fails also: ERR_ACCESS if `lacks_keys`.
  */
 MUST err follow_open_archive(struct follow *self, struct archive *archive);
+void follow_set_size(struct follow *self, struct link_size size);
+/* As archive_put. For a folder on a member's disk, ERR_DISK_FULL comes at the member's reserve. */
+MUST err follow_put(struct follow *self, struct archive *archive, const struct archive_name *name,
+                    struct bytes object);
 
 /* An archive_writer's `emit`. It never refuses: the watcher asks follow_has_room. */
 MUST err follow_enqueue(void *follow, const struct archive_name *name, struct bytes object);

@@ -32,7 +32,7 @@ struct taking {
 static err store(void *ctx, const struct archive_name *name, struct bytes object)
 {
     struct taking *self = ctx;
-    TRY(archive_put(self->job->archive, name, object));
+    TRY(follow_put(self->job->follow, self->job->archive, name, object));
     metric_add(&follow_metrics.written_bytes, (int64_t)object.len);
     return OK;
 }

@@ -78,14 +78,10 @@ struct link_size link_size_of(const Etcdserverpb__StatusResponse *status)
                                                                    : store_bytes};
 }
 
-static bool contains(struct bytes text, const char *part)
-{
-    return text.len && memmem(text.data, text.len, part, strlen(part));
-}
-
 bool link_is_etcd_with_v2(const struct ctl *ctl, const char *endpoint,
                           const Etcdserverpb__StatusResponse *status)
 {
+    const struct bytes ours = BYTES_LIT("\ncoracle_"), nodes = BYTES_LIT("\"nodes\":");
     const struct client_page_request request = {.base = endpoint,
                                                 .path = "/v2/keys/",
                                                 .method = "GET",
@@ -98,10 +94,11 @@ bool link_is_etcd_with_v2(const struct ctl *ctl, const char *endpoint,
     if (strverscmp(status->version, "3.6") >= 0)
         return false;
     struct bytes metrics = client_metrics_fetch(endpoint, ctl->tls, request.timeout_ms, &arena);
-    if (!metrics.len || contains(metrics, "\ncoracle_") ||
+    if (!metrics.len || memmem(metrics.data, metrics.len, ours.data, ours.len) ||
         client_page_fetch(&request, &arena, &page).code)
         return false;
-    return page.status == 401 || (page.status == 200 && contains(page.body, "\"nodes\":"));
+    return page.status == 401 || (page.status == 200 && page.body.len &&
+                                  memmem(page.body.data, page.body.len, nodes.data, nodes.len));
 }
 
 err link_probe(struct link *self, struct link_probe *ret_probe)

@@ -123,8 +123,9 @@ static err run_once(struct pruner *self)
     /* A full target cannot record the shorter retention that would free it. */
     if (own_row(self) && (err_ok(e) || self->follow->settings.keep_ms))
         TRY(prune(self));
+    /* Claims that stay do no harm, and an archiver that keeps all may lack the right to delete. */
     if (err_ok(e) && atomic_exchange(&self->follow->has_spent_claims, false))
-        return archive_claims_delete(&self->archive);
+        (void)err_ok(archive_claims_delete(&self->archive));
     return e;
 }
 

@@ -326,6 +326,7 @@ static err tick(struct watch *self, bool asks_auth)
         return link_fail(&self->link, "%s", doubt);
     }
     self->newest = probe;
+    follow_set_size(self->watcher->follow, probe.size);
     self->needs_note |= auth != before.position.auth || wants_note;
     if (wants_note)
         atomic_store(&self->watcher->follow->wants_note, false);
@@ -372,6 +373,7 @@ static err watch_run(struct watch *self)
         connection.receive_bytes_max = WHOLE_BYTES_MAX;
     TRY(link_open(&self->link, &connection, &self->newest));
     note_v2(self);
+    follow_set_size(watcher->follow, self->newest.size);
     self->is_coracle = link_is_coracle(&self->link);
     TRY(follow_resume_settle(&watcher->resume, &self->link, &self->newest));
     self->first = self->awaited = self->newest;

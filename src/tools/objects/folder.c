@@ -4,7 +4,7 @@
  * Each call opens the top anew, so a file system that was mounted again is used again. */
 #include "base/array.h"
 #include "base/seed.h"
-#include "io/file.h"
+#include "io/bulk.h"
 #include "objects/objects_internal.h"
 
 #include <dirent.h>
@@ -27,7 +27,7 @@
 struct folder_upload {
     struct objects_upload base;
     int top;
-    int file;
+    struct io_bulk bulk;
     uint64_t size_bytes;
     char hidden_name[sizeof UNFINISHED_PREFIX + 16]; /* "": there is no such file */
 };
@@ -135,12 +135,12 @@ static void folder_close(struct objects *self)
 static err folder_upload_begin(struct objects_upload *base)
 {
     struct folder_upload *self = (struct folder_upload *)base;
-    self->top = self->file = -1;
+    self->top = self->bulk.file = -1;
     TRY(open_top(base->objects, "write", base->name, &self->top));
     char name[sizeof self->hidden_name];
     snprintf(name, sizeof name, UNFINISHED_PREFIX "%016" PRIx64, seed_new());
-    self->file = openat(self->top, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (self->file < 0)
+    self->bulk.file = openat(self->top, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (self->bulk.file < 0)
         return fail_errno(base->objects, "write", base->name);
     memcpy(self->hidden_name, name, sizeof name);
     return OK;
@@ -149,7 +149,7 @@ static err folder_upload_begin(struct objects_upload *base)
 static err folder_upload_write(struct objects_upload *base, struct bytes piece)
 {
     struct folder_upload *self = (struct folder_upload *)base;
-    err result = io_write_bytes(&io_fs_real, self->file, piece, self->size_bytes);
+    err result = io_bulk_write(&io_fs_real, &self->bulk, piece, self->size_bytes);
     if (!err_ok(result))
         return objects_fail(base->objects, result, "write", base->name, "%s", err_text(result));
     self->size_bytes += piece.len;
@@ -171,7 +171,7 @@ static bool publish(struct folder_upload *self)
 static err folder_upload_finish(struct objects_upload *base)
 {
     struct folder_upload *self = (struct folder_upload *)base;
-    if (fsync(self->file) != 0)
+    if (fsync(self->bulk.file) != 0)
         return fail_errno(base->objects, "write", base->name);
     /* Another process removes a folder with its last object, perhaps just after we have made it. */
     for (int tries = 1; !make_parents(self->top, base->name) || !publish(self); tries++) {
@@ -189,7 +189,7 @@ static err folder_upload_finish(struct objects_upload *base)
 static void folder_upload_done(struct objects_upload *base)
 {
     struct folder_upload *self = (struct folder_upload *)base;
-    close_fd(&self->file);
+    close_fd(&self->bulk.file);
     if (*self->hidden_name)
         unlinkat(self->top, self->hidden_name, 0);
     close_fd(&self->top);

@@ -1,4 +1,4 @@
-"""Nightly backups and drills on a member's small disk leave it the space that it needs.
+"""Nightly backups, archives and drills on a member's small disk leave it the space that it needs.
 
     space_test.py ETCD ETCD_BACKUP
 """
@@ -9,6 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from harness import s3
 from harness.archives import Archive
 from harness.client import Client
 from harness.cluster import Cluster
@@ -19,7 +20,7 @@ from harness.verdict import leave, run_cases, skip
 ETCD, BACKUP = sys.argv[1:]
 MIB = 1 << 20
 STORE_MIB = 4
-RESERVE_MIB = 128 + STORE_MIB * 5 // 4
+RESERVE_MIB = 128 + STORE_MIB * 3
 LACK = "not enough disk space"
 
 
@@ -64,6 +65,38 @@ def nightly(site):
     site.run("nightly", BACKUP_MEMBER_DIR=site.archive.scratch)  # a disk for backups alone may be filled
 
 
+def the_copy_needs_no_local_space(site):
+    old = "%s/etcd-snapshot-20200101T010000Z-revision-1.db" % os.uname().nodename
+    for member_dir, free_mib in (site.disk, RESERVE_MIB), (site.archive.scratch, 1):
+        mock = s3.Mock()
+        mock.objects[old] = s3.Stored(b"old")
+        site.leave_free(free_mib)
+        said = site.run("nightly", status=1, BACKUP_DIR=str(site.disk / "none"), BACKUP_MEMBER_DIR=str(member_dir),
+                        BACKUP_COPY_TO="s3://backups", BACKUP_KEEP="1", **mock.settings)
+        assert len(mock.objects) == 2 and not list(site.disk.glob("none/*")), said
+        assert max(mock.objects).endswith("-revision-%d.db" % (1 + STORE_MIB))
+        site.run("download", "s3://backups/" + max(mock.objects), site.archive.output, **mock.settings)
+
+
+def an_archive_on_the_disk(site):
+    """It waits at the reserve, with a base as with changes, and then goes on without a gap."""
+    archive = Archive(BACKUP, str(site.disk / "archive"), {"BACKUP_MEMBER_DIR": str(site.disk)})
+    site.leave_free(RESERVE_MIB + 2)
+    follower = archive.follow(site.cluster.endpoints(), "--drill-interval=0")
+    follower.wait_for_log("cannot take a base", LACK)
+    assert shutil.disk_usage(site.disk).free >= RESERVE_MIB * MIB
+    site.leave_free(2 * RESERVE_MIB)
+    follower.wait_healthy()
+    site.leave_free(RESERVE_MIB - 2)
+    with Client(site.cluster.members[0]) as client:
+        revision = client.put(b"waits").header.revision
+    follower.wait_for_log("cannot write to the archive", LACK)
+    site.leave_free(2 * RESERVE_MIB)
+    follower.wait_revision(revision)
+    follower.stop()
+    assert archive.spans() == [(1, "restorable", revision - 1, revision)]
+
+
 def drills(site):
     site.leave_free(RESERVE_MIB + STORE_MIB)
     follower = site.archive.follow(site.cluster.endpoints(), "--drill-interval=500ms", "--temp-dir", site.disk)
@@ -81,7 +114,8 @@ def little_memory(site):
     run("mount", "--bind", meminfo, "/proc/meminfo")
     follower = site.archive.follow(site.cluster.endpoints(), "--drill-interval=500ms")
     follower.wait_for_log("skipped a drill", "not enough memory")
-    follower.wait_healthy()
+    follower.wait_revision(1 + STORE_MIB)
+    assert not follower.metric("healthy")
     follower.stop()
     run("umount", "--lazy", "/proc/meminfo")
 
@@ -111,7 +145,8 @@ def main():
             with Client(cluster.members[0]) as client:
                 for number in range(STORE_MIB):
                     client.put(b"%d" % number, random.Random(number).randbytes(MIB))
-            run_cases([nightly, drills, little_memory, the_disk_fills_meanwhile], Site(cluster, archive, disk))
+            run_cases([nightly, the_copy_needs_no_local_space, drills, little_memory, the_disk_fills_meanwhile,
+                       an_archive_on_the_disk], Site(cluster, archive, disk))
     finally:
         run("umount", "--lazy", disk)
 

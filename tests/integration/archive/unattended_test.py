@@ -48,7 +48,7 @@ def await_checks(mock, count):
 
 
 def silent_decay():
-    """No listing shows it. A host without scratch space finds it too."""
+    """No listing shows it. A host without scratch space finds it too, and archives, but is never healthy."""
     for has_scratch in True, False:
         mock, archive = in_bucket()
         temp = Path(archive.scratch, "temp")
@@ -56,14 +56,15 @@ def silent_decay():
             temp.mkdir()
         with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
             follower = archive.follow(cluster.endpoints(), ALERT, "--drill-interval=500ms", "--temp-dir", temp)
-            follower.wait_healthy()
+            wait_for(lambda f=follower: f.metric("healthy") or f.metric("drill_skipped"), follower.log_text)
             assert bool(follower.metric(PASSED)) == has_scratch != follower.metric("drill_skipped")
             archived_put(follower, client)
             await_checks(mock, 2)
+            assert has_scratch or not follower.metric("healthy")
             mock.objects[names(mock, "bases")[0]].content += b"rot"
             follower.wait_for_log("needs a base", "its checksum is wrong")
             follower.wait_for_log("took a base", count=2)
-            follower.wait_healthy()
+            follower.wait_healthy(has_scratch)
             assert bool(follower.metric(FAILED)) == has_scratch
             follower.stop()
         assert "revision 2: 1 keys" in archive.snapshot()
@@ -80,6 +81,22 @@ def red_until_a_drill_passes():
         assert not follower.metric("healthy")
         mock.fault = lambda request: None
         follower.wait_healthy()
+        follower.stop()
+
+
+def without_the_right_to_delete():
+    def refuse(request):
+        if request.command != "DELETE":
+            return None
+        refused.append(request.path)
+        return s3.error(403, "AccessDenied")
+
+    mock, archive = in_bucket()
+    mock.fault, refused = refuse, []
+    with Cluster(ETCD) as cluster:
+        follower = archive.follow(cluster.endpoints(), "--keep=0", "--base-interval=300ms", "--drill-interval=0")
+        wait_for(lambda: sum("claims/" in path for path in refused) >= 2, follower.log_text)
+        assert not follower.log_lines("cannot prune")
         follower.stop()
 
 
@@ -206,6 +223,6 @@ def the_root_record_expires():
 
 if __name__ == "__main__":
     quick = [silent_decay, red_until_a_drill_passes, checks_list_only_new_objects, one_takes_each_base, pages_out_of_order,
-             the_root_record_expires, large_values_after_small_ones]
+             the_root_record_expires, large_values_after_small_ones, without_the_right_to_delete]
     run_cases([*quick, the_winner_dies] if CASES else quick, only=CASES)
     leave()
