@@ -108,6 +108,13 @@ groups:
         annotations:
           summary: "Disk syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)."
 
+      - alert: EtcdStoreExceedsMemory
+        expr: coracle_problems{job=~".*etcd.*", kind="memory"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of {{ $labels.instance }} does not fit in memory, so lists and watches wait for the disk."
+
       - alert: EtcdOverloaded
         expr: avg_over_time(coracle_overloaded{job=~".*etcd.*"}[5m]) > 0.2
         for: 1m

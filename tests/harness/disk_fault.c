@@ -164,6 +164,18 @@ int mincore(void *start, size_t len, unsigned char *vec)
     return 0;
 }
 
+/* A file beside the orders stands in for /proc/meminfo, if it exists. */
+FILE *fopen64(const char *filename, const char *modes)
+{
+    char other[4096];
+    if (orders && strcmp(filename, "/proc/meminfo") == 0) {
+        (void)snprintf(other, sizeof(other), "%s.meminfo", getenv("DISK_FAULT"));
+        if (access(other, R_OK) == 0)
+            return NEXT(fopen64)(other, modes);
+    }
+    return NEXT(fopen64)(filename, modes);
+}
+
 int madvise(void *addr, size_t len, int advice)
 {
     if (advice == MADV_WILLNEED)

@@ -44,6 +44,11 @@ class Orders:
     def clear(self):
         self.set(fail=0, stall=0, spare=0, clock_ns=0, blow=0, forgotten=0)
 
+    def set_available_memory(self, size):
+        """What the host seems to have. A member looks every few seconds."""
+        with open(f"{self.path}.meminfo", "w") as f:
+            f.write(f"MemAvailable: {size >> 10} kB\n")
+
     def strike(self, call, how, number=0, spare=0, count=1):
         """The spare + 1st call of this name from now on, and count - 1 after it."""
         self.set(blow=0)

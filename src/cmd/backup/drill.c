@@ -115,7 +115,7 @@ static int restore_directory(const struct drill *self, const char *snapshot)
 /* At a container's limit the kernel may kill the archiver together with its drill. Never 0. */
 static uint64_t spare_memory_bytes(void)
 {
-    uint64_t half_bytes = io_resources_cache_bytes();
+    uint64_t half_bytes = io_resources_available_bytes() / 2;
     return half_bytes > ARCHIVER_BYTES / 2 ? half_bytes - ARCHIVER_BYTES / 2 : 1;
 }
 

@@ -17,8 +17,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CACHE_LOOK_MS 5000
-#define NO_LIMIT      UINT64_MAX
+#define CACHE_RESERVE_PART 16
+#define CACHE_LOOK_MS      5000
+#define NO_LIMIT           UINT64_MAX
 /* cgroup v1 writes "no limit" as a number just below 2^63. */
 #define LIMIT_MAX (UINT64_C(1) << 62)
 
@@ -241,13 +242,11 @@ struct io_resources io_resources_read(void)
     return resources;
 }
 
-static uint64_t available_bytes(void)
+/* The bytes in a line such as "MemAvailable: 12 kB" of a file in /proc. */
+static uint64_t proc_bytes(const char *file, const char *name, uint64_t fallback)
 {
-    static const char name[] = "MemAvailable:";
-    /* Without that line, only unused memory counts. */
-    long unused_pages = sysconf(_SC_AVPHYS_PAGES);
-    uint64_t bytes = unused_pages > 0 ? (uint64_t)unused_pages * (uint64_t)getpagesize() : 0;
-    struct lines lines = lines_open("/proc", "meminfo");
+    uint64_t bytes = fallback;
+    struct lines lines = lines_open("/proc", file);
     for (char *line; (line = lines_next(&lines));)
         if (strncmp(line, name, strlen(name)) == 0)
             bytes = strtoull(line + strlen(name), NULL, 10) << 10;
@@ -255,14 +254,29 @@ static uint64_t available_bytes(void)
     return bytes;
 }
 
+/* The host's figure already lacks own_bytes, and a limit does not. */
+static uint64_t available_beside(uint64_t own_bytes)
+{
+    long unused_pages = sysconf(_SC_AVPHYS_PAGES);
+    uint64_t unused = unused_pages > 0 ? (uint64_t)unused_pages * (uint64_t)getpagesize() : 0;
+    struct io_resources resources = {
+        .cpus = 1, .memory_bytes = proc_bytes("meminfo", "MemAvailable:", unused) + own_bytes};
+    io_resources_apply_cgroups(&resources, "");
+    return resources.memory_bytes > own_bytes ? resources.memory_bytes - own_bytes : 0;
+}
+
+uint64_t io_resources_available_bytes(void)
+{
+    return available_beside(0);
+}
+
 uint64_t io_resources_cache_bytes(void)
 {
     static _Atomic uint64_t bytes, next_look_ms;
     uint64_t now_ms = clock_mono_ms();
     if (now_ms >= next_look_ms) {
-        struct io_resources resources = {.cpus = 1, .memory_bytes = available_bytes()};
-        io_resources_apply_cgroups(&resources, "");
-        bytes = resources.memory_bytes / 2;
+        uint64_t available = available_beside(proc_bytes("self/status", "RssAnon:", 0));
+        bytes = available - available / CACHE_RESERVE_PART;
         next_look_ms = now_ms + CACHE_LOOK_MS;
     }
     return bytes;

@@ -17,6 +17,8 @@ struct io_resources io_resources_read(void);
 /* Lowers *self to the limits of the control groups. All paths are looked up below `root`, which is
  * "" except in tests. */
 void io_resources_apply_cgroups(struct io_resources *self, const char *root);
-/* How much the process may read into the page cache before anybody needs it: half of the memory
- * that is available on the host, or half of its limit. The figure may be a few seconds old. */
+/* The memory that is available on the host, or the process's limit if that is lower. */
+uint64_t io_resources_available_bytes(void);
+/* How much of the store the page cache can keep: what the host and the limit leave beside the
+ * process's own memory, less a reserve for its other files. The figure may be a few seconds old. */
 uint64_t io_resources_cache_bytes(void);

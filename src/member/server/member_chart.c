@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "base/release.h"
 #include "config/cluster_list.h"
+#include "io/resources.h"
 #include "mvcc/view.h"
 #include "peer/fitness.h"
 #include "server/problems.h"
@@ -254,6 +255,7 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
     }
     add_syncs(self, arena);
     problems_add_own(self, view->troubles, arena);
+    problems_add_memory(self, mvcc_space_size(&view->space), io_resources_cache_bytes(), arena);
     add_observations(self, arena);
 }
 

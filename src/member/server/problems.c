@@ -44,7 +44,8 @@ static const struct row {
     {"lagging", WARNING, "health", "Check its disk and network." ASK_FIRST, TROUBLE_LAGS},
     {"behind", WARNING, "health", "Read its log." ASK_FIRST, TROUBLE_BEHIND,
      TROUBLE_STOPPING | TROUBLE_UNREPORTED},
-    {"users-differ", CRITICAL, "health", "See docs/deploying/mixed-authentication.md.", TROUBLE_LACKS_USERS},
+    {"users-differ", CRITICAL, "health", "See docs/deploying/mixed-authentication.md.",
+     TROUBLE_LACKS_USERS},
     {"overload", WARNING, "health", "`etcdctl top` at this member names the busiest clients.",
      TROUBLE_OVERLOADED},
     {"no-space", CRITICAL, "alarm",
@@ -53,6 +54,9 @@ static const struct row {
     {"quota", WARNING, "quota",
      "Delete keys and compact, or raise --quota-backend-bytes on all members."},
     {"slow-readers", WARNING, "quota", "`etcdctl du` at this member names them."},
+    {"memory", WARNING, "memory",
+     "Lists and watches may become too slow for Kubernetes. Add memory, or delete keys, compact "
+     "and defragment."},
     {"retention", WARNING, "compaction",
      "Give a duration with --auto-compaction-mode=periodic, and a number with revision."},
     {"certificate-expiring", WARNING, "certificate", RENEW},
@@ -175,6 +179,15 @@ void problems_add_own(Doctorpb__Chart *chart, unsigned troubles, struct arena *a
     if (chart->idle_guards)
         ADD(&own, "security-setting", "has %" PRIu32 " security setting%s without effect",
             chart->idle_guards, chart->idle_guards == 1 ? "" : "s");
+}
+
+void problems_add_memory(Doctorpb__Chart *chart, int64_t store_bytes, uint64_t cache_bytes,
+                         struct arena *arena)
+{
+    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    if (store_bytes > (int64_t)cache_bytes)
+        ADD(&own, "memory", "has a store of %.0f MB, but memory to cache only %.0f MB",
+            (double)store_bytes / 1e6, (double)cache_bytes / 1e6);
 }
 
 void problems_add_peer(Doctorpb__Chart *chart, const Doctorpb__Member *peer, unsigned troubles,

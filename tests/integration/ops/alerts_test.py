@@ -167,6 +167,9 @@ def quota_fills(cluster, prometheus):
     with prometheus.fires("EtcdQuotaNearlyUsed", "EtcdNoSpace", "EtcdRequestsFailing",
                           repeat=lambda: put_megabyte(leader)):
         wait_for(lambda: not put_megabyte(leader), "the quota is used up", 300)
+    with prometheus.fires("EtcdStoreExceedsMemory"):
+        leader.fault.set_available_memory(QUOTA_MB << 19)
+    leader.fault.set_available_memory(1 << 32)
     ctl(leader, "compact", "--physical", status_of(leader)["header"]["revision"])
     ctl(leader, "alarm", "disarm")
 

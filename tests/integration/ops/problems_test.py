@@ -142,6 +142,18 @@ def space(page):
         finds(page, "no-space", member, None)
 
 
+def memory(page):
+    cluster = Cluster(ETCD)
+    member, = cluster.members
+    Fault(member, LIBRARY).set_available_memory(4 << 20)
+    with cluster, Client(member) as client:
+        for key in b"a", b"b", b"c":
+            client.put(key, bytes(1 << 20))
+        wait_no_problem(member)
+        client.put(b"d", bytes(1 << 20))
+        finds(page, "memory", member, member, is_ready=True)
+
+
 def disks(page):
     cluster = Cluster(ETCD, 3)
     first, _, sick = cluster.members
@@ -270,8 +282,8 @@ def overload(page):
 
 def main():
     with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
-        run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, users, overload], page,
-                  only=sys.argv[3:], at_once=3)
+        run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, memory, users, overload],
+                  page, only=sys.argv[3:], at_once=3)
     assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 
 
