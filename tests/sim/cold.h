@@ -6,7 +6,7 @@
 #include "revlog/slice.h"
 #include "sim.h"
 
-enum cold_job { COLD_APPLY, COLD_SWEEP, COLD_LIVE_WATCHERS, COLD_WALKS, COLD_JOBS };
+enum cold_job { COLD_APPLY, COLD_SWEEP, COLD_LIVE_WATCHERS, COLD_WALKS, COLD_WATCHERS, COLD_JOBS };
 
 struct cold_reader {
     struct revlog_reader reader;

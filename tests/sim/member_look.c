@@ -16,7 +16,8 @@ void member_hub_renew(struct node *self)
         .pins = self->life->pins,
         .ops = &watchers_ops,
         .live_reader = cold_reader_init(&self->life->cold[COLD_LIVE_WATCHERS], self),
-        .walk_reader = cold_reader_init(&self->life->cold[COLD_WALKS], self)};
+        .walk_reader = cold_reader_init(&self->life->cold[COLD_WALKS], self),
+        .cold_reader = cold_reader_init(&self->life->cold[COLD_WATCHERS], self)};
     watch_hub_free(self->life->hub);
     self->life->hub = watch_hub_new(&config);
 }

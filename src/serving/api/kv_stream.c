@@ -99,12 +99,40 @@ static err add_key(struct range_stream *self, const struct mvcc_view *view)
 static err add_whole(struct range_stream *self, const struct mvcc_view *view)
 {
     struct mvcc_record record;
-    TRY(mvcc_view_read(view, self->item_seq, &record, &self->range.fault));
+    TRY(mvcc_range_read(&self->range, view, self->item_seq, &record));
     size_t size = wire_message_field_size(2, record.blob.len);
     TRY(buf_reserve(&self->kvs, size));
     wire_put_message_field(self->kvs.data + self->kvs.len, 2, record.blob);
     self->kvs.len += size;
     return OK;
+}
+
+struct sorted_ahead {
+    const struct revlog *log;
+    struct bytes seqs;
+};
+
+static bool expect_sorted(void *ctx)
+{
+    struct sorted_ahead *self = ctx;
+    uint64_t seq;
+    memcpy(&seq, self->seqs.data, sizeof(seq));
+    revlog_expect(self->log, seq);
+    self->seqs = bytes_skip(self->seqs, sizeof(seq));
+    return self->seqs.len > 0;
+}
+
+static err add_item(struct range_stream *self, const struct mvcc_view *view)
+{
+    if (self->range.options.keys_only)
+        return add_key(self, view);
+    err e = add_whole(self, view);
+    if (self->seqs_sent_bytes < self->seqs.len) {
+        struct sorted_ahead ahead = {view->log,
+                                     bytes_skip(buf_bytes(&self->seqs), self->seqs_sent_bytes)};
+        revlog_slice_look_ahead(expect_sorted, &ahead);
+    }
+    return e;
 }
 
 /* RangeStreamResponse{range_response{…}}. */
@@ -150,7 +178,7 @@ static err fill_chunk(struct request *request, const struct mvcc_view *view, uns
     size_t enough_bytes = chunk_bytes(request);
     while (true) {
         if (self->item_seq) {
-            TRY(self->range.options.keys_only ? add_key(self, view) : add_whole(self, view));
+            TRY(add_item(self, view));
             self->item_seq = 0;
             self->keys++;
         }

@@ -43,7 +43,8 @@ static struct watch_hub *new_hub(struct watch_front *self)
                                             .reader_of = reader_of,
                                             .interest = &self->bell.interest,
                                             .live_reader = &self->live_fetcher.reader,
-                                            .walk_reader = &self->walk_fetcher.reader};
+                                            .walk_reader = &self->walk_fetcher.reader,
+                                            .cold_reader = &self->cold_fetcher.reader};
     return watch_hub_new(&config);
 }
 
@@ -96,6 +97,7 @@ static void cancel_fetches(struct watch_front *self)
 {
     fetcher_cancel(&self->live_fetcher);
     fetcher_cancel(&self->walk_fetcher);
+    fetcher_cancel(&self->cold_fetcher);
 }
 
 static void replace_hub(struct watch_front *self)
@@ -283,6 +285,7 @@ static void *watch_front_new(struct front *front)
     prng_init(&self->prng, front->config.seed);
     fetcher_init(&self->live_fetcher, &front->fetching, NULL);
     fetcher_init(&self->walk_fetcher, &front->fetching, NULL);
+    fetcher_init(&self->cold_fetcher, &front->fetching, NULL);
     self->hub = new_hub(self);
     list_init(&self->owners);
     list_init(&self->busy);

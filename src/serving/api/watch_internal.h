@@ -37,7 +37,7 @@ struct watch_owner {
 struct watch_front {
     struct front *front;
     struct watch_hub *hub;
-    struct fetcher live_fetcher, walk_fetcher;
+    struct fetcher live_fetcher, walk_fetcher, cold_fetcher;
     struct list owners;
     struct list busy; /* clients with work in slices: parts of a response, timed progress */
     const struct watch_parts *json_writer; /* whose line of JSON is being built, or NULL */

@@ -191,13 +191,20 @@ static err ring_fill(struct answer *self, const struct mvcc_view *view)
     return OK;
 }
 
+struct ring_ahead {
+    struct answer *answer;
+    const struct revlog *log;
+    unsigned at;
+};
+
 /* The kernel has dropped a value since it was measured, and then probably those after it too. */
-static err ring_prefetch(struct answer *self, const struct mvcc_view *view)
+static bool expect_next(void *ctx)
 {
-    for (unsigned i = self->ring_shown; i < self->ring_count; i++)
-        if (!ring_at(self, i)->stripped)
-            TRY(revlog_prefetch(view->log, ring_at(self, i)->seq));
-    return OK;
+    struct ring_ahead *self = ctx;
+    if (++self->at >= self->answer->ring_count)
+        return false;
+    revlog_expect(self->log, ring_at(self->answer, self->at)->seq);
+    return true;
 }
 
 /* Shows on from the next item of the walk; *ret_room false: the slice is full. */
@@ -211,12 +218,10 @@ static err show_walk(struct answer *self, const struct mvcc_view *view, struct r
             TRY(ring_fill(self, view));
         const struct answer_item *shown = ring_at(self, self->ring_shown);
         uint64_t took;
-        bool was_cold = self->is_cold;
-        self->is_cold = false;
-        if (was_cold)
-            TRY(ring_prefetch(self, view));
         err e = show_item(self, at->part->walk, view, shown, at->offset, slice, &took);
-        self->is_cold = err_is(e, ERR_AGAIN) && !at->part->walk->options.keys_only;
+        if (err_is(e, ERR_AGAIN) && !at->part->walk->options.keys_only)
+            revlog_slice_look_ahead(expect_next,
+                                    &(struct ring_ahead){self, view->log, self->ring_shown});
         TRY(e);
         at->offset += took;
         if (at->offset < shown->len) {

@@ -64,7 +64,6 @@ struct answer {
     struct answer_item *ring;
     unsigned ring_cap, ring_first, ring_count; /* cap: a power of two */
     unsigned ring_shown;                       /* of ring_count */
-    bool is_cold;                              /* showing the last item was a miss */
     struct answer_part *filling;               /* the walk that the ring is filled from */
     uint64_t given;                            /* its items that were given out */
     const struct answer_note *gap;             /* its next one */

@@ -44,7 +44,7 @@ static uint64_t first_widened(const struct fetch *self, struct epoch_slot *slot)
         return UINT64_MAX;
     uint64_t cache_bytes = io_resources_cache_bytes();
     epoch_enter(self->epoch, slot);
-    uint64_t first = revlog_first_within(self->log, cache_bytes);
+    uint64_t first = revlog_first_cached(self->log, cache_bytes);
     epoch_leave(slot);
     return first;
 }

@@ -130,7 +130,7 @@ static err take_key(struct listing *self, const struct mvcc_view *view, bool *re
     }
     struct mvcc_record record;
     struct v2_node node;
-    TRY(mvcc_view_read(view, self->range.item.seq, &record, NULL));
+    TRY(mvcc_range_read(&self->range, view, self->range.item.seq, &record));
     TRY(v2_node_of_kv(record.blob, self->base, &node));
     TRY(put_node(self, key, &node));
     if (node.dir && !self->recursive) {

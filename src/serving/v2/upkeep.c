@@ -148,7 +148,7 @@ static err look_at(struct v2_upkeep *self, const struct mvcc_view *view, struct 
     struct v2_node node;
     if (state->main > self->led_from)
         return OK; /* its lease is right */
-    TRY(mvcc_view_read(view, state->seq, &record, NULL));
+    TRY(mvcc_range_read(&self->range, view, state->seq, &record));
     TRY(v2_node_of_kv(record.blob, 0, &node));
     if (!node.lease || node.expiration_ns <= 0 || node.expiration_ns > now_ns)
         return OK;

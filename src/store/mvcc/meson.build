@@ -6,6 +6,7 @@ mvcc_src = files(
   'hash_base.c',
   'hash_job.c',
   'range.c',
+  'range_read.c',
   'range_sort.c',
   'reader.c',
   'store.c',

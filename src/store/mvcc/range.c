@@ -171,16 +171,6 @@ static void range_place(struct mvcc_range *self, const struct mvcc_view *view)
     self->passed = false;
 }
 
-static bool range_is_past(const struct mvcc_range *self)
-{
-    if (!mvcc_cursor_valid(&self->at))
-        return true;
-    const struct mvcc_span *span = &self->options.span;
-    if (self->descend)
-        return span->key.len > 0 && mvcc_cursor_compare(&self->at, span->key) < 0;
-    return span->kind == MVCC_SPAN_RANGE && mvcc_cursor_compare(&self->at, span->end) >= 0;
-}
-
 /* ── Items ──────────────────────────────────────────────────────────────────────────────────── */
 
 static err range_passes(struct mvcc_range *self, const struct mvcc_view *view,
@@ -259,7 +249,7 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
     *ret_item = false;
     bool sorts = range_is_sorted(self) && !self->options.count_only;
     while (*budget > 0) {
-        if (range_has_enough(self) || range_is_past(self)) {
+        if (range_has_enough(self) || mvcc_range_is_past(self, &self->at)) {
             range_walked(self);
             return OK;
         }

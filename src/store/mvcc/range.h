@@ -107,5 +107,20 @@ struct bytes mvcc_range_key(struct mvcc_range *self);
  * sorted walk has to read for it. Fails: as mvcc_range_run. */
 MUST err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
                              struct mvcc_kv *ret_kv);
+/* Reads the change of the key at which the walk stands, as mvcc_view_read does. A miss also fetches
+ * the values of the next keys. */
+MUST err mvcc_range_read(struct mvcc_range *self, const struct mvcc_view *view, uint64_t seq,
+                         struct mvcc_record *ret_record);
 /* Call before leaving the view's guard. */
 void mvcc_range_pause(struct mvcc_range *self);
+
+/* Whether a cursor that moves in the walk's direction has left its span. */
+static inline bool mvcc_range_is_past(const struct mvcc_range *self, const struct mvcc_cursor *at)
+{
+    if (!mvcc_cursor_valid(at))
+        return true;
+    const struct mvcc_span *span = &self->options.span;
+    if (self->descend)
+        return span->key.len > 0 && mvcc_cursor_compare(at, span->key) < 0;
+    return span->kind == MVCC_SPAN_RANGE && mvcc_cursor_compare(at, span->end) >= 0;
+}

@@ -275,7 +275,7 @@ static err sort_make_ref(struct mvcc_range *self, const struct mvcc_view *view,
     } else if (self->options.target == MVCC_TARGET_VALUE) {
         struct mvcc_record record;
         struct mvcc_kv kv;
-        TRY(mvcc_view_read(view, state->seq, &record, &self->fault));
+        TRY(mvcc_range_read(self, view, state->seq, &record));
         TRY(mvcc_kv_decode(record.blob, &kv));
         for (size_t i = 0; i < 8 && i < kv.value.len; i++)
             ref.value |= (uint64_t)kv.value.data[i] << (56 - 8 * i);

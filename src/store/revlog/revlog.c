@@ -267,13 +267,21 @@ err revlog_prefetch(const struct revlog *self, uint64_t seq)
     return revlog_slice_want(segment, place, 0) ? OK : revlog_slice_touch(segment, place, 0);
 }
 
-uint64_t revlog_first_within(const struct revlog *self, uint64_t bytes)
+void revlog_expect(const struct revlog *self, uint64_t seq)
+{
+    (void)revlog_prefetch(self, seq).code;
+}
+
+uint64_t revlog_first_cached(const struct revlog *self, uint64_t cache_bytes)
 {
     const struct segment_table *table = revlog_table(self);
     uint64_t first = UINT64_MAX, sum = 0;
+    for (unsigned at = 0; at < table->count; at++)
+        sum += atomic_load_explicit(&table->segments[at]->end, memory_order_relaxed);
+    sum = sum > cache_bytes ? sum - cache_bytes : 0;
     for (unsigned at = table->count; at-- > 0; first = table->firsts[at]) {
         sum += atomic_load_explicit(&table->segments[at]->end, memory_order_relaxed);
-        if (sum > bytes)
+        if (sum > cache_bytes)
             break;
     }
     return first;

@@ -79,11 +79,15 @@ MUST err revlog_check_soon(const struct revlog *self, uint64_t seq, struct revlo
 /* Adds a change that will soon be read to the slice's fetch, if it is cold. That is a miss
  * only if the fetch is full. Fails: as revlog_row. */
 MUST err revlog_prefetch(const struct revlog *self, uint64_t seq);
+/* For a step of revlog_slice_look_ahead: the same, whatever the outcome. */
+void revlog_expect(const struct revlog *self, uint64_t seq);
 /* Where the bytes that a slice has wanted are mapped now; widened: as by pages_widen. */
 struct bytes revlog_want_place(const struct revlog *self, const struct revlog_want *want,
                                bool widened);
-/* The first seq of the segments that lie wholly in the log's newest `bytes`; UINT64_MAX if none. */
-uint64_t revlog_first_within(const struct revlog *self, uint64_t bytes);
+/* The first seq of the segments that a page cache of this size is likely to keep; UINT64_MAX if
+ * none. Those are all if they fit. Each byte too many pushes another out as it is read, so of a log
+ * of twice the size nothing stays. */
+uint64_t revlog_first_cached(const struct revlog *self, uint64_t cache_bytes);
 /* Like revlog_read, without the value. Fails: ERR_NOT_FOUND; ERR_CORRUPT. */
 MUST err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
                     struct revlog_fault *fault);

@@ -8,13 +8,14 @@
 #define SLICE_NS    UINT64_C(2000000)
 /* Pages that are touched between two looks at the clock. */
 #define CLOCK_PAGES 32
+/* Bounds a look ahead that finds little to fetch. */
+#define AHEAD_STEPS 1024
 
 static _Thread_local struct revlog_slice *current;
 
 void revlog_slice_begin(struct revlog_slice *self, struct revlog_reader *reader,
                         const struct revlog *log, unsigned *budget, uint64_t now_ms)
 {
-    CHECK(!revlog_reader_is_waiting(reader));
     memset(self, 0, offsetof(struct revlog_slice, wants));
     self->outer = current;
     self->reader = reader;
@@ -44,7 +45,7 @@ err revlog_slice_end(struct revlog_slice *self, err outcome)
     if (outcome.code && !err_is(outcome, ERR_AGAIN))
         return outcome;
     struct revlog_reader *reader = self->reader;
-    if (!reader)
+    if (!reader || reader->is_waiting)
         return OK;
     reader->may_block = closes_circle(reader, self->miss);
     if (self->want_count) {
@@ -130,7 +131,7 @@ err revlog_slice_touch(const struct segment *segment, struct bytes part, size_t 
         watch_clock(self, part.len);
         return OK;
     }
-    if (self->reader->may_block) {
+    if (self->reader->may_block && !self->reader->is_waiting) {
         pages_request(part);
         spend(self, SIZE_MAX);
         return OK;
@@ -140,14 +141,40 @@ err revlog_slice_touch(const struct segment *segment, struct bytes part, size_t 
     return ERR_AGAIN;
 }
 
+/* The last place is kept for a miss. */
+static bool is_full(const struct revlog_slice *self)
+{
+    return self->want_count + 1 >= REVLOG_WANTS_MAX || self->want_bytes >= FETCH_BYTES;
+}
+
+void revlog_slice_look_ahead(bool (*step)(void *ctx), void *ctx)
+{
+    struct revlog_slice *self = current;
+    if (!self || !self->miss || self->reader->is_waiting)
+        return;
+    uint64_t miss = self->miss;
+    bool more = true;
+    for (unsigned i = 0; more && i < AHEAD_STEPS && !is_full(self); i++) {
+        self->miss = 0;
+        more = step(ctx);
+    }
+    self->miss = miss;
+}
+
+void revlog_slice_withdraw(void)
+{
+    if (!current)
+        return;
+    current->miss = 0;
+    current->want_bytes = current->want_count = 0;
+}
+
 bool revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq)
 {
     struct revlog_slice *self = current;
     if (!self || !self->reader || self->reader->may_block)
         return false;
-    /* The last place is kept for a miss. */
-    bool is_full = self->want_count + 1 >= REVLOG_WANTS_MAX || self->want_bytes >= FETCH_BYTES;
-    if (is_full || !is_cold(self, segment, part))
+    if (is_full(self) || !is_cold(self, segment, part))
         return false;
     add_want(self, segment, part, 0, check_seq);
     return true;

@@ -15,6 +15,9 @@
  *    without mincore, or after an eviction a moment ago.
  * 4. If a reader's misses go in a circle, the page cache cannot hold what one step needs. Its next
  *    slice then waits for the disk, for one step.
+ * 5. A miss also fetches what the job will read next. The job only names that
+ *    (revlog_slice_look_ahead). The slice decides how much of it is fetched, and front/fetcher.h in
+ *    which pieces and at what pace.
  *
  * Outside a slice, reads wait for the disk and are charged to nobody.
  * Thread: a slice and its reader belong to one thread. Slices nest, and the innermost counts. */
@@ -55,7 +58,7 @@ struct revlog_reader {
     const struct revlog_reader_ops *ops;
     uint64_t miss_count, marked_miss; /* for rule 4 */
     bool may_block;                   /* in the next slice */
-    bool is_waiting;                  /* for a fetch; no slice may begin meanwhile */
+    bool is_waiting;                  /* for a fetch; a miss meanwhile starts no other */
     bool found_damage;                /* in a fetch's checks */
 };
 
@@ -92,6 +95,12 @@ bool revlog_slice_is_spent(void);
 /* The outcome of all revlog_check_soon so far.
  * Fails: ERR_AGAIN if some are still to be made; ERR_CORRUPT. */
 MUST err revlog_slice_checked(void);
+/* Does nothing, except after a miss. Then calls `step` until it returns false or the fetch is full.
+ * Each step tries one of the job's next reads, changes nothing of the job, and ignores errors. The
+ * first miss of each step is added to the fetch. */
+void revlog_slice_look_ahead(bool (*step)(void *ctx), void *ctx);
+/* Forgets the miss and all wants, for a job that goes on without those bytes. */
+void revlog_slice_withdraw(void);
 
 /* ── For the reads of this folder. `part` lies in one of the segment's two mappings. ── */
 

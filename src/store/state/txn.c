@@ -162,12 +162,10 @@ static bool compare_holds_without_key(const Etcdserverpb__Compare *c)
     return !compare_wants_value(c) && compare_holds(c, &none);
 }
 
-static err compared_value(const struct mvcc_view *view, uint64_t seq, struct compared *kv)
+static err compared_value(const struct mvcc_record *record, struct compared *kv)
 {
-    struct mvcc_record record;
     struct mvcc_kv stored;
-    TRY(mvcc_view_read(view, seq, &record, NULL));
-    TRY(mvcc_kv_decode(record.blob, &stored));
+    TRY(mvcc_kv_decode(record->blob, &stored));
     kv->value = stored.value;
     return OK;
 }
@@ -199,8 +197,11 @@ static err compare_key(struct txn_run *self, const Etcdserverpb__Compare *c, boo
     if (!key.has_meta)
         TRY(mvcc_view_fill(&view, &key, NULL));
     struct compared kv = {key.version, key.create, key.main, key.lease, BYTES_NONE};
-    if (compare_wants_value(c))
-        TRY(compared_value(&view, key.seq, &kv));
+    if (compare_wants_value(c)) {
+        struct mvcc_record record;
+        TRY(mvcc_view_read(&view, key.seq, &record, NULL));
+        TRY(compared_value(&record, &kv));
+    }
     *ret_holds = compare_holds(c, &kv);
     return OK;
 }
@@ -216,7 +217,9 @@ static err compare_item(const Etcdserverpb__Compare *c, struct mvcc_range *range
         TRY(mvcc_view_fill(view, item, &range->fault));
     struct compared kv = {item->version, item->create, item->main, item->lease, BYTES_NONE};
     if (compare_wants_value(c)) {
-        TRY(compared_value(view, item->seq, &kv));
+        struct mvcc_record record;
+        TRY(mvcc_range_read(range, view, item->seq, &record));
+        TRY(compared_value(&record, &kv));
         size_t compared = kv.value.len < c->value.len ? kv.value.len : c->value.len;
         budget_spend(budget, compared / COMPARED_COST_BYTES);
     }

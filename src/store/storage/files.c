@@ -287,6 +287,9 @@ bool store_preload(struct storage_store *self)
     const struct segment *segment = self->segments[at];
     struct bytes used = bytes_of(segment->map.data, atomic_load(&segment->end));
     struct bytes slice = pages_part(used, self->preload.offset, store_slice_bytes(self));
+    if (!slice.len) /* the rows follow the values */
+        slice =
+            pages_part(segment->row_map, self->preload.offset - used.len, store_slice_bytes(self));
     if (!slice.len) {
         self->preload.seq = segment->name.first - 1;
         self->preload.offset = 0;

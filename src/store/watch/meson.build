@@ -3,6 +3,7 @@ watch_deps = [mvcc_dep]
 watch_src = files(
   'watch.c',
   'watch_chunk.c',
+  'watch_cold.c',
   'watch_event.c',
   'watch_interest.c',
   'watch_keep.c',

@@ -235,6 +235,7 @@ static void answer_wishes(struct watch_hub *self)
     while (!list_empty(&self->wishes)) {
         struct watch_stream *stream =
             LIST_ENTRY(list_pop(&self->wishes), struct watch_stream, node);
+        stream->owes_progress = stream->fell_cold;
         if (stream->table.count && (!stream->behind || BUG(watch_progress_ahead)) &&
             !stream_waits_for_future(self, stream))
             self->ops->progress(stream->owner, WATCH_ID_ALL, self->delivered);
@@ -289,6 +290,7 @@ static bool live_begin(struct watch_hub *self, const struct mvcc_view *view)
         self->delivered = view->revision;
         return false;
     }
+    self->live.with_before = self->before_count > 0;
     watch_chunk_begin(&self->live, view, WATCHER_LIVE, self->delivered_seq + 1, view->seq,
                       view->revision);
     return true;
@@ -311,7 +313,9 @@ static err live_run(struct watch_hub *self, const struct mvcc_view *view, unsign
 
 static bool has_walks(const struct watch_hub *self)
 {
-    return self->walks.count > 0 || !list_empty(&self->ready);
+    return self->walks.count > 0 || !watch_chunk_is_empty(&self->walks.chunk) ||
+           !list_empty(&self->ready) || !list_empty(&self->walks.cold_streams) ||
+           watch_cold_has_any(&self->cold);
 }
 
 static err serve_live(struct watch_hub *self, const struct mvcc_view *view, unsigned *budget)
@@ -334,9 +338,36 @@ static err serve_walks(struct watch_hub *self, const struct mvcc_view *view, uns
     return OK;
 }
 
-static bool may_walk(const struct watch_hub *self)
+static bool may_serve_cold(const struct watch_hub *self)
 {
-    return has_walks(self) && !revlog_reader_is_waiting(self->walk_reader);
+    return watch_cold_has_any(&self->cold) && !revlog_reader_is_waiting(self->cold_reader) &&
+           watch_walks_has_room(&self->walks);
+}
+
+static bool may_catch_up(const struct watch_hub *self)
+{
+    return may_serve_cold(self) || watch_walks_may_run(self);
+}
+
+/* Cold watchers get half of the budget at most. */
+static err catch_up(struct watch_hub *self, const struct mvcc_view *view, unsigned *budget)
+{
+    struct revlog_slice slice;
+    if (may_serve_cold(self)) {
+        unsigned kept = *budget / 2;
+        *budget -= kept;
+        revlog_slice_begin(&slice, self->cold_reader, view->log, budget, self->now_ms);
+        TRY(revlog_slice_end(&slice, watch_cold_run(self, view, budget)));
+        *budget += kept;
+    }
+    if (watch_walks_may_run(self)) {
+        revlog_slice_begin(&slice, self->walk_reader, view->log, budget, self->now_ms);
+        TRY(revlog_slice_end(&slice, serve_walks(self, view, budget)));
+    }
+    /* At once, because the next change may make the same watcher cold again. */
+    if (watch_chunk_is_empty(&self->live) && self->delivered == view->revision)
+        answer_wishes(self);
+    return OK;
 }
 
 /* Live watchers come first, but a quarter of the budget is kept for walks, so that they finish. */
@@ -344,7 +375,7 @@ static err run(struct watch_hub *self, const struct mvcc_view *view, unsigned *b
                bool *ret_more)
 {
     struct revlog_slice slice;
-    unsigned kept = may_walk(self) ? *budget / WALK_SHARE : 0;
+    unsigned kept = has_walks(self) ? *budget / WALK_SHARE : 0;
     unsigned live = *budget - kept;
     if (!revlog_reader_is_waiting(self->live_reader)) {
         revlog_slice_begin(&slice, self->live_reader, view->log, &live, self->now_ms);
@@ -353,13 +384,9 @@ static err run(struct watch_hub *self, const struct mvcc_view *view, unsigned *b
     *budget = kept + live;
     /* Walks run after the live chunks, because a watcher can become live only between two of
      * those. */
-    if (kept > 0) {
-        revlog_slice_begin(&slice, self->walk_reader, view->log, budget, self->now_ms);
-        TRY(revlog_slice_end(&slice, serve_walks(self, view, budget)));
-    }
-    /* Walks that have left some budget wait for the live chunk. */
-    bool all_wait = revlog_reader_is_waiting(self->live_reader) && *budget > 0;
-    *ret_more = live == 0 || (may_walk(self) && !all_wait) || !list_empty(&self->dying);
+    if (kept > 0)
+        TRY(catch_up(self, view, budget));
+    *ret_more = live == 0 || may_catch_up(self) || !list_empty(&self->dying);
     return OK;
 }
 
@@ -438,6 +465,7 @@ void watch_hub_leave_store(struct watch_hub *self)
         watch_chunk_drop(self, &self->live);
     if (!watch_chunk_is_empty(&self->walks.chunk))
         watch_chunk_drop(self, &self->walks.chunk);
+    watch_cold_clear(&self->cold);
     while (list_pop(&self->keeps) || list_pop(&self->kept))
         ;
     if (self->pins)
@@ -490,6 +518,7 @@ struct watch_hub *watch_hub_new(const struct watch_hub_config *config)
     self->pins = config->pins;
     self->live_reader = config->live_reader;
     self->walk_reader = config->walk_reader;
+    self->cold_reader = config->cold_reader;
     self->stream_next = 1;
     watch_ranges_init(&self->ranges, config->seed, config->interest);
     watch_slab_init(&self->watchers, sizeof(struct watcher));
@@ -498,6 +527,9 @@ struct watch_hub *watch_hub_new(const struct watch_hub_config *config)
     list_init(&self->ready);
     list_init(&self->kept);
     list_init(&self->keeps);
+    list_init(&self->walks.cold_streams);
+    list_init(&self->cold.round);
+    list_init(&self->cold.next_round);
     watch_chunk_init(&self->live, WATCH_LIST_LIVE);
     watch_chunk_init(&self->walks.chunk, WATCH_LIST_WALKED);
     return self;
@@ -514,6 +546,7 @@ void watch_hub_free(struct watch_hub *self)
         ; /* freed with what they are for */
     if (self->pins)
         mvcc_pin_drop(self->pins, &self->pin);
+    watch_cold_clear(&self->cold);
     watch_chunk_done(self, &self->live);
     watch_chunk_done(self, &self->walks.chunk);
     for (unsigned i = 0; i < WATCH_WALKS; i++)

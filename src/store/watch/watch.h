@@ -3,6 +3,7 @@
  *     create ─┬─> live ────── stream is full ──────> waiting <───────────────┐
  *             └─> waiting ─── stream has room ─────> walked ─ stream is full ┘
  *                                                      └── caught up ──> live
+ *     live or walked ── its events are on the disk ──> cold ── fetched ──> walked
  *
  * Guarantees:
  * 1. A watcher gets each change of its range from its start revision on (except filtered ones),
@@ -17,6 +18,7 @@
  *    compacted revision, and either it began in the past and waits for its client, or its client
  *    has not caught up for WATCH_KEPT_MS. Until then the changes that it missed are kept, in the
  *    store only. After that time a client that never reads holds nothing.
+ * 6. A watcher whose previous values are on the disk delays no other, not even of its own stream.
  *
  * A watcher has a position but no queue. All live watchers share the hub's `delivered` revision;
  * newer changes are read once from the newest view, usually from the tail. Watchers that are behind
@@ -105,9 +107,9 @@ struct watch_hub_config {
     const struct watch_ops *ops;
     struct mvcc_reader (*reader_of)(void *owner); /* names a stream that is behind. May be NULL */
     struct watch_interest *interest; /* empty; the hub keeps it up to date. May be NULL */
-    /* One each, so that new events do not wait for cold history. Run the hub when one stops
-     * waiting. NULL: reads wait for the disk. */
-    struct revlog_reader *live_reader, *walk_reader;
+    /* One each, so that new events do not wait for cold history or previous values. Run the hub
+     * when one stops waiting. NULL: reads wait for the disk. */
+    struct revlog_reader *live_reader, *walk_reader, *cold_reader;
 };
 
 struct watch_hub *watch_hub_new(const struct watch_hub_config *config);
@@ -164,7 +166,7 @@ void watch_stream_ready(struct watch_hub *hub, struct watch_stream *self);
 uint64_t watch_stream_watchers(const struct watch_stream *self);
 /* Asks for ops.progress with WATCH_ID_ALL once everything up to the view has been delivered. The
  * request is dropped if one of the stream's watchers is then behind or waits for a future
- * revision. */
+ * revision. If a live watcher has fallen behind because of the disk, the answer waits for it. */
 void watch_stream_ask_progress(struct watch_hub *hub, struct watch_stream *self);
 /* Calls ops.progress for each live watcher with WATCH_NOTIFY that has had no events since the last
  * call. Begin with *place 0, and call again until it returns true. Counts *budget down. */

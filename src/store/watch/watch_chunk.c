@@ -17,7 +17,8 @@
  * 4. A response of several revisions never exceeds CHUNK_BYTES_MAX, previous values included.
  *    Clients refuse messages above 4 MB, and our batching must not be the cause.
  * 5. A revision of many changes is read and matched in rounds, and only changes that refs name are
- *    kept. Otherwise deleting millions of keys would take memory for each, on every front. */
+ *    kept. Otherwise deleting millions of keys would take memory for each, on every front.
+ * 6. A watcher whose events are not in memory leaves the chunk (watch_cold.c). */
 #include "watch/watch_internal.h"
 
 #include "base/array.h"
@@ -75,7 +76,7 @@ void watch_chunk_begin(struct watch_chunk *self, const struct mvcc_view *view, u
     CHECK(self->phase == CHUNK_EMPTY);
     self->phase = CHUNK_READ;
     self->place = place;
-    self->read_seq = first_seq;
+    self->first_seq = self->read_seq = first_seq;
     self->to_seq = to_seq;
     self->to_revision = to_revision;
     self->floor = view->compact_revision;
@@ -128,8 +129,18 @@ static void cut_revision(struct watch_chunk *self)
              self->changes[self->revision_begin - 1].row.main);
 }
 
-static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
-                    const struct mvcc_view *view, const struct revlog_row *row)
+/* Turns a miss into a mark on the change, so that the chunk goes on. */
+static err mark_if_cold(struct chunk_change *change, err outcome)
+{
+    if (!err_is(outcome, ERR_AGAIN))
+        return outcome;
+    revlog_slice_withdraw();
+    change->is_cold = true;
+    return OK;
+}
+
+static err read_row(struct watch_chunk *self, const struct mvcc_view *view,
+                    const struct revlog_row *row)
 {
     struct chunk_change change = {.row = *row};
     if (!watch_is_event(row))
@@ -138,9 +149,10 @@ static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
         read_end(self, row->seq - 1, self->long_revision);
         return OK;
     }
-    /* Look up the previous value only if some watcher wants prev_kv. */
-    if (hub->before_count)
-        TRY(watch_before(view, row, self->floor, &change.before_seq, &change.before_bytes));
+    if (self->with_before) {
+        err e = watch_before(view, row, self->floor, &change.before_seq, &change.before_bytes);
+        TRY(self->place == WATCHER_LIVE ? mark_if_cold(&change, e) : e);
+    }
     if (self->change_count && row->main != self->changes[self->change_count - 1].row.main)
         self->revision_begin = self->change_count;
     self->changes =
@@ -156,8 +168,7 @@ static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
     return OK;
 }
 
-static err read_rows(const struct watch_hub *hub, struct watch_chunk *self,
-                     const struct mvcc_view *view, unsigned *budget)
+static err read_rows(struct watch_chunk *self, const struct mvcc_view *view, unsigned *budget)
 {
     struct revlog_rows rows;
     revlog_rows_begin(&rows, view->log, self->read_seq, self->to_seq);
@@ -170,7 +181,7 @@ static err read_rows(const struct watch_hub *hub, struct watch_chunk *self,
             read_end(self, self->to_seq, self->to_revision);
             return OK;
         }
-        TRY(read_row(hub, self, view, &row));
+        TRY(read_row(self, view, &row));
         self->read_seq = row.seq + 1;
     }
     return OK;
@@ -210,11 +221,26 @@ static void add_ref(struct watch_chunk *self, struct chunk_pending *pending)
     pending->last_ref = self->ref_count++;
 }
 
-/* The change at hand is told to the watchers of a range. */
-static void match_range(struct watch_hub *hub, struct watch_chunk *self, uint32_t number)
+/* A large response is read while it is sent, when no error can be put into words any more. So its
+ * previous values are checked here, or by watch_cold.c. */
+static err check_before(struct watch_chunk *self, const struct mvcc_view *view)
+{
+    struct chunk_change *change = &self->changes[self->at_change];
+    bool is_large = self->revision_begin == 0 && self->read_bytes > WATCH_EVENTS_BYTES_MAX;
+    if (!change->before_seq || !is_large)
+        return OK;
+    err e = revlog_check_soon(view->log, change->before_seq, NULL);
+    return mark_if_cold(change, e.code ? e : revlog_slice_checked());
+}
+
+/* The change at hand is told to the watchers of a range. Never misses. */
+static err match_range(struct watch_hub *hub, struct watch_chunk *self,
+                       const struct mvcc_view *view, uint32_t number)
 {
     if (!watch_ranges_at(&hub->ranges, number)->watchers[self->list])
-        return;
+        return OK;
+    if (!self->is_told)
+        TRY(check_before(self, view));
     const struct chunk_change *change = &self->changes[self->at_change];
     struct chunk_pending *pending = pending_of(hub, self, number);
     unsigned kind = kind_of(change);
@@ -224,7 +250,9 @@ static void match_range(struct watch_hub *hub, struct watch_chunk *self, uint32_
     pending->counts[kind]++;
     pending->bytes[kind][0] += change_bytes(change, false);
     pending->bytes[kind][1] += change_bytes(change, true);
+    pending->is_cold |= change->is_cold;
     add_ref(self, pending);
+    return OK;
 }
 
 static void next_change(struct watch_chunk *self)
@@ -233,15 +261,6 @@ static void next_change(struct watch_chunk *self)
         self->changes[self->kept_count++] = self->changes[self->at_change];
     self->at_change++;
     self->key_matched = self->is_told = false;
-}
-
-/* A large response is read while it is sent, when no error can be put into words any more. So its
- * previous values are checked here. */
-static err check_before(const struct watch_chunk *self, const struct mvcc_view *view)
-{
-    uint64_t seq = self->changes[self->at_change].before_seq;
-    bool is_large = self->revision_begin == 0 && self->read_bytes > WATCH_EVENTS_BYTES_MAX;
-    return seq && is_large && self->is_told ? revlog_check_soon(view->log, seq, NULL) : OK;
 }
 
 static err match_change(struct watch_hub *hub, struct watch_chunk *self,
@@ -258,14 +277,12 @@ static err match_change(struct watch_hub *hub, struct watch_chunk *self,
         self->key_matched = true;
         (*budget)--;
         if (number)
-            match_range(hub, self, number);
+            TRY(match_range(hub, self, view, number));
     }
     for (; steps > 0; steps--) {
         uint32_t number = watch_ranges_stab(&hub->ranges, key, self->at_range);
         if (number)
             watch_ranges_ref(&hub->ranges, number);
-        else
-            TRY(check_before(self, view));
         if (self->at_range)
             watch_ranges_unref(&hub->ranges, self->at_range);
         self->at_range = number;
@@ -274,7 +291,7 @@ static err match_change(struct watch_hub *hub, struct watch_chunk *self,
             return OK;
         }
         budget_spend(budget, 1);
-        match_range(hub, self, number);
+        TRY(match_range(hub, self, view, number));
     }
     return OK;
 }
@@ -307,7 +324,6 @@ static err match(struct watch_hub *hub, struct watch_chunk *self, const struct m
         self->phase = CHUNK_READ;
         self->at_change = self->change_count = self->kept_count;
     } else {
-        TRY(revlog_slice_checked());
         self->phase = CHUNK_SEND;
         self->at_pending = 1;
     }
@@ -415,16 +431,6 @@ static err put_change(struct watch_chunk *self, const struct mvcc_view *view,
     return OK;
 }
 
-/* Previous values lie all over the store. If they are cold, one fetch brings many. */
-static err prefetch_before(const struct watch_chunk *self, const struct mvcc_view *view,
-                           const struct chunk_pending *pending)
-{
-    for (uint32_t i = pending->first_ref; i; i = self->refs[i].next)
-        if (self->changes[self->refs[i].change].before_seq)
-            TRY(revlog_prefetch(view->log, self->changes[self->refs[i].change].before_seq));
-    return OK;
-}
-
 /* Makes the response's events, unless the last watcher was owed the same. */
 static err make_payload(struct watch_chunk *self, const struct mvcc_view *view,
                         const struct share *share, unsigned *budget)
@@ -435,8 +441,6 @@ static err make_payload(struct watch_chunk *self, const struct mvcc_view *view,
     const struct chunk_pending *pending = &self->pendings[self->at_pending];
     buf_clear(&self->payload);
     self->payload_pending = 0;
-    if ((share->flags & WATCH_PREV_KV) && share->count > 1)
-        TRY(prefetch_before(self, view, pending));
     for (uint32_t i = pending->first_ref; i; i = self->refs[i].next) {
         const struct chunk_change *change = &self->changes[self->refs[i].change];
         if (change->row.main >= share->least && !filtered(share->flags, kind_of(change)))
@@ -450,6 +454,7 @@ static err make_payload(struct watch_chunk *self, const struct mvcc_view *view,
     return OK;
 }
 
+/* Fails: ERR_AGAIN if the events are not in memory; nothing has changed then. */
 static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct mvcc_view *view,
                    uint32_t number, unsigned *budget)
 {
@@ -469,6 +474,8 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
         return OK;
     bool taken = false;
     if (!stream->blocked && !(stream->crowded && self->place == WATCHER_LIVE)) {
+        if (pending->is_cold && (share.flags & WATCH_PREV_KV) && !watcher->was_cold)
+            return ERR_AGAIN;
         /* The header must name no later revision than was delivered, because clients resume after
          * it. */
         int64_t revision = pending->last_revision;
@@ -501,6 +508,28 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
     return OK;
 }
 
+static err deliver_or_leave(struct watch_hub *hub, struct watch_chunk *self,
+                            const struct mvcc_view *view, uint32_t number, unsigned *budget)
+{
+    err e = deliver(hub, self, view, number, budget);
+    if (!err_is(e, ERR_AGAIN))
+        return e;
+    const struct watcher *watcher = watcher_at(hub, number);
+    const struct chunk_pending *pending = &self->pendings[self->at_pending];
+    int64_t least =
+        watcher->least > pending->first_revision ? watcher->least : pending->first_revision;
+    if (watcher->was_cold) {
+        struct watch_reader reader =
+            reader_of(hub, self, pending, &(struct share){.flags = watcher->flags, .least = least});
+        watch_reader_look_ahead(&reader, view);
+        self->at_watcher = number;
+        return e;
+    }
+    revlog_slice_withdraw();
+    watcher_wait_for_disk(hub, number, least, self);
+    return OK;
+}
+
 static void next_pending(struct watch_hub *hub, struct watch_chunk *self)
 {
     uint32_t number = self->pendings[self->at_pending].range;
@@ -522,10 +551,7 @@ static err send(struct watch_hub *hub, struct watch_chunk *self, const struct mv
         uint32_t number = self->at_watcher;
         if (number) {
             self->at_watcher = watcher_at(hub, number)->next;
-            err e = deliver(hub, self, view, number, budget);
-            if (err_is(e, ERR_AGAIN))
-                self->at_watcher = number;
-            TRY(e);
+            TRY(deliver_or_leave(hub, self, view, number, budget));
         } else {
             next_pending(hub, self);
         }
@@ -539,7 +565,7 @@ err watch_chunk_run(struct watch_hub *hub, struct watch_chunk *self, const struc
     *ret_done = false;
     CHECK(*budget > 0);
     if (self->phase == CHUNK_READ)
-        TRY(read_rows(hub, self, view, budget));
+        TRY(read_rows(self, view, budget));
     if (self->phase == CHUNK_MATCH)
         TRY(match(hub, self, view, budget));
     if (self->phase != CHUNK_SEND)

@@ -127,6 +127,44 @@ static err reader_read(const struct watch_reader *self, const struct mvcc_view *
     return OK;
 }
 
+struct ahead {
+    const struct watch_reader *reader;
+    const struct mvcc_view *view;
+    uint64_t seq;
+};
+
+static err expect_event(const struct watch_reader *self, const struct mvcc_view *view, uint64_t seq)
+{
+    struct revlog_row row;
+    struct mvcc_record record;
+    struct bytes key;
+    uint64_t before_seq = 0;
+    uint32_t bytes;
+    TRY(revlog_row(view->log, seq, &row, NULL));
+    if (!reader_wants(self, &row))
+        return OK;
+    TRY(revlog_peek(view->log, seq, &record, NULL));
+    TRY(mvcc_record_key(&record, &key));
+    if ((self->flags & WATCH_PREV_KV) && mvcc_span_has(&self->span, key))
+        TRY(watch_before(view, &row, self->floor, &before_seq, &bytes));
+    if (before_seq)
+        revlog_expect(view->log, before_seq);
+    return OK;
+}
+
+static bool expect_next(void *ctx)
+{
+    struct ahead *self = ctx;
+    (void)expect_event(self->reader, self->view, self->seq).code;
+    return ++self->seq <= self->view->seq;
+}
+
+void watch_reader_look_ahead(const struct watch_reader *self, const struct mvcc_view *view)
+{
+    if (self->next < view->seq)
+        revlog_slice_look_ahead(expect_next, &(struct ahead){self, view, self->next + 1});
+}
+
 err watch_reader_next(struct watch_reader *self, const struct mvcc_view *view, unsigned *budget,
                       struct watch_event *ret_event, bool *ret_found)
 {
@@ -142,8 +180,10 @@ err watch_reader_next(struct watch_reader *self, const struct mvcc_view *view, u
             return OK;
         }
         (*budget)--;
-        if (reader_wants(self, &row))
-            TRY(reader_read(self, view, &row, ret_event, ret_found));
+        err e = reader_wants(self, &row) ? reader_read(self, view, &row, ret_event, ret_found) : OK;
+        if (err_is(e, ERR_AGAIN))
+            watch_reader_look_ahead(self, view);
+        TRY(e);
         self->next = row.seq + 1;
     }
     return OK;

@@ -77,3 +77,6 @@ struct watch_reader {
  * Fails: ERR_CORRUPT; ERR_NOT_FOUND where what the run was measured with has gone. */
 MUST err watch_reader_next(struct watch_reader *self, const struct mvcc_view *view,
                            unsigned *budget, struct watch_event *ret_event, bool *ret_found);
+/* After a miss, adds the events after self->next, up to the view's end, to the fetch
+ * (revlog/slice.h). watch_reader_next does so by itself. */
+void watch_reader_look_ahead(const struct watch_reader *self, const struct mvcc_view *view);

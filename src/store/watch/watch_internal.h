@@ -3,6 +3,7 @@
  *     watch.c         streams, watchers, the order of work
  *     watch_chunk.c   a run of changes: read, matched, delivered to the watchers of one list
  *     watch_walk.c    walks, which bring up who is behind
+ *     watch_cold.c    watchers that wait for the disk
  *     watch_keep.c    the pin, and what it keeps for whom
  *     watch_match.c   ranges
  *     watch_event.c   bytes of events */
@@ -19,9 +20,11 @@ enum watcher_place {
     WATCHER_FREE,
     WATCHER_LIVE,    /* told of each change as it comes; in its range's live list */
     WATCHER_WAITING, /* behind; in its stream's `waiting` until that takes more */
+    WATCHER_COLD,    /* behind; in hub.cold until its next events are in memory */
     WATCHER_WALKED,  /* behind; in its range's walked list; this and up: the walk's number */
 };
 #define WATCH_WALKS 28
+_Static_assert(WATCHER_WALKED + WATCH_WALKS <= 32, "a place fits");
 
 /* The largest numbers of a watcher and of a stream. */
 #define WATCHER_MASK      ((UINT32_C(1) << 27) - 1)
@@ -29,8 +32,9 @@ enum watcher_place {
 
 struct watcher {
     uint32_t range;
-    uint32_t next;      /* in its range's list, */
-    uint32_t prev : 27; /* where the first one's prev is the last one */
+    uint32_t was_cold : 1; /* it has come from hub.cold, and has had no delivery since */
+    uint32_t next : 27;    /* in its range's list, */
+    uint32_t prev : 27;    /* where the first one's prev is the last one */
     uint32_t place : 5;
     uint32_t stream : 24;
     uint32_t flags : 5;
@@ -55,7 +59,7 @@ void watch_numbers_done(struct watch_numbers *self);
 
 struct watch_stream {
     struct list node;       /* hub.dying, hub.wishes or none */
-    struct list ready_node; /* hub.ready, or none */
+    struct list ready_node; /* hub.ready, walks.cold_streams, or none */
     struct list kept_node;  /* hub.kept, or none */
     void *owner;
     uint32_t number;
@@ -73,9 +77,11 @@ struct watch_stream {
     uint64_t kept_since_ms;
     uint64_t kept_seq;
     int64_t kept_revision;
-    bool blocked; /* takes no more */
-    bool crowded; /* was full, and watchers still wait: live ones must queue behind them */
-    bool dead;    /* freed by its owner */
+    bool blocked;       /* takes no more */
+    bool crowded;       /* was full, and watchers still wait: live ones must queue behind them */
+    bool fell_cold;     /* a live watcher became cold, and not all are live again */
+    bool owes_progress; /* once they are */
+    bool dead;          /* freed by its owner */
 };
 
 static inline bool watch_stream_has_waiting(const struct watch_stream *self)
@@ -89,6 +95,7 @@ struct chunk_change {
     struct revlog_row row;
     uint64_t before_seq;
     uint32_t before_bytes;
+    bool is_cold; /* the previous value could not be measured or checked without the disk */
 };
 
 /* Which changes a range is told of: a chain of places in the chunk. */
@@ -103,7 +110,8 @@ struct chunk_pending {
     uint32_t first_ref, last_ref;
     uint64_t first_seq, last_seq;
     int64_t first_revision, last_revision;
-    bool whole; /* refs name all changes */
+    bool is_cold; /* one of its changes is */
+    bool whole;   /* refs name all changes */
     /* Framed lengths by kind: of puts and of deletions, without and with what was before. */
     uint64_t counts[2];
     uint64_t bytes[2][2];
@@ -114,7 +122,9 @@ enum chunk_phase { CHUNK_EMPTY, CHUNK_READ, CHUNK_MATCH, CHUNK_SEND };
 struct watch_chunk {
     enum chunk_phase phase;
     enum watch_list list;
-    unsigned place;        /* of the watchers that it is for */
+    unsigned place;   /* of the watchers that it is for */
+    bool with_before; /* some of them may want prev_kv */
+    uint64_t first_seq;
     uint64_t last_seq;     /* delivered up to this seq once the chunk is done */
     int64_t last_revision; /* the revision of last_seq */
     uint64_t to_seq;       /* where it must end at the latest */
@@ -176,6 +186,10 @@ struct watch_walk {
     uint64_t seq;   /* the next change to be read; a revision begins with it */
     uint32_t count; /* of its watchers; 0: there is no such walk */
     struct watch_numbers members;
+    uint64_t fetched_seq; /* a chunk ends here, because a watcher's later events may be cold */
+    unsigned misses;      /* since its last whole chunk */
+    bool with_before;     /* all of its watchers want prev_kv; else none does */
+    bool is_cold;         /* it rests until the walks' reader is free */
 };
 
 struct watch_walks {
@@ -183,11 +197,43 @@ struct watch_walks {
     uint64_t count;           /* of the watchers of all */
     struct watch_chunk chunk; /* of one walk at a time: chunk.place */
     bool hindmost;            /* whether it is the hindmost walk's turn */
+    struct list cold_streams; /* ready, but the search for a watcher's start has missed */
 };
 
 /* A step. *ret_more: there may be another with this view. */
 MUST err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
                          bool *ret_more);
+
+/* Whether watch_walks_run can do anything now. */
+bool watch_walks_may_run(const struct watch_hub *hub);
+bool watch_walks_has_room(const struct watch_walks *self);
+/* Takes a cold watcher whose events in these whole revisions have been fetched. Needs room. */
+void watch_walks_resume(struct watch_hub *hub, uint32_t number, uint64_t first_seq,
+                        uint64_t last_seq);
+
+/* ── Cold watchers ──────────────────────────────────────────────────────────────────────────── */
+
+struct cold_watcher {
+    struct list node;
+    uint32_t number;
+    int64_t least;
+    uint64_t first_seq, last_seq; /* of the chunk that it has left */
+    uint64_t next_seq;            /* to be read */
+    bool has_fetched;             /* in this turn */
+};
+
+struct watch_cold {
+    struct list round, next_round; /* of turns */
+    uint64_t first_seq;            /* none of them needs an earlier change */
+};
+
+static inline bool watch_cold_has_any(const struct watch_cold *self)
+{
+    return !list_empty(&self->round) || !list_empty(&self->next_round);
+}
+/* Reads the events of cold watchers, and hands those that have them all to the walks. */
+MUST err watch_cold_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget);
+void watch_cold_clear(struct watch_cold *self);
 
 /* ── What is kept ───────────────────────────────────────────────────────────────────────────── */
 
@@ -219,7 +265,7 @@ struct watch_hub {
     const struct watch_ops *ops;
     struct mvcc_reader (*reader_of)(void *owner);
     struct mvcc_pins *pins;
-    struct revlog_reader *live_reader, *walk_reader;
+    struct revlog_reader *live_reader, *walk_reader, *cold_reader;
     struct watch_ranges ranges;
     struct watch_slab watchers;
     struct watch_stream **streams; /* by number, from 1 */
@@ -233,6 +279,7 @@ struct watch_hub {
     const struct revlog *log; /* of the views so far */
     struct watch_chunk live;
     struct watch_walks walks;
+    struct watch_cold cold;
     struct mvcc_pin pin;      /* on the last change before all that is yet to be told */
     int64_t compact_revision; /* of the last view */
     uint64_t now_ms;
@@ -266,6 +313,9 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place);
 void watcher_note_told(struct watcher *watcher, int64_t revision);
 /* The watcher has had everything below `least`, and waits until its stream has room. */
 void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least);
+/* The same, but it waits until its events in this chunk are in memory. */
+void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least,
+                           const struct watch_chunk *chunk);
 /* Changes that the watcher needs are gone. It ends as soon as its stream can be told. */
 void watcher_compacted(struct watch_hub *hub, uint32_t number, int64_t compact_revision);
 /* The newest revision that live watchers have been told or are about to be. */

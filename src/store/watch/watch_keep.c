@@ -2,6 +2,7 @@
  *
  *     live watchers   from `delivered` on
  *     walks           from their positions on
+ *     cold watchers   from the chunks that they have left
  *     kept streams    from where each was when its client stopped reading, for WATCH_KEPT_MS;
  *                     the oldest needs most, because `delivered` never falls
  *     keeps           from the first change of a response that is read as its client takes it
@@ -27,6 +28,8 @@ static uint64_t walks_needed(const struct watch_walks *self)
 uint64_t watch_hub_needed(const struct watch_hub *self)
 {
     uint64_t seq = walks_needed(&self->walks);
+    if (watch_cold_has_any(&self->cold) && self->cold.first_seq - 1 < seq)
+        seq = self->cold.first_seq - 1;
     if ((self->live_count || !watch_chunk_is_empty(&self->live)) && self->delivered_seq < seq)
         seq = self->delivered_seq;
     if (!list_empty(&self->kept)) {

@@ -13,11 +13,13 @@
  *    to it is at most its own distance to the end.
  * 2. A walk always stands at the start of a revision, so no revision is split.
  * 3. A walk ends with its last watcher.
- * 4. Watchers join or change walks only between chunks. They become live only at the live position,
- *    and only while no live chunk is being sent.
+ * 4. Watchers join or leave for a walk only between its chunks. They become live only at the live
+ * position, and only while no live chunk is being sent.
  * 5. The watchers of a full stream take turns, and each gets what it has missed in few responses.
  *    A response costs Go's client several times as much as an event in it, so this is what lets an
- *    overloaded client catch up. */
+ *    overloaded client catch up.
+ * 6. A walk that misses gives up its chunk, and the others go on during the fetch. Watchers with
+ *    prev_kv walk apart from the rest, because they need rows from all over the store. */
 #include "base/bug.h"
 #include "watch/watch_internal.h"
 
@@ -28,6 +30,9 @@
 #define WALK_NEAR 1000
 /* How many watchers of a ready stream join walks before the first of them is served. */
 #define FIRST_BATCH 128
+/* After so many misses a walk keeps its chunk, and the other walks wait. Otherwise a revision that
+ * is larger than the page cache would begin again forever. */
+#define RESTARTS_MAX 8
 
 static unsigned place_of(const struct watch_walks *self, const struct watch_walk *walk)
 {
@@ -36,30 +41,47 @@ static unsigned place_of(const struct watch_walks *self, const struct watch_walk
 
 /* ── Joining ────────────────────────────────────────────────────────────────────────────────── */
 
-static struct watch_walk *free_walk(struct watch_walks *self)
+/* A walk that has lost its watchers still has its chunk, until run_chunk drops that. */
+static bool has_chunk(const struct watch_walks *self, const struct watch_walk *walk)
 {
-    for (unsigned i = 0; i < WATCH_WALKS; i++)
-        if (self->all[i].count == 0)
-            return &self->all[i];
-    return NULL;
+    return !watch_chunk_is_empty(&self->chunk) && self->chunk.place == place_of(self, walk);
+}
+
+/* WATCH_WALKS if there is none. */
+static unsigned free_walk(const struct watch_walks *self)
+{
+    unsigned i = 0;
+    while (i < WATCH_WALKS && (self->all[i].count || has_chunk(self, &self->all[i])))
+        i++;
+    return i;
+}
+
+bool watch_walks_has_room(const struct watch_walks *self)
+{
+    return free_walk(self) < WATCH_WALKS;
 }
 
 /* There is a free one. */
-static struct watch_walk *walk_for(struct watch_hub *hub, uint64_t seq)
+static struct watch_walk *walk_for(struct watch_hub *hub, const struct watcher *watcher,
+                                   uint64_t seq)
 {
+    bool with_before = watcher->flags & WATCH_PREV_KV;
     struct watch_walks *self = &hub->walks;
     struct watch_walk *behind = NULL;
     for (unsigned i = 0; i < WATCH_WALKS; i++) {
         struct watch_walk *walk = &self->all[i];
+        if (walk->with_before != with_before || has_chunk(self, walk) ||
+            (walk->is_cold && walk->seq != seq))
+            continue;
         if (walk->count && walk->seq <= seq && (!behind || walk->seq > behind->seq))
             behind = walk;
     }
     uint64_t own = hub->delivered_seq > seq ? hub->delivered_seq - seq : 0;
     if (behind && seq - behind->seq <= own + WALK_NEAR)
         return behind;
-    struct watch_walk *walk = free_walk(self);
+    struct watch_walk *walk = &self->all[free_walk(self)];
     watch_numbers_done(&walk->members);
-    walk->seq = seq;
+    *walk = (struct watch_walk){.seq = seq, .with_before = with_before};
     return walk;
 }
 
@@ -67,6 +89,16 @@ static void join(struct watch_hub *hub, uint32_t number, struct watch_walk *walk
 {
     watcher_set(hub, number, place_of(&hub->walks, walk));
     watch_numbers_push(&walk->members, number);
+}
+
+void watch_walks_resume(struct watch_hub *hub, uint32_t number, uint64_t first_seq,
+                        uint64_t last_seq)
+{
+    struct watcher *watcher = watcher_at(hub, number);
+    struct watch_walk *walk = walk_for(hub, watcher, first_seq);
+    walk->fetched_seq = last_seq;
+    watcher->was_cold = true;
+    join(hub, number, walk);
 }
 
 /* What came behind kept_revision is still there for a stream that was up to date then. */
@@ -91,10 +123,13 @@ static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
     }
     watcher->has_turn = true;
     err e = revlog_find_revision(view->log, least - 1, view->seq, &before, NULL);
-    if (err_is(e, ERR_AGAIN))
+    if (err_is(e, ERR_AGAIN)) {
         watch_stream_wait(hub, stream, number);
+        list_remove(&stream->ready_node);
+        list_push(&hub->walks.cold_streams, &stream->ready_node);
+    }
     TRY(e);
-    join(hub, number, walk_for(hub, before + 1));
+    join(hub, number, walk_for(hub, watcher, before + 1));
     return OK;
 }
 
@@ -115,7 +150,7 @@ static void alternate_first_walk(struct watch_walks *self, struct watch_stream *
 
 static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
 {
-    while (*budget > 0 && !list_empty(&hub->ready) && free_walk(&hub->walks)) {
+    while (*budget > 0 && !list_empty(&hub->ready) && watch_walks_has_room(&hub->walks)) {
         struct watch_stream *stream = LIST_ENTRY(hub->ready.next, struct watch_stream, ready_node);
         (*budget)--;
         if (stream->blocked || !watch_stream_has_waiting(stream)) {
@@ -144,15 +179,21 @@ static bool has_arrived(const struct watch_hub *hub, const struct watch_walk *wa
     return walk->seq + BUG(watch_arrives_early) > hub->delivered_seq;
 }
 
-/* NULL if every walk must wait for the live chunk to finish. */
+/* False if it waits for the disk, or for the live chunk to finish. */
+static bool may_go_on(const struct watch_hub *hub, const struct watch_walk *walk)
+{
+    return walk->count && !(walk->is_cold && revlog_reader_is_waiting(hub->walk_reader)) &&
+           (watch_chunk_is_empty(&hub->live) || !has_arrived(hub, walk));
+}
+
+/* NULL if every walk must wait. */
 static struct watch_walk *choose(struct watch_hub *hub)
 {
     struct watch_walks *self = &hub->walks;
     struct watch_walk *best = NULL;
-    bool live_busy = !watch_chunk_is_empty(&hub->live);
     for (unsigned i = 0; i < WATCH_WALKS; i++) {
         struct watch_walk *walk = &self->all[i];
-        if (walk->count == 0 || (live_busy && has_arrived(hub, walk)))
+        if (!may_go_on(hub, walk))
             continue;
         if (!best || (self->hindmost ? walk->seq < best->seq : walk->seq > best->seq))
             best = walk;
@@ -166,8 +207,8 @@ static struct watch_walk *next_ahead(struct watch_walks *self, const struct watc
     struct watch_walk *ahead = NULL;
     for (unsigned i = 0; i < WATCH_WALKS; i++) {
         struct watch_walk *other = &self->all[i];
-        if (other != walk && other->count && other->seq >= walk->seq &&
-            (!ahead || other->seq < ahead->seq))
+        if (other != walk && other->count && other->with_before == walk->with_before &&
+            other->seq >= walk->seq && (!ahead || other->seq < ahead->seq))
             ahead = other;
     }
     return ahead;
@@ -206,6 +247,9 @@ static void go_on(struct watch_hub *hub, const struct mvcc_view *view, struct wa
         /* Near the end, stopping to merge would save little reading and split the responses. */
         if (ahead && ahead->seq - 1 + WALK_NEAR < to_seq)
             to_seq = ahead->seq - 1;
+        if (walk->fetched_seq >= walk->seq && walk->fetched_seq < to_seq)
+            to_seq = walk->fetched_seq;
+        hub->walks.chunk.with_before = walk->with_before;
         watch_chunk_begin(&hub->walks.chunk, view, place_of(&hub->walks, walk), walk->seq, to_seq,
                           0);
     }
@@ -220,10 +264,28 @@ static err run_chunk(struct watch_hub *hub, const struct mvcc_view *view, unsign
         watch_chunk_drop(hub, chunk);
         return OK;
     }
-    TRY(watch_chunk_run(hub, chunk, view, budget, &done));
-    if (done)
+    err e = watch_chunk_run(hub, chunk, view, budget, &done);
+    walk->is_cold = err_is(e, ERR_AGAIN);
+    if (walk->is_cold && ++walk->misses <= RESTARTS_MAX)
+        watch_chunk_drop(hub, chunk); /* a watcher's `least` keeps it from getting events twice */
+    if (done) {
         walk->seq = chunk->last_seq + 1;
-    return OK;
+        walk->misses = 0;
+    }
+    return e;
+}
+
+bool watch_walks_may_run(const struct watch_hub *hub)
+{
+    const struct watch_walks *self = &hub->walks;
+    bool fetches = revlog_reader_is_waiting(hub->walk_reader);
+    if (!watch_chunk_is_empty(&self->chunk))
+        return !fetches || !self->all[self->chunk.place - WATCHER_WALKED].is_cold;
+    for (unsigned i = 0; i < WATCH_WALKS && self->count; i++)
+        if (may_go_on(hub, &self->all[i]))
+            return true;
+    return (!list_empty(&hub->ready) || (!fetches && !list_empty(&self->cold_streams))) &&
+           watch_walks_has_room(self);
 }
 
 err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
@@ -233,6 +295,8 @@ err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigne
     *ret_more = true;
     if (!watch_chunk_is_empty(&self->chunk))
         return run_chunk(hub, view, budget);
+    while (!list_empty(&self->cold_streams) && !revlog_reader_is_waiting(hub->walk_reader))
+        list_push(&hub->ready, list_pop(&self->cold_streams));
     TRY(enter(hub, view, budget));
     struct watch_walk *walk = *budget > 0 ? choose(hub) : NULL;
     if (walk)

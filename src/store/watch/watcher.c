@@ -84,7 +84,7 @@ static void list_link(struct watch_hub *hub, uint32_t number)
     }
     struct watcher *first = watcher_at(hub, *head);
     watcher->prev = first->prev;
-    watcher_at(hub, first->prev)->next = number;
+    watcher_at(hub, first->prev)->next = number & WATCHER_MASK;
     first->prev = number & WATCHER_MASK;
 }
 
@@ -135,6 +135,14 @@ static void count_walked(struct watch_hub *hub, unsigned place, int by)
         watch_numbers_done(&walk->members);
 }
 
+static void stream_caught_up(struct watch_hub *hub, struct watch_stream *self)
+{
+    list_remove(&self->kept_node);
+    if (self->owes_progress && list_empty(&self->node))
+        list_push(&hub->wishes, &self->node);
+    self->fell_cold = self->owes_progress = false;
+}
+
 void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
 {
     struct watcher *watcher = watcher_at(hub, number);
@@ -149,7 +157,9 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
     stream->behind -= before != WATCHER_FREE && before != WATCHER_LIVE;
     stream->behind += place != WATCHER_FREE && place != WATCHER_LIVE;
     if (stream->behind == 0)
-        list_remove(&stream->kept_node);
+        stream_caught_up(hub, stream);
+    if (place < WATCHER_WALKED)
+        watcher->was_cold = false;
     watcher->place = place & 31;
     if (is_listed(place))
         list_link(hub, number);
@@ -160,6 +170,7 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
 void watcher_note_told(struct watcher *watcher, int64_t revision)
 {
     watcher->told = true;
+    watcher->was_cold = false;
     watcher->ordered = false;
     if (!BUG(watch_event_twice))
         watcher->least = revision + 1;
@@ -174,16 +185,39 @@ void watch_stream_wait(struct watch_hub *hub, struct watch_stream *self, uint32_
         list_push(&hub->ready, &self->ready_node);
 }
 
-void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least)
+static void fall_behind(struct watch_hub *hub, uint32_t number, unsigned place, int64_t least)
 {
     struct watcher *watcher = watcher_at(hub, number);
     struct watch_stream *stream = watcher_stream(hub, watcher);
     bool was_live = watcher->place == WATCHER_LIVE;
-    watcher->least = least + BUG(watch_starved_loses);
-    watcher_set(hub, number, WATCHER_WAITING);
+    watcher->least = least;
+    watcher_set(hub, number, place);
+    stream->fell_cold |= was_live && place == WATCHER_COLD;
     if (was_live)
         watch_hub_keep_for(hub, stream);
-    watch_stream_wait(hub, stream, number);
+}
+
+void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least)
+{
+    fall_behind(hub, number, WATCHER_WAITING, least + BUG(watch_starved_loses));
+    watch_stream_wait(hub, watcher_stream(hub, watcher_at(hub, number)), number);
+}
+
+void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least,
+                           const struct watch_chunk *chunk)
+{
+    struct watch_cold *self = &hub->cold;
+    struct cold_watcher *cold = malloc(sizeof(*cold));
+    CHECK(cold);
+    *cold = (struct cold_watcher){.number = number,
+                                  .least = least,
+                                  .first_seq = chunk->first_seq,
+                                  .last_seq = chunk->last_seq,
+                                  .next_seq = chunk->first_seq};
+    if (!watch_cold_has_any(self) || cold->first_seq < self->first_seq)
+        self->first_seq = cold->first_seq;
+    list_push(&self->next_round, &cold->node);
+    fall_behind(hub, number, WATCHER_COLD, least);
 }
 
 void watcher_compacted(struct watch_hub *hub, uint32_t number, int64_t compact_revision)

@@ -16,6 +16,7 @@ from harness.memory import start_cold
 from harness.programs import etcdctl
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
+from harness.watching import Stream, progress
 
 ETCD, ETCDCTL, DISK_FAULT = sys.argv[1:4]
 
@@ -131,6 +132,54 @@ def a_lock_that_is_freed_and_compacted_during_a_fetch_is_taken():
         assert waiter.result()["key"] == b64("l/%x" % second["lease"])
 
 
+def a_watcher_that_waits_for_the_disk_delays_no_other():
+    """The previous values: a small one, one that is sent in frames, and one whose row is in a file, too."""
+    old = {b"sealed": b"old", b"small": b"old", b"large": bytes(100000)}
+    with running() as (member,):
+        with Client(member) as client:
+            for key, value in old.items():
+                client.put(key, value)
+                for _ in range(6 if key == b"sealed" else 0):
+                    client.put(b"filler", bytes(1 << 20))
+        with reads_hang(member) as begin:
+            client = Client(member)
+            stream, other = Stream(client), Stream(client)
+            cold = {key: stream.create(key, prev_kv=True).watch_id for key in old}
+            warm = [(s, s.create(b"warm", prev_kv=True).watch_id) for s in (stream, other)]
+            begin(lambda: client.put(b"small", b"new") and stream.wait_events(cold[b"small"], 1))
+            for key in b"large", b"sealed":
+                client.put(key, b"new")
+            history = Stream(client)
+            begin(lambda: history.wait_events(history.create(b"sealed", start=1).watch_id, 2))
+            first, last = (client.put(b"warm").header.revision for _ in range(2))
+            stream.send(progress())
+            warm += [(s, s.create(b"warm", start=first).watch_id) for s in (stream, other)]
+            for each, watch_id in warm:
+                assert [event.revision for event in each.wait_events(watch_id, 2)] == [first, last]
+            wait_for(lambda: other.send(progress()) or other.of(-1), "the other stream's progress")
+            assert not stream.of(-1) and not any(map(stream.events, cold.values()))
+        wait_for(lambda: stream.of(-1), "the progress that was asked for meanwhile")
+        assert (stream.responses[-1].watch_id, stream.responses[-1].header) == (-1, last)
+        for key, watch_id in cold.items():
+            assert [(event.kv[4], event.prev_kv[4]) for event in stream.events(watch_id)] == [(b"new", old[key])]
+        for each in stream, other, history:
+            each.close()
+
+
+def a_compaction_ends_no_watcher_that_waits_for_the_disk():
+    with running() as (member,):
+        Client(member).put(b"key")
+        with reads_hang(member) as begin:
+            client = Client(member)
+            stream = Stream(client)
+            watch_id = stream.create(b"key", prev_kv=True).watch_id
+            events = begin(lambda: client.put(b"key") and stream.wait_events(watch_id, 3))
+            client.put(b"key")
+            client.compact(client.put(b"key").header.revision)
+        assert [event.revision for event in events.result()] == [3, 4, 5]
+        stream.close()
+
+
 def a_leader_that_cannot_apply_hands_over():
     with running(3) as members:
         other = wait_leader(members)
@@ -149,5 +198,6 @@ def a_leader_that_cannot_apply_hands_over():
 
 run_cases([elections_hashes_and_the_status_page_leave_the_loop_free, a_permission_that_is_revoked_during_a_fetch_counts,
            no_other_call_sees_or_writes_past_a_revocation, a_lock_that_is_freed_and_compacted_during_a_fetch_is_taken,
+           a_watcher_that_waits_for_the_disk_delays_no_other, a_compaction_ends_no_watcher_that_waits_for_the_disk,
            the_v2_api_leaves_the_loop_free, a_leader_that_cannot_apply_hands_over], only=sys.argv[4:])
 leave(0)

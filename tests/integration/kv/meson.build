@@ -11,6 +11,7 @@ process_tests += [
     {'build': 'plain'}],
   ['kv-cold-reads', 'ordinary', [files('cold_reads_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['kv-cost', 'ordinary', [files('cost_test.py'), etcd_exe], {'fronts': 0}],
+  ['kv-read-ahead', 'ordinary', [files('read_ahead_test.py'), etcd_exe, disk_fault], {'build': 'plain', 'fronts': 0}],
   ['kv-hung-reads', 'ordinary', [files('hung_reads_test.py'), etcd_exe, etcdctl_exe, disk_fault], {'fronts': 0}],
   ['kv-cost-evicted', 'long-faults', [files('cost_test.py'), etcd_exe, '--evicted', disk_fault]],
   ['kv-cost-growth', 'long-large', [files('cost_test.py'), etcd_exe, '--growth'], {'build': 'plain', 'fronts': 0}],

@@ -483,13 +483,32 @@ static void note_caught_up(struct world *self, struct channel *channel, int64_t 
     }
 }
 
+/* The hub's readers. Their fetches last for several runs, and end in any order. */
+#define READERS 3
+static struct revlog_reader readers[READERS];
+
+static void begin_fetch(struct revlog_reader *reader, const struct revlog_slice *slice)
+{
+    rig_cache.fetches++;
+}
+
+/* Returns whether any was under way. */
+static bool end_some_fetches(void)
+{
+    bool any = false;
+    for (unsigned i = 0; i < READERS; i++) {
+        any |= readers[i].is_waiting;
+        readers[i].is_waiting = readers[i].is_waiting && prng_below(&rig_cache.prng, 3) != 0;
+    }
+    return any;
+}
+
 static bool run_hub(struct world *self, unsigned budget)
 {
     epoch_enter(&self->rig.epoch, self->rig.slot);
     const struct mvcc_view *view = mvcc_store_view(self->rig.store);
-    unsigned fetches = rig_cache.fetches;
-    bool more =
-        watch_hub_run(self->hub, view, self->now_ms, &budget) || rig_cache.fetches > fetches;
+    bool more = watch_hub_run(self->hub, view, self->now_ms, &budget);
+    more |= end_some_fetches();
     MUST_OK(watch_hub_fault(self->hub));
     if (!more)
         assert_false(watch_hub_has_work(self->hub, view));
@@ -649,10 +668,13 @@ static void play(uint64_t seed, unsigned steps)
     mvcc_pins_init(&self->pins);
     struct watch_hub_config config = {
         .seed = seed, .ops = &ops, .pins = mvcc_store_pins(self->rig.store)};
-    struct revlog_reader live = {.ops = &rig_reader_ops}, walk = live;
+    static const struct revlog_reader_ops reader_ops = {rig_are_resident, begin_fetch, NULL};
+    for (unsigned i = 0; i < READERS; i++)
+        readers[i] = (struct revlog_reader){.ops = &reader_ops};
     if (rig_cache.cold_one_in) {
-        config.live_reader = &live;
-        config.walk_reader = &walk;
+        config.live_reader = &readers[0];
+        config.walk_reader = &readers[1];
+        config.cold_reader = &readers[2];
     }
     self->hub = watch_hub_new(&config);
     rig_publish(&self->rig);
@@ -688,6 +710,7 @@ int main(int argc, char **argv)
         uint64_t first = strtoull(argv[1], NULL, 10), count = strtoull(argv[2], NULL, 10);
         for (uint64_t seed = first; seed < first + count; seed++) {
             print_message("seed %llu\n", (unsigned long long)seed);
+            rig_cache_set(seed % 5 < 2 ? 0 : 20 + (unsigned)(seed % 200), seed);
             play(seed, (unsigned)strtoul(argv[3], NULL, 10));
         }
         return 0;
