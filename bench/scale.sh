@@ -3,7 +3,11 @@
 #
 #     bench/scale.sh EXPERIMENT [name=number ...]
 #
-#   cold      the first list and watch after a reboot
+#   lists     the first list after a reboot under a memory cap, by pages and by RangeStream
+#   watch     a watch with prev_kv on a store larger than memory, and another watcher beside it
+#   recovery  from a reboot until an imitated API server is current, under writes and a memory cap
+#   apiserver the same for a real kube-apiserver (KUBE_APISERVER, or else by micromamba), without writes
+#
 #   join      a member joins under writes
 #   large     steady writes to gigabytes of Pods, through lists, compactions, a snapshot and a crash
 #   save      the time and the size of a snapshot
@@ -21,7 +25,7 @@
 # iops=, mbs=, request= and flush= (both in ms) describe the disk. limit= bounds the run in seconds,
 # and logs=1 keeps the members' logs. An experiment's other numbers are in its source in bench/scale.
 # CORACLE (build/src/cmd/etcd) and ETCD name the servers; "-" leaves one out. Disk images go to TMPDIR.
-# Needs root, Go, FUSE, loop devices and mkfs.ext4.
+# Needs root, Go, FUSE, loop devices and mkfs.ext4. A memory cap needs a control group below the caller's.
 # Exit status: 0 Coracle met the goals, 1 it missed one, 2 the set-up failed.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -39,4 +43,8 @@ built() {
 
 scale=$(built scale) || exit 2
 etcd=${ETCD:-$(built etcd-3.7)} || exit 2
+if [ "$1" = apiserver ]; then
+    KUBE_APISERVER=${KUBE_APISERVER:-$(built kubernetes)/kube-apiserver} || exit 2
+    export KUBE_APISERVER
+fi
 exec "$scale" "${CORACLE:-$root/build/src/cmd/etcd}" "$etcd" "$@"

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,6 +23,7 @@ type member struct {
 	*etcd.Client
 	name, clientURL, listenURL, peerURL string
 	program                             string
+	group                               string // the folder of its control group, if it has one
 	disk                                *disk
 	process                             *exec.Cmd
 	cluster                             *cluster
@@ -73,6 +75,9 @@ func (m *member) start(state string) {
 		"--initial-advertise-peer-urls="+m.peerURL, "--initial-cluster="+strings.Join(all, ","),
 		"--initial-cluster-state="+state, "--quota-backend-bytes=68719476736",
 		"--warning-apply-duration=1m", "--warning-unary-request-duration=1m")
+	if m.group != "" {
+		m.process = exec.Command("sh", append([]string{"-c", `echo $$ > "$0" && exec "$@"`, m.group + "/cgroup.procs"}, m.process.Args...)...)
+	}
 	log := must(os.OpenFile(m.disk.folder+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0600))
 	m.process.Stdout, m.process.Stderr = log, log
 	m.process.SysProcAttr = ownSession
@@ -83,13 +88,18 @@ func (m *member) logged(text string) int {
 	return strings.Count(string(must(os.ReadFile(m.disk.folder+".log"))), text)
 }
 
-func (m *member) await() {
-	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+func (m *member) servesWithin(ctx context.Context) bool {
+	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		if _, err := m.Get(within(1), "x"); err == nil {
-			return
-		} else if since(begin) > 200 {
-			check(err)
+			return true
 		}
+	}
+	return false
+}
+
+func (m *member) await() {
+	if !m.servesWithin(within(200)) {
+		check(fmt.Errorf("%s does not serve after 200 s; %v", m.name, m.disk.counts))
 	}
 }
 

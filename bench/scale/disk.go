@@ -42,6 +42,8 @@ type dials struct {
 	counts counts
 	// Some hosts take idle pages from the cache within seconds. So reads are free until the cache is emptied on purpose.
 	readsCost bool
+	// The host must not cache the image, because the member needs most of its memory.
+	uncached bool
 }
 
 func mapDials(fd int) *dials {

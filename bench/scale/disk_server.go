@@ -99,12 +99,14 @@ func (d *diskServer) read(id uint64, offset int64, length int) {
 	if d.readsCost {
 		delay = d.delay(length)
 	}
-	after(delay, func() {
+	due := time.Now().Add(delay)
+	go func() { // the host's own disk works during the delay
 		buffer := readBuffers.Get().(*[requestBytesMax]byte)
 		defer readBuffers.Put(buffer)
 		must(unix.Pread(imageFd, buffer[:length], offset))
+		sleepUntil(due)
 		answer(id, 0, buffer[:length])
-	})
+	}()
 }
 
 func (d *diskServer) write(id uint64, offset int64, data []byte) {
@@ -120,6 +122,14 @@ func (d *diskServer) write(id uint64, offset int64, data []byte) {
 
 func serveDisk() {
 	d := diskServer{dials: mapDials(dialsFd)}
+	check(unix.Fadvise(imageFd, 0, 0, unix.FADV_RANDOM))
+	go func() {
+		for range time.Tick(time.Second) {
+			if d.uncached {
+				unix.Fadvise(imageFd, 0, 0, unix.FADV_DONTNEED)
+			}
+		}
+	}()
 	for in := make([]byte, requestBytesMax+8192); ; {
 		n, err := unix.Read(fuseFd, in)
 		if err == unix.EINTR || err == unix.ENOENT {

@@ -27,36 +27,13 @@ func (m *member) step(what string, work func() string) (took float64, reads *tal
 	return
 }
 
-func (m *member) list(page int64, options ...etcd.OpOption) func() string {
+func (m *member) list(how lister) func() string {
 	return func() string {
-		client, ctx, from, revision, got := m.connect(), within(option("patience", 90)), podPrefix, int64(0), 0
-		for {
-			r, err := client.Get(ctx, from, append(options,
-				etcd.WithRange(etcd.GetPrefixRangeEnd(podPrefix)), etcd.WithLimit(page), etcd.WithRev(revision))...)
-			if err != nil {
-				return fmt.Sprintf("GAVE UP after %d Pods: %v", got, err)
-			}
-			if got += len(r.Kvs); !r.More {
-				return fmt.Sprint(got, " Pods")
-			}
-			if from = string(r.Kvs[len(r.Kvs)-1].Key) + "\x00"; revision == 0 {
-				revision = r.Header.Revision
-			}
+		got, err := how(within(option("patience", 90)), m.connect(), podPrefix, podsEnd, 0)
+		if err != nil {
+			return fmt.Sprintf("GAVE UP after %d Pods: %v", got, err)
 		}
-	}
-}
-
-func catchUp(client *etcd.Client, from int64, events int) func() string {
-	return func() string {
-		ctx, cancel := context.WithCancel(within(option("patience", 90)))
-		defer cancel()
-		got := 0
-		for r := range client.Watch(ctx, podPrefix, etcd.WithPrefix(), etcd.WithPrevKV(), etcd.WithRev(from)) {
-			if got += len(r.Events); got >= events {
-				break
-			}
-		}
-		return fmt.Sprint(got, " of ", events, " events")
+		return fmt.Sprint(got, " Pods")
 	}
 }
 
@@ -91,8 +68,8 @@ func (c *cluster) reboot(how syscall.Signal) float64 {
 	return took
 }
 
-// Writes the Pods, and then changes random ones. Ends with a reboot onto disks of that speed.
-func (c *cluster) populate(keys, changes, size int, s speed) {
+// Writes the Pods, and then changes random ones.
+func (c *cluster) fillDirectly(keys, changes, size int) {
 	begin := time.Now()
 	c.restart(syscall.SIGTERM, (*disk).mountDirectly)
 	m, _ := c.roles()
@@ -101,12 +78,13 @@ func (c *cluster) populate(keys, changes, size int, s speed) {
 		return podKey(rand.IntN(keys/100)*100 + i%100) // never twice in one transaction
 	})
 	say("filled in %.0f s: a store of %d MB", since(begin), m.status().DbSize/1e6)
-	c.setDisks(s)
-	c.reboot(syscall.SIGTERM)
 }
 
-func scattered(keys int) func(int) string {
-	return func(i int) string { return podKey(i * 7919 % keys) }
+// The same, and then a reboot onto disks of that speed.
+func (c *cluster) populate(keys, changes, size int, s speed) {
+	c.fillDirectly(keys, changes, size)
+	c.setDisks(s)
+	c.reboot(syscall.SIGTERM)
 }
 
 var ourSaveSeconds float64 // Coracle runs first
@@ -161,8 +139,8 @@ func large() {
 		}
 	}
 	underWrites("at first", wait)
-	underWrites("a list of the keys", m.list(10000, etcd.WithKeysOnly()))
-	underWrites("a list of the Pods", m.list(500))
+	underWrites("a list of the keys", m.list(byPages(10000, etcd.WithKeysOnly())))
+	underWrites("a list of the Pods", m.list(byPages(500)))
 	underWrites("a compaction of a fifth of the history", compact(filled*6/10))
 	underWrites("a snapshot", m.snapshot)
 	underWrites("a compaction of all history", compact(m.status().Header.Revision))
@@ -175,39 +153,6 @@ func large() {
 	goal(all.failed == 0, "no write fails")
 	goal(memory < 1000, "under 1 GB of memory")
 	goal(start < 15, "serving 15 s after a reboot")
-}
-
-// After a reboot the API server lists, or its watch goes on with previous values while Pods change.
-func cold() {
-	keys, size := int(option("pods", 60000)), int(option("size", 10000))
-	c := newCluster(1, 1+2.5*float64(keys*size)/1e9, false)
-	defer c.end()
-	m := c.members[0]
-	fill(m.Client, keys, size, podKey)
-	m.disk.settled()
-	m.disk.speed = chosenSpeed(ordinary)
-	floor := float64(keys*size) / 1e6 / m.disk.speed.mbs
-	if option("list", 1) > 0 {
-		start := c.reboot(syscall.SIGTERM)
-		took, _ := m.step("the first list", m.list(10000))
-		say("from the start to the list's end %.1f s; reading the values in a row takes %.1f s", start+took, floor)
-		goal(start+took < 2*floor, "the first list takes less than twice the disk's time")
-	}
-	if option("watch", 1) > 0 {
-		revision, missedEvents := m.status().Header.Revision, int(option("missed", 3000))
-		fill(m.Client, missedEvents, size, scattered(keys))
-		c.reboot(syscall.SIGTERM)
-		_, reads := m.step("a watch goes on, beside 100 updates a second", func() (text string) {
-			var t tally
-			together(t.offer(within(20), 100, podUpdates(m.Client, keys, size)), func() {
-				begin := time.Now()
-				text = catchUp(m.Client, revision+1, missedEvents+1800)()
-				text += fmt.Sprintf(" in %.1f s", since(begin))
-			})
-			return text + "; updates " + t.String()
-		})
-		goal(reads.at(99) < 300, "a watch's cold values delay no other call")
-	}
 }
 
 // A learner on a cloud disk joins while Pods change. Takes several minutes.

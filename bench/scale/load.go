@@ -54,6 +54,10 @@ func gets(c *etcd.Client) func() error {
 }
 
 func fill(c *etcd.Client, count, size int, key func(int) string) {
+	fillWith(c, count, size, func(i int) etcd.Op { return etcd.OpPut(key(i), value(size)) })
+}
+
+func fillWith(c *etcd.Client, count, size int, put func(int) etcd.Op) {
 	var next atomic.Int64
 	batch, begin := min(100, max(1, 500000/size)), time.Now()
 	work := func() {
@@ -61,7 +65,7 @@ func fill(c *etcd.Client, count, size int, key func(int) string) {
 			sleepUntil(begin.Add(seconds(float64(from*size) / 1e6 / option("fill", 1e6)))) // MB/s, for a shared machine
 			var puts []etcd.Op
 			for i := from; i < min(count, from+batch); i++ {
-				puts = append(puts, etcd.OpPut(key(i), value(size)))
+				puts = append(puts, put(i))
 			}
 			for try := 0; ; try++ {
 				if _, err := c.Txn(within(60)).Then(puts...).Commit(); err == nil || try == 5 {

@@ -21,11 +21,15 @@ import (
 
 var experiments = map[string]func(){
 	"churn": churn,
-	"cold":  cold,
 	"join":  join,
 	"large": large,
 	"save":  save,
 	"wear":  wear,
+
+	"lists":     coldLists,
+	"watch":     coldWatch,
+	"recovery":  recovery,
+	"apiserver": apiserver,
 
 	"burst":      burst,
 	"congestion": congestion,
@@ -98,6 +102,8 @@ func enterNamespaces() {
 	inner.ExtraFiles = []*os.File{must(os.Open("/proc/self/ns/mnt"))}
 	inner.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	inner.Run()
+	top = folder
+	removeGroups()
 	if option("logs", 0) == 0 {
 		os.RemoveAll(folder)
 	} else {
