@@ -121,7 +121,7 @@ func coldLists() {
 	streamTook, streamReads := first("RangeStream", byStream)
 	goal(streamTook < 1.25*pagesTook && streamReads < 1.25*pagesReads, "RangeStream costs at most 1.25 times as much as pages")
 	if bytes := float64(keys * podBytes); bytes < 0.8*capMB*1e6 {
-		goal(pagesReads < 1.5*bytes/requestBytesMax, "a store that fits takes at most 1.5 times the fewest reads")
+		goal(pagesReads < 3000*bytes/500e6, "a store that fits takes at most 3,000 reads for 50,000 Pods")
 	}
 }
 

@@ -1,5 +1,6 @@
 #include "front/fetcher.h"
 
+#include "base/budget.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/pages.h"
@@ -10,10 +11,12 @@
 /* Cancelled fetches stay in the workers' queue. If the disk hangs and clients keep trying, the loop
  * reads for itself once they take this much, which slows the clients down and bounds the memory. */
 #define QUEUED_BYTES_MAX ((size_t)16 << 20)
-/* The log's syncs queue behind our reads, so a fetch gives the disk about this much work at a time.
- */
+/* The log's syncs and the store's flushes queue behind our reads, so all fetches together give the
+ * disk about this much work at a time. */
 #define BATCH_NS        (12 * NS_PER_MS)
-#define BATCH_READS_MIN 4u
+#define BATCH_READS_MIN 6u
+/* A read counts once more for each such part of it. */
+#define READ_BYTES (PAGES_PIECE_BYTES / 2)
 
 struct fetch {
     struct io_job job;
@@ -28,6 +31,7 @@ struct fetch {
 
 static atomic_size_t queued_bytes;
 static atomic_uint batch_reads = BATCH_READS_MIN;
+static atomic_uint running_count; /* of fetches, which share batch_reads */
 
 static size_t fetch_bytes(unsigned count)
 {
@@ -67,7 +71,7 @@ static unsigned request_batch(const struct fetch *self, struct epoch_slot *slot,
         }
         if (*reads == 0)
             break;
-        --*reads;
+        budget_spend(reads, 1 + place.len / READ_BYTES);
         pages_request(run);
         run = place;
     }
@@ -93,8 +97,9 @@ static void fetch_work(struct io_job *job)
     struct fetch *self = LIST_ENTRY(job, struct fetch, job);
     struct epoch_slot *slot = epoch_thread_slot(self->epoch);
     uint64_t widened_seq = first_widened(self, slot);
+    running_count++;
     for (unsigned at = 0; at < self->count && !self->cancelled;) {
-        unsigned reads = batch_reads, unused = reads;
+        unsigned reads = batch_reads, unused = 1 + (reads - 1) / running_count;
         uint64_t due_ns = clock_mono_ns() + BATCH_NS;
         unsigned end = request_batch(self, slot, widened_seq, at, &unused);
         for (; at < end && !self->cancelled; at++)
@@ -104,6 +109,7 @@ static void fetch_work(struct io_job *job)
         else if (unused == 0)
             batch_reads = reads + 1;
     }
+    running_count--;
 }
 
 /* ── On the loop ────────────────────────────────────────────────────────────────────────────── */
