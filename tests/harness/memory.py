@@ -6,6 +6,7 @@ import re
 import threading
 
 from harness.verdict import skip, skip_part
+from harness.waiting import wait_for
 
 
 def evict(member):
@@ -33,6 +34,18 @@ def disk_read_bytes(member):
         skip("the kernel's counts of I/O are needed")
     return sum(int((task / "io").read_text().split("read_bytes:")[1].split()[0])
                for task, name in threads(member) if name != "store")
+
+
+def wait_stored(client):
+    """Waits until all writes are in the store's files. Otherwise the next start replays them into memory."""
+    def has_mark(path):
+        with contextlib.suppress(FileNotFoundError):
+            return mark in path.read_bytes()
+        return False
+
+    mark = b"stored up to %d" % client.put(b"mark").header.revision
+    client.put(b"mark", mark)
+    wait_for(lambda: any(map(has_mark, pathlib.Path(client.member.dir).glob("member/store/*/*.seg"))), "a flush")
 
 
 def start_cold(member):

@@ -290,7 +290,6 @@ static bool live_begin(struct watch_hub *self, const struct mvcc_view *view)
         self->delivered = view->revision;
         return false;
     }
-    self->live.with_before = self->before_count > 0;
     watch_chunk_begin(&self->live, view, WATCHER_LIVE, self->delivered_seq + 1, view->seq,
                       view->revision);
     return true;
@@ -315,7 +314,7 @@ static bool has_walks(const struct watch_hub *self)
 {
     return self->walks.count > 0 || !watch_chunk_is_empty(&self->walks.chunk) ||
            !list_empty(&self->ready) || !list_empty(&self->walks.cold_streams) ||
-           watch_cold_has_any(&self->cold);
+           !list_empty(&self->walks.far_streams) || watch_cold_has_any(&self->cold);
 }
 
 static err serve_live(struct watch_hub *self, const struct mvcc_view *view, unsigned *budget)
@@ -528,8 +527,8 @@ struct watch_hub *watch_hub_new(const struct watch_hub_config *config)
     list_init(&self->kept);
     list_init(&self->keeps);
     list_init(&self->walks.cold_streams);
-    list_init(&self->cold.round);
-    list_init(&self->cold.next_round);
+    list_init(&self->walks.far_streams);
+    list_init(&self->cold.groups);
     watch_chunk_init(&self->live, WATCH_LIST_LIVE);
     watch_chunk_init(&self->walks.chunk, WATCH_LIST_WALKED);
     return self;
@@ -546,9 +545,9 @@ void watch_hub_free(struct watch_hub *self)
         ; /* freed with what they are for */
     if (self->pins)
         mvcc_pin_drop(self->pins, &self->pin);
-    watch_cold_clear(&self->cold);
     watch_chunk_done(self, &self->live);
     watch_chunk_done(self, &self->walks.chunk);
+    watch_cold_clear(&self->cold);
     for (unsigned i = 0; i < WATCH_WALKS; i++)
         watch_numbers_done(&self->walks.all[i].members);
     watch_ranges_done(&self->ranges);

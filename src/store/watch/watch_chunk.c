@@ -46,6 +46,12 @@ void watch_chunk_drop(struct watch_hub *hub, struct watch_chunk *self)
     }
     if (self->at_range)
         watch_ranges_unref(&hub->ranges, self->at_range);
+    if (self->cold) {
+        if (!watch_cold_has_any(&hub->cold) || self->first_seq < hub->cold.first_seq)
+            hub->cold.first_seq = self->first_seq;
+        list_push(&hub->cold.groups, &self->cold->node);
+        self->cold = NULL;
+    }
     if (self->change_cap > 2 * CHUNK_CHANGES_MAX || self->ref_cap > 4 * CHUNK_CHANGES_MAX ||
         self->pending_cap > 4 * CHUNK_CHANGES_MAX) {
         free(self->changes);
@@ -76,6 +82,7 @@ void watch_chunk_begin(struct watch_chunk *self, const struct mvcc_view *view, u
     CHECK(self->phase == CHUNK_EMPTY);
     self->phase = CHUNK_READ;
     self->place = place;
+    self->patience = WAITS_FOR_CHANGES;
     self->first_seq = self->read_seq = first_seq;
     self->to_seq = to_seq;
     self->to_revision = to_revision;
@@ -139,8 +146,8 @@ static err mark_if_cold(struct chunk_change *change, err outcome)
     return OK;
 }
 
-static err read_row(struct watch_chunk *self, const struct mvcc_view *view,
-                    const struct revlog_row *row)
+static err read_row(const struct watch_hub *hub, struct watch_chunk *self,
+                    const struct mvcc_view *view, const struct revlog_row *row)
 {
     struct chunk_change change = {.row = *row};
     if (!watch_is_event(row))
@@ -149,9 +156,10 @@ static err read_row(struct watch_chunk *self, const struct mvcc_view *view,
         read_end(self, row->seq - 1, self->long_revision);
         return OK;
     }
-    if (self->with_before) {
+    /* Look up the previous value only if some watcher wants prev_kv. */
+    if (hub->before_count) {
         err e = watch_before(view, row, self->floor, &change.before_seq, &change.before_bytes);
-        TRY(self->place == WATCHER_LIVE ? mark_if_cold(&change, e) : e);
+        TRY(self->patience == WAITS_FOR_ROWS ? e : mark_if_cold(&change, e));
     }
     if (self->change_count && row->main != self->changes[self->change_count - 1].row.main)
         self->revision_begin = self->change_count;
@@ -168,7 +176,8 @@ static err read_row(struct watch_chunk *self, const struct mvcc_view *view,
     return OK;
 }
 
-static err read_rows(struct watch_chunk *self, const struct mvcc_view *view, unsigned *budget)
+static err read_rows(const struct watch_hub *hub, struct watch_chunk *self,
+                     const struct mvcc_view *view, unsigned *budget)
 {
     struct revlog_rows rows;
     revlog_rows_begin(&rows, view->log, self->read_seq, self->to_seq);
@@ -181,7 +190,7 @@ static err read_rows(struct watch_chunk *self, const struct mvcc_view *view, uns
             read_end(self, self->to_seq, self->to_revision);
             return OK;
         }
-        TRY(read_row(self, view, &row));
+        TRY(read_row(hub, self, view, &row));
         self->read_seq = row.seq + 1;
     }
     return OK;
@@ -227,7 +236,7 @@ static err check_before(struct watch_chunk *self, const struct mvcc_view *view)
 {
     struct chunk_change *change = &self->changes[self->at_change];
     bool is_large = self->revision_begin == 0 && self->read_bytes > WATCH_EVENTS_BYTES_MAX;
-    if (!change->before_seq || !is_large)
+    if (!change->before_seq || !is_large || self->patience != WAITS_FOR_CHANGES)
         return OK;
     err e = revlog_check_soon(view->log, change->before_seq, NULL);
     return mark_if_cold(change, e.code ? e : revlog_slice_checked());
@@ -474,7 +483,7 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
         return OK;
     bool taken = false;
     if (!stream->blocked && !(stream->crowded && self->place == WATCHER_LIVE)) {
-        if (pending->is_cold && (share.flags & WATCH_PREV_KV) && !watcher->was_cold)
+        if (pending->is_cold && (share.flags & WATCH_PREV_KV))
             return ERR_AGAIN;
         /* The header must name no later revision than was delivered, because clients resume after
          * it. */
@@ -508,6 +517,33 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
     return OK;
 }
 
+static bool reads_the_same(const struct watch_hub *hub, const struct cold_watcher *a,
+                           const struct cold_watcher *b)
+{
+    const struct watcher *first = watcher_at(hub, a->number), *second = watcher_at(hub, b->number);
+    return first->place == WATCHER_COLD && first->range == second->range &&
+           first->flags == second->flags && a->least == b->least;
+}
+
+static void leave(struct watch_hub *hub, struct watch_chunk *self, uint32_t number, int64_t least)
+{
+    const struct chunk_pending *pending = &self->pendings[self->at_pending];
+    if (!self->cold) {
+        self->cold = calloc(1, sizeof(*self->cold));
+        CHECK(self->cold);
+        self->cold->run = (struct cold_run){self->first_seq, self->last_seq, self->floor,
+                                            self->patience == WAITS_FOR_CHANGES ? WAITS_FOR_VALUES
+                                                                                : WAITS_FOR_ROWS};
+    }
+    struct cold_group *group = self->cold;
+    struct cold_watcher cold = {number, least, pending->first_seq, pending->last_seq};
+    if (group->count && reads_the_same(hub, &group->watchers[group->count - 1], &cold))
+        cold.last_seq = 0;
+    group->watchers = array_grow(group->watchers, group->count, &group->cap, sizeof(cold));
+    group->watchers[group->count++] = cold;
+    watcher_wait_for_disk(hub, number, least);
+}
+
 static err deliver_or_leave(struct watch_hub *hub, struct watch_chunk *self,
                             const struct mvcc_view *view, uint32_t number, unsigned *budget)
 {
@@ -518,7 +554,7 @@ static err deliver_or_leave(struct watch_hub *hub, struct watch_chunk *self,
     const struct chunk_pending *pending = &self->pendings[self->at_pending];
     int64_t least =
         watcher->least > pending->first_revision ? watcher->least : pending->first_revision;
-    if (watcher->was_cold) {
+    if (self->patience != WAITS_FOR_CHANGES && !pending->is_cold) {
         struct watch_reader reader =
             reader_of(hub, self, pending, &(struct share){.flags = watcher->flags, .least = least});
         watch_reader_look_ahead(&reader, view);
@@ -526,7 +562,7 @@ static err deliver_or_leave(struct watch_hub *hub, struct watch_chunk *self,
         return e;
     }
     revlog_slice_withdraw();
-    watcher_wait_for_disk(hub, number, least, self);
+    leave(hub, self, number, least);
     return OK;
 }
 
@@ -565,7 +601,7 @@ err watch_chunk_run(struct watch_hub *hub, struct watch_chunk *self, const struc
     *ret_done = false;
     CHECK(*budget > 0);
     if (self->phase == CHUNK_READ)
-        TRY(read_rows(self, view, budget));
+        TRY(read_rows(hub, self, view, budget));
     if (self->phase == CHUNK_MATCH)
         TRY(match(hub, self, view, budget));
     if (self->phase != CHUNK_SEND)

@@ -1,77 +1,157 @@
 /* Watchers whose next events are not in memory. Usually those are previous values, which lie all
- * over the store. A chunk serves many watchers, so it must not wait for one of them.
+ * over the store. A chunk serves many watchers, so it must not wait for some of them.
  *
  *     live or walked ── a miss ──> cold: reads and checks its events ──> a walk, which sends them
  *
- * 1. Cold watchers take turns at one reader, for at most two fetches each.
- * 2. The hub's pin keeps their changes, so no compaction ends a watcher for the disk's slowness.
- * 3. A watcher does not become cold twice for one delivery. If the kernel has dropped the pages
- *    again, its walk waits for them. So events get through however small the page cache is. */
+ * 1. The watchers that leave one chunk stay together, so that one walk reads it again for all.
+ * 2. Such groups take turns at one reader, for at most two fetches each.
+ * 3. The hub's pin keeps their changes, and the group its chunk's floor. So a compaction meanwhile
+ *    neither ends a watcher nor takes the previous values that it waits for.
+ * 4. If the kernel has dropped the pages again, the walk waits for them. So events get through
+ *    however small the page cache is. */
 #include "watch/watch_internal.h"
 
 #include "base/budget.h"
-#include "base/check.h"
+
+/* So many watchers join a walk in one step: less than a millisecond's work. */
+#define RESUMED_MAX 16384
+
+static struct cold_group *group_of(const struct list *node)
+{
+    return LIST_ENTRY(node, struct cold_group, node);
+}
+
+static void free_first(struct watch_cold *self)
+{
+    struct cold_group *group = group_of(list_pop(&self->groups));
+    free(group->watchers);
+    free(group);
+}
 
 void watch_cold_clear(struct watch_cold *self)
 {
-    for (struct list *node;
-         (node = list_pop(&self->round)) || (node = list_pop(&self->next_round));)
-        free(LIST_ENTRY(node, struct cold_watcher, node));
+    while (watch_cold_has_any(self))
+        free_first(self);
 }
 
-/* The pin moves once in a round, so that a turn takes constant time. */
-static void begin_round(struct watch_cold *self)
+/* The pin moves once in a round of turns, so that a turn takes constant time. */
+static void end_turn(struct watch_cold *self)
 {
+    if (self->turns_left > 1) {
+        self->turns_left--;
+        return;
+    }
+    self->turns_left = 0;
     self->first_seq = UINT64_MAX;
-    for (struct list *node; (node = list_pop(&self->next_round));) {
-        uint64_t seq = LIST_ENTRY(node, struct cold_watcher, node)->first_seq;
+    LIST_FOREACH (node, &self->groups) {
+        uint64_t seq = group_of(node)->run.first_seq;
         self->first_seq = seq < self->first_seq ? seq : self->first_seq;
-        list_push(&self->round, node);
+        self->turns_left++;
     }
 }
 
-static err read_event(struct watch_hub *hub, struct cold_watcher *cold,
-                      const struct mvcc_view *view, unsigned *budget)
+/* If the number has been reused, the group's run suits any watcher with the same `least`. */
+static bool is_cancelled(const struct watch_hub *hub, const struct cold_watcher *cold)
 {
     const struct watcher *watcher = watcher_at(hub, cold->number);
-    struct watch_reader reader = {
+    return watcher->place != WATCHER_COLD || watcher->least != cold->least;
+}
+
+/* False: the watcher has nothing more to read. */
+static bool find_unread(const struct watch_hub *hub, const struct cold_group *group, uint32_t at,
+                        struct watch_reader *ret_reader)
+{
+    const struct cold_watcher *cold = &group->watchers[at];
+    const struct watcher *watcher = watcher_at(hub, cold->number);
+    if (is_cancelled(hub, cold) || cold->next_seq > cold->last_seq)
+        return false;
+    *ret_reader = (struct watch_reader){
         .span = watch_range_span(watch_ranges_at(&hub->ranges, watcher->range)),
         .flags = watcher->flags,
         .least = cold->least,
-        .floor = view->compact_revision,
+        .floor = group->run.floor,
         .next = cold->next_seq,
         .last = cold->last_seq,
     };
+    return true;
+}
+
+struct ahead {
+    const struct watch_hub *hub;
+    const struct mvcc_view *view;
+    const struct cold_group *group;
+    uint32_t at;
+};
+
+/* One event of each later watcher, because many watch only one key. */
+static bool expect_next(void *ctx)
+{
+    struct ahead *self = ctx;
+    struct watch_reader reader;
+    if (self->at < self->group->count) {
+        if (find_unread(self->hub, self->group, self->at++, &reader))
+            watch_reader_expect(&reader, self->view);
+        return true;
+    }
+    if (self->group->node.next == &self->hub->cold.groups)
+        return false;
+    self->group = group_of(self->group->node.next);
+    self->at = self->group->read_count;
+    return true;
+}
+
+static err read_event(struct watch_hub *hub, struct cold_group *group, const struct mvcc_view *view,
+                      unsigned *budget)
+{
+    struct watch_reader reader;
     struct watch_event event;
     bool found;
-    err e = watch_reader_next(&reader, view, budget, &event, &found);
-    cold->next_seq = reader.next;
-    if (err_is(e, ERR_AGAIN)) {
-        if (cold->has_fetched)
-            list_push(&hub->cold.next_round, list_pop(&hub->cold.round));
-        cold->has_fetched = !cold->has_fetched;
+    if (!find_unread(hub, group, group->read_count, &reader)) {
+        group->read_count++;
+        budget_spend(budget, 1);
+        return OK;
     }
+    err e = watch_reader_next(&reader, view, budget, &event, &found);
+    group->watchers[group->read_count].next_seq = reader.next;
+    if (!err_is(e, ERR_AGAIN))
+        return e;
+    revlog_slice_look_ahead(expect_next, &(struct ahead){hub, view, group, group->read_count + 1});
+    if (group->has_fetched) {
+        list_push(&hub->cold.groups, list_pop(&hub->cold.groups));
+        end_turn(&hub->cold);
+    }
+    group->has_fetched = !group->has_fetched;
     return e;
+}
+
+static void resume(struct watch_hub *hub, struct cold_group *group, unsigned *budget)
+{
+    struct watch_walk *walk = watch_walks_repeat(&hub->walks, &group->run);
+    for (unsigned i = 0; i < RESUMED_MAX && group->resumed_count < group->count; i++) {
+        const struct cold_watcher *cold = &group->watchers[group->resumed_count++];
+        budget_spend(budget, 1);
+        if (is_cancelled(hub, cold))
+            continue;
+        watch_walk_join(hub, cold->number, walk);
+        /* It may stay a few events behind for hours, and must not hold up compactions. */
+        struct watch_stream *stream = watcher_stream(hub, watcher_at(hub, cold->number));
+        if (stream->behind == 1)
+            watch_hub_keep_less(hub, stream, group->run.first_seq - 1, cold->least - 1);
+    }
+    if (group->resumed_count == group->count) {
+        free_first(&hub->cold);
+        end_turn(&hub->cold);
+    }
 }
 
 err watch_cold_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
 {
-    struct watch_cold *self = &hub->cold;
-    while (*budget > 0 && watch_cold_has_any(self) && watch_walks_has_room(&hub->walks)) {
-        if (list_empty(&self->round))
-            begin_round(self);
-        struct cold_watcher *cold = LIST_ENTRY(self->round.next, struct cold_watcher, node);
-        const struct watcher *watcher = watcher_at(hub, cold->number);
-        /* If the number has been reused, first_seq suits any watcher with the same `least`. */
-        bool is_cancelled = watcher->place != WATCHER_COLD || watcher->least != cold->least;
-        if (!is_cancelled && cold->next_seq <= cold->last_seq) {
-            TRY(read_event(hub, cold, view, budget));
-            continue;
-        }
-        if (!is_cancelled)
-            watch_walks_resume(hub, cold->number, cold->first_seq, cold->last_seq);
-        free(LIST_ENTRY(list_pop(&self->round), struct cold_watcher, node));
-        budget_spend(budget, 1);
+    while (*budget > 0 && watch_cold_has_any(&hub->cold) && watch_walks_has_room(&hub->walks)) {
+        struct cold_group *group = group_of(hub->cold.groups.next);
+        if (group->read_count < group->count)
+            TRY(read_event(hub, group, view, budget));
+        else
+            resume(hub, group, budget);
     }
     return OK;
 }

@@ -152,6 +152,11 @@ static err expect_event(const struct watch_reader *self, const struct mvcc_view 
     return OK;
 }
 
+void watch_reader_expect(const struct watch_reader *self, const struct mvcc_view *view)
+{
+    (void)expect_event(self, view, self->next).code;
+}
+
 static bool expect_next(void *ctx)
 {
     struct ahead *self = ctx;

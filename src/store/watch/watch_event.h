@@ -80,3 +80,5 @@ MUST err watch_reader_next(struct watch_reader *self, const struct mvcc_view *vi
 /* After a miss, adds the events after self->next, up to the view's end, to the fetch
  * (revlog/slice.h). watch_reader_next does so by itself. */
 void watch_reader_look_ahead(const struct watch_reader *self, const struct mvcc_view *view);
+/* For a step of revlog_slice_look_ahead: the event of self->next. */
+void watch_reader_expect(const struct watch_reader *self, const struct mvcc_view *view);

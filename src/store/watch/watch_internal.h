@@ -32,9 +32,8 @@ _Static_assert(WATCHER_WALKED + WATCH_WALKS <= 32, "a place fits");
 
 struct watcher {
     uint32_t range;
-    uint32_t was_cold : 1; /* it has come from hub.cold, and has had no delivery since */
-    uint32_t next : 27;    /* in its range's list, */
-    uint32_t prev : 27;    /* where the first one's prev is the last one */
+    uint32_t next;      /* in its range's list, */
+    uint32_t prev : 27; /* where the first one's prev is the last one */
     uint32_t place : 5;
     uint32_t stream : 24;
     uint32_t flags : 5;
@@ -59,7 +58,7 @@ void watch_numbers_done(struct watch_numbers *self);
 
 struct watch_stream {
     struct list node;       /* hub.dying, hub.wishes or none */
-    struct list ready_node; /* hub.ready, walks.cold_streams, or none */
+    struct list ready_node; /* hub.ready, a list of hub.walks, or none */
     struct list kept_node;  /* hub.kept, or none */
     void *owner;
     uint32_t number;
@@ -90,6 +89,17 @@ static inline bool watch_stream_has_waiting(const struct watch_stream *self)
 }
 
 /* ── A run of changes ───────────────────────────────────────────────────────────────────────── */
+
+/* What a chunk may wait for: its own changes, also previous values, also their rows. A watcher that
+ * needs anything else leaves, and comes back in a chunk with more patience. */
+enum chunk_patience { WAITS_FOR_CHANGES, WAITS_FOR_VALUES, WAITS_FOR_ROWS };
+
+/* A chunk's whole revisions, which a walk repeats for the watchers that have left it. */
+struct cold_run {
+    uint64_t first_seq, last_seq;
+    int64_t floor;
+    enum chunk_patience patience;
+};
 
 struct chunk_change {
     struct revlog_row row;
@@ -122,8 +132,9 @@ enum chunk_phase { CHUNK_EMPTY, CHUNK_READ, CHUNK_MATCH, CHUNK_SEND };
 struct watch_chunk {
     enum chunk_phase phase;
     enum watch_list list;
-    unsigned place;   /* of the watchers that it is for */
-    bool with_before; /* some of them may want prev_kv */
+    unsigned place; /* of the watchers that it is for */
+    enum chunk_patience patience;
+    struct cold_group *cold; /* the watchers that have left; hub.cold gets them at the end */
     uint64_t first_seq;
     uint64_t last_seq;     /* delivered up to this seq once the chunk is done */
     int64_t last_revision; /* the revision of last_seq */
@@ -186,10 +197,9 @@ struct watch_walk {
     uint64_t seq;   /* the next change to be read; a revision begins with it */
     uint32_t count; /* of its watchers; 0: there is no such walk */
     struct watch_numbers members;
-    uint64_t fetched_seq; /* a chunk ends here, because a watcher's later events may be cold */
-    unsigned misses;      /* since its last whole chunk */
-    bool with_before;     /* all of its watchers want prev_kv; else none does */
-    bool is_cold;         /* it rests until the walks' reader is free */
+    struct cold_run repeats; /* while seq lies in it; no other watcher joins meanwhile */
+    unsigned misses;         /* since its last whole chunk */
+    bool is_cold;            /* it rests until the walks' reader is free */
 };
 
 struct watch_walks {
@@ -198,6 +208,7 @@ struct watch_walks {
     struct watch_chunk chunk; /* of one walk at a time: chunk.place */
     bool hindmost;            /* whether it is the hindmost walk's turn */
     struct list cold_streams; /* ready, but the search for a watcher's start has missed */
+    struct list far_streams;  /* ready, but only reserved walks are free */
 };
 
 /* A step. *ret_more: there may be another with this view. */
@@ -207,29 +218,36 @@ MUST err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, un
 /* Whether watch_walks_run can do anything now. */
 bool watch_walks_may_run(const struct watch_hub *hub);
 bool watch_walks_has_room(const struct watch_walks *self);
-/* Takes a cold watcher whose events in these whole revisions have been fetched. Needs room. */
-void watch_walks_resume(struct watch_hub *hub, uint32_t number, uint64_t first_seq,
-                        uint64_t last_seq);
+/* A new walk without watchers. Needs room. */
+struct watch_walk *watch_walks_repeat(struct watch_walks *self, const struct cold_run *run);
+void watch_walk_join(struct watch_hub *hub, uint32_t number, struct watch_walk *walk);
 
 /* ── Cold watchers ──────────────────────────────────────────────────────────────────────────── */
 
 struct cold_watcher {
-    struct list node;
     uint32_t number;
     int64_t least;
-    uint64_t first_seq, last_seq; /* of the chunk that it has left */
-    uint64_t next_seq;            /* to be read */
-    bool has_fetched;             /* in this turn */
+    uint64_t next_seq, last_seq; /* to be read */
+};
+
+struct cold_group {
+    struct list node;
+    struct cold_run run;
+    struct cold_watcher *watchers;
+    size_t cap;
+    uint32_t count, read_count, resumed_count;
+    bool has_fetched; /* in this turn */
 };
 
 struct watch_cold {
-    struct list round, next_round; /* of turns */
-    uint64_t first_seq;            /* none of them needs an earlier change */
+    struct list groups; /* the first has its turn */
+    uint64_t first_seq; /* none of them needs an earlier change */
+    size_t turns_left;  /* until first_seq is found anew */
 };
 
 static inline bool watch_cold_has_any(const struct watch_cold *self)
 {
-    return !list_empty(&self->round) || !list_empty(&self->next_round);
+    return !list_empty(&self->groups);
 }
 /* Reads the events of cold watchers, and hands those that have them all to the walks. */
 MUST err watch_cold_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget);
@@ -255,6 +273,9 @@ void watch_hub_hold(struct watch_hub *self, const struct mvcc_view *view, uint64
 MUST err watch_hub_check_held(struct watch_hub *self, const struct mvcc_view *view);
 /* A stream that was up to date falls behind: keep the changes that it misses. */
 void watch_hub_keep_for(struct watch_hub *self, struct watch_stream *stream);
+/* The stream needs nothing up to this seq and this revision any more. */
+void watch_hub_keep_less(struct watch_hub *self, struct watch_stream *stream, uint64_t seq,
+                         int64_t revision);
 /* Stops keeping changes for streams that have not caught up for WATCH_KEPT_MS, and for keeps that
  * were not touched for as long. Also for those that the view cancels. */
 void watch_hub_keep_no_longer(struct watch_hub *self, const struct mvcc_view *view);
@@ -313,9 +334,8 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place);
 void watcher_note_told(struct watcher *watcher, int64_t revision);
 /* The watcher has had everything below `least`, and waits until its stream has room. */
 void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least);
-/* The same, but it waits until its events in this chunk are in memory. */
-void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least,
-                           const struct watch_chunk *chunk);
+/* The same, but it waits in a cold group. */
+void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least);
 /* Changes that the watcher needs are gone. It ends as soon as its stream can be told. */
 void watcher_compacted(struct watch_hub *hub, uint32_t number, int64_t compact_revision);
 /* The newest revision that live watchers have been told or are about to be. */

@@ -4,7 +4,7 @@
  *     walks           from their positions on
  *     cold watchers   from the chunks that they have left
  *     kept streams    from where each was when its client stopped reading, for WATCH_KEPT_MS;
- *                     the oldest needs most, because `delivered` never falls
+ *                     the first of their list needs most
  *     keeps           from the first change of a response that is read as its client takes it
  *
  * One pin lies below all of them. The last two depend on a client, and are given up if the core
@@ -18,7 +18,7 @@
 /* No walk needs the history up to this seq any more. UINT64_MAX if there is no walk. */
 static uint64_t walks_needed(const struct watch_walks *self)
 {
-    uint64_t needed = UINT64_MAX;
+    uint64_t needed = self->chunk.cold ? self->chunk.first_seq - 1 : UINT64_MAX;
     for (unsigned i = 0; i < WATCH_WALKS && self->count; i++)
         if (self->all[i].count && self->all[i].seq - 1 < needed)
             needed = self->all[i].seq - 1;
@@ -104,6 +104,21 @@ void watch_hub_keep_for(struct watch_hub *self, struct watch_stream *stream)
     stream->kept_seq = self->delivered_seq;
     stream->kept_revision = self->delivered;
     list_push(&self->kept, &stream->kept_node);
+}
+
+void watch_hub_keep_less(struct watch_hub *self, struct watch_stream *stream, uint64_t seq,
+                         int64_t revision)
+{
+    if (list_empty(&stream->kept_node) || seq <= stream->kept_seq)
+        return;
+    stream->kept_seq = seq;
+    stream->kept_revision = revision;
+    list_remove(&stream->kept_node);
+    struct list *next = &self->kept;
+    while (next->prev != &self->kept &&
+           LIST_ENTRY(next->prev, struct watch_stream, kept_node)->kept_seq > seq)
+        next = next->prev;
+    list_push(next, &stream->kept_node);
 }
 
 void watch_hub_keep_no_longer(struct watch_hub *self, const struct mvcc_view *view)

@@ -13,13 +13,12 @@
  *    to it is at most its own distance to the end.
  * 2. A walk always stands at the start of a revision, so no revision is split.
  * 3. A walk ends with its last watcher.
- * 4. Watchers join or leave for a walk only between its chunks. They become live only at the live
+ * 4. Watchers join or change walks only between chunks. They become live only at the live
  * position, and only while no live chunk is being sent.
  * 5. The watchers of a full stream take turns, and each gets what it has missed in few responses.
  *    A response costs Go's client several times as much as an event in it, so this is what lets an
  *    overloaded client catch up.
- * 6. A walk that misses gives up its chunk, and the others go on during the fetch. Watchers with
- *    prev_kv walk apart from the rest, because they need rows from all over the store. */
+ * 6. A walk that misses gives up its chunk, and the others go on during the fetch. */
 #include "base/bug.h"
 #include "watch/watch_internal.h"
 
@@ -33,6 +32,8 @@
 /* After so many misses a walk keeps its chunk, and the other walks wait. Otherwise a revision that
  * is larger than the page cache would begin again forever. */
 #define RESTARTS_MAX 8
+/* Walks that are kept for watchers near the present, because old history may be slow to read. */
+#define RESERVED_WALKS 4
 
 static unsigned place_of(const struct watch_walks *self, const struct watch_walk *walk)
 {
@@ -42,63 +43,71 @@ static unsigned place_of(const struct watch_walks *self, const struct watch_walk
 /* ── Joining ────────────────────────────────────────────────────────────────────────────────── */
 
 /* A walk that has lost its watchers still has its chunk, until run_chunk drops that. */
-static bool has_chunk(const struct watch_walks *self, const struct watch_walk *walk)
+static bool is_free(const struct watch_walks *self, const struct watch_walk *walk)
 {
-    return !watch_chunk_is_empty(&self->chunk) && self->chunk.place == place_of(self, walk);
+    return !walk->count &&
+           (watch_chunk_is_empty(&self->chunk) || self->chunk.place != place_of(self, walk));
 }
 
-/* WATCH_WALKS if there is none. */
-static unsigned free_walk(const struct watch_walks *self)
+static unsigned free_count(const struct watch_walks *self)
 {
-    unsigned i = 0;
-    while (i < WATCH_WALKS && (self->all[i].count || has_chunk(self, &self->all[i])))
-        i++;
-    return i;
+    unsigned count = 0;
+    for (unsigned i = 0; i < WATCH_WALKS; i++)
+        count += is_free(self, &self->all[i]);
+    return count;
 }
 
 bool watch_walks_has_room(const struct watch_walks *self)
 {
-    return free_walk(self) < WATCH_WALKS;
+    return free_count(self) > 0;
 }
 
 /* There is a free one. */
-static struct watch_walk *walk_for(struct watch_hub *hub, const struct watcher *watcher,
-                                   uint64_t seq)
+static struct watch_walk *new_walk(struct watch_walks *self, uint64_t seq)
 {
-    bool with_before = watcher->flags & WATCH_PREV_KV;
+    struct watch_walk *walk = self->all;
+    while (!is_free(self, walk))
+        walk++;
+    watch_numbers_done(&walk->members);
+    *walk = (struct watch_walk){.seq = seq};
+    return walk;
+}
+
+struct watch_walk *watch_walks_repeat(struct watch_walks *self, const struct cold_run *run)
+{
+    struct watch_walk *walk = new_walk(self, run->first_seq);
+    walk->repeats = *run;
+    return walk;
+}
+
+static bool is_repeating(const struct watch_walk *walk)
+{
+    return walk->seq <= walk->repeats.last_seq;
+}
+
+/* There is a free one. NULL: it is reserved. */
+static struct watch_walk *walk_for(struct watch_hub *hub, uint64_t seq)
+{
     struct watch_walks *self = &hub->walks;
     struct watch_walk *behind = NULL;
+    uint64_t own = hub->delivered_seq > seq ? hub->delivered_seq - seq : 0;
+    bool is_near = own <= WALK_NEAR;
     for (unsigned i = 0; i < WATCH_WALKS; i++) {
         struct watch_walk *walk = &self->all[i];
-        if (walk->with_before != with_before || has_chunk(self, walk) ||
-            (walk->is_cold && walk->seq != seq))
+        if (is_repeating(walk) || (is_near && walk->is_cold && walk->seq != seq))
             continue;
         if (walk->count && walk->seq <= seq && (!behind || walk->seq > behind->seq))
             behind = walk;
     }
-    uint64_t own = hub->delivered_seq > seq ? hub->delivered_seq - seq : 0;
     if (behind && seq - behind->seq <= own + WALK_NEAR)
         return behind;
-    struct watch_walk *walk = &self->all[free_walk(self)];
-    watch_numbers_done(&walk->members);
-    *walk = (struct watch_walk){.seq = seq, .with_before = with_before};
-    return walk;
+    return is_near || free_count(self) > RESERVED_WALKS ? new_walk(self, seq) : NULL;
 }
 
-static void join(struct watch_hub *hub, uint32_t number, struct watch_walk *walk)
+void watch_walk_join(struct watch_hub *hub, uint32_t number, struct watch_walk *walk)
 {
     watcher_set(hub, number, place_of(&hub->walks, walk));
     watch_numbers_push(&walk->members, number);
-}
-
-void watch_walks_resume(struct watch_hub *hub, uint32_t number, uint64_t first_seq,
-                        uint64_t last_seq)
-{
-    struct watcher *watcher = watcher_at(hub, number);
-    struct watch_walk *walk = walk_for(hub, watcher, first_seq);
-    walk->fetched_seq = last_seq;
-    watcher->was_cold = true;
-    join(hub, number, walk);
 }
 
 /* What came behind kept_revision is still there for a stream that was up to date then. */
@@ -123,14 +132,15 @@ static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
     }
     watcher->has_turn = true;
     err e = revlog_find_revision(view->log, least - 1, view->seq, &before, NULL);
-    if (err_is(e, ERR_AGAIN)) {
+    struct watch_walk *walk = err_ok(e) ? walk_for(hub, before + 1) : NULL;
+    if (walk) {
+        watch_walk_join(hub, number, walk);
+    } else {
         watch_stream_wait(hub, stream, number);
         list_remove(&stream->ready_node);
-        list_push(&hub->walks.cold_streams, &stream->ready_node);
+        list_push(e.code ? &hub->walks.cold_streams : &hub->walks.far_streams, &stream->ready_node);
     }
-    TRY(e);
-    join(hub, number, walk_for(hub, watcher, before + 1));
-    return OK;
+    return e;
 }
 
 /* A stream's watchers join in batches that double. If all joined at once, most would find the
@@ -207,8 +217,8 @@ static struct watch_walk *next_ahead(struct watch_walks *self, const struct watc
     struct watch_walk *ahead = NULL;
     for (unsigned i = 0; i < WATCH_WALKS; i++) {
         struct watch_walk *other = &self->all[i];
-        if (other != walk && other->count && other->with_before == walk->with_before &&
-            other->seq >= walk->seq && (!ahead || other->seq < ahead->seq))
+        if (other != walk && other->count && !is_repeating(other) && other->seq >= walk->seq &&
+            (!ahead || other->seq < ahead->seq))
             ahead = other;
     }
     return ahead;
@@ -226,7 +236,7 @@ static void arrive(struct watch_hub *hub, struct watch_walk *walk, struct watch_
         if (watcher_at(hub, number)->place != place)
             continue;
         if (into)
-            join(hub, number, into);
+            watch_walk_join(hub, number, into);
         else
             watcher_set(hub, number, WATCHER_LIVE);
     }
@@ -240,6 +250,12 @@ static void go_on(struct watch_hub *hub, const struct mvcc_view *view, struct wa
     uint64_t to_seq = hub->delivered_seq;
     if (has_arrived(hub, walk)) {
         arrive(hub, walk, NULL, budget);
+    } else if (is_repeating(walk)) {
+        struct watch_chunk *chunk = &hub->walks.chunk;
+        to_seq = walk->repeats.last_seq < to_seq ? walk->repeats.last_seq : to_seq;
+        watch_chunk_begin(chunk, view, place_of(&hub->walks, walk), walk->seq, to_seq, 0);
+        chunk->floor = walk->repeats.floor;
+        chunk->patience = walk->repeats.patience;
     } else if (ahead && ahead->seq == walk->seq) {
         bool larger = walk->count > ahead->count;
         arrive(hub, larger ? ahead : walk, larger ? walk : ahead, budget); /* fewer are moved */
@@ -247,9 +263,6 @@ static void go_on(struct watch_hub *hub, const struct mvcc_view *view, struct wa
         /* Near the end, stopping to merge would save little reading and split the responses. */
         if (ahead && ahead->seq - 1 + WALK_NEAR < to_seq)
             to_seq = ahead->seq - 1;
-        if (walk->fetched_seq >= walk->seq && walk->fetched_seq < to_seq)
-            to_seq = walk->fetched_seq;
-        hub->walks.chunk.with_before = walk->with_before;
         watch_chunk_begin(&hub->walks.chunk, view, place_of(&hub->walks, walk), walk->seq, to_seq,
                           0);
     }
@@ -275,6 +288,17 @@ static err run_chunk(struct watch_hub *hub, const struct mvcc_view *view, unsign
     return e;
 }
 
+/* The node of a stream that was set aside, and may now try again; or NULL. */
+static struct list *next_retry(const struct watch_hub *hub)
+{
+    const struct watch_walks *self = &hub->walks;
+    if (!list_empty(&self->cold_streams) && !revlog_reader_is_waiting(hub->walk_reader))
+        return self->cold_streams.next;
+    if (!list_empty(&self->far_streams) && free_count(self) > RESERVED_WALKS)
+        return self->far_streams.next;
+    return NULL;
+}
+
 bool watch_walks_may_run(const struct watch_hub *hub)
 {
     const struct watch_walks *self = &hub->walks;
@@ -284,8 +308,7 @@ bool watch_walks_may_run(const struct watch_hub *hub)
     for (unsigned i = 0; i < WATCH_WALKS && self->count; i++)
         if (may_go_on(hub, &self->all[i]))
             return true;
-    return (!list_empty(&hub->ready) || (!fetches && !list_empty(&self->cold_streams))) &&
-           watch_walks_has_room(self);
+    return (!list_empty(&hub->ready) || next_retry(hub)) && watch_walks_has_room(self);
 }
 
 err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
@@ -295,8 +318,10 @@ err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigne
     *ret_more = true;
     if (!watch_chunk_is_empty(&self->chunk))
         return run_chunk(hub, view, budget);
-    while (!list_empty(&self->cold_streams) && !revlog_reader_is_waiting(hub->walk_reader))
-        list_push(&hub->ready, list_pop(&self->cold_streams));
+    for (struct list *node; (node = next_retry(hub));) {
+        list_remove(node);
+        list_push(&hub->ready, node);
+    }
     TRY(enter(hub, view, budget));
     struct watch_walk *walk = *budget > 0 ? choose(hub) : NULL;
     if (walk)

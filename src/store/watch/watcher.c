@@ -84,7 +84,7 @@ static void list_link(struct watch_hub *hub, uint32_t number)
     }
     struct watcher *first = watcher_at(hub, *head);
     watcher->prev = first->prev;
-    watcher_at(hub, first->prev)->next = number & WATCHER_MASK;
+    watcher_at(hub, first->prev)->next = number;
     first->prev = number & WATCHER_MASK;
 }
 
@@ -158,8 +158,6 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
     stream->behind += place != WATCHER_FREE && place != WATCHER_LIVE;
     if (stream->behind == 0)
         stream_caught_up(hub, stream);
-    if (place < WATCHER_WALKED)
-        watcher->was_cold = false;
     watcher->place = place & 31;
     if (is_listed(place))
         list_link(hub, number);
@@ -170,7 +168,6 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
 void watcher_note_told(struct watcher *watcher, int64_t revision)
 {
     watcher->told = true;
-    watcher->was_cold = false;
     watcher->ordered = false;
     if (!BUG(watch_event_twice))
         watcher->least = revision + 1;
@@ -203,20 +200,8 @@ void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least)
     watch_stream_wait(hub, watcher_stream(hub, watcher_at(hub, number)), number);
 }
 
-void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least,
-                           const struct watch_chunk *chunk)
+void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least)
 {
-    struct watch_cold *self = &hub->cold;
-    struct cold_watcher *cold = malloc(sizeof(*cold));
-    CHECK(cold);
-    *cold = (struct cold_watcher){.number = number,
-                                  .least = least,
-                                  .first_seq = chunk->first_seq,
-                                  .last_seq = chunk->last_seq,
-                                  .next_seq = chunk->first_seq};
-    if (!watch_cold_has_any(self) || cold->first_seq < self->first_seq)
-        self->first_seq = cold->first_seq;
-    list_push(&self->next_round, &cold->node);
     fall_behind(hub, number, WATCHER_COLD, least);
 }
 

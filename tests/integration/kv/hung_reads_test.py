@@ -12,7 +12,7 @@ import urllib.request
 from harness.client import Client, b64, leader_of, post, rpc, try_post, wait_leader, wait_same
 from harness.cluster import Cluster
 from harness.faults import FETCH, Fault
-from harness.memory import start_cold
+from harness.memory import start_cold, wait_stored
 from harness.programs import etcdctl
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
@@ -141,6 +141,7 @@ def a_watcher_that_waits_for_the_disk_delays_no_other():
                 client.put(key, value)
                 for _ in range(6 if key == b"sealed" else 0):
                     client.put(b"filler", bytes(1 << 20))
+            wait_stored(client)
         with reads_hang(member) as begin:
             client = Client(member)
             stream, other = Stream(client), Stream(client)
@@ -169,6 +170,7 @@ def a_watcher_that_waits_for_the_disk_delays_no_other():
 def a_compaction_ends_no_watcher_that_waits_for_the_disk():
     with running() as (member,):
         Client(member).put(b"key")
+        wait_stored(Client(member))
         with reads_hang(member) as begin:
             client = Client(member)
             stream = Stream(client)
@@ -176,7 +178,8 @@ def a_compaction_ends_no_watcher_that_waits_for_the_disk():
             events = begin(lambda: client.put(b"key") and stream.wait_events(watch_id, 3))
             client.put(b"key")
             client.compact(client.put(b"key").header.revision)
-        assert [event.revision for event in events.result()] == [3, 4, 5]
+        assert [event.revision for event in events.result()] == [5, 6, 7]
+        assert events.result()[0].prev_kv, "it has waited for that value since before the compaction"
         stream.close()
 
 

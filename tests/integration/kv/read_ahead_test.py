@@ -9,7 +9,7 @@ import sys
 from harness.client import Client, b64, post, rpc
 from harness.cluster import Cluster
 from harness.faults import Fault
-from harness.memory import disk_read_bytes, evict, start_cold, threads
+from harness.memory import disk_read_bytes, evict, start_cold, threads, wait_stored
 from harness.verdict import leave, skip
 from harness.waiting import PATIENCE_S, wait_for
 from harness.watching import Stream
@@ -57,6 +57,17 @@ def preloaded_bytes(member):
     return int((store / "io").read_text().split("read_bytes:")[1].split()[0])
 
 
+def share_read_by(read, member):
+    member.stop()
+    start_cold(member)
+    before = disk_read_bytes(member)
+    if not before:
+        skip("this filesystem keeps all files in memory")
+    with Client(member) as client:
+        read(client)
+    return (disk_read_bytes(member) - before) / STORE_BYTES
+
+
 def main(etcd, library):
     with Cluster(etcd, flags=["--scrub-interval=0"]) as cluster, cluster.logs_on_failure():
         member, = cluster.members
@@ -64,16 +75,12 @@ def main(etcd, library):
             for i in range(KEYS):
                 client.put(b"k/%03d" % (i * 37 % KEYS), VALUE)
                 client.put(b"gap/%d" % i, bytes(GAP_BYTES))
+            wait_stored(client)
+        # A start reads and keeps what follows the last checkpoint.
+        wait_for(lambda: share_read_by(listed, member) > 0.9, "a start leaves the values on the disk")
         Fault(member, library).set_available_memory(STORE_BYTES * 5 // 4)
         for read in listed, streamed, streamed_in_order, sorted_by_value, as_json, compared, watched:
-            member.stop()
-            start_cold(member)
-            before = disk_read_bytes(member)
-            if not before:
-                skip("this filesystem keeps all files in memory")
-            with Client(member) as client:
-                read(client)
-            share = (disk_read_bytes(member) - before) / STORE_BYTES
+            share = share_read_by(read, member)
             print(read.__name__, "read %.2f of the store" % share, flush=True)
             assert share > 0.7
         member.stop()

@@ -1,4 +1,5 @@
 foreach name : [
+  'watch_cold_test',
   'watch_interest_test',
   'watch_memory_test',
   'watch_model_test',
