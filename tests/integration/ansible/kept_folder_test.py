@@ -52,12 +52,31 @@ def a_deploy_changes_no_key_and_no_setting():
 def the_hosts_choose_the_folder():
     empty = [{"token": "", "runs": False, "has_data": False, "cluster_id": "", "listed": ""}] * 3
     assert cluster_of("renew", "renamed.ini").folder.name == "production"
-    assert cluster_of("restore", "renamed.ini", empty).folder.name == "production"
+    assert cluster_of("restore", "drill.ini", empty).folder.name == "drill", "another network may have the same addresses"
+    once_started = {"by_hand": True, "is_configured": False, "has_data": True}
+    assert not cluster_of("restore", surveys=[empty[0] | once_started, *empty[1:]]).by_hand
+    Path("coracle/staging").mkdir()
+    Path("coracle/staging/record.json").write_text('{"token": "of-staging"}')
+    assert "whose folder is not" in cluster_of("restore", "staging.ini")
     assert "whose folder is not" in cluster_of("upgrade", surveys=[{"token": "of-staging"}] * 3)
     assert "different clusters" in cluster_of("upgrade", surveys=[{}, {}, {"cluster_id": "2"}])
     assert "first deploy stops" in cluster_of("deploy", "new.ini", empty, coracle_backups={})
     shutil.copytree("coracle/production", "coracle/copy")
     assert "several folders" in cluster_of("renew", "renamed.ini")
+
+
+def clusters_by_hand_take_no_stranger():
+    def host(name, address, **more):
+        return {"token": "", "by_hand": True, "is_configured": True, "has_programs": True, **more, "own": {
+            "name": name, "initial-advertise-peer-urls": "https://%s:2380" % address, "join": "https://192.168.0.11:2380"}}
+    def third(*own, **more):
+        return [host("etcd1", "192.168.0.11"), host("etcd2", "192.168.0.12"), host(*own, cluster_id="", listed="", **more)]
+    assert cluster_of("restore", surveys=third("etcd3", "192.168.0.13")).by_hand
+    assert "another cluster" in cluster_of("restore", surveys=third("etcd3", "192.168.9.13"))
+    assert "loopback" in cluster_of("restore", surveys=third("etcd3", "localhost", has_data=False))
+    renamed = third("etcd4", "192.168.0.14", has_data=False)
+    assert cluster_of("replace", surveys=renamed, coracle_member="etcd3").plan["target_id"] == "2"
+    assert "etcd3: is a member, but not" in cluster_of("replace", surveys=renamed, coracle_member="etcd4")
 
 
 def only_unknown_names_are_reported():
@@ -95,6 +114,7 @@ if __name__ == "__main__":
         sys.path.insert(0, home)
         a_deploy_changes_no_key_and_no_setting()
         the_hosts_choose_the_folder()
+        clusters_by_hand_take_no_stranger()
         only_unknown_names_are_reported()
         a_key_file_never_replaces_the_key_in_use()
         other_systems_get_the_static_deb()

@@ -53,7 +53,7 @@ STOPPED = [
     ("settings", {"listen-client-urls": "https://127.0.0.1:2379"}, "serves worse"),
     ("backup", {"BACKUP_ARCHIVE": "s3://absent/archive", "AWS_ENDPOINT_URL": "http://127.0.0.1:9", "AWS_REGION": "r",
                 "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"}, "the continuous backup does not work"),
-    ("backup", {"BACKUP_DIR": "/usr/backups"}, "the nightly backup has failed"),
+    ("backup", {"BACKUP_DIR": "/usr/backups", "BACKUP_ARCHIVE": "/backups/archive"}, "the nightly backup has failed"),
 ]
 
 

@@ -8,6 +8,7 @@ from .host import Host
 from .network import clients_of, covers, resolve
 
 PEER_PORT = "2380"
+MEMBERS_PORTS = ("2379", PEER_PORT)  # always open for the members
 Sources = Dict[str, List[str]]  # for each port: addresses, networks, host names, or the word any
 Rule = Tuple[str, str]  # port and source
 
@@ -81,18 +82,19 @@ def admits(rules: Set[Rule], port: str, client: str) -> bool:
 
 
 def preview(host: Host, sources: Sources) -> Tuple[List[str], List[str]]:
-    """Returns the changes for these ports, and the present clients that would be locked out; both without members.
+    """Returns the changes for these ports, and the present clients that would be locked out.
     A firewall lets open connections live on, so such clients would fail only later, on all hosts."""
     changes, locked_out = [], []
     for firewall in active_firewalls(host):
         ours, wanted = load(firewall.record), rules_for(sources)
-        gone = {(port, source) for port, source in ours - wanted if port in sources and (PEER_PORT, source) not in ours}
+        gone = {(port, source) for port, source in ours - wanted
+                if port in sources and not (port in MEMBERS_PORTS and (PEER_PORT, source) in ours)}
         changes += [f"open port {port} for {source}" for port, source in sorted(wanted - firewall.present(wanted))]
         changes += [f"close port {port} for {source}" for port, source in sorted(gone)]
         locked_out += [f"{client} from port {port}" for port in sorted(dict(gone))
                        for client in sorted(clients_of(int(port)))
                        if admits(gone, port, client) and not admits(wanted, port, client) and
-                       not admits(ours, PEER_PORT, client)]
+                       not (port in MEMBERS_PORTS and admits(ours, PEER_PORT, client))]
     return changes, locked_out
 
 

@@ -1,10 +1,18 @@
 """The settings of etcd.service. The host may still run etcd, so no program of ours can be asked for them."""
 import re
+import shlex
 from pathlib import Path
 from typing import Dict, List
 
 from .files import read
 from .host import Host, assignments
+
+
+def words_of(text: str) -> List[str]:
+    try:
+        return shlex.split(text)
+    except ValueError:  # old releases of systemd print a value's own quotes as they are
+        return text.split()
 
 
 def from_flags(words: List[str]) -> Dict[str, str]:
@@ -23,7 +31,7 @@ def settings(host: Host) -> Dict[str, str]:
         variables = assignments(read(process / "environ").replace("\0", "\n"))
         words = read(process / "cmdline").split("\0")[:-1]
     else:
-        variables = assignments(host.unit_property("etcd.service", "Environment").replace(" ", "\n"))
+        variables = assignments("\n".join(words_of(host.unit_property("etcd.service", "Environment"))))
         for path in re.findall(r"(/.*) \(ignore_errors", host.unit_property("etcd.service", "EnvironmentFiles")):
             variables.update(assignments(read(Path(path))))
         command = "".join(re.findall(r"argv\[\]=(.*?) ;", host.unit_property("etcd.service", "ExecStart")))

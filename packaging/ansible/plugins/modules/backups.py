@@ -130,8 +130,7 @@ def main(host: Host) -> Result:
     if host.params["settings"]:
         is_new = write_settings(host) or not host.is_enabled("etcd-backup.timer") or not nightly_metrics().exists()
         switch(host, "etcd-archive.service", bool(setting("BACKUP_ARCHIVE")))
-        if wants_drills(host) or not setting("BACKUP_ARCHIVE"):
-            switch(host, "etcd-drill.timer", wants_drills(host))
+        switch(host, "etcd-drill.timer", wants_drills(host))
         serve_metrics(host)
     # A host that has come from etcd may have a unit of that name with the operator's own script.
     is_ours = "etcd-backup(8)" in host.unit_property("etcd-backup.service", "Documentation")

@@ -22,6 +22,7 @@ options:
 
 import base64
 import grp
+import json
 import shutil
 from pathlib import Path
 
@@ -30,6 +31,8 @@ from ..module_utils.etcdctl import Etcdctl
 from ..module_utils.host import PROFILE, SETTINGS, TLS, Host, Result, differing_names, has_data, written_setting
 
 DROP_IN = Path("/etc/systemd/system/etcd.service.d/ansible.conf")
+# The problems from before a restart, until the member serves no worse. So a second run stops at this host again.
+UNVERIFIED = Path("/etc/etcd/unverified-restart.json")
 
 
 def write_keys(host: Host) -> None:
@@ -78,11 +81,16 @@ def main(host: Host) -> Result:
         host.changed |= files.write(SETTINGS, settings.encode(), 0o640, grp.getgrnam("etcd").gr_gid)
     if state in ("started", "restarted") and not host.is_enabled("etcd.service"):
         host.change("systemctl", "enable", "etcd.service")
+    if starts and etcdctl:
+        before = json.loads(files.read(UNVERIFIED)) if UNVERIFIED.exists() else before
+        files.write(UNVERIFIED, json.dumps(before).encode())
     if starts:
         host.restart()
     if etcdctl and host.changed:
         etcdctl.wait_until_no_worse(before, host.params["timeout"])
-    return {"due": needs_restart(host)}
+        if starts:
+            UNVERIFIED.unlink()
+    return {"due": UNVERIFIED.exists() or needs_restart(host)}
 
 
 if __name__ == "__main__":

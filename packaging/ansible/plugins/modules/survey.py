@@ -161,6 +161,7 @@ def survey(host: Host) -> Result:
     advertised = own.get("advertise-client-urls", "http://127.0.0.1:2379").split(",")[0]
     url = (not token and host.params["endpoint"]) or advertised
     found.update(inspect(host, data_dir), by_hand=by_hand, data_dir=str(data_dir), client_url=url,
+                 is_configured=is_configured,
                  has_programs=bool(programs), own={name: own[name] for name in REPORTED_SETTINGS if name in own},
                  lacks_can_stop=bool(programs and
                                      "can-stop" not in host.attempt(programs / "etcdctl", "member", "-h")[1]),

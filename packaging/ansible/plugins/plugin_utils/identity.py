@@ -45,13 +45,11 @@ def records_in(home: Path) -> Iterator[tuple[Path, Record]]:
 
 
 def fits(record: Record, members: list[Member]) -> bool:
-    """Empty hosts have no token, and neither have new hosts in the middle of a restore."""
+    """New hosts have no token until the end of their restore."""
     tokens = {member.survey.token for member in members} - {""}
     if tokens:
         return not tokens.isdisjoint([record.token, *record.restore.get("tokens", [])])
-    if record.token and record.restore.get("hosts") == digest(members):
-        return True
-    return not any(m.survey.by_hand for m in members) and {m.address for m in members} == {*record.addresses.values()}
+    return bool(record.token) and not record.restore.get("serves") and record.restore.get("hosts") == digest(members)
 
 
 def locate(members: list[Member], playbook: str) -> tuple[Path, bool]:
@@ -60,15 +58,17 @@ def locate(members: list[Member], playbook: str) -> tuple[Path, bool]:
     record, has_tokens = Record.load(folder), any(member.survey.token for member in members)
     if fits(record, members):
         return folder, False
-    if not members[0].get("dir") and (has_tokens or playbook == "restore"):
+    # If the named folder has another cluster, the inventory probably leads to the wrong hosts. Planning refuses that.
+    if has_tokens and not record.token and not members[0].get("dir"):
         found = {path for path, each in records_in(folder.parent) if fits(each, members)}
         if len(found) > 1:
             raise Failure(f"The hosts fit several folders: {', '.join(sorted(map(str, found)))}. Correct the "
                           "inventory, or name the newest in coracle_dir.")
         if found:
             return found.pop(), False
-    if not has_tokens and (playbook == "upgrade" or
-                           (playbook in ("replace", "restore") and any(m.survey.by_hand for m in members))):
+    # A new host on which somebody has once started the package's default member is no cluster of its own.
+    by_hand = any(m.survey.by_hand and (m.survey.is_configured or not record.token) for m in members)
+    if not has_tokens and (playbook == "upgrade" or (by_hand and playbook in ("replace", "restore"))):
         is_taken = record.token or (record.restore and record.restore.get("hosts") != digest(members))
         return folder.with_name(f"{folder.name}-{digest(members)}") if is_taken else folder, True
     if not record.token:

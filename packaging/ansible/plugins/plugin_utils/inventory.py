@@ -67,6 +67,7 @@ class Survey:
     outsiders: tuple[str, ...] = ()  # members that the inventory lacks, and that answer this host
     # The host's own settings.
     by_hand: bool = False
+    is_configured: bool = False  # its name or URLs are not the package's defaults
     own: Mapping[str, str] = field(default_factory=dict)
     data_dir: str = ""
     client_url: str = ""

@@ -1,6 +1,7 @@
 """Refuses a playbook, or says what it will do. Planning changes no host and not the record."""
 from __future__ import annotations
 
+import re
 from dataclasses import asdict, dataclass, field
 
 from ..module_utils import files, network
@@ -81,6 +82,8 @@ def require_own_settings(members: list[Member], joining: list[Member]) -> None:
     refuse((m.host for m in members if m.survey.own.get("wal-dir") or
             m.survey.own.get("force-new-cluster", "").lower() in ("true", "t", "1")),
            "has --wal-dir or --force-new-cluster, which these playbooks do not support.")
+    refuse((m.host for m in members if len(members) > 1 and re.search(r"//(localhost|127\.[\d.]+):", m.peer_url)),
+           "has no peer URL in its settings, or a loopback address. Set ETCD_INITIAL_ADVERTISE_PEER_URLS.")
     refuse((m.host for m in joining if "config-file" in m.survey.own and "join" not in m.survey.own),
            "has a configuration file, which overrules all other settings. Add `join: PEER_URL_OF_A_MEMBER` to it.")
 
@@ -284,7 +287,9 @@ def replace_by_hand(cluster: Cluster, members: list[Member]) -> Plan:
     require_own_settings([member, *others], [member])
     listed = member_list(others)
     own = find(listed, member)
-    entry = own or next((each for each in listed if each.name == member.name), None)
+    entry = own or next((each for each in listed if each.name in (member.name, word)), None)
+    if entry in [find(listed, m) for m in others] and entry:
+        raise Failure(f"{entry.name} is the member of another host in the inventory.")
     if not own and member.survey.has_data and (entry or member.survey.listed):
         raise Failure(f"{member.host} has data, but the cluster does not list {member.peer_url}. It may belong to "
                       "another cluster. Correct the inventory, or move the data away.")
@@ -292,6 +297,8 @@ def replace_by_hand(cluster: Cluster, members: list[Member]) -> Plan:
     if not own and not any(each.peer_urls[0] in known_peers for each in listed):
         raise Failure(f"The settings of {member.host} name no member of this cluster, so it may belong to another "
                       "cluster. Correct the inventory, or give the host ETCD_JOIN.")
+    if not entry:  # else the lost member would stay, beside one with a new name
+        require_all_in_inventory(listed, members)
     if own and own.is_learner and not own.name:
         entry = None
     other_voters = sum(not each.is_learner for each in listed if each is not entry)
@@ -313,25 +320,37 @@ def replace(cluster: Cluster, members: list[Member]) -> Plan:
     return plan
 
 
+def compare_with_serving(listed: list[Listed], members: list[Member]) -> None:
+    found, voters = [find(listed, m) for m in members], [entry for entry in listed if not entry.is_learner]
+    if 2 * sum(entry not in found for entry in voters) > len(voters):
+        raise Failure("The cluster still serves outside the inventory. Add its hosts, or stop them first.")
+    for member, entry in zip(members, found):
+        if member.survey.token or not member.survey.is_configured:
+            continue
+        if not entry and member.survey.has_data:
+            raise Failure(f"{member.host} has data, but is no member. It may belong to another cluster. Correct the "
+                          "inventory, or move the data away.")
+        if entry and member.peer_url.split(",")[0] not in entry.peer_urls:
+            raise Failure(f"{member.host} has another peer URL in its settings than in the member list.")
+
+
 def restore(cluster: Cluster, members: list[Member]) -> Plan:
     require_up(members)
     plan = Plan(hosts_of(members), hosts_of(members), hosts_of(m for m in members if not m.is_replica))
+    for answer in {member.survey.listed for member in members} - {""}:
+        compare_with_serving(parse_members(answer), members)
     if cluster.by_hand:
         require_own_settings(members, [m for m in members if m.is_replica])
         refuse((m.host for m in members if m.survey.is_learner and not m.is_replica and m.get("replica") is None),
                "is a learner. Set coracle_replica to true, or to false if it shall vote.")
-        for listed in (parse_members(m.survey.listed) for m in members if m.survey.listed):
-            found, voters = [find(listed, m) for m in members], [entry for entry in listed if not entry.is_learner]
-            refuse((m.host for m, entry in zip(members, found)
-                    if entry and m.peer_url.split(",")[0] not in entry.peer_urls),
-                   "has another peer URL in its settings than in the member list. Correct its settings.")
-            if 2 * sum(entry not in found for entry in voters) > len(voters):
-                raise Failure("The cluster still serves outside the inventory. Add its hosts, or stop them first.")
         return plan
     require_our_layout(members)
-    refuse((m.host for m in members if m.survey.by_hand and m.survey.has_data and not cluster.record.restore),
+    refuse((m.host for m in members if m.survey.by_hand and m.survey.is_configured and m.survey.has_data and
+            not cluster.record.restore),
            "was set up by hand, unlike the other hosts. Correct the inventory, or move its data away.")
     outsiders = identity.outsiders(cluster.record, members)
+    if outsiders and cluster.folder != identity.named_folder(cluster.options):  # the hosts have not probed them
+        raise Failure(f"Most members of {cluster.folder} are not in the inventory. If that is meant, set coracle_dir.")
     running = {*network.members_among(outsiders, files.read(cluster.folder / "clients/ca.crt")),
                *(address for m in members for address in m.survey.outsiders if address in outsiders)}
     if 2 * len(running) > len(cluster.voter_urls(PEER_PORT)):

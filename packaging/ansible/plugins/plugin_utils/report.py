@@ -23,6 +23,11 @@ def dropped_settings(member: Member) -> set[str]:
     return {*member.survey.new_settings, *member.survey.new_backup} - kept
 
 
+def wanted_keys(cluster: Cluster, member: Member) -> list[str]:
+    source = settings.key_file(cluster, member)
+    return list(map(fingerprint, backup_keys(files.read(source))) if source else member.survey.backup_keys)
+
+
 def questions(cluster: Cluster) -> list[Result]:
     members, found = [] if cluster.by_hand else cluster.planned("hosts"), []
     if not cluster.record.token and any(member.survey.token for member in members):
@@ -33,6 +38,10 @@ def questions(cluster: Cluster) -> list[Result]:
     if locked_out:
         found += question(cluster, f"The firewall would lock out connected clients: {', '.join(locked_out)}. "
                           "Check coracle_clients and coracle_monitors.")
+    forgetful = [m.host for m in members if set(m.survey.backup_keys) - set(wanted_keys(cluster, m))]
+    if forgetful:
+        found += question(cluster, f"The key file lacks a key that is on {', '.join(forgetful)}. Backups with that "
+                          "key could not be read any more.")
     lost = {name for member in members for name in dropped_settings(member)}
     if any(each.startswith("close") for m in members for each in m.survey.firewall):
         lost.add("rules of the firewall")
@@ -51,7 +60,7 @@ def package_step(member: Member, package: Path) -> Iterator[str]:
 
 
 def configuration_steps(cluster: Cluster, member: Member) -> Iterator[str]:
-    survey, key_file = member.survey, settings.key_file(cluster, member)
+    survey = member.survey
     yield from survey.firewall
     if not survey.token:
         yield "write certificates and settings, and turn on backups"
@@ -60,7 +69,7 @@ def configuration_steps(cluster: Cluster, member: Member) -> Iterator[str]:
         yield ("restart with a changed " if is_due else "leave to deploy: ") + ", ".join(survey.new_settings)
     if survey.new_backup:
         yield "change " + ", ".join(survey.new_backup)
-    if key_file and [fingerprint(key) for key in backup_keys(files.read(key_file))] != list(survey.backup_keys):
+    if wanted_keys(cluster, member) != list(survey.backup_keys):
         yield "write the backups' key file"
 
 
