@@ -1,7 +1,7 @@
-"""A cluster of the last release gets its history's ID at the end of its upgrade. Members can go back to that release
-and come again, and never take each other for another history.
+"""A cluster of an earlier release keeps its history's ID, or gets one at the end of its upgrade. Members can go back to
+that release and come again, and never take each other for another history.
 
-Arguments: etcd, etcdctl, etcdutl."""
+Arguments: etcd, etcdctl, etcdutl, the release."""
 import sys
 
 from harness.client import wait_same
@@ -16,7 +16,8 @@ from harness.origins import (
 )
 from harness.verdict import leave
 
-NEW, OLD = sys.argv[1], release_tools("coracle-14e6a3c").etcd
+NEW, OLD = sys.argv[1], release_tools(sys.argv[4]).etcd
+OLD_HAS_IDS = sys.argv[4] != "coracle-14e6a3c"
 
 
 def move(member, binary, writes=1):
@@ -40,20 +41,21 @@ def move_by_snapshot(member, binary):
 
 with Stopped(OLD, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"]) as three, three.logs_on_failure():
     first, second, third = members = three.start().members
+    before = wait_one_history(members) if OLD_HAS_IDS else 0
     for early in first, second:
         early.stop()  # after a kill it could replay the whole log, and would then be right to draw an ID
         move(early, NEW)
-    assert history_of(first) == history_of(second) == 0
+    assert history_of(first) == history_of(second) == before
     move(third, NEW)
     upgraded = wait_one_history(members)
 
-    # Only the third keeps the file with the ID, which the others must wait for.
+    # If the release has no IDs, only the third keeps the file with the ID, which the others must wait for.
     move(third, OLD)
     for binary, how in ((OLD, move_by_snapshot), (NEW, move)):
         how(first, binary)
         how(second, binary)
     move(third, NEW)
-    assert wait_one_history(members) == upgraded or third.log_lines("applied snapshot")
+    assert wait_one_history(members) == upgraded or (not OLD_HAS_IDS and third.log_lines("applied snapshot"))
 
     # The old release opens a store that this one has received.
     move_by_snapshot(first, NEW)
