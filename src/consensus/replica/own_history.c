@@ -3,6 +3,8 @@
 #include "state/v2_history.h"
 #include "wire/splice.h"
 
+#include <inttypes.h>
+
 #define FIELD_HISTORY_ID 20000 /* far above the fields of InternalRaftRequest */
 #define NEW_MS           60000 /* members that run have called a new founder by then */
 #define CALLS_MS         15000 /* a member that runs calls again within this time */
@@ -241,7 +243,7 @@ static bool note_stranger(struct replica *self, uint64_t id)
 
 bool replica_sees_split_brain(const struct replica *self)
 {
-    return self->now_ms < self->history.split_until_ms;
+    return self->history.is_fenced || self->now_ms < self->history.split_until_ms;
 }
 
 static enum replica_verdict refuse(struct replica *self)
@@ -290,21 +292,37 @@ static bool is_older_copy_of(struct replica *self, const struct history *theirs)
            !histories_differ(&at_start, theirs) && !was_cloned_in_this_run(&self->history, theirs);
 }
 
+/* An original that has been idle since it was cloned looks the same, so nothing is recorded. Nor
+ * does the member exit, because it would lead again after its restart. */
+static void fence(struct replica *self, uint64_t caller)
+{
+    judge_say(&self->judge,
+              "is an older copy, and does not lead: the cluster of %" PRIx64
+              " has newer data. "
+              "Replace this member. If that cluster is a clone, stop it and restart this member",
+              caller);
+    self->history.is_fenced = true;
+    raft_hold_elections(self->raft, true);
+    raft_step_down(self->raft);
+}
+
 /* A stranger calls a member that has always been alone. One old host that is switched on must not
  * stop a cluster that was bootstrapped anew on purpose, nor may a clone stop its original. */
 static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
                                            const struct history *theirs)
 {
     const struct own_history *own = &self->history;
-    bool is_lost = theirs->has_leader || self->now_ms < own->new_until_ms;
-    if (is_lost && may_hold_client_data(self)) {
-        bool may_replay_our_log =
-            theirs->index <= raft_last_index(self->raft) && !histories_differ(&own->known, theirs);
-        bool may_be_clone =
-            histories_are_related(&own->known, theirs) && !is_older_copy_of(self, theirs);
-        is_lost = !may_replay_our_log && !may_be_clone && note_stranger(self, id);
-    }
-    return is_lost ? VERDICT_LOST_CLUSTER : refuse_and_alert(self);
+    if (!theirs->has_leader && self->now_ms >= own->new_until_ms)
+        return refuse_and_alert(self);
+    if (!may_hold_client_data(self))
+        return VERDICT_LOST_CLUSTER;
+    if (theirs->index <= raft_last_index(self->raft) && !histories_differ(&own->known, theirs))
+        return refuse_and_alert(self); /* it has joined a clone, and replays our log */
+    if (!histories_are_related(&own->known, theirs))
+        return note_stranger(self, id) ? VERDICT_LOST_CLUSTER : refuse_and_alert(self);
+    if (!own->is_fenced && is_older_copy_of(self, theirs) && note_stranger(self, id))
+        fence(self, id);
+    return refuse_and_alert(self);
 }
 
 enum replica_verdict own_history_judge(struct replica *self, const struct raft_message *message)

@@ -40,8 +40,7 @@ static void judge_start(struct replica *self, const struct replica_config *confi
                                  .fast_failover = config->fast_failover,
                                  .trace = config->trace,
                                  .trace_ctx = config->trace_ctx};
-    bool is_founder =
-        config->start.began_empty && config->start.hard_state.term == HISTORY_FIRST_TERM;
+    bool is_founder = config->start.began_empty && !config->start.history.is_forced;
     campaign_init(&self->campaign, &self->judge, is_founder ? config->founder_wait_ms : 0);
     links_init(&self->links, &self->judge, &self->campaign);
 }

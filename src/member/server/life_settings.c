@@ -27,9 +27,9 @@ static struct cluster_version version_max_of(const struct config *config)
     return max;
 }
 
-/* The first host of a cluster that has grown bootstraps again if it loses its disk. It must not
- * serve its empty store before the running members have had time to call it. A member that no other
- * host can reach starts at once. */
+/* The first host of a cluster that has grown is alone again if it loses its disk, or goes back to
+ * an early snapshot. It must not serve before the running members have had time to call it. A
+ * member that no other host can reach starts at once. */
 static unsigned founder_wait_ms(const struct config *config)
 {
     const struct url_list *urls = &config->advertise_peer_urls;

@@ -28,9 +28,10 @@ bool entry_digests_conflict(struct entry_digest a, struct entry_digest b)
            b.crc && a.crc != b.crc;
 }
 
+/* The first one stays for histories_are_related. */
 static void drop_oldest_start(struct history *self)
 {
-    unsigned at = 0;
+    unsigned at = 1;
     while (at < HISTORY_TERMS_MAX / 2 && self->starts[at].is_disputed)
         at++;
     self->start_count--;

@@ -5,7 +5,7 @@ import os
 import sys
 
 from harness import membership, replacing
-from harness.client import wait_leader
+from harness.client import Client, error_of, wait_leader
 from harness.origins import (
     OTHER_HISTORY,
     Stopped,
@@ -22,6 +22,7 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 ETCD = sys.argv[1]
+ALERT = 'coracle_problems{kind="split-brain",severity="critical"}'
 MARKER = "member/replacing"
 
 
@@ -59,6 +60,7 @@ def emptied_host_has_served_clients():
 
 
 def first_host_goes_back_to_when_it_was_alone():
+    """To the member, this is the same as if the others had been added to its clone while it was stopped."""
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
         first, = cluster.start().members
         wait_one_history([first])
@@ -70,8 +72,14 @@ def first_host_goes_back_to_when_it_was_alone():
         first.kill()
         write(wait_leader(others), 1)
         roll_back(first)
-        first.start().wait_exit(1)
-        refused(first, MARKER)
+        first.start().wait_for_log("is an older copy", "has newer data", "restart this member")
+        for member in others:
+            member.kill()
+        assert error_of(Client(first).put, b"key", timeout=2, wait=True)  # longer than an election would take
+        wait_for(lambda: first.metric(ALERT), "the alert")
+        assert shown(first)[0] == 4
+        first.stop()
+        assert write(first.start(), 1) == 5 and not is_marked(first)
 
 
 def members_of_a_clone_call(is_forced=True):
@@ -101,7 +109,7 @@ def members_of_a_clone_call(is_forced=True):
         original.start()
         for joiner in staging.members[1:]:
             original.wait_for_log(OTHER_HISTORY, membership.id_of(joiner, joiner), since=since)
-        wait_for(lambda: original.metric('coracle_problems{kind="split-brain",severity="critical"}'), "the alert")
+        wait_for(lambda: original.metric(ALERT), "the alert")
         assert write(original, 1) == revision + 1 and not is_marked(original)
 
 

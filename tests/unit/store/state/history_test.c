@@ -126,6 +126,17 @@ static void a_dispute_outlasts_elections_and_restarts(void **ctx)
     assert_true(histories_differ(&real, &branch));
 }
 
+static void a_forced_clone_stays_related(void **ctx)
+{
+    struct history original = trunk(), clone = trunk();
+    clone.id++;
+    for (uint64_t term = 3; term < 100; term++) {
+        apply(&original, term, 2, "one");
+        apply(&clone, term, 2, "another");
+    }
+    assert_true(histories_are_related(&original, &clone));
+}
+
 static void the_text_never_changes(void **ctx)
 {
     static const char *const bad[] = {"", "7-0-0-d", "x-0-0-d-2", "7-0-0-d-2,0-2-1-0-0",
@@ -149,6 +160,7 @@ int main(void)
         cmocka_unit_test(uncommitted_entries_differ_only_within_a_term),
         cmocka_unit_test(an_id_goes_with_its_entry),
         cmocka_unit_test(a_dispute_outlasts_elections_and_restarts),
+        cmocka_unit_test(a_forced_clone_stays_related),
         cmocka_unit_test(the_text_never_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
