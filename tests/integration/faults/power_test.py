@@ -386,8 +386,8 @@ def nightly(stage):
 def archive(stage):
     def archive_all():
         archiver = stage.power.tool(stage.backup, "follow", host.dir, **settings)
-        newest = " to %d," % answer_of(member, lambda client: client.put(b"last")).header.revision
-        wait_for(lambda: newest in run(stage.backup, "list", host.dir, status=None).stdout, "the archive is current")
+        newest = r"restorable, revisions \d+ to %d," % answer_of(member, lambda client: client.put(b"last")).header.revision
+        wait_for(lambda: re.search(newest, run(stage.backup, "list", host.dir, status=None).stdout), "the archive is current")
         archiver.kill()
         archiver.wait()
 

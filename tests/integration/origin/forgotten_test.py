@@ -12,6 +12,7 @@ from harness.origins import (
     copy_live,
     grow,
     is_marked,
+    keep_copy,
     refused,
     roll_back,
     shown,
@@ -65,7 +66,7 @@ def first_host_goes_back_to_when_it_was_alone():
         first, = cluster.start().members
         wait_one_history([first])
         write(first, 3)
-        copy_live(first)
+        keep_copy(first)
         first.stop()
         _, *others = grow(cluster, ETCD)
         wait_one_history(cluster.members)
