@@ -2,8 +2,15 @@
 #include "raft/borrowed.h"
 #include "replica/replica_internal.h"
 #include "state/alarms.h"
+#include "wire/splice.h"
 
 #define DISK_ALARM_MASK (UINT64_MAX << 32)
+
+/* Few entries follow an alarm, because writes are refused before they reach the log. */
+enum { RECALL_ENTRIES_MAX = 5000, RECALL_BYTES_MAX = 64 << 20 };
+/* Of InternalRaftRequest, its header and its AlarmRequest. */
+enum { FIELD_ALARM = 10, FIELD_HEADER = 100, FIELD_ID = 1, FIELD_ACTION = 1 };
+enum { ACTION_ACTIVATE = 1, ACTION_DEACTIVATE = 2 };
 
 bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
 {
@@ -36,6 +43,47 @@ void disk_alarm_applied(struct replica *self, uint64_t request_id)
         self->disk.alarm_retry_ms = 0;
     memcpy(self->disk.alarms, named, count * sizeof(named[0]));
     self->disk.alarm_count = count;
+}
+
+/* All zero if the message lacks it. */
+static struct wire_field field_of(struct bytes message, uint32_t number, enum wire_type type)
+{
+    struct wire_field_iter iter = wire_field_iter_of(message);
+    struct wire_field field;
+    while (wire_field_iter_next(&iter, &field))
+        if (field.number == number && field.type == type)
+            return field;
+    return (struct wire_field){0};
+}
+
+static uint64_t number_in(struct bytes request, uint32_t outer, uint32_t inner)
+{
+    return field_of(field_of(request, outer, WIRE_BYTES).bytes, inner, WIRE_VARINT).value;
+}
+
+/* Stops where an alarm was lifted, because the same one may have been raised for the quota since.
+ */
+void disk_recall_alarms(struct replica *self)
+{
+    if (!state_alarm_is_raised(self->state, ALARM_NOSPACE))
+        return;
+    const struct raft_storage log = log_cache_storage(&self->log);
+    uint64_t index = self->applied_index;
+    for (size_t read = 0, bytes = 0; read < RECALL_ENTRIES_MAX && bytes < RECALL_BYTES_MAX;
+         read++, index--) {
+        struct raft_entry entry;
+        size_t count;
+        if (index <= self->log.snapshot_index || index > self->log.last ||
+            log.entries(log.ctx, index, index + 1, UINT64_MAX, 1, &entry, &count).code)
+            return;
+        uint64_t action = number_in(entry.data, FIELD_ALARM, FIELD_ACTION);
+        if (action == ACTION_ACTIVATE)
+            disk_alarm_applied(self, number_in(entry.data, FIELD_HEADER, FIELD_ID));
+        bytes += entry.data.len;
+        raft_entries_unref(&entry, count);
+        if (action == ACTION_DEACTIVATE)
+            return;
+    }
 }
 
 bool disk_is_full(const struct replica *self)

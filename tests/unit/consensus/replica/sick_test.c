@@ -257,6 +257,31 @@ static void a_full_member_declines_again_when_the_others_no_longer_need_it(void 
     world_end(&w);
 }
 
+static struct node *restart_all(struct world *w)
+{
+    world_run(w, PATIENCE_MS);
+    for (unsigned i = 0; i < w->count; i++) {
+        assert_int_not_equal(view_of(&w->nodes[i])->alarms->count, 0);
+        world_kill(w, i);
+        w->nodes[i].disk_full = false;
+    }
+    world_boot_all(w);
+    world_run(w, PATIENCE_MS);
+    return world_lead(w);
+}
+
+static void after_a_restart_of_all_only_the_alarms_of_disks_are_lifted(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 9, 0);
+    leader->disk_full = after(leader, 1)->disk_full = after(leader, 2)->disk_full = true;
+    leader = restart_all(&w);
+    assert_int_equal(outcome(&w, node_put(leader, "a", "1")), 0);
+    replica_raise_alarm(leader->replica, leader->id, ALARM_NOSPACE);
+    assert_int_equal(view_of(restart_all(&w))->alarms->count, 1);
+    world_end(&w);
+}
+
 static void a_damaged_member_declines_only_while_its_new_store_travels(void **ctx)
 {
     struct world w;
@@ -423,6 +448,7 @@ int main(void)
         cmocka_unit_test(a_short_stall_of_all_disks_costs_no_read),
         cmocka_unit_test(no_write_is_lost_in_the_moment_when_a_disk_fills),
         cmocka_unit_test(a_full_member_declines_again_when_the_others_no_longer_need_it),
+        cmocka_unit_test(after_a_restart_of_all_only_the_alarms_of_disks_are_lifted),
         cmocka_unit_test(a_damaged_member_declines_only_while_its_new_store_travels),
         cmocka_unit_test(calls_wait_for_a_short_snapshot_but_not_for_a_long_one),
         cmocka_unit_test(reads_at_the_leader_pile_up_nothing_before_a_hung_log),
