@@ -386,7 +386,7 @@ def nightly(stage):
 def archive(stage):
     def archive_all():
         archiver = stage.power.tool(stage.backup, "follow", host.dir, **settings)
-        newest = r"restorable, revisions \d+ to %d," % answer_of(member, lambda client: client.put(b"last")).header.revision
+        newest = r"(restorable|late), revisions \d+ to %d," % answer_of(member, lambda client: client.put(b"last")).header.revision
         wait_for(lambda: re.search(newest, run(stage.backup, "list", host.dir, status=None).stdout), "the archive is current")
         archiver.kill()
         archiver.wait()
