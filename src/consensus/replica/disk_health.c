@@ -9,7 +9,7 @@
 /* Few entries follow an alarm, because writes are refused before they reach the log. */
 enum { RECALL_ENTRIES_MAX = 5000, RECALL_BYTES_MAX = 64 << 20 };
 /* Of InternalRaftRequest, its header and its AlarmRequest. */
-enum { FIELD_ALARM = 10, FIELD_HEADER = 100, FIELD_ID = 1, FIELD_ACTION = 1 };
+enum { FIELD_ALARM = 10, FIELD_HEADER = 100, FIELD_ID = 1, FIELD_ACTION = 1, FIELD_MEMBER = 2 };
 enum { ACTION_ACTIVATE = 1, ACTION_DEACTIVATE = 2 };
 
 bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
@@ -61,8 +61,7 @@ static uint64_t number_in(struct bytes request, uint32_t outer, uint32_t inner)
     return field_of(field_of(request, outer, WIRE_BYTES).bytes, inner, WIRE_VARINT).value;
 }
 
-/* Stops where an alarm was lifted, because the same one may have been raised for the quota since.
- */
+/* Stops where a present alarm was lifted, because it may have been raised for the quota since. */
 void disk_recall_alarms(struct replica *self)
 {
     if (!state_alarm_is_raised(self->state, ALARM_NOSPACE))
@@ -77,11 +76,12 @@ void disk_recall_alarms(struct replica *self)
             log.entries(log.ctx, index, index + 1, UINT64_MAX, 1, &entry, &count).code)
             return;
         uint64_t action = number_in(entry.data, FIELD_ALARM, FIELD_ACTION);
+        uint64_t member_id = number_in(entry.data, FIELD_ALARM, FIELD_MEMBER);
         if (action == ACTION_ACTIVATE)
             disk_alarm_applied(self, number_in(entry.data, FIELD_HEADER, FIELD_ID));
         bytes += entry.data.len;
         raft_entries_unref(&entry, count);
-        if (action == ACTION_DEACTIVATE)
+        if (action == ACTION_DEACTIVATE && disk_alarm_is_raised(self, member_id))
             return;
     }
 }

@@ -262,6 +262,8 @@ static enum replica_verdict refuse_and_alert(struct replica *self)
  * nothing shows whether it leads a clone. */
 static enum replica_verdict judge_strange_leader(struct replica *self, uint64_t id)
 {
+    if (self->history.is_fenced)
+        return refuse_and_alert(self);
     if (may_hold_client_data(self))
         return note_stranger(self, id) ? VERDICT_FORMER_LEADER : refuse_and_alert(self);
     return self->history.began_empty && !self->history.known.is_forced ? VERDICT_LOST_CLUSTER
