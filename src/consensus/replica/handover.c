@@ -5,8 +5,28 @@ bool handover_is_ordered(const struct replica *self, uint64_t to)
     return self->handover.transfer_token && self->handover.transfer_target == to;
 }
 
+static void attempt_transfer(struct replica *self)
+{
+    struct handover *handover = &self->handover;
+    (void)raft_peer_match(self->raft, handover->transfer_target, &handover->transfer_match);
+    judge_hand_over(&self->judge, HANDOVER_OPERATOR, handover->transfer_target);
+}
+
+/* Raft gives a transfer up after an election timeout, which a slow sync can outlast. Each attempt
+ * holds all writes, so the target must keep up with the quorum, and must not have ignored one. */
+static bool deserves_another_attempt(const struct replica *self)
+{
+    uint64_t match;
+    return self->handover.transfer_token && raft_transferee(self->raft) == RAFT_NONE &&
+           raft_peer_match(self->raft, self->handover.transfer_target, &match) &&
+           match >= raft_commit(self->raft) &&
+           (match < raft_last_index(self->raft) || match != self->handover.transfer_match);
+}
+
 void handover_tick(struct replica *self)
 {
+    if (deserves_another_attempt(self))
+        attempt_transfer(self);
     if (!self->leading || !self->judge.troubles)
         return;
     struct health_cluster cluster;
@@ -36,7 +56,7 @@ void replica_transfer_leader(struct replica *self, uint64_t token, uint64_t targ
     self->handover.transfer_token = token;
     self->handover.transfer_target = target;
     self->handover.transfer_start_ms = now_ms;
-    judge_hand_over(&self->judge, HANDOVER_OPERATOR, target);
+    attempt_transfer(self);
 }
 
 bool handover_before_removal(struct replica *self)

@@ -6,7 +6,8 @@
 
 struct handover {
     uint64_t transfer_token, transfer_target, transfer_start_ms; /* a client's MoveLeader */
-    bool was_for_removal; /* this member has handed over in order to be removed */
+    uint64_t transfer_match; /* of its target, at the last attempt */
+    bool was_for_removal;    /* this member has handed over in order to be removed */
 };
 
 /* True if a client's MoveLeader to that member is under way. */

@@ -89,6 +89,41 @@ static void a_lone_member_stops_at_once(void **ctx)
     world_end(&w);
 }
 
+static void leadership_moves_although_syncs_outlast_an_election_timeout(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 15);
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w), *other = &w.nodes[(leader->at + 1) % 3];
+    for (unsigned i = 0; i < w.count; i++)
+        w.nodes[i].sync_ms = WORLD_TICK_MS * WORLD_ELECTION * 3 / 2;
+    for (unsigned i = 0; i < 5 * WORLD_ELECTION; i++) {
+        (void)node_put(leader, "a", "1");
+        world_run(&w, WORLD_TICK_MS);
+    }
+    uint64_t token = token_make(0, ++w.next_slot, 3);
+    replica_transfer_leader(leader->replica, token, other->id, w.now_ms);
+    assert_int_equal(world_await(&w, token, 10000)->result.error.code, 0);
+    world_end(&w);
+}
+
+static void a_move_to_a_dead_member_does_not_hold_writes_to_its_end(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 15);
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w), *other = &w.nodes[(leader->at + 1) % 3];
+    world_run(&w, 1000);
+    world_kill(&w, other->at);
+    uint64_t token = token_make(0, ++w.next_slot, 3);
+    replica_transfer_leader(leader->replica, token, other->id, w.now_ms);
+    assert_int_equal(world_await(&w, node_put(leader, "a", "1"), 10000)->result.error.code, 0);
+    assert_null(world_answer(&w, token));
+    assert_int_equal(world_await(&w, token, 10000)->result.error.code,
+                     ERR_TIMEOUT_LEADER_TRANSFER_);
+    world_end(&w);
+}
+
 static void leadership_moves_when_asked(void **ctx)
 {
     (void)ctx;
@@ -315,6 +350,8 @@ int main(void)
         cmocka_unit_test(who_cannot_send_its_state_hands_leadership_over),
         cmocka_unit_test(stopping_hands_leadership_over_and_refuses_new_work),
         cmocka_unit_test(a_lone_member_stops_at_once),
+        cmocka_unit_test(leadership_moves_although_syncs_outlast_an_election_timeout),
+        cmocka_unit_test(a_move_to_a_dead_member_does_not_hold_writes_to_its_end),
         cmocka_unit_test(leadership_moves_when_asked),
         cmocka_unit_test(leadership_moves_beside_a_change_of_members),
         cmocka_unit_test(a_stopping_leader_chooses_again_if_its_heir_dies),
