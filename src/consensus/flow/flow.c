@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 
+#include <sys/param.h>
+
 enum {
     SMALL_BYTES = 2048, /* leases, locks and elections are smaller */
     LARGE_TURN_BYTES = 16 << 10,
@@ -9,7 +11,9 @@ enum {
     TRICKLE_BYTES = 64 << 10,
     /* After such a silence one write passes a full window. If the writes in flight were lost with a
      * connection, only the answer to a later one shows that. */
-    SILENCE_MS = 1000,
+    SILENCE_MS = 1500,
+    RESERVE_DIVISOR = 8, /* of the window, for senders that have no held writes */
+    BURST_MS = 5000,     /* nothing is refused until the window has been full for so long */
     OVERLOAD_MS = 5000,
 };
 
@@ -17,7 +21,6 @@ void flow_init(struct flow *self)
 {
     *self = (struct flow){.store_room_bytes = SIZE_MAX};
     list_init(&self->arrived);
-    list_init(&self->own);
     list_init(&self->in_flight);
     flow_turns_init(&self->small, SMALL_BYTES);
     flow_turns_init(&self->large, LARGE_TURN_BYTES);
@@ -25,7 +28,7 @@ void flow_init(struct flow *self)
 
 void flow_done(struct flow *self)
 {
-    CHECK(list_empty(&self->arrived) && list_empty(&self->own) && list_empty(&self->in_flight));
+    CHECK(list_empty(&self->arrived) && list_empty(&self->in_flight));
     flow_turns_done(&self->small);
     flow_turns_done(&self->large);
 }
@@ -43,7 +46,6 @@ static struct flow_turns *turns_of(struct flow *self, const struct flow_write *w
 void flow_add(struct flow *self, struct flow_write *write)
 {
     CHECK(write->place == FLOW_OUTSIDE);
-    self->window.excess_bytes += (int64_t)write->bytes;
     write->place = FLOW_ARRIVED;
     list_push(&self->arrived, &write->node);
 }
@@ -55,7 +57,7 @@ void flow_put_back(struct flow *self, struct flow_write *write)
     if (write->place == FLOW_HELD)
         flow_turns_push(turns_of(self, write), write, true);
     else
-        list_push_front(write->is_own ? &self->own : &self->arrived, &write->node);
+        list_push_front(&self->arrived, &write->node);
 }
 
 void flow_remove(struct flow *self, struct flow_write *write)
@@ -65,7 +67,7 @@ void flow_remove(struct flow *self, struct flow_write *write)
     else if (write->place != FLOW_OUTSIDE)
         list_remove(&write->node);
     if (write->place == FLOW_IN_FLIGHT) {
-        self->window.counts.flight_bytes -= write->bytes;
+        self->flight_bytes -= write->bytes;
         self->small_flight_bytes -= is_small(write) ? write->bytes : 0;
     }
     write->place = FLOW_OUTSIDE;
@@ -89,56 +91,62 @@ void flow_set_store_backlog(struct flow *self, size_t bytes, size_t bytes_max)
         self->store_room_bytes = bytes < bytes_max + bytes_max / 4 ? TRICKLE_BYTES : 0;
 }
 
-static void hold_arrived(struct flow *self)
+static void hold(struct flow *self, struct flow_write *write, uint64_t now_ms)
 {
-    struct flow_write *write;
-    while ((write = flow_write_first(&self->arrived))) {
-        list_remove(&write->node);
-        if (write->is_own) {
-            list_push(&self->own, &write->node);
-        } else {
-            write->place = FLOW_HELD;
-            flow_turns_push(turns_of(self, write), write, false);
-        }
-    }
+    if (now_ms >= self->held_at_ms + BURST_MS)
+        self->held_from_ms = now_ms;
+    self->held_at_ms = now_ms;
+    list_remove(&write->node);
+    write->place = FLOW_HELD;
+    flow_turns_push(turns_of(self, write), write, false);
 }
 
-static bool has_room(const struct flow *self, uint64_t now_ms)
+static size_t room_bytes(const struct flow *self, uint64_t now_ms)
 {
-    size_t bytes = self->window.counts.flight_bytes;
-    return bytes < self->store_room_bytes &&
-           (bytes < flow_window_bytes(&self->window) || now_ms >= self->moved_ms + SILENCE_MS);
+    size_t bytes = flow_window_bytes(&self->window, now_ms);
+    return MIN(now_ms < self->moved_ms + SILENCE_MS ? bytes : SIZE_MAX, self->store_room_bytes);
+}
+
+static bool passes(struct flow *self, const struct flow_write *write, uint64_t now_ms)
+{
+    size_t bytes = room_bytes(self, now_ms);
+    if (!flow_holds_any(self))
+        return self->flight_bytes < bytes;
+    return !flow_turns_has(&self->small, write->sender) &&
+           !flow_turns_has(&self->large, write->sender) && self->flight_bytes >= bytes &&
+           self->flight_bytes + write->bytes - bytes < bytes / RESERVE_DIVISOR;
 }
 
 static struct flow_write *next_of(struct flow *self, struct flow_turns *turns, uint64_t now_ms)
 {
     const struct flow_write *oldest = flow_turns_oldest(turns);
-    return flow_turns_next(turns, oldest && flow_write_has_used(oldest, 1, now_ms) &&
-                                      !flow_is_overloaded(self, now_ms));
+    return flow_turns_next(
+        turns, oldest && now_ms >= oldest->arrived_ms + flow_write_time_ms(oldest) / 4 &&
+                   !flow_is_overloaded(self, now_ms));
 }
 
 static struct flow_write *next_held(struct flow *self, uint64_t now_ms)
 {
     size_t small_room_bytes = self->store_room_bytes <= TRICKLE_BYTES
                                   ? TRICKLE_BYTES / 4
-                                  : flow_window_bytes(&self->window) / 2;
+                                  : flow_window_bytes(&self->window, now_ms) / 2;
     struct flow_write *small = next_of(self, &self->small, now_ms);
     if (small && self->small_flight_bytes < small_room_bytes)
         return small;
-    if (!has_room(self, now_ms))
+    if (self->flight_bytes >= room_bytes(self, now_ms))
         return NULL;
     return flow_turns_oldest(&self->large) ? next_of(self, &self->large, now_ms) : small;
 }
 
 struct flow_write *flow_next(struct flow *self, uint64_t now_ms)
 {
-    const struct flow_write *oldest = flow_turns_oldest(&self->large);
-    flow_window_review(&self->window, oldest ? oldest : flow_turns_oldest(&self->small), now_ms);
-    if (!list_empty(&self->arrived) && (flow_holds_any(self) || !has_room(self, now_ms)))
-        hold_arrived(self);
-    if (!list_empty(&self->own))
-        return flow_write_first(&self->own);
-    return flow_holds_any(self) ? next_held(self, now_ms) : flow_write_first(&self->arrived);
+    struct flow_write *write;
+    while ((write = flow_write_first(&self->arrived))) {
+        if (write->is_own || passes(self, write, now_ms))
+            return write;
+        hold(self, write, now_ms);
+    }
+    return flow_holds_any(self) ? next_held(self, now_ms) : NULL;
 }
 
 void flow_sent(struct flow *self, struct flow_write *write, uint64_t now_ms)
@@ -149,19 +157,17 @@ void flow_sent(struct flow *self, struct flow_write *write, uint64_t now_ms)
     else
         list_remove(&write->node);
     write->place = FLOW_IN_FLIGHT;
-    if (list_empty(&self->in_flight))
-        self->window.counts.answered_ms = now_ms;
     list_push(&self->in_flight, &write->node);
     write->sent_ms = self->moved_ms = now_ms;
-    write->counts = self->window.counts;
-    self->window.counts.flight_bytes += write->bytes;
+    self->flight_bytes += write->bytes;
+    write->flight_bytes = self->flight_bytes;
     self->small_flight_bytes += is_small(write) ? write->bytes : 0;
 }
 
 void flow_answered(struct flow *self, struct flow_write *write, uint64_t now_ms)
 {
     if (write->place == FLOW_IN_FLIGHT) {
-        flow_window_answered(&self->window, write, now_ms);
+        flow_window_measure(&self->window, write, now_ms);
         while (self->in_flight.next != &write->node)
             flow_remove(self, LIST_ENTRY(self->in_flight.next, struct flow_write, node));
         self->moved_ms = now_ms;
@@ -169,23 +175,31 @@ void flow_answered(struct flow *self, struct flow_write *write, uint64_t now_ms)
     flow_remove(self, write);
 }
 
+/* The disks must not work for a caller that leaves before the answer. */
+static bool has_waited_too_long(const struct flow *self, const struct flow_write *write,
+                                uint64_t now_ms)
+{
+    uint64_t time_ms = flow_write_time_ms(write);
+    uint64_t spare_ms = time_ms - MIN(self->window.latency_ms, time_ms * 7 / 8);
+    return now_ms > write->arrived_ms + spare_ms * 3 / 4;
+}
+
 void flow_failed(struct flow *self, struct flow_write *write, uint64_t now_ms)
 {
-    if (write->place == FLOW_HELD && flow_write_has_used(write, 2, now_ms))
+    if (write->place == FLOW_HELD && has_waited_too_long(self, write, now_ms))
         self->overloaded_until_ms = now_ms + OVERLOAD_MS;
-    if (write->place == FLOW_IN_FLIGHT &&
-        self->window.counts.others_bytes > write->counts.others_bytes)
-        self->window.latest_ms = now_ms - write->arrived_ms; /* a long queue, and no outage */
+    if (write->place == FLOW_IN_FLIGHT && now_ms >= write->due_ms) {
+        write->flight_bytes /= 2; /* its true latency is longer, and is never learnt */
+        flow_window_measure(&self->window, write, now_ms);
+    }
     flow_remove(self, write);
 }
 
 bool flow_refuses(const struct flow *self, const struct flow_write *write, uint64_t now_ms)
 {
-    if (!self->window.narrow_from_ms)
-        return false;
-    if (write->place == FLOW_HELD) /* the disks must not work for a caller that has left */
-        return flow_write_has_used(write, 2, now_ms) &&
-               flow_window_is_too_late(&self->window, write->due_ms, now_ms);
+    if (write->place == FLOW_HELD)
+        return self->held_at_ms >= self->held_from_ms + BURST_MS &&
+               has_waited_too_long(self, write, now_ms);
     /* Such a write would stop the reading of its connection, and hold up the small calls there. */
     return write->crowds && write->place == FLOW_ARRIVED && !is_small(write) &&
            flow_turns_has(&self->large, write->sender) && flow_is_overloaded(self, now_ms);

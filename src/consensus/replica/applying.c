@@ -222,10 +222,10 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
         self->applying.empty_applied = true;
     if (self->applying.entry_id) {
         struct pending *pending = proposals_take(self, self->applying.entry_id);
+        flow_window_count(&self->proposals.flow.window, entry->data.len, pending != NULL,
+                          self->now_ms);
         if (pending)
             proposals_answer(self, pending, result);
-        else
-            self->proposals.flow.window.counts.others_bytes += entry->data.len;
     }
     entry_finish(self, entry);
 }

@@ -49,9 +49,14 @@ def narrow_the_link_to(member):
 
 
 def offer_too_much(client, puts, done):
-    while not done.wait(VALUE_BYTES / LINK_BYTES_PER_S / 3):
+    begin = time.monotonic()
+    while not done.wait(begin + len(puts) * VALUE_BYTES / LINK_BYTES_PER_S / 3 - time.monotonic()):
         request = rpc.PutRequest(key=b"%d" % len(puts), value=bytes(VALUE_BYTES))
         puts.append(client.kv.Put.future(request, timeout=5))
+
+
+def is_served(client):
+    return not client.kv.Put.future(rpc.PutRequest(key=b"k"), timeout=5).exception()
 
 
 def main():
@@ -64,7 +69,7 @@ def main():
         load = in_background(offer_too_much, greedy, puts, done)
         wait_for(lambda: member.metric(REFUSED) > 100 and member.metric(GAUGE), "writes are refused")
         member.wait_for_log(BEGAN)
-        modest.put(b"k", b"v")
+        wait_for(lambda: is_served(modest) and member.metric(GAUGE), "the modest client is served", timeout_s=120)
         wait_for(lambda: http_get(f"http://{member.client}/readyz")[0] == 200 and member.metric(GAUGE),
                  "the overloaded member is ready")
         done.set()

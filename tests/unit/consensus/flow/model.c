@@ -83,6 +83,8 @@ static void run_client(struct model *self, struct client *client)
 
 static void run_member(struct model *self, struct flow *flow)
 {
+    if (list_empty(&flow->arrived) && !flow_holds_any(flow))
+        return;
     struct flow_write *next;
     while ((next = flow_next(flow, self->now_ms))) {
         struct write *write = LIST_ENTRY(next, struct write, flow);
@@ -122,8 +124,8 @@ static void answer(struct model *self)
             return;
         list_remove(node);
         for (unsigned i = 0; i < MODEL_MEMBERS; i++) {
-            if (i != write->client->member || list_empty(&write->open))
-                self->flows[i].window.counts.others_bytes += write->flow.bytes;
+            bool is_own = i == write->client->member && !list_empty(&write->open);
+            flow_window_count(&self->flows[i].window, write->flow.bytes, is_own, self->now_ms);
         }
         if (list_empty(&write->open)) {
             free(write);
@@ -140,12 +142,17 @@ static void answer(struct model *self)
 
 static void expire(struct model *self)
 {
+    bool holds_any = false;
+    for (unsigned i = 0; i < MODEL_MEMBERS; i++)
+        holds_any |= flow_holds_any(&self->flows[i]);
     LIST_FOREACH_SAFE (node, after, &self->open) {
         struct write *write = LIST_ENTRY(node, struct write, open);
         if (!write->was_sent) {
             (void)ends_unsent(self, write);
         } else if (self->now_ms >= write->flow.arrived_ms + MODEL_TIMEOUT_MS) {
             end(self, write, &write->client->outcome.late);
+        } else if (!holds_any) {
+            return;
         }
     }
 }
