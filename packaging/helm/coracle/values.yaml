@@ -21,7 +21,7 @@ replicas: 3
 # false: Pods whose volumes are all empty wait for a restore, and never create an empty cluster.
 bootstrap: true
 
-# Before an upgrade, a Job tries the image and the settings, checks the quorum, and removes surplus members.
+# Before an upgrade, a Job tries the image and the settings, and checks the quota and the quorum.
 preflight: true
 
 # ETCD_ variables for all members. A change restarts the members one at a time.
@@ -106,10 +106,10 @@ networkPolicy:
 # For all objects, and for all Pods.
 commonLabels: {}
 commonAnnotations: {}
-podLabels: {}
 podAnnotations: {}
 
 # For the members, as in the spec of a Pod.
+podLabels: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -31,20 +31,27 @@ def rolls_out_a_setting(release, writers, dice):
     before = release.uids()
     release.upgrade(settings={"ETCD_QUOTA_BACKEND_BYTES": dice.randrange(3 << 30, 8 << 30)})
     assert not before.items() & release.uids().items(), "Helm has not waited for the rollout"
+    quota = release.values["settings"]["ETCD_QUOTA_BACKEND_BYTES"]
+    assert release.ctl("endpoint status --cluster -w json").count(str(quota)) == len(before)
 
 
 def refuses_a_bad_setting(release, writers, dice):
     before = release.uids()
     assert "etcd-preflight" in release.sh(UPGRADE + " --set settings.ETCD_QUOTA_BACKEND_BYTES=8Gi", status=1).stderr
     assert "8Gi" in release.sh("kubectl logs job/etcd-preflight").stdout
+    release.sh(UPGRADE + " --set settings.ETCD_QUOTA_BACKEND_BYTES=100", status=1)
+    assert "bytes are in use" in release.sh("kubectl logs job/etcd-preflight").stdout
+    release.sh(UPGRADE + " --set image.tag=missing,image.pullPolicy=Never --timeout 10s", status=1)
     assert release.uids() == before
     release.delete_pods(dice.choice(sorted(before)))
 
 
 def stops_a_bad_setting_without_the_preflight(release, writers, dice):
     last = max(release.pods())
-    release.sh(UPGRADE + " --set settings.ETCD_QUOTA_BACKEND_BYTES=8Gi,preflight=false --timeout 20s", status=1)
-    release.await_log(last, "8Gi")
+    with release.killed_upgrade("--set settings.ETCD_QUOTA_BACKEND_BYTES=8Gi,preflight=false") as helm:
+        release.await_log(last, "8Gi")
+        helm.terminate()
+        assert helm.wait() == 1
     writers.await_progress()
     assert not release.evict(0)
     release.delete_pods(0)
@@ -54,15 +61,13 @@ def stops_a_bad_setting_without_the_preflight(release, writers, dice):
 
 def refuses_a_restart_without_a_spare_member(release, writers, dice):
     scale(release, 3)
-    release.sh("kubectl taint node node held=:NoSchedule")
-    release.delete_pods(0)
-    tolerant = " --set pod.tolerations[0].operator=Exists"
-    release.sh(UPGRADE + tolerant, status=1)
-    assert "would cost the quorum" in release.sh("kubectl logs job/etcd-preflight").stdout
-    release.sh("kubectl delete pod etcd-1 --wait=false")  # as a rollout that has begun would
-    release.await_log(1, "the quorum still needs this member")
-    writers.await_progress()
-    release.sh("kubectl taint node node held-")
+    with release.without_pod(0):
+        release.upgrade()  # it restarts no Pod
+        release.sh(UPGRADE + " --set podLabels.new=label", status=1)
+        assert "would cost the quorum" in release.sh("kubectl logs job/etcd-preflight").stdout
+        release.sh("kubectl delete pod etcd-1 --wait=false")  # as a rollout that has begun would
+        release.await_log(1, "the quorum still needs this member")
+        writers.await_progress()
 
 
 def survives_evictions(release, writers, dice):
@@ -92,8 +97,9 @@ def rolls_back_a_killed_scale_down(release, writers, dice):
 
 def restarts_beside_a_silent_dns_server(release, writers, dice):
     with real_node.silent_dns():
-        release.delete_pods(*dice.sample(sorted(release.pods()), 2))
-        writers.await_progress()
+        with release.without_pod(0):
+            release.delete_pods(1)
+            writers.await_progress()
         release.await_ready()
         replaces_a_lost_minority(release, writers, dice)
 

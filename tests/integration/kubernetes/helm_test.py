@@ -33,6 +33,7 @@ def checks_values():
                               "restore.id=a": "restore.timeline", "restore.id=a,restore.snapshot=a.db": "restore.claim",
                               "restore.id=a,restore.timeline=1,restore.time=yesterday": "time",
                               "restore.id=a,restore.member=other-1": "restore.member",
+                              "settings.ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2397": ":2379",
                               "tls.enabled=false,auth.enabled=true": "root.password"}.items():
             assert words in release.sh(f"helm template coracle-*.tgz --kube-version 1.34.0 --set {values}", status=1).stderr
         digest = "sha256:" + "0" * 64
@@ -68,17 +69,17 @@ def manages_users():
         release.put_secret("alice", {"password": "with blank"})
         release.upgrade("--no-hooks --wait")
         release.await_log(0, "Authentication Enabled")  # before its port opened, and not by the Job
-        assert "permission denied" in as_app(release, "put", "/app/key", "value")
+        wait(lambda: as_app(release, "put", "/app/key", "value") == "OK\n", "the user after alice")
         wait(lambda: "has a blank" in release.sh("kubectl logs -l job-name", status=None).stdout, "the Job's failure")
         release.ctl("auth disable")
-        wait(lambda: "permission denied" in as_app(release, "get", "/other"), "the failing Job to enable authentication")
+        wait(lambda: "permission denied" in as_app(release, "put", "/other", ""), "the failing Job to enable authentication")
 
         for password in ("first$'", "second\n"):
             release.put_secret("alice", {"password": password})
             release.upgrade()
             assert as_app(release, "--user=alice:" + password.strip(), "put", "--", ODD_PREFIX + "key", "value") == "OK\n"
         release.upgrade(auth=yaml.safe_load(EXAMPLE)["auth"])
-        assert release.ctl("user list").split() == ["alice", "app", "root"] and as_app(release, "get", "/other") == ""
+        assert release.ctl("user list").split() == ["alice", "app", "root"] and as_app(release, "get", "/none") == ""
         release.ctl("user grant-role app root")
         release.upgrade("--set auth.prune=true")
         assert release.ctl("user list").split() == release.ctl("role list").split() == ["app", "root"]
@@ -137,7 +138,10 @@ def recovers_from_disasters():
         release.lose(0, 2)
         expect_waiting(release, 0, 2)
 
-        release.sh("helm rollback etcd --no-hooks")
+        rollback = release.sh("helm rollback etcd --no-hooks", status=None)
+        assert rollback.returncode == 0 or "with the name" in rollback.stderr, rollback  # either way, Helm takes upgrades again
+        release.sh(UPGRADE + " --set replicas=1", status=1)
+        assert "cannot scale down" in release.sh("kubectl logs job/etcd-preflight").stdout
         release.sh(manual("A lost majority"))
         release.expect("later")
         release.lose(0, 1, 2)
@@ -217,7 +221,7 @@ def follows_git():
         before = release.uids()
         sync(release)
         assert release.uids() == before
-        release.values["replicas"] = 1
+        release.values |= {"replicas": 1, "preflight": False}
         sync(release)
         release.expect("kept")
         release.lose(0)
@@ -269,8 +273,12 @@ def is_a_subchart():
         make_parent(release)
         release.sh("helm install shop ./shop --wait")
         release.sh("kubectl exec shop-etcd-0 -- sh -c 'ETCDCTL_ENDPOINTS=$(cat $EXTRA) etcdctl --command-timeout=60s put /app/key kept'")
-        release.sh("helm upgrade shop ./shop --wait")
-        assert etcdctl("etcdctl", ADDRESS + ":30379", "get", "/app/key").stdout == "/app/key\nkept\n"
+        release.put_secret("root", {"password": "secret"})
+        release.sh("helm upgrade shop ./shop --wait --reuse-values -f -",
+                   stdin=json.dumps({"etcd": {"auth": {"enabled": True, "users": ROOT_USER}}}))
+        get = ("etcdctl", ADDRESS + ":30379", "--dial-timeout=60s", "--command-timeout=60s", "get", "/app/key")
+        assert etcdctl(*get, "--user=root:secret").stdout == "/app/key\nkept\n"
+        assert "user name is empty" in etcdctl(*get, status=1).stderr
         assert release.pods()[0]["metadata"]["annotations"]["note"] == "pod"
         assert len(release.sh("kubectl get pod,statefulset,networkpolicy -l team=shop,!job-name -o name").stdout.split()) == 3
 
@@ -301,6 +309,11 @@ def moves_from_bitnami_and_grows_a_volume():
         release.ctl("put /app/key mistake")
         release.sh(manual("Restore").splitlines()[0])
         release.upgrade(replicas=1, tls={}, restore={"id": "claim", "claim": "saved", "snapshot": "snapshot.db"})
+        release.values |= {"replicas": 3, "restore": {}}  # two volumes have missed that restore
+        with release.without_pod(0), release.killed_upgrade(""):
+            for number in (1, 2):
+                release.await_log(number, "older than the last restore")
+        release.sh("kubectl rollout status statefulset/etcd")
         release.expect("moved")
 
 

@@ -181,6 +181,16 @@ class Release:
     def volume(self, claim):
         return Path("/var/volumes", self.get("persistentvolumeclaims/" + claim)["spec"]["volumeName"])
 
+    @contextlib.contextmanager
+    def without_pod(self, number):
+        """Its volume is in another zone meanwhile, so the Pod has no node and no address."""
+        volume, zone = self.volume(f"data-{self.name}-{number}").name, "topology.kubernetes.io/zone"
+        self.sh(f"kubectl label node node {zone}=here; kubectl label pv {volume} {zone}=away")
+        self.delete_pods(number)
+        yield
+        assert "podIP" not in self.pods()[number]["status"]
+        self.sh(f"kubectl label pv {volume} {zone}-")
+
     def make_own_certificates(self):
         """By the manual's commands."""
         commands = manual("Kubernetes", "containers.md").replace("coracle", self.namespace).splitlines()

@@ -7,8 +7,7 @@ ordinal=${ETCD_NAME##*-}
 export ETCDCTL_ENDPOINTS
 ETCDCTL_ENDPOINTS=$(echo "$PEERS" | sed s/:2380/:2379/g)
 cd "${ETCD_DATA_DIR%/*}" || exit
-[ -z "${HOOKS_ARE_IGNORED:-}" ] || unset HAS_RUN RESTORE_IS_DONE
-[ -z "${RESTORE_IS_DONE:-}" ] || touch "restored-$RESTORE_ID" || : # the marker is briefly absent during each upgrade
+[ -z "${HOOKS_ARE_IGNORED:-}" ] || unset HAS_RUN RESTORE_IS_DONE LAST_RESTORE
 
 has_data() {
     [ -d data/member ]
@@ -39,7 +38,7 @@ all_others_wait() {
 
 may_create_cluster() {
     [ "$ordinal" = "${RESTORE_MEMBER:-0}" ] || return 1
-    [ -n "$(pending_restore)" ] || { [ -z "$RESTORE_ID${HAS_RUN:-}" ] && [ "$BOOTSTRAP" = true ] && ! has_data; }
+    [ -n "$(pending_restore)" ] || { [ -z "$RESTORE_ID${HAS_RUN:-}" ] && [ "$BOOTSTRAP" = true ]; }
 }
 
 create_cluster() {
@@ -87,10 +86,16 @@ stay_out_if_surplus() {
     fail "restarting to read the number of members again"
 }
 
-# If no quorum answers, it may be waiting for this member.
+# If no quorum answers, it may be waiting for this member. But volumes that had no Pod during
+# a restore could bring the old cluster back beside the new one.
 can_run_on_own_data() {
-    has_data && [ -z "$(pending_restore)" ] &&
-        { [ "$ordinal/$REPLICAS" = 0/1 ] || ! list_members || echo "$members" | grep -q "^$ordinal "; }
+    has_data && [ -z "$(pending_restore)" ] || return 1
+    [ "$ordinal/$REPLICAS" != 0/1 ] || return 0
+    if list_members; then
+        echo "$members" | grep -q "^$ordinal "
+    else
+        [ -z "${LAST_RESTORE:-}" ] || [ -e "restored-$LAST_RESTORE" ]
+    fi
 }
 
 add_as_learner() {
@@ -110,6 +115,7 @@ prepare() {
             if [ -z "$own" ]; then
                 add_as_learner
             elif has_data; then
+                [ -n "$(pending_restore)" ] || return 0
                 wait_because "a restore needs all members stopped; delete the StatefulSet, or take restore.id out"
             elif [ "${own#* }" = "unstarted learner" ] || [ "${ETCD_AUTO_REPAIR:-}" != all ]; then
                 set_data_aside
@@ -118,6 +124,8 @@ prepare() {
                 is_replacing=yes
                 etcdctl member remove "${own%% *}" || wait_because "the lost member cannot be removed yet"
             fi
+        elif has_data && [ -z "$(pending_restore)" ]; then
+            wait_because "no quorum answers, and this volume may be older than the last restore"
         elif ! may_create_cluster; then
             wait_because "no quorum answers; if most volumes are lost, restore. $(tail -n 1 /tmp/error)"
         elif all_others_wait; then
@@ -140,6 +148,9 @@ promote() {
 
 run_member() {
     prepare "$@"
+    for id in $RESTORE_ID ${LAST_RESTORE:-}; do
+        [ -e "restored-$id" ] || { touch "restored-$id" && sync .; }
+    done
     [ -z "${httpd:-}" ] || { kill "$httpd" && wait "$httpd"; } 2>/dev/null || :
     if [ "$SCHEME/$AUTH" = http/true ]; then promote & fi
     ETCD_JOIN=$PEERS exec etcd

@@ -5,10 +5,13 @@ add() { # user or role, its name, flags
     etcdctl "$1" get "$2" >/dev/null 2>&1 || etcdctl "$1" add "$2" ${3:+"$3"} || etcdctl "$1" get "$2"
 }
 
+# etcdctl would take only the first word.
+check_password() {
+    [ "$(wc -w <"/etc/etcd/passwords/$1")" = 1 ] || (fail "the password of $1 is missing, is empty or has a blank")
+}
+
 add_user_with_password() {
-    # etcdctl would take only the first word.
-    [ "$(wc -w <"/etc/etcd/passwords/$1")" = 1 ] || fail "the password of $1 is missing, is empty or has a blank"
-    add user "$1" --interactive=false <"/etc/etcd/passwords/$1"
+    check_password "$1" && add user "$1" --interactive=false <"/etc/etcd/passwords/$1"
 }
 
 can_log_in() {
@@ -17,6 +20,7 @@ can_log_in() {
 
 # Setting the same password again would end the user's tokens.
 update_password() {
+    check_password "$1" || return
     can_log_in "$1" 2>/dev/null || {
         etcdctl user passwd "$1" --interactive=false <"/etc/etcd/passwords/$1"
         can_log_in "$1" # fails for a user that was added without a password

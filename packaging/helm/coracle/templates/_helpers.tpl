@@ -69,7 +69,7 @@ metadata:
 {{- $values := (first .).Values }}
 {{- $labels := dict "app.kubernetes.io/name" (print (include "coracle.app" (first .)) (last .)) -}}
 metadata:
-  labels: {{ merge $labels ($values.podLabels | default dict) ($values.commonLabels | default dict) | toJson }}
+  labels: {{ merge $labels (and (not (last .)) $values.podLabels | default dict) ($values.commonLabels | default dict) | toJson }}
   {{- with $values.podAnnotations }}
   annotations: {{ toJson . }}
   {{- end }}

@@ -47,6 +47,7 @@ ETCD_PEER_CLIENT_CERT_AUTH: "true"
 {{- with .Values.restore.id }}
 - {name: RESTORE_IS_DONE, valueFrom: {configMapKeyRef: {name: {{ $name }}-restored-{{ . }}, key: HAS_RUN, optional: true}}}
 {{- end }}
+- {name: LAST_RESTORE, valueFrom: {configMapKeyRef: {name: {{ $name }}-restored, key: ID, optional: true}}}
 - {name: HOOKS_ARE_IGNORED, valueFrom: {configMapKeyRef: {name: {{ $name }}-no-hooks, key: IGNORED, optional: true}}}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
@@ -158,5 +159,5 @@ volumeMounts:
 {{- end }}
 
 {{- define "coracle.revision" -}}
-{{ include "coracle.memberPod" . | sha256sum | trunc 8 }}
+{{ include "coracle.memberPod" (omit . "isEarly") | sha256sum | trunc 8 }}
 {{- end }}

@@ -13,6 +13,13 @@
 {{- if eq $name (include "coracle.clientService" .) }}
   {{- fail "service.name is the name of the members' headless Service: choose another one, or set fullnameOverride" }}
 {{- end }}
+{{- /* A member that listens elsewhere would be ready, so the rollout would go on. */}}
+{{- range $setting, $port := dict "ETCD_LISTEN_CLIENT_URLS" 2379 "ETCD_LISTEN_PEER_URLS" 2380 }}
+  {{- $scheme := include "coracle.scheme" $ }}
+  {{- if not (get (include "coracle.settings" $ | fromYaml) $setting | regexMatch (printf `%s://(0\.0\.0\.0|\[::\])?:%d\b` $scheme $port)) }}
+    {{- fail (printf "settings.%s must include %s://0.0.0.0:%d" $setting $scheme $port) }}
+  {{- end }}
+{{- end }}
 {{- $sources := compact (list $restore.timeline $restore.snapshot $restore.member $restore.upload) }}
 {{- if and (not $restore.id) (or $sources $restore.revision $restore.time) }}
   {{- fail "a restore needs restore.id" }}
@@ -39,9 +46,6 @@
   {{- end }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if and (lt (int $.Values.replicas) (int .spec.replicas)) (eq (toString $.Values.preflight) "false") }}
-    {{- fail "scaling down needs the preflight, which removes the members" }}
-  {{- end }}
   {{- $begun := toJson .spec.template.spec.initContainers | contains (printf "\"restore-%s\"" $restore.id) }}
   {{- if and $restore.id (not $begun) }}
     {{- fail "a restore needs all members stopped: first delete the StatefulSet, which keeps its volumes" }}

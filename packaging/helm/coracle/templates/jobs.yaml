@@ -1,4 +1,6 @@
 {{- define "coracle.usersScript" }}
+{{- /* Helm forgets the Job of a failed upgrade, which would go on granting old permissions. */}}
+[ "$AUTH_HASH" = {{ toJson .Values.auth | sha256sum }} ] || fail "newer values have replaced those of this Job"
 await_quorum
 {{- $auth := .Values.auth }}
 {{- if $auth.enabled }}
@@ -12,18 +14,19 @@ etcdctl role grant-permission --prefix -- {{ $role }} {{ .access }} '{{ replace 
 {{- end }}
 {{- end }}
 {{- range $name, $user := $auth.users }}
-{{ if $user.password }}add_user_with_password {{ $name }}{{ else }}add user {{ $name }} --no-password{{ end }}
+{{ if $user.password }}add_user_with_password {{ $name }}{{ else }}add user {{ $name }} --no-password{{ end }} || failed=yes
 {{- range $user.roles }}
-etcdctl user grant-role {{ $name }} {{ . }}
+etcdctl user grant-role {{ $name }} {{ . }} || failed=yes
 {{- end }}
 {{- end }}
 enable_auth
 trap - EXIT
 {{- range $name, $user := $auth.users }}
 {{- if $user.password }}
-update_password {{ $name }}
+update_password {{ $name }} || failed=yes
 {{- end }}
 {{- end }}
+[ -z "${failed:-}" ] || fail "not all users could be set up"
 {{- end }}
 {{- end }}
 
@@ -49,8 +52,12 @@ await_rollout
 {{- range .Values.extraVolumeMounts }}
   {{- $canTry = and $canTry (not (contains .mountPath (toJson $.Values.settings))) }}
 {{- end }}
-{{ if $canTry }}try_settings{{ end }}
-prepare_change
+{{- $checks := ne (toString .Values.preflight) "false" }}
+{{ if and $checks $canTry }}try_settings{{ end }}
+exit_without_quorum
+{{ if $checks }}check_quota{{ end }}
+remove_surplus_members
+{{ if $checks }}check_restart{{ end }}
 {{- end }}
 
 {{/* Takes the context and the name of the script. */}}
@@ -77,6 +84,10 @@ prepare_change
               optional: true
         {{- if .isEarly }}
         {{- include "coracle.serverEnv" . | nindent 8 }}
+        - {name: RESTORE_ID, value: {{ .Values.restore.id | default "" | quote }}}
+        - {name: TODAYS_MEMBERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}}
+        {{- else }}
+        - {name: AUTH_HASH, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: AUTH_HASH}}}
         {{- end }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
@@ -116,7 +127,6 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "coracle.hook" (list . "-target" "pre-install,pre-upgrade,pre-rollback" -1 true) }}
 data: {REPLICAS: {{ quote .Values.replicas }}}
-{{- if ne (toString .Values.preflight) "false" }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -126,7 +136,6 @@ spec:
   activeDeadlineSeconds: 600
   {{- /* Argo CD also runs it before the first sync, when no Secret exists. */}}
   template: {{- include "coracle.jobPod" (list (set (omit . "") "isEarly" true) "preflight") | nindent 4 }}
-{{- end }}
 {{- if .Values.auth.enabled }}
 {{- $pod := include "coracle.jobPod" (list . "users") }}
 ---
@@ -150,6 +159,14 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "coracle.hook" (list . "-no-hooks" "post-rollback" 2 false) }}
 data: {IGNORED: "true"}
+{{- with .Values.restore.id }}
+---
+# Outlasts the values of the restore, for volumes that had no Pod then.
+apiVersion: v1
+kind: ConfigMap
+{{ include "coracle.hook" (list $ "-restored" $after 1 true) }}
+data: {ID: {{ quote . }}}
+{{- end }}
 {{- range compact (list "-bootstrapped" (and .Values.restore.id (print "-restored-" .Values.restore.id))) }}
 ---
 # If all volumes are lost, only this marker says that the cluster has run.

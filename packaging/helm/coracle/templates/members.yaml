@@ -59,10 +59,11 @@ data:
   REPLICAS: {{ quote .Values.replicas }}
   PEERS: {{ include "coracle.eachMember" (list . "%[2]s:2380") }}
   AUTH: "{{ .Values.auth.enabled }}"
+  AUTH_HASH: {{ toJson .Values.auth | sha256sum | quote }}
   BOOTSTRAP: "{{ ne (toString .Values.bootstrap) "false" }}"
+  ETCD_INITIAL_CLUSTER: {{ include "coracle.eachMember" (list . "%[1]s=%[2]s:2380") }}
   # Only a Pod of chart 0.3.0 reads the rest, if it restarts before the upgrade reaches it.
   ETCD_INITIAL_CLUSTER_STATE: existing
-  ETCD_INITIAL_CLUSTER: {{ include "coracle.eachMember" (list . "%[1]s=%[2]s:2380") }}
   {{- include "coracle.settings" . | nindent 2 }}
 ---
 apiVersion: apps/v1
