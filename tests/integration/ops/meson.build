@@ -18,6 +18,7 @@ process_tests += [
   ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
   ['ops-monitoring', 'essential', [files('monitoring_test.py'), build_root], {'fronts': 2}],
   ['ops-overload', 'ordinary', [files('overload_test.py'), build_root]],
+  ['ops-overload-modest', 'long-twin', [files('overload_test.py'), build_root, 'modest'], {'build': 'plain', 'alone': true}],
   ['ops-monitoring-promtool', 'long-manual', [files('monitoring_test.py'), build_root, '--promtool']],
   ['ops-alerts', 'long-manual', [files('alerts_test.py'), build_root], {'build': 'plain'}],
   ['ops-arm64', 'long-packages', [files('arm64_test.py'), build_root], {'build': 'plain'}],

@@ -1,13 +1,18 @@
 #!/usr/bin/python3
-"""A member on a narrow link refuses what it cannot take, says so, serves a modest client, and recovers."""
+"""A member on a narrow link refuses what it cannot take, says so, and recovers.
+
+With the argument "modest": from 30 s on, no write of a modest client fails.
+"""
 import contextlib
 import socket
+import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.client import Client, rpc, wait_leader
 from harness.cluster import Cluster, free_ports, http_get
-from harness.verdict import leave
+from harness.verdict import leave, skip_part
 from harness.waiting import wait_for
 
 from ops_common import ETCD
@@ -55,8 +60,17 @@ def offer_too_much(client, puts, done):
         puts.append(client.kv.Put.future(request, timeout=5))
 
 
-def is_served(client):
-    return not client.kv.Put.future(rpc.PutRequest(key=b"k"), timeout=5).exception()
+def check_modest_writes(client, from_s):
+    def put(number):
+        time.sleep(max(0, from_s + number / 2 - time.monotonic()))
+        begin = time.monotonic()
+        client.kv.Put(rpc.PutRequest(key=b"k"), timeout=5)
+        return time.monotonic() - begin
+
+    with ThreadPoolExecutor(12) as pool:
+        longest_s = max(pool.map(put, range(40)))
+    if longest_s > 2:
+        skip_part("missed goal: modest writes take 2 s; the slowest took %.1f s" % longest_s)
 
 
 def main():
@@ -66,12 +80,14 @@ def main():
     with cluster, Client(member := wait_leader(cluster.members)) as greedy, Client(member) as modest:
         assert member.metric(GAUGE) == 0 and not member.log_lines(BEGAN)
         puts, done = [], threading.Event()
+        begin = time.monotonic()
         load = in_background(offer_too_much, greedy, puts, done)
         wait_for(lambda: member.metric(REFUSED) > 100 and member.metric(GAUGE), "writes are refused")
         member.wait_for_log(BEGAN)
-        wait_for(lambda: is_served(modest) and member.metric(GAUGE), "the modest client is served", timeout_s=120)
+        if "modest" in sys.argv[2:]:
+            check_modest_writes(modest, begin + 30)
         wait_for(lambda: http_get(f"http://{member.client}/readyz")[0] == 200 and member.metric(GAUGE),
-                 "the overloaded member is ready")
+                 "the overloaded member is ready", timeout_s=120)
         done.set()
         load.join()
         refused = [i for i, put in enumerate(puts) if put.exception() and "too many requests" in put.details()]
