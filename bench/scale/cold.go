@@ -55,7 +55,6 @@ func byStream(ctx context.Context, client *etcd.Client, from, end string, revisi
 func cappedMember(keys, changes int, capMB float64) *member {
 	c := newCluster(1, 2+3*float64(keys*podBytes)/1e9, false)
 	m := c.members[0]
-	m.capMemory(min(capMB+500, 2000)) // filling must not take the host's whole cache
 	c.fillDirectly(keys, changes, podBytes)
 	m.stop(syscall.SIGTERM)
 	m.disk.emptyCache()
@@ -169,9 +168,13 @@ func (m *member) listAndWatch(ctx context.Context, revision int64, keys int, beg
 	var got [2]int
 	var errs [2]error
 	pager, streamer := m.connect(), m.connect()
-	together(func() { got[0], errs[0] = byPages(10000)(ctx, pager, podPrefix, middle, revision) },
-		func() { got[1], errs[1] = byStream(ctx, streamer, middle, podsEnd, revision) })
-	say("after %.0f s: %d Pods by pages and %d by RangeStream, of %d", since(begin), got[0], got[1], keys)
+	together(func() {
+		got[0], errs[0] = byPages(10000)(ctx, pager, podPrefix, middle, revision)
+		say("after %.0f s: %d of %d Pods by pages", since(begin), got[0], keys)
+	}, func() {
+		got[1], errs[1] = byStream(ctx, streamer, middle, podsEnd, revision)
+		say("after %.0f s: %d of %d Pods by RangeStream", since(begin), got[1], keys)
+	})
 	if got[0]+got[1] != keys {
 		return errors.Join(errors.New("the list is incomplete"), errs[0], errs[1])
 	}
