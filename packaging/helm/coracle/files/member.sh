@@ -64,7 +64,9 @@ set_data_aside() {
         echo "the cluster has removed this member; its data moves to $PWD/removed"
         rm -rf removed
         mv data removed
+        sync .
     fi
+    [ -z "${LAST_RESTORE:-}" ] || touch "restored-$LAST_RESTORE" # the next data is newer than that
     sync .
 }
 
