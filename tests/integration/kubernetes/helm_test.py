@@ -113,6 +113,7 @@ def put_and_archive(release, value):
     revision = json.loads(release.ctl(f"put /app/key {value} -w json"))["header"]["revision"]
     command = manual("Backups").replace(" >&2", f" --rev={revision} >&2")
     wait(lambda: release.sh(command, status=None).returncode == 0, "the archiver")
+    release.sh(manual("Backups"))
     assert json.loads(release.sh("etcdutl snapshot status snapshot.db -w json").stdout)["revision"] == revision
     return revision
 
