@@ -1,4 +1,4 @@
-/* What an operator can do about a start that is refused. docs/operating/troubleshooting.md lists the cases.
+/* What an operator can do about a start that is refused (docs/operating/troubleshooting.md).
  * Thread: any.  Owns: nothing. */
 #pragma once
 

@@ -21,17 +21,17 @@ static struct cold_group *group_of(const struct list *node)
     return LIST_ENTRY(node, struct cold_group, node);
 }
 
-static void free_first(struct watch_cold *self)
+static void group_free(struct cold_group *group)
 {
-    struct cold_group *group = group_of(list_pop(&self->groups));
     free(group->watchers);
     free(group);
 }
 
 void watch_cold_clear(struct watch_cold *self)
 {
-    while (watch_cold_has_any(self))
-        free_first(self);
+    LIST_FOREACH_SAFE (node, after, &self->groups)
+        group_free(group_of(node));
+    list_init(&self->groups);
 }
 
 /* The pin moves once in a round of turns, so that a turn takes constant time. */
@@ -139,8 +139,9 @@ static void resume(struct watch_hub *hub, struct cold_group *group, unsigned *bu
             watch_hub_keep_less(hub, stream, group->run.first_seq - 1, cold->least - 1);
     }
     if (group->resumed_count == group->count) {
-        free_first(&hub->cold);
+        (void)list_pop(&hub->cold.groups);
         end_turn(&hub->cold);
+        group_free(group);
     }
 }
 

@@ -174,7 +174,8 @@ static void compare_guards(struct host *host, const struct predecessor *old)
                  TEXT("%s ignores %s; it would count as --%s%s", old->name,
                       config->from_file ? config->other_name[which] : variable, flag,
                       locks ? ", and change who gets in" : ""),
-                 "Remove it. If you want its effect, give it the name in docs/reference/configuration.md.");
+                 "Remove it. If you want its effect, give it the name in "
+                 "docs/reference/configuration.md.");
     }
     if (!is_etcd_until(old, 3))
         return;
