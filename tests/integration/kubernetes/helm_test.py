@@ -143,12 +143,16 @@ def recovers_from_disasters():
         assert rollback.returncode == 0 or "with the name" in rollback.stderr, rollback  # either way, Helm takes upgrades again
         release.sh(UPGRADE + " --set replicas=1", status=1)
         assert "cannot scale down" in release.sh("kubectl logs job/etcd-preflight").stdout
-        release.sh(manual("A lost majority"))
+        release.sh(manual("A lost majority").replace("--set ", "--set replicas=2,"), status=1)
+        assert "cannot scale down" in release.sh("kubectl logs job/etcd-preflight").stdout
+        release.sh(manual("A lost majority").splitlines()[1])
         release.expect("later")
         release.lose(0, 1, 2)
         expect_waiting(release, 0, 1, 2)
         release.sh(manual("Restore"))
         release.expect("mistake")
+        release.sh("helm rollback etcd 2", status=1)  # the killed one
+        assert "never finished" in release.sh("kubectl logs job/etcd-rollback").stdout
 
 
 def start_bucket(release):
@@ -308,7 +312,7 @@ def moves_from_bitnami_and_grows_a_volume():
         wait(lambda: "volumeName" in release.get("persistentvolumeclaims/saved")["spec"], "a volume")
         os.chmod(shutil.copy(release.work / "snapshot.db", release.volume("saved")), 0o644)
         release.ctl("put /app/key mistake")
-        release.sh(manual("Restore").splitlines()[0])
+        release.sh("helm uninstall etcd --cascade foreground --wait")
         release.upgrade(replicas=1, tls={}, restore={"id": "claim", "claim": "saved", "snapshot": "snapshot.db"})
         release.values |= {"replicas": 3, "restore": {}}  # two volumes have missed that restore
         with release.without_pod(0), release.killed_upgrade(""):

@@ -48,11 +48,12 @@ check_restart() {
     fi
 }
 
-# TODAYS_MEMBERS is from before the change. A pending restore replaces all members.
+# TODAYS_MEMBERS is from before the change. A restore is no exception, because the volumes that it
+# leaves out could bring the old cluster back.
 exit_without_quorum() {
     list_members || list_members || list_members || {
         cat /tmp/error
-        [ "$(echo "${TODAYS_MEMBERS:-}" | tr , ' ' | wc -w)" -le "$REPLICAS" ] || [ "${RESTORE_ID:+pending}${HAS_RUN:-}" = pending ] ||
+        [ "$(echo "${TODAYS_MEMBERS:-}" | tr , ' ' | wc -w)" -le "$REPLICAS" ] ||
             fail "cannot scale down without a quorum"
         echo "no quorum answers: this is a new cluster, or the change may be its repair"
         exit 0

@@ -60,6 +60,10 @@ remove_surplus_members
 {{ if $checks }}check_restart{{ end }}
 {{- end }}
 
+{{- define "coracle.rollbackScript" }}
+[ -n "${HAS_RUN:-}" ] || fail "this revision's restore never finished, and would replace today's data; upgrade instead"
+{{- end }}
+
 {{/* Takes the context and the name of the script. */}}
 {{- define "coracle.jobPod" -}}
 {{- $script := last . }}
@@ -84,7 +88,6 @@ remove_surplus_members
               optional: true
         {{- if .isEarly }}
         {{- include "coracle.serverEnv" . | nindent 8 }}
-        - {name: RESTORE_ID, value: {{ .Values.restore.id | default "" | quote }}}
         - {name: TODAYS_MEMBERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}}
         {{- else }}
         - {name: AUTH_HASH, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: AUTH_HASH}}}
@@ -164,8 +167,15 @@ data: {IGNORED: "true"}
 # Outlasts the values of the restore, for volumes that had no Pod then.
 apiVersion: v1
 kind: ConfigMap
-{{ include "coracle.hook" (list $ "-restored" $after 1 true) }}
+{{ include "coracle.hook" (list $ "-restored" "post-install,post-upgrade" 1 true) }}
 data: {ID: {{ quote . }}}
+---
+apiVersion: batch/v1
+kind: Job
+{{ include "coracle.hook" (list $ "-rollback" "pre-rollback" -2 false) }}
+spec:
+  backoffLimit: 0
+  template: {{- include "coracle.jobPod" (list (set (omit $ "") "isEarly" true) "rollback") | nindent 4 }}
 {{- end }}
 {{- range compact (list "-bootstrapped" (and .Values.restore.id (print "-restored-" .Values.restore.id))) }}
 ---
