@@ -71,12 +71,21 @@ def clusters_by_hand_take_no_stranger():
             "name": name, "initial-advertise-peer-urls": "https://%s:2380" % address, "join": "https://192.168.0.11:2380"}}
     def third(*own, **more):
         return [host("etcd1", "192.168.0.11"), host("etcd2", "192.168.0.12"), host(*own, cluster_id="", listed="", **more)]
-    assert cluster_of("restore", surveys=third("etcd3", "192.168.0.13")).by_hand
-    assert "another cluster" in cluster_of("restore", surveys=third("etcd3", "192.168.9.13"))
-    assert "loopback" in cluster_of("restore", surveys=third("etcd3", "localhost", has_data=False))
+    assert cluster_of("restore", "own.ini", third("etcd3", "192.168.0.13")).by_hand
+    assert "another cluster" in cluster_of("restore", "own.ini", third("etcd3", "192.168.9.13"))
+    assert "loopback" in cluster_of("restore", "own.ini", third("etcd3", "localhost", has_data=False))
     renamed = third("etcd4", "192.168.0.14", has_data=False)
-    assert cluster_of("replace", surveys=renamed, coracle_member="etcd3").plan["target_id"] == "2"
-    assert "etcd3: is a member, but not" in cluster_of("replace", surveys=renamed, coracle_member="etcd4")
+    assert cluster_of("replace", "own.ini", renamed, coracle_member="etcd3").plan["target_id"] == "2"
+    assert "etcd3: is a member, but not" in cluster_of("replace", "own.ini", renamed, coracle_member="etcd4")
+    assert "set up by hand, but" in cluster_of("restore", "production.ini", third("etcd3", "192.168.0.13"))
+
+    def asked_without_quorum(join):
+        surveys = [survey | {"listed": ""} for survey in third("etcd3", "192.168.0.13")]
+        surveys[2]["own"]["join"] = join
+        cluster = cluster_of("restore", "own.ini", surveys, coracle_confirm=True)
+        return [question["variable"] for question in plugin("plugin_utils.report").questions(cluster)]
+    assert asked_without_quorum("https://192.168.0.12:2380") == []
+    assert asked_without_quorum("https://192.168.9.12:2380") == ["coracle_others_stopped"]
 
 
 def only_unknown_names_are_reported():

@@ -69,6 +69,9 @@ def locate(members: list[Member], playbook: str) -> tuple[Path, bool]:
     # A new host on which somebody has once started the package's default member is no cluster of its own.
     by_hand = any(m.survey.by_hand and (m.survey.is_configured or not record.token) for m in members)
     if not has_tokens and (playbook == "upgrade" or (by_hand and playbook in ("replace", "restore"))):
+        if record.token and playbook != "upgrade":
+            raise Failure(f"The hosts were set up by hand, but {folder} holds a cluster that deploy has made. Correct "
+                          "the inventory, or name a new folder in coracle_dir.")
         is_taken = record.token or (record.restore and record.restore.get("hosts") != digest(members))
         return folder.with_name(f"{folder.name}-{digest(members)}") if is_taken else folder, True
     if not record.token:

@@ -28,12 +28,28 @@ def wanted_keys(cluster: Cluster, member: Member) -> list[str]:
     return list(map(fingerprint, backup_keys(files.read(source))) if source else member.survey.backup_keys)
 
 
+def unseen_majorities(members: list[Member]) -> set[str]:
+    """Without a member list, only its settings show that most of a host's cluster is outside the inventory."""
+    inside, found = {url for member in members for url in member.peer_url.split(",")}, set()
+    for member in [] if any(member.survey.listed for member in members) else members:
+        named = member.survey.own.get("join") or member.survey.own.get("initial-cluster", "")
+        peers = set(re.findall(r"\w+://[^,]+", named))
+        if member.survey.has_data and 2 * len(peers - inside) > len(peers):
+            found |= peers - inside
+    return found
+
+
 def questions(cluster: Cluster) -> list[Result]:
     members, found = [] if cluster.by_hand else cluster.planned("hosts"), []
     if not cluster.record.token and any(member.survey.token for member in members):
         found += question(cluster, f"The CAs of this cluster are not in {cluster.folder}. New CAs lock out every "
                           "client until it has new certificates. To keep the CAs, name their folder in coracle_dir.",
                           "new_ca")
+    unseen = unseen_majorities(cluster.planned("hosts")) if cluster.by_hand and cluster.playbook == "restore" else set()
+    if unseen:
+        found += question(cluster, f"The inventory lacks {', '.join(sorted(unseen))}, which the hosts' settings name. "
+                          "If those still run, this takes a member from their cluster, and causes a split brain.",
+                          "others_stopped")
     locked_out = sorted({client for member in members for client in member.survey.locked_out})
     if locked_out:
         found += question(cluster, f"The firewall would lock out connected clients: {', '.join(locked_out)}. "
