@@ -145,7 +145,7 @@ def recovers_from_disasters():
         assert "cannot scale down" in release.sh("kubectl logs job/etcd-preflight").stdout
         release.sh(manual("A lost majority").replace("--set ", "--set replicas=2,"), status=1)
         assert "cannot scale down" in release.sh("kubectl logs job/etcd-preflight").stdout
-        release.sh(manual("A lost majority").splitlines()[1])
+        release.sh(manual("A lost majority"))
         release.expect("later")
         release.lose(0, 1, 2)
         expect_waiting(release, 0, 1, 2)
