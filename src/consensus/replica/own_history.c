@@ -343,6 +343,11 @@ enum replica_verdict own_history_judge(struct replica *self, const struct raft_m
         replica_fell_behind(self);
         return VERDICT_ROLLED_BACK;
     }
+    /* A leader that resigns as soon as we connect has sent us no heartbeat. Raft would then ignore
+     * its order to campaign, and the members with older data could elect each other. */
+    if (message->type == RAFT_MSG_TIMEOUT_NOW && message->term == raft_term(self->raft) &&
+        raft_role(self->raft) == RAFT_PRE_CANDIDATE)
+        raft_step_down(self->raft);
     /* The follower has committed entries that its leader lacks. Its history will tell more. */
     if (message->type == RAFT_MSG_APP_RESP && !message->reject &&
         message->index > raft_last_index(self->raft))

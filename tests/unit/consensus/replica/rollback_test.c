@@ -88,11 +88,31 @@ static void a_member_that_has_heard_the_other_side_serves_its_copy(void **ctx)
     world_end(&w);
 }
 
+static void an_heir_that_has_heard_no_heartbeat_takes_over(void **ctx)
+{
+    struct world w;
+    struct pair p = begin(&w);
+    world_kill(&w, p.follower->at);
+    world_boot(&w, p.follower->at);
+    p.follower->cut = true;
+    world_run(&w, 3 * WORLD_ELECTION * WORLD_TICK_MS);
+    p.follower->cut = false;
+    const struct raft_message order = {.type = RAFT_MSG_TIMEOUT_NOW,
+                                       .from = p.leader->id,
+                                       .to = p.follower->id,
+                                       .term = p.last.term};
+    assert_int_equal(replica_step(p.follower->replica, &order, w.now_ms), VERDICT_NONE);
+    world_run(&w, 500);
+    assert_ptr_equal(world_lead(&w), p.follower);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_that_reuses_an_index_confirms_no_more_reads),
         cmocka_unit_test(a_member_that_has_heard_the_other_side_serves_its_copy),
+        cmocka_unit_test(an_heir_that_has_heard_no_heartbeat_takes_over),
         cmocka_unit_test(a_forgotten_term_commits_no_old_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
