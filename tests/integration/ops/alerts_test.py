@@ -192,8 +192,9 @@ def members_die(cluster, prometheus):
 
 def archive_stalls(cluster, archive, follower, prometheus):
     with prometheus.fires("EtcdArchiveFault", "EtcdDrillSkipped"):
-        os.rename(Path(archive.scratch, "temp"), Path(archive.scratch, "away"))  # a drill follows the repair
+        os.rename(Path(archive.scratch, "temp"), Path(archive.scratch, "away"))
         os.remove(archive.files("bases")[-1])
+    os.rename(Path(archive.scratch, "away"), Path(archive.scratch, "temp"))  # it is unhealthy until a drill passes
     with prometheus.fires("EtcdArchiveBehind", "EtcdArchiveUnhealthy"):
         os.rename(archive.place, archive.place + ".away")
         Path(archive.place).touch()
@@ -282,7 +283,7 @@ def main():
     add_tls_listener(cluster.members[0])
     archive = Archive(BIN / "etcd-backup")
     Path(archive.scratch, "temp").mkdir()
-    follower = archive.follow(cluster.endpoints(), "--temp-dir", Path(archive.scratch, "temp"))
+    follower = archive.follow(cluster.endpoints(), "--drill-interval=20s", "--temp-dir", Path(archive.scratch, "temp"))
     with cluster, contextlib.closing(Prometheus(cluster, follower)) as prometheus:
         backup(cluster.members[0])
         wait_for(lambda: prometheus.query("sum(up) == 5"), "all targets are scraped", 120)
