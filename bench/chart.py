@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Draws the README's chart of Coracle beside etcd from the results of compare.py.
 
-    bench/compare.py --groups three,follower,single,failover --rounds 3 --seconds 4 --raw results.json
+    bench/compare.py --groups three,follower,single,failover --rounds 3 --seconds 3 --raw results.json
     bench/chart.py results.json docs/images/beside-etcd.svg
 """
 import argparse
