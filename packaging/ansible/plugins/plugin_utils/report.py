@@ -32,7 +32,7 @@ def unseen_majorities(members: list[Member]) -> set[str]:
     """Without a member list, only its settings show that most of a host's cluster is outside the inventory."""
     inside, found = {url for member in members for url in member.peer_url.split(",")}, set()
     for member in [] if any(member.survey.listed for member in members) else members:
-        named = member.survey.own.get("join") or member.survey.own.get("initial-cluster", "")
+        named = member.survey.own.get("join", "") or member.survey.own.get("initial-cluster", "")
         peers = set(re.findall(r"\w+://[^,]+", named))
         if member.survey.has_data and 2 * len(peers - inside) > len(peers):
             found |= peers - inside
