@@ -33,7 +33,7 @@ long_packages="prometheus patroni postgresql python3-etcd buildah python3-yaml a
 install_mkdocs() {
     target=$(dirname "$0")/../.deps/mkdocs
     [ -d "$target/material" ] || /usr/bin/python3 -m pip install --quiet --root-user-action=ignore --target "$target" \
-        mkdocs==1.6.1 mkdocs-material==9.8.3 markdown==3.11.5 pymdown-extensions==14.1
+        mkdocs==1.6.1 mkdocs-material==9.8.3 markdown==3.11.5 pymdown-extensions==12.3
 }
 
 wanted=$build_packages
