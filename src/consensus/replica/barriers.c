@@ -23,7 +23,7 @@
 static void barrier_answer(struct replica *self, const struct barrier *barrier, err error)
 {
     if (barrier->token == TOKEN_LEASES)
-        leases_confirmed(self, error);
+        leases_confirmed(self, barrier->start_ms, error);
     else if (barrier->token == TOKEN_CATCH_UP)
         self->barriers.catch_up_asked = false; /* it has failed; the next round asks again */
     else if (barrier->token == TOKEN_TRIAL)
@@ -178,8 +178,6 @@ static void ask(struct replica *self)
         struct barrier barrier = self->barriers.collecting.items[i];
         barrier.round_id = self->barriers.round_id;
         push(&self->barriers.flying, barrier);
-        if (barrier.token == TOKEN_LEASES)
-            self->leases.asked_ms = self->now_ms;
     }
     self->barriers.collecting.count = 0;
     self->barriers.round_sent_ms = self->now_ms;
@@ -220,7 +218,7 @@ static void confirm_own(struct replica *self, struct barrier_list *list, uint64_
     size_t kept = 0;
     for (size_t i = 0; i < list->count; i++) {
         if (list->items[i].token == TOKEN_LEASES) {
-            leases_confirmed(self, OK);
+            leases_confirmed(self, list->items[i].start_ms, OK);
         } else if (list->items[i].token == TOKEN_CATCH_UP) {
             self->barriers.catch_up_index = index;
             self->barriers.catch_up_asked = false;

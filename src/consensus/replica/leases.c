@@ -14,11 +14,12 @@
  *    first.
  * 3. A revoke is proposed only while raft leads in leases.term, so it is never forwarded. After a
  *    pause, a quorum must confirm the leader first.
- * 4. The leader answers questions for at most an election timeout after it asked a quorum that then
- *    confirmed it. No other leader existed when it asked, and the next leader adds as much to every
- *    lease. Without this rule a leader that gets late answers, or loses its quorum just after a
- *    check, could go on for twice that time, and a lease would end earlier than its client was
- *    told. A leader that runs etcd does go on for so long: see leases_leader_refused.
+ * 4. The leader answers a question only if a quorum has confirmed it in a round that began after
+ *    the question, or at most an election timeout ago. No other leader existed when the round
+ *    began, and the next leader adds an election timeout to every lease. Without this rule a leader
+ *    that gets late answers, or loses its quorum just after a check, could go on for twice that
+ *    time, and a lease would end before its TTL has passed since the question. A leader that runs
+ *    etcd does go on for so long: see leases_leader_refused.
  * 5. An expired lease cannot be kept alive. Such a keepalive waits until the lease is gone.
  * 6. Revokes are paced, but each grant earns one more while leases are due. Otherwise many clients
  *    could grant leases faster than they end.
@@ -214,27 +215,29 @@ static void release_expiry(struct replica *self)
     self->leases.waits_since_ms = 0;
 }
 
+/* Rounds overlap. On slow links, a question would otherwise wait for the one in flight too. */
 static void ask_quorum(struct replica *self)
 {
-    bool is_wanted =
-        self->leases.unconfirmed || self->leases.wanted_round > self->leases.confirmed_round;
-    if (!is_wanted || self->leases.confirming || !is_primary(self) || self->stopping)
+    struct leases *leases = &self->leases;
+    bool needs_proof = leases->unconfirmed || leases->wanted_round > leases->confirmed_round;
+    bool is_wanted = leases->wanted_round > leases->asked_round ||
+                     (needs_proof && leases->ended_round == leases->asked_round);
+    if (!is_wanted || !is_primary(self) || self->stopping)
         return;
-    self->leases.confirming = true;
-    self->leases.asked_round++;
+    leases->asked_round++;
     barriers_confirm_leases(self);
     barriers_start_round(self);
 }
 
-void leases_confirmed(struct replica *self, err error)
+void leases_confirmed(struct replica *self, uint64_t began_ms, err error)
 {
-    self->leases.confirming = false;
+    self->leases.ended_round++;
     if (!err_ok(error) || !is_primary(self))
         return;
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
-    self->leases.confirmed_ms = self->leases.asked_ms;
-    self->leases.confirmed_round = self->leases.asked_round;
+    self->leases.confirmed_ms = began_ms;
+    self->leases.confirmed_round = self->leases.ended_round;
     release_expiry(self);
 }
 
@@ -500,12 +503,18 @@ static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lea
     return false;
 }
 
-/* Rule 8. */
-static bool may_say_gone(struct replica *self, const struct lease_ask *ask)
+/* True until a quorum has confirmed a round that began after the question. Requests that round. */
+static bool awaits_own_round(struct replica *self, const struct lease_ask *ask)
 {
     if (self->leases.wanted_round < ask->round)
         self->leases.wanted_round = ask->round;
-    return self->leases.confirmed_round >= ask->round && self->published.index >= ask->wait_index;
+    return self->leases.confirmed_round < ask->round;
+}
+
+/* Rule 8. */
+static bool may_say_gone(struct replica *self, const struct lease_ask *ask)
+{
+    return !awaits_own_round(self, ask) && self->published.index >= ask->wait_index;
 }
 
 /* Rule 9. Only waits that a quorum has ended count, so a deposed leader cannot use the time up. */
@@ -603,7 +612,8 @@ static bool answer_here(struct replica *self, struct lease_ask *ask)
     if (self->now_ms > self->leases.confirmed_ms + election_ms(self) &&
         !BUG(lease_expires_in_pause) && !BUG(lease_kept_unapplied))
         self->leases.unconfirmed = true;
-    if (self->leases.unconfirmed) {
+    /* On congested links, every round can be too old by the time that it ends. */
+    if (self->leases.unconfirmed && awaits_own_round(self, ask)) {
         if (ask->what.kind == LEASE_KEEP_ALIVE)
             hold_expiry(self);
         return false;

@@ -32,10 +32,9 @@ struct leases {
 
     /* Proof that this member still leads. */
     bool unconfirmed; /* a quorum must confirm it: after a pause, or the last proof is old */
-    bool confirming;
-    uint64_t asked_round, confirmed_round, wanted_round; /* rounds are numbered from 1 */
-    uint64_t asked_ms;                                   /* when a quorum was last asked */
-    uint64_t confirmed_ms; /* asked_ms of the last successful round; 0: none */
+    /* Rounds are numbered from 1, and end in their order. */
+    uint64_t wanted_round, asked_round, ended_round, confirmed_round;
+    uint64_t confirmed_ms; /* when the last successful round began; 0: none */
     uint64_t pass_ms;      /* time of the last pass */
     uint64_t paused_ms;    /* the longest pause since the last confirmation */
 
@@ -71,7 +70,8 @@ void leases_on_removed(void *ctx, struct lease *lease);
 void leases_appended(struct replica *self, const struct raft_entry *entries, size_t count);
 /* An entry of leases was applied. */
 void leases_applied(struct replica *self, const struct state_result *result);
-void leases_confirmed(struct replica *self, err error);
+/* The oldest barrier of barriers_confirm_leases has ended. */
+void leases_confirmed(struct replica *self, uint64_t began_ms, err error);
 /* Another member may lead by now. The next question waits for a quorum. */
 void leases_doubt_leadership(struct replica *self);
 void leases_tick(struct replica *self);

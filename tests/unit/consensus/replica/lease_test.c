@@ -186,6 +186,30 @@ static void renewals_that_wait_for_a_quorum_save_their_leases(void **ctx)
     world_end(&w);
 }
 
+/* Each confirmation is older than an election timeout when it arrives. A renewal must still take
+ * one round trip, also if a round is in flight. */
+static void renewals_are_answered_over_links_slower_than_an_election(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 32);
+    world_boot_all(&w);
+    struct node *leader = world_lead(&w);
+    grant_with_key(&w, leader, 5, 2, "k");
+    while (w.way_ms < 7 * ELECTION_MS / 10) { /* a sudden change would cost the leadership */
+        w.way_ms += WORLD_TICK_MS;
+        world_run(&w, ELECTION_MS);
+    }
+    for (uint64_t end_ms = w.now_ms + 5000; w.now_ms < end_ms;) {
+        uint64_t first = node_ask(leader, LEASE_KEEP_ALIVE, 5);
+        world_run(&w, w.way_ms / 2);
+        uint64_t second = node_ask(leader, LEASE_KEEP_ALIVE, 5);
+        assert_int_equal(world_await(&w, second, 5 * w.way_ms / 2)->lease.ttl_s, 2);
+        assert_int_equal(world_await(&w, first, 1)->lease.ttl_s, 2);
+    }
+    assert_true(has(leader, "k"));
+    world_end(&w);
+}
+
 static void a_lease_outlives_many_missing_ones_before_it_in_a_stream(void **ctx)
 {
     struct world w;
@@ -561,6 +585,7 @@ int main(void)
         cmocka_unit_test(a_renewal_outlives_the_leader_that_answered),
         cmocka_unit_test(a_new_leader_takes_up_many_at_once),
         cmocka_unit_test(a_renewal_does_not_overtake_a_checkpoint),
+        cmocka_unit_test(renewals_are_answered_over_links_slower_than_an_election),
         cmocka_unit_test(a_lease_outlives_many_missing_ones_before_it_in_a_stream),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
