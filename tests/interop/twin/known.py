@@ -96,8 +96,14 @@ def no_lease_is_renewed_without_a_quorum(row, call):
         t.at < call.began < t.end + SETTLE_S for t in row.story.troubles)
 
 
+def a_renewal_awaits_a_congested_quorum(row, call):
+    """etcd's leader renews without asking the others. Member 0 leads."""
+    return row.kind == "renew" and ("deadline exceeded" in call.error or "request timed out" in call.error) and any(
+        t.kind == "narrow-links" and 0 in t.members and t.at < call.began < t.end for t in row.story.troubles)
+
+
 CALL_RULES = (a_removed_member_ends_its_calls, a_risky_change_is_refused, both_say_no_leader, another_learner_came_first,
-              a_hung_leader_has_handed_over, no_lease_is_renewed_without_a_quorum)
+              a_hung_leader_has_handed_over, no_lease_is_renewed_without_a_quorum, a_renewal_awaits_a_congested_quorum)
 
 
 def excused_times(row):
