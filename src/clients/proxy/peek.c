@@ -5,20 +5,9 @@
 enum { HEADER_CLUSTER_ID = 1, HEADER_MEMBER_ID, HEADER_REVISION, HEADER_RAFT_TERM };
 enum { RESPONSE_HEADER = 1, EVENT_KV = 2, KV_MOD_REVISION = 3 };
 
-/* The first such field; zeroed if there is none. */
-static struct wire_field find(struct bytes message, uint32_t number, enum wire_type type)
-{
-    struct wire_field_iter iter = wire_field_iter_of(message);
-    struct wire_field field;
-    while (wire_field_iter_next(&iter, &field))
-        if (field.number == number && field.type == type)
-            return field;
-    return (struct wire_field){0};
-}
-
 struct wire_header peek_header(struct bytes response)
 {
-    struct bytes header = find(response, RESPONSE_HEADER, WIRE_BYTES).bytes;
+    struct bytes header = wire_field_find(response, RESPONSE_HEADER, WIRE_BYTES).bytes;
     struct wire_field_iter iter = wire_field_iter_of(header);
     struct wire_field field;
     uint64_t values[HEADER_RAFT_TERM + 1] = {0};
@@ -33,8 +22,8 @@ struct wire_header peek_header(struct bytes response)
 
 static int64_t revision_of(struct bytes event)
 {
-    return (int64_t)find(find(event, EVENT_KV, WIRE_BYTES).bytes, KV_MOD_REVISION, WIRE_VARINT)
-        .value;
+    struct bytes kv = wire_field_find(event, EVENT_KV, WIRE_BYTES).bytes;
+    return (int64_t)wire_field_find(kv, KV_MOD_REVISION, WIRE_VARINT).value;
 }
 
 static bool is_revision(int64_t revision)

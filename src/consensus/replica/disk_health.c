@@ -45,20 +45,10 @@ void disk_alarm_applied(struct replica *self, uint64_t request_id)
     self->disk.alarm_count = count;
 }
 
-/* All zero if the message lacks it. */
-static struct wire_field field_of(struct bytes message, uint32_t number, enum wire_type type)
-{
-    struct wire_field_iter iter = wire_field_iter_of(message);
-    struct wire_field field;
-    while (wire_field_iter_next(&iter, &field))
-        if (field.number == number && field.type == type)
-            return field;
-    return (struct wire_field){0};
-}
-
 static uint64_t number_in(struct bytes request, uint32_t outer, uint32_t inner)
 {
-    return field_of(field_of(request, outer, WIRE_BYTES).bytes, inner, WIRE_VARINT).value;
+    struct bytes message = wire_field_find(request, outer, WIRE_BYTES).bytes;
+    return wire_field_find(message, inner, WIRE_VARINT).value;
 }
 
 /* Stops where a present alarm was lifted, because it may have been raised for the quota since. */

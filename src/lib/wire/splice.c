@@ -57,6 +57,16 @@ bool wire_field_iter_next(struct wire_field_iter *self, struct wire_field *ret_f
     return err_ok(self->failed);
 }
 
+struct wire_field wire_field_find(struct bytes message, uint32_t number, enum wire_type type)
+{
+    struct wire_field_iter iter = wire_field_iter_of(message);
+    struct wire_field field;
+    while (wire_field_iter_next(&iter, &field))
+        if (field.number == number && field.type == type)
+            return field;
+    return (struct wire_field){0};
+}
+
 size_t wire_kv_size(const struct wire_kv *kv)
 {
     return wire_bytes_field_size(KV_KEY, kv->key.len) +

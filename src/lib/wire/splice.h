@@ -183,6 +183,9 @@ MUST static inline err wire_field_iter_end(const struct wire_field_iter *self)
     return self->failed;
 }
 
+/* The first such field, or all zeros if the message has none. */
+struct wire_field wire_field_find(struct bytes message, uint32_t number, enum wire_type type);
+
 /* ---- mvccpb.KeyValue ---- */
 
 struct wire_kv {
