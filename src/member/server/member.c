@@ -81,6 +81,7 @@ struct member_run {
     bool restarts;             /* after the stop, for a repair */
     uint64_t stop_deadline_ms; /* of the present step */
     uint64_t leave_at_ms;      /* it was removed from the cluster; 0: it was not */
+    bool was_told_removed;
 };
 
 /* ── Members ────────────────────────────────────────────────────────────────────────────────── */
@@ -104,6 +105,7 @@ static void leave_soon(struct member_run *self)
 static void told_removed(void *ctx)
 {
     struct member_run *self = ctx;
+    self->was_told_removed = true;
     replica_told_removed(self->life->replica, io_loop_now_ms(self->loop));
     leave(self, LEAVE_TOLD_MS);
 }
@@ -237,11 +239,11 @@ static void end_drain(struct member_run *self, uint64_t now_ms)
         now_ms + (hand_over_ms > STOP_TIMEOUT_MS ? hand_over_ms : STOP_TIMEOUT_MS);
 }
 
-/* Without a leader or a disk, calls in progress would only wait for their timeouts. */
+/* Without peers, a leader or a disk, calls in progress would only wait for their timeouts. */
 static bool can_finish_calls(const struct member_run *self, uint64_t now_ms)
 {
     const struct replica_view *view = replica_view_get(self->life->replica);
-    return !view->log_stalled &&
+    return !self->was_told_removed && !view->log_stalled &&
            (view->leader_id ||
             now_ms < view->leaderless_since_ms + self->config->election_timeout_ms);
 }
