@@ -69,6 +69,7 @@ void flow_remove(struct flow *self, struct flow_write *write)
     if (write->place == FLOW_IN_FLIGHT) {
         self->flight_bytes -= write->bytes;
         self->small_flight_bytes -= is_small(write) ? write->bytes : 0;
+        self->reserve_flight_bytes -= write->uses_reserve ? write->bytes : 0;
     }
     write->place = FLOW_OUTSIDE;
 }
@@ -114,7 +115,7 @@ static bool passes(struct flow *self, const struct flow_write *write, uint64_t n
         return self->flight_bytes < bytes;
     return !flow_turns_has(&self->small, write->sender) &&
            !flow_turns_has(&self->large, write->sender) && self->flight_bytes >= bytes &&
-           self->flight_bytes + write->bytes - bytes < bytes / RESERVE_DIVISOR;
+           self->reserve_flight_bytes + write->bytes < bytes / RESERVE_DIVISOR;
 }
 
 static struct flow_write *next_of(struct flow *self, struct flow_turns *turns, uint64_t now_ms)
@@ -152,6 +153,7 @@ struct flow_write *flow_next(struct flow *self, uint64_t now_ms)
 void flow_sent(struct flow *self, struct flow_write *write, uint64_t now_ms)
 {
     CHECK(write->place == FLOW_ARRIVED || write->place == FLOW_HELD);
+    write->uses_reserve = write->place == FLOW_ARRIVED && !write->is_own && flow_holds_any(self);
     if (write->place == FLOW_HELD)
         flow_turns_remove(turns_of(self, write), write, true);
     else
@@ -162,6 +164,7 @@ void flow_sent(struct flow *self, struct flow_write *write, uint64_t now_ms)
     self->flight_bytes += write->bytes;
     write->flight_bytes = self->flight_bytes;
     self->small_flight_bytes += is_small(write) ? write->bytes : 0;
+    self->reserve_flight_bytes += write->uses_reserve ? write->bytes : 0;
 }
 
 void flow_answered(struct flow *self, struct flow_write *write, uint64_t now_ms)

@@ -8,7 +8,7 @@
  *    among hundreds of senders, an equal share is too little for a large write or a busy sender.
  * 3. Small writes have their own turns, and half a window that large ones cannot fill. So a small
  *    write does not wait here for large ones, even of its own sender.
- * 4. A sender without held writes may exceed the window a little, to pass those that fill it.
+ * 4. Senders without held writes share a small reserve, to pass those that fill the window.
  * 5. The member's own writes are never held. The cleanup after an abandoned lock must not be
  *    overtaken by the next attempt to take that lock.
  * Thread: one at a time. It reads no clock.  Owns: no writes. */
@@ -22,7 +22,7 @@ struct flow {
     struct list arrived; /* newer than all that are held */
     struct flow_turns small, large;
     struct list in_flight; /* oldest first */
-    size_t flight_bytes, small_flight_bytes;
+    size_t flight_bytes, small_flight_bytes, reserve_flight_bytes;
     size_t store_room_bytes; /* a second bound on the bytes in flight */
     uint64_t term;
     uint64_t moved_ms;                 /* when a write was last sent or answered */

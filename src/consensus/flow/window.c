@@ -7,7 +7,7 @@ enum {
     SHARE_BYTES_MIN = PIPELINE_BYTES / 3,
     PERIOD_MS = 2000,
     TIME_MS_MIN = 5000,     /* an impatient client must not narrow the window for all */
-    STEP_BYTES = 256 << 10, /* evens out the limits of members */
+    STEP_BYTES = 128 << 10, /* evens out the limits of members */
     LIMIT_MS = 8000,
 };
 

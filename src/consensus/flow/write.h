@@ -21,6 +21,7 @@ struct flow_write {
     struct list by_age; /* while it is held */
     uint64_t sent_ms;
     size_t flight_bytes; /* at that time, with its own */
+    bool uses_reserve;   /* it has passed writes that were held */
 };
 
 static inline struct flow_write *flow_write_first(const struct list *writes)

@@ -87,6 +87,13 @@ static void modest_writes_take_2_s_at_several_overloaded_members(void **ctx)
     skip_if_missed("slowest modest write in ms", check_overload(MODEL_MEMBERS), 2000);
 }
 
+/* Their shares swing, so a member often has more in flight than its window allows by then. */
+static void a_modest_write_is_not_held_at_several_overloaded_members(void **ctx)
+{
+    const uint64_t pipeline_ms = (16 << 20) / 10000;
+    assert_in_range(check_overload(MODEL_MEMBERS), 1, pipeline_ms * 4 / 3);
+}
+
 static void refusals_end_with_the_overload_even_if_syncs_are_slow_by_then(void **ctx)
 {
     for (unsigned sync_ms = 2; sync_ms < 1000; sync_ms += 200) {
@@ -149,6 +156,22 @@ static uint64_t check_narrow_links(void)
 static void narrow_links_stay_busy_under_overload(void **ctx)
 {
     (void)check_narrow_links();
+}
+
+static void very_narrow_links_stay_busy_with_several_overloaded_members(void **ctx)
+{
+    struct model m;
+    model_init(&m, 1);
+    m.kb_per_s = 1000;
+    m.batch_bytes = POD_BYTES;
+    m.link_ms = 70;
+    offer(&m, 2, 2 * m.kb_per_s);
+    model_run(&m, 30000);
+    model_forget_outcomes(&m);
+    model_run(&m, 60000);
+    unsigned good = m.clients[0].outcome.good + m.clients[1].outcome.good;
+    assert_true(good * (POD_BYTES / 1000) / 60 > m.kb_per_s * 8 / 10);
+    model_finish(&m);
 }
 
 static void modest_writes_take_2_s_on_narrow_links(void **ctx)
@@ -410,7 +433,9 @@ int main(void)
         cmocka_unit_test(overload_hurts_its_sender_and_wastes_no_work),
         cmocka_unit_test(refusals_end_with_the_overload_even_if_syncs_are_slow_by_then),
         cmocka_unit_test(refusals_end_after_a_long_overload_on_slow_syncs),
+        cmocka_unit_test(a_modest_write_is_not_held_at_several_overloaded_members),
         cmocka_unit_test(narrow_links_stay_busy_under_overload),
+        cmocka_unit_test(very_narrow_links_stay_busy_with_several_overloaded_members),
         cmocka_unit_test(writes_that_leave_at_their_last_moment_do_not_keep_the_window_small),
         cmocka_unit_test(an_impatient_client_proves_no_overload),
         cmocka_unit_test(an_overloading_connection_keeps_credit_for_its_small_calls),
