@@ -22,6 +22,7 @@
 
 static void barrier_answer(struct replica *self, const struct barrier *barrier, err error)
 {
+    self->barriers.reads_failed += !err_ok(error) && barrier->token != TOKEN_LEASES;
     if (barrier->token == TOKEN_LEASES)
         leases_confirmed(self, barrier->start_ms, error);
     else if (barrier->token == TOKEN_CATCH_UP)
@@ -36,8 +37,6 @@ static void barriers_answer(struct replica *self, const struct barrier_list *lis
 {
     for (size_t i = 0; i < list->count; i++)
         barrier_answer(self, &list->items[i], error);
-    if (!err_ok(error))
-        self->barriers.reads_failed += (unsigned)list->count;
 }
 
 static bool is_own(const struct barrier *barrier)
@@ -61,7 +60,6 @@ static void fail_those(struct replica *self, struct barrier_list *list,
         else
             list->items[kept++] = list->items[i];
     }
-    self->barriers.reads_failed += (unsigned)(list->count - kept);
     list->count = kept;
 }
 
@@ -301,7 +299,6 @@ static void expire_list(struct replica *self, struct barrier_list *list)
     size_t n = 0;
     while (n < list->count && self->now_ms >= list->items[n].start_ms + request_timeout_ms(self)) {
         barrier_answer(self, &list->items[n], ERR_TIMEOUT);
-        self->barriers.reads_failed++;
         n++;
     }
     drop_first(list, n);

@@ -41,6 +41,7 @@
 #include "state/request.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* A question that could not be answered at once. */
 struct lease_ask {
@@ -204,12 +205,14 @@ static void hold_expiry(struct replica *self)
         self->leases.waits_since_ms = self->now_ms;
 }
 
-/* The grace follows this wait alone. If it followed the lag, short waits could keep that up. */
-static void release_expiry(struct replica *self)
+/* The grace follows this wait alone. If it followed the lag, short waits could keep that up. Rounds
+ * overlap, so the wait counts from the round's beginning, and not from the last release. */
+static void release_expiry(struct replica *self, uint64_t round_began_ms)
 {
     if (!self->leases.waits_since_ms)
         return;
-    uint64_t until_ms = self->now_ms + (self->now_ms - self->leases.waits_since_ms) / 2;
+    uint64_t from_ms = MIN(self->leases.waits_since_ms, round_began_ms);
+    uint64_t until_ms = self->now_ms + (self->now_ms - from_ms) / 2;
     if (until_ms > self->leases.held_until_ms)
         self->leases.held_until_ms = until_ms;
     self->leases.waits_since_ms = 0;
@@ -238,7 +241,7 @@ void leases_confirmed(struct replica *self, uint64_t began_ms, err error)
     self->leases.paused_ms = 0;
     self->leases.confirmed_ms = began_ms;
     self->leases.confirmed_round = self->leases.ended_round;
-    release_expiry(self);
+    release_expiry(self, began_ms);
 }
 
 void leases_doubt_leadership(struct replica *self)
