@@ -23,24 +23,28 @@ class Row:
         self.caller = ({client.name: client for client in story.clients} | story.operators)[caller]
         self.calls = journal.calls[name]
 
-    def other_commands(self, *kinds):
+    def other_commands(self, *kinds, journal=None):
         """Each with its call."""
         return [(command, call) for name, command in self.story.operators.items()
                 if command.kind in kinds and command is not self.caller
-                for call in self.journal.calls[name + " " + command.kind]]
+                for call in (journal or self.journal).calls[name + " " + command.kind]]
 
 
 def its_member_is_removed(row):
-    """As the operator has ordered. The other server may have dropped, refused or delayed that command."""
-    return [(call.began, math.inf) for command, call in row.other_commands("remove")
+    """As the operator has ordered. If only etcd has done that, its play gives nothing to compare the rest with."""
+    return [(call.began, math.inf) for journal in (row.journal, row.twin)
+            for command, call in row.other_commands("remove", journal=journal)
             if row.caller.members == (command.target,) and not call.error]
 
 
 def a_needed_member_stops_at_once(row):
-    """etcd's member votes until it is killed."""
-    return [(stop.at, stop.at + STOP_S) for stop, other in itertools.permutations(row.story.troubles, 2)
-            if stop.kind == "stopped" and other.kind in (*OUTAGES, "deaf") and other.at < stop.at < other.end and
-            len(other.members) <= row.story.size // 2 < len({*stop.members, *other.members})]
+    """The stop costs the quorum. etcd's member votes until it is killed."""
+    def absent_at(moment):
+        return {member for t in row.story.troubles for member in t.members
+                if t.kind in (*OUTAGES, "deaf") and t.at < moment < t.end}
+
+    return [(stop.at, stop.at + STOP_S) for stop in row.story.troubles if stop.kind == "stopped" and
+            len(absent_at(stop.at)) <= row.story.size // 2 < len({*stop.members, *absent_at(stop.at)})]
 
 
 def a_removed_member_ends_its_calls(row, call):
@@ -69,6 +73,13 @@ def a_risky_change_is_refused(row, call):
     others = [command for command, other in row.other_commands("add-voter", "remove") if not is_refusal(other)]
     return any(leaves_no_quorum(row.story.size, sick, (row.caller, *earlier))
                for count in range(len(others) + 1) for earlier in itertools.combinations(others, count))
+
+
+def a_voter_is_added_beside_a_full_disk(row):
+    """etcd's member has exited by then, so etcd refuses. Ours still writes into space that it had reserved."""
+    return [(call.began, t.end + SETTLE_S) for command, call in row.other_commands("add-voter") for t in row.story.troubles
+            if t.kind == "full-disk" and t.at < call.began < t.end and not call.error and
+            leaves_no_quorum(row.story.size, set(t.members), (command,))]
 
 
 def both_say_no_leader(row, call):
@@ -108,7 +119,7 @@ CALL_RULES = (a_removed_member_ends_its_calls, a_risky_change_is_refused, both_s
 
 def excused_times(row):
     """[(from, until)], in which the row's client need not be served."""
-    return its_member_is_removed(row) + a_needed_member_stops_at_once(row)
+    return its_member_is_removed(row) + a_needed_member_stops_at_once(row) + a_voter_is_added_beside_a_full_disk(row)
 
 
 def is_excused(row, call):
