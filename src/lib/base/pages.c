@@ -9,6 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#ifndef MADV_POPULATE_READ /* before glibc 2.35 */
+#define MADV_POPULATE_READ 22
+#endif
+
 #define GROUP_PAGES  32
 #define ALL_RESIDENT UINT32_MAX
 #define MEMO_MS      4000
@@ -167,6 +171,13 @@ void pages_touch(struct bytes part)
         (void)data[at];
     if (part.len)
         (void)data[part.len - 1];
+}
+
+void pages_keep(struct bytes part)
+{
+    uintptr_t start = page_start(part.data);
+    if (part.len)
+        (void)madvise((void *)start, (uintptr_t)bytes_end(part) - start, MADV_POPULATE_READ);
 }
 
 size_t pages_read_ahead(struct bytes rest)

@@ -81,10 +81,13 @@ static unsigned request_batch(const struct fetch *self, struct epoch_slot *slot,
 
 /* A guard keeps the segment mapped. Each lasts for one want only, because the core can free nothing
  * meanwhile. */
-static void await_want(struct fetch *self, struct epoch_slot *slot, const struct revlog_want *want)
+static void await_want(struct fetch *self, struct epoch_slot *slot, uint64_t widened_seq,
+                       const struct revlog_want *want)
 {
     struct mvcc_record record;
     epoch_enter(self->epoch, slot);
+    if (want->segment_first >= widened_seq)
+        pages_keep(revlog_want_place(self->log, want, true));
     if (!want->check_seq)
         pages_touch(revlog_want_place(self->log, want, false));
     else if (err_is(revlog_read(self->log, want->check_seq, &record, NULL), ERR_CORRUPT))
@@ -103,7 +106,7 @@ static void fetch_work(struct io_job *job)
         uint64_t due_ns = clock_mono_ns() + BATCH_NS;
         unsigned end = request_batch(self, slot, widened_seq, at, &unused);
         for (; at < end && !self->cancelled; at++)
-            await_want(self, slot, &self->wants[at]);
+            await_want(self, slot, widened_seq, &self->wants[at]);
         if (clock_mono_ns() > due_ns)
             batch_reads = reads / 2 > BATCH_READS_MIN ? reads / 2 : BATCH_READS_MIN;
         else if (unused == 0)

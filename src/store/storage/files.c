@@ -297,6 +297,7 @@ bool store_preload(struct storage_store *self)
     }
     pages_request(slice);
     pages_touch(bytes_skip(slice, slice.len - 1)); /* keeps the disk's queue short */
+    pages_keep(slice);
     self->preload.offset += slice.len;
     self->preload.bytes += slice.len;
     return true;

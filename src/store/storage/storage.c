@@ -289,15 +289,16 @@ static uint64_t rest_ns_after(uint64_t worked_ns)
 }
 
 /* Does a slice of background work, then rests for as long as it took. That leaves half of the
- * disk's time and of a core to others. */
+ * disk's time and of a core to others. The preload does not rest, because an API server's first
+ * list goes from member to member, and would wait for each disk in turn. */
 static bool work(struct storage_store *self)
 {
     uint64_t from_ns = clock_mono_ns();
     if (from_ns < self->rest_to_ns)
         return false;
     self->rest_to_ns = 0;
-    if (!storage_store_work(self) && !store_preload(self))
-        return false;
+    if (!storage_store_work(self))
+        return store_preload(self);
     storage_store_finish(self);
     uint64_t now_ns = clock_mono_ns();
     self->rest_to_ns = now_ns + rest_ns_after(now_ns - from_ns);

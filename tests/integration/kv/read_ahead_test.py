@@ -4,13 +4,16 @@
     read_ahead_test.py ETCD DISK_FAULT
 """
 import contextlib
+import platform
+import re
 import sys
+from pathlib import Path
 
 from harness.client import Client, b64, post, rpc
 from harness.cluster import Cluster
 from harness.faults import Fault
 from harness.memory import disk_read_bytes, evict, start_cold, threads, wait_stored
-from harness.verdict import leave, skip
+from harness.verdict import leave, skip, skip_part
 from harness.waiting import PATIENCE_S, wait_for
 from harness.watching import Stream
 
@@ -57,6 +60,18 @@ def preloaded_bytes(member):
     return int((store / "io").read_text().split("read_bytes:")[1].split()[0])
 
 
+def check_mapped(member):
+    """Hosts that reclaim idle memory take unmapped pages first."""
+    def mapped_bytes():
+        maps = Path("/proc/%d/smaps" % member.process.pid).read_text()
+        return sum(int(kib) << 10 for kib in re.findall(r"/member/store/.*\n(?:.*\n)*?Rss: +(\d+)", maps))
+
+    if tuple(map(int, re.findall(r"\d+", platform.release())[:2])) < (5, 14):
+        skip_part("mapping the preloaded pages needs Linux 5.14")
+    else:
+        wait_for(lambda: mapped_bytes() > 0.75 * STORE_BYTES, lambda: f"more than {mapped_bytes()} bytes are mapped")
+
+
 def share_read_by(read, member):
     member.stop()
     start_cold(member)
@@ -88,6 +103,7 @@ def main(etcd, library):
         evict(member)
         member.start().wait_healthy()
         wait_for(lambda: preloaded_bytes(member) > 0.75 * STORE_BYTES, lambda: f"more than {preloaded_bytes(member)} are preloaded")
+        check_mapped(member)
 
 
 leave(main(*sys.argv[1:]))
